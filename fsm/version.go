@@ -34,9 +34,11 @@ import (
 //	   an entry says through which coding assistant a person has asked;
 //	   people sign in with the account of their university;
 //	   an interactive experiment has one attempt, and its end says nothing about its machine
+//	7  a project may name its readers;
+//	   the password of the mail server is sealed like a secret
 const (
 	Oldest = 1
-	Newest = 6 + testVersions
+	Newest = 7 + testVersions
 )
 
 const (
