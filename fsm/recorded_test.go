@@ -34,7 +34,10 @@ func TestRecordedLogs(t *testing.T) {
 		recordLogs(t, fsm.Newest)
 	}
 	for version := 1; version <= fsm.Newest; version++ {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { replay(t, recordedIn(version)) })
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
+			t.Parallel()
+			replay(t, recordedIn(version))
+		})
 	}
 }
 

@@ -94,11 +94,11 @@ func TestRestoreKeepsWhatIsKnown(t *testing.T) {
 // damaged is what a replica must do with a bad snapshot: say so, and keep what it has.
 func damaged(t *testing.T, s *fsm.State, data []byte, how string) {
 	t.Helper()
-	before, index := digest(s), s.Index()
+	before := s.View() // views never change, so an equal one is the same state
 	if err := s.Restore(bytes.NewReader(data)); !errors.Is(err, fsm.ErrDamagedSnapshot) {
 		t.Fatalf("%s: Restore says %v", how, err)
 	}
-	if digest(s) != before || s.Index() != index {
+	if s.View() != before {
 		t.Fatalf("%s: the state was touched", how)
 	}
 }

@@ -129,7 +129,7 @@ func (b *bench) build(ctx context.Context) error {
 		return nil
 	}
 	b.program = filepath.Join(b.dir, "cvlab")
-	c := exec.CommandContext(ctx, "go", "build", "-o", b.program, "github.com/deveronica/cvlab/cmd/cvlab")
+	c := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", b.program, "github.com/deveronica/cvlab/cmd/cvlab")
 	c.Stdout, c.Stderr = b.stderr, b.stderr
 	if err := c.Run(); err != nil {
 		return fmt.Errorf("build cvlab: %w", err)

@@ -27,6 +27,9 @@ var portsGiven sync.Map
 // testProgram is where TestMain has built cvlab: the tests in this package use it as a lab would, as processes.
 var testProgram = struct{ path string }{}
 
+// noDebugInfo leaves out what only a debugger reads, which is most of the linker's work.
+const noDebugInfo = "-ldflags=-w"
+
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == gangJob {
 		if err := trainTogether(os.Args[2]); err != nil {
@@ -49,7 +52,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	testProgram.path = filepath.Join(dir, "cvlab")
-	build := exec.Command("go", "build", "-o", testProgram.path, ".")
+	build := exec.Command("go", "build", noDebugInfo, "-o", testProgram.path, ".")
 	build.Stdout, build.Stderr = os.Stderr, os.Stderr
 	code := 1
 	if err := build.Run(); err == nil {

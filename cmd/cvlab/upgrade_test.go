@@ -125,7 +125,7 @@ func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	next := filepath.Join(l.dir, "next")
-	build := exec.Command("go", "build", "-tags", "trial", "-o", next, ".")
+	build := exec.Command("go", "build", noDebugInfo, "-tags", "trial", "-o", next, ".")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the next program: %v\n%s", err, out)
 	}

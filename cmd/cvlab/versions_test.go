@@ -20,9 +20,19 @@ import (
 // firstRelease is the commit of the first released version; what it stored and said must be understood for ever.
 const firstRelease = "c9d313b"
 
+// releasedBuild lets tests that run at once share one build.
+var releasedBuild sync.Mutex
+
 // releasedProgram builds the first released version from the repository's own history.
 func releasedProgram(t *testing.T) string {
 	t.Helper()
+	needs.Machine(t) // compiling a second program takes both cores for a minute
+	releasedBuild.Lock()
+	defer releasedBuild.Unlock()
+	program := testProgram.path + ".released"
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
 	root := filepath.Join("..", "..")
 	if err := exec.Command("git", "-C", root, "cat-file", "-e", firstRelease+"^{commit}").Run(); err != nil {
 		needs.Missing(t, "this clone has no history back to %s: clone all of it", firstRelease)
@@ -30,15 +40,15 @@ func releasedProgram(t *testing.T) string {
 	dir := t.TempDir()
 	execute(t, root, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", dir)
 	execute(t, dir, "git", "checkout", "--quiet", firstRelease)
-	execute(t, dir, "go", "build", "-trimpath", "-o", "cvlab.released", "./cmd/cvlab") // with -trimpath a later run finds it in the cache
-	return filepath.Join(dir, "cvlab.released")
+	execute(t, dir, "go", "build", "-trimpath", noDebugInfo, "-o", program, "./cmd/cvlab") // with -trimpath a later run finds it in the cache
+	return program
 }
 
 // nextProgram builds today's program with a state version more.
 func nextProgram(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cvlab.next")
-	execute(t, ".", "go", "build", "-tags", "cvlab_next", "-o", program, ".")
+	execute(t, ".", "go", "build", noDebugInfo, "-tags", "cvlab_next", "-o", program, ".")
 	return program
 }
 

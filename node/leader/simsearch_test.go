@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/deveronica/cvlab/node/needs"
 )
 
 // search plays seeds on all cores and gives the first overlap, and how many attempts took over from an expired one.
@@ -41,7 +43,7 @@ func search(seeds int, r rules) (overlap string, takeovers int) {
 }
 
 func TestNoTwoAttemptsExecute(t *testing.T) {
-	const seeds = 10_000 / slowdown
+	seeds := needs.Rounds(10_000 / slowdown)
 	overlap, takeovers := search(seeds, rules{})
 	if overlap != "" {
 		t.Fatal(overlap)

@@ -72,3 +72,11 @@ func Disk(t testing.TB, dir, options string) {
 		}
 	})
 }
+
+// Rounds is how often a test repeats a search with other inputs: all of them with CVLAB_TEST=all, else a tenth.
+func Rounds(all int) int {
+	if All() {
+		return all
+	}
+	return max(1, all/10)
+}
