@@ -109,6 +109,12 @@ func (c *SetRole) apply(t *tx) Result {
 		changed.Role = c.Role
 		t.put(&changed)
 	}
+	if t.meta.version() >= VersionOfReaders {
+		if c.Role == "" {
+			t.dropReader(c.User)
+		}
+		t.dropUnreadableEvents()
+	}
 	return ok()
 }
 

@@ -84,6 +84,8 @@ func (t *tx) deed(c Command, r Result) message.Message {
 		return message.New("state.audit_remove_secret", "secret", c.Secret.Name)
 	case *SetProject:
 		return message.New("state.audit_project", "project", c.Name)
+	case *SetReaders:
+		return c.deed(t.view())
 	case *DeleteFiles:
 		if c.Expired > 0 {
 			return message.New("state.audit_expired", "experiments", numbers(r.Experiments))
@@ -219,17 +221,17 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 		refusals := slices.Collect(values(v.refusals.down(before - 1))) // a few
 		for _, a := range v.audit.down(before - 1) {
 			for len(refusals) > 0 && refusals[0].Index > a.Index {
-				if !yield(refusals[0]) {
+				if !yield(v.redactAudited(refusals[0])) {
 					return
 				}
 				refusals = refusals[1:]
 			}
-			if !yield(a) {
+			if !yield(v.redactAudited(a)) {
 				return
 			}
 		}
 		for _, a := range refusals {
-			if !yield(a) {
+			if !yield(v.redactAudited(a)) {
 				return
 			}
 		}

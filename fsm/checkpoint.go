@@ -123,6 +123,9 @@ func (c *Publish) malformed() message.Message {
 
 // Checkpoints gives the newest published checkpoints of an experiment, newest first, at most KeptCheckpoints.
 func (v View) Checkpoints(experiment uint64) []*Checkpoint {
+	if v.Hides(experiment) {
+		return nil
+	}
 	var list []*Checkpoint
 	for at, c := range v.checkpoints.down(checkpointKey{experiment: experiment + 1}) {
 		if at.experiment == experiment {

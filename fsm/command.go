@@ -116,6 +116,8 @@ func newCommand(kind string) Command {
 		return new(Move)
 	case "project":
 		return new(SetProject)
+	case "readers":
+		return new(SetReaders)
 	case "role":
 		return new(SetRole)
 	case "secret":

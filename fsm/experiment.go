@@ -111,6 +111,8 @@ type Experiment struct {
 	Lacks []Lack `json:"lacks,omitempty"`
 	// Excused says that it was put back once because its machine was broken.
 	Excused bool `json:"excused,omitempty"`
+	// Hidden marks the redacted copy that a restricted view gives; the state has none.
+	Hidden bool `json:"-"`
 
 	// Place is where it stands among the waiting ones of its priority, smaller first; 0 where its number puts it.
 	Place int64 `json:"place,omitempty"`

@@ -91,6 +91,7 @@ func (e *Experiment) HasFiles() bool {
 // FileUsers gives for each run whose files may still be needed one that waits or runs and needs them: because it starts after it, or was given files
 // of it.
 func (v View) FileUsers() map[uint64]uint64 {
+	v = v.whole() // hidden runs need files, too
 	users, seen := map[uint64]uint64{}, map[uint64]bool{}
 	for _, status := range []Status{Running, Pending, Held} {
 		for e := range v.ByStatus(status) {
@@ -171,7 +172,7 @@ func (a *Attempt) measured(rank int, bytes uint64) {
 
 // DiskOf is how much the files of a person's runs take, or of a project's, in bytes; empty means of all.
 func (v View) DiskOf(user, project string) (bytes uint64) {
-	for e := range v.Experiments() {
+	for e := range v.whole().Experiments() {
 		if (user == "" || e.User == user) && (project == "" || e.Project == project) {
 			bytes += e.DiskBytes
 		}

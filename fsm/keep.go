@@ -99,7 +99,9 @@ type Expiries struct {
 }
 
 // Expiries makes an Expiries of this view.
-func (v View) Expiries() *Expiries { return &Expiries{view: v, projects: map[string]*projectExpiry{}} }
+func (v View) Expiries() *Expiries {
+	return &Expiries{view: v.whole(), projects: map[string]*projectExpiry{}}
+}
 
 // projectExpiry is what has to be known of a project.
 type projectExpiry struct {
@@ -112,7 +114,7 @@ type projectExpiry struct {
 
 // Of says when the files of a run are deleted; zero for never. Where the project has a keep time and these files stay all the same, it says why.
 func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
-	if !e.HasFiles() {
+	if !e.HasFiles() || e.Hidden {
 		return time.Time{}, ""
 	}
 	p := x.project(e.Project)

@@ -143,7 +143,7 @@ func (t *tx) channels(e *Experiment, wants func(on []Event) bool) []channel {
 	// Who follows a run in the terminal sees how it ends, but may have gone home from a long one.
 	watched := spec.Followed && t.now.Sub(e.CreatedAt) < followedFor
 	for s := range t.view().Subscriptions() {
-		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project
+		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayTell(s.User, e)
 		if theirs && (!watched || s.User != e.User) && wants(s.On) && !slices.Contains(urls, s.URL) {
 			urls = append(urls, s.URL)
 			all = append(all, channel{subscription: s.ID, user: s.User})

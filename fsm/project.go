@@ -13,6 +13,7 @@ type Project struct {
 	Tags   []string `json:"tags,omitempty"`
 	Notes  string   `json:"notes,omitempty"`
 	Keeping
+	Privacy
 }
 
 // Goal says which values of a metric are better.
@@ -87,5 +88,5 @@ func (c *SetProject) apply(t *tx) Result {
 
 // Project gives what people say of a project, nil if nobody has said anything.
 func (v View) Project(name string) *Project {
-	return v.projects.get(name)
+	return v.redactProject(v.projects.get(name))
 }

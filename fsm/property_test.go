@@ -67,7 +67,13 @@ func (d draws) attempt() (fsm.Token, string) {
 }
 
 func (d draws) command() fsm.Command {
-	switch d.pick("kind", 27) {
+	switch d.pick("kind", 28) {
+	case 27:
+		people := rapid.SliceOfN(rapid.SampledFrom([]string{"ana", "bob", "kim"}), 0, 2)
+		return &fsm.SetReaders{
+			Project: rapid.SampledFrom([]string{"p", "p", "old", "default"}).Draw(d.T, "project"), Public: d.pick("public", 4) == 0,
+			Add: people.Draw(d.T, "add"), Remove: people.Draw(d.T, "remove"), Admin: d.pick("admin", 2) == 0,
+		}
 	case 25:
 		return &fsm.DeleteFiles{Experiments: d.ids()}
 	case 26:

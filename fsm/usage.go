@@ -192,7 +192,7 @@ func (v View) Usage(from Day, now time.Time, add func(UsageKey, Used)) {
 		return
 	}
 	for k, row := range v.usage.from(UsageKey{Day: from}) {
-		add(k, row.Used)
+		add(v.redactUsage(k), row.Used)
 	}
 	for a := range v.Open("") {
 		v.usageOf(a, now, late)

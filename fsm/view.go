@@ -13,6 +13,8 @@ import (
 type View struct {
 	*tables
 	index uint64
+	// restriction is nil unless For has found something to hide.
+	restriction *restriction
 }
 
 // Index is at most the log index of the newest entry the view contains; a reader that follows changes starts from it.
@@ -36,11 +38,11 @@ func (v View) LeaderEpoch() uint64 { return v.meta.LeaderEpoch }
 
 // Experiment gives one experiment, nil if there is none.
 func (v View) Experiment(id uint64) *Experiment {
-	return v.experiments.get(id)
+	return v.redactExperiment(v.experiments.get(id))
 }
 
 // Batch gives the submission an experiment belongs to, nil if there is none.
-func (v View) Batch(id uint64) *Batch { return v.batches.get(id) }
+func (v View) Batch(id uint64) *Batch { return v.redactBatch(v.batches.get(id)) }
 
 // Spec gives what an experiment asks for.
 func (v View) Spec(e *Experiment) *Spec {
@@ -53,12 +55,12 @@ func (v View) Spec(e *Experiment) *Spec {
 
 // Experiments walks all experiments in the order of their numbers.
 func (v View) Experiments() iter.Seq[*Experiment] {
-	return values(v.experiments.all())
+	return v.redactExperiments(values(v.experiments.all()))
 }
 
 // Newest walks all experiments from the newest number down.
 func (v View) Newest() iter.Seq[*Experiment] {
-	return values(v.experiments.down(math.MaxUint64))
+	return v.redactExperiments(values(v.experiments.down(math.MaxUint64)))
 }
 
 // ByStatus walks the experiments of one status, greater priority first, then by place, which is the order of submission where nobody
@@ -66,7 +68,7 @@ func (v View) Newest() iter.Seq[*Experiment] {
 func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
 	return func(yield func(*Experiment) bool) {
 		for at, e := range v.queue.from(place{status: s, priority: math.MaxInt, order: math.MinInt64}) {
-			if at.status != s || !yield(e) {
+			if at.status != s || !yield(v.redactExperiment(e)) {
 				return
 			}
 		}
@@ -75,7 +77,7 @@ func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
 
 // Attempt gives one attempt, nil if there is none.
 func (v View) Attempt(t Token) *Attempt {
-	return v.attempts.get(t)
+	return v.redactAttempt(v.attempts.get(t))
 }
 
 // Attempts walks the attempts of one experiment, first to newest.
@@ -102,7 +104,7 @@ func (v View) Open(node string) iter.Seq[*Attempt] {
 	if node != "" {
 		return func(yield func(*Attempt) bool) {
 			for at, a := range v.open.from(openKey{node: node}) {
-				if at.node != node || !yield(a) {
+				if at.node != node || !yield(v.redactAttempt(a)) {
 					return
 				}
 			}
@@ -117,7 +119,7 @@ func (v View) Open(node string) iter.Seq[*Attempt] {
 			if len(a.Gang) > 0 {
 				gangs[a.Token] = true
 			}
-			if !yield(a) {
+			if !yield(v.redactAttempt(a)) {
 				return
 			}
 		}
@@ -202,7 +204,7 @@ func (v View) AllAccess() iter.Seq[*Access] { return values(v.access.all()) }
 // Counts gives the number of experiments in each status.
 func (v View) Counts() map[Status]int {
 	counts := map[Status]int{}
-	for e := range v.Experiments() {
+	for e := range v.whole().Experiments() {
 		counts[e.Status]++
 	}
 	return counts

@@ -74,6 +74,7 @@ func everyCommand() []fsm.Command {
 		&fsm.DeleteFiles{Experiments: []uint64{1, 2}, Expired: 40},
 		&fsm.ReportSizes{Node: node.ID, Runs: []fsm.RunSize{{Token: token, Bytes: 4096}}},
 		&fsm.SetKeep{Keep: "2160h0m0s"},
+		&fsm.SetReaders{Project: "p", Public: true, Add: []string{"bob"}, Remove: []string{"kim"}, Admin: true},
 		&fsm.SetSecret{Secret: fsm.SecretName{User: "ana", Name: "WANDB_API_KEY"}, Copies: []fsm.SealedCopy{{Node: node.ID, Data: []byte("sealed")}}},
 		&fsm.ShareSecret{Secret: fsm.SecretName{Project: "p", Name: "WANDB_API_KEY"}, Index: 40, Copies: []fsm.SealedCopy{{Node: node.ID, Data: []byte("sealed")}}},
 		&fsm.RemoveSecret{Secret: fsm.SecretName{User: "ana", Name: "WANDB_API_KEY"}},

@@ -156,6 +156,11 @@ func (w *witness) command(v fsm.View, e fsm.Entry, r fsm.Result) {
 		}
 	case *fsm.DeleteFiles:
 		w.deleted(v, r)
+	case *fsm.SetReaders:
+		for id, e := range w.ended { // only the index of the last change may differ
+			e.ModifyIndex = v.Experiment(id).ModifyIndex
+			w.ended[id] = e
+		}
 	case *fsm.ReportSizes:
 		w.measured(v, r.Experiments)
 	case *fsm.Annotate:

@@ -1,0 +1,181 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfReaders is from when on a project may name its readers.
+const VersionOfReaders = 7
+
+// MaxReaders is how many readers a project may name.
+const MaxReaders = 500
+
+// Privacy says who reads a project. Administrators always do, and everybody reads their own runs.
+type Privacy struct {
+	Private bool     `json:"private,omitempty"`
+	Readers []string `json:"readers,omitempty"` // sorted
+	// Owner is the reader who may change the readers; empty if only administrators may.
+	Owner string `json:"owner,omitempty"`
+	// Alias numbers the projects that have ever been private. It never changes, so that counters of usage keep their labels.
+	Alias int `json:"alias,omitempty"`
+}
+
+func (p *Project) readBy(user string) bool {
+	return p == nil || !p.Private || slices.Contains(p.Readers, user)
+}
+
+// SetReaders makes a project private and changes its readers, or opens it to everybody. It adds and removes single names, so that changes
+// at the same moment do not undo each other.
+type SetReaders struct {
+	Project string   `json:"project"`
+	Public  bool     `json:"public,omitempty"`
+	Add     []string `json:"add,omitempty"`
+	Remove  []string `json:"remove,omitempty"`
+	// Admin says that an administrator asks. Roles belong to tokens, so only the proposer knows.
+	Admin bool `json:"admin,omitempty"`
+}
+
+// Kind implements Command.
+func (*SetReaders) Kind() string { return "readers" }
+
+func (*SetReaders) since() int { return VersionOfReaders }
+
+func (c *SetReaders) apply(t *tx) Result {
+	if c.Project == "" {
+		return refuse(Invalid, message.New("state.project_without_name"))
+	}
+	if c.Project == usualProject {
+		return refuse(Invalid, message.New("state.default_project_public", "project", usualProject))
+	}
+	p := Project{Name: c.Project}
+	if old := t.view().Project(c.Project); old != nil {
+		p = *old
+	}
+	if !c.Admin {
+		if why := t.notOwner(&p); !why.IsZero() {
+			return refuse(Forbidden, why)
+		}
+		if !p.Private {
+			p.Owner, p.Readers = t.by, []string{t.by}
+		}
+	}
+	p.Private = true
+	p.changeReaders(c.Add, c.Remove)
+	switch {
+	case c.Public:
+		p.Privacy = Privacy{Alias: p.Alias}
+	case len(p.Readers) > MaxReaders || slices.Contains(p.Readers, ""):
+		return refuse(Invalid, message.New("state.readers_invalid", "most", MaxReaders))
+	case !c.Admin && p.Owner == "":
+		return refuse(Conflict, message.New("state.owner_stays_reader"))
+	case p.Alias == 0:
+		for _, other := range t.projects.all() {
+			p.Alias = max(p.Alias, other.Alias)
+		}
+		p.Alias++
+	}
+	t.put(&p)
+	// Its runs look different to somebody now, and event streams and waiting reads go by the index of the last change.
+	for _, e := range slices.Collect(t.view().Experiments()) {
+		if e.Project == p.Name {
+			t.putExperiment(t.experiment(e.ID))
+		}
+	}
+	t.dropUnreadableEvents()
+	return ok()
+}
+
+func (p *Privacy) changeReaders(add, remove []string) {
+	p.Readers = slices.Sorted(slices.Values(Retag(p.Readers, add, remove)))
+	if !slices.Contains(p.Readers, p.Owner) {
+		p.Owner = ""
+	}
+}
+
+// notOwner says why the member who asks may not change a project's readers. A public project is theirs only while nobody else has anything in it.
+func (t *tx) notOwner(p *Project) message.Message {
+	if p.Private {
+		if p.Owner == "" || p.Owner != t.by {
+			return message.New("state.readers_not_owner", "project", p.Name)
+		}
+		return message.Message{}
+	}
+	for e := range t.view().Experiments() {
+		if e.Project == p.Name && e.User != t.by {
+			return message.New("state.project_shared", "project", p.Name, "user", e.User)
+		}
+	}
+	for s := range t.view().SecretsOf("", p.Name) {
+		if s.By != t.by {
+			return message.New("state.project_shared", "project", p.Name, "user", s.By)
+		}
+	}
+	return message.Message{}
+}
+
+func (c *SetReaders) deed(v View) message.Message {
+	switch p := v.Project(c.Project); {
+	case !p.Private:
+		return message.New("state.audit_public", "project", p.Name)
+	case len(p.Readers) == 0:
+		return message.New("state.audit_private", "project", p.Name)
+	default:
+		return message.New("state.audit_readers", "project", p.Name, "readers", p.Readers)
+	}
+}
+
+// PrivateProjects walks the private projects that this view may read, in the order of their names.
+func (v View) PrivateProjects() iter.Seq[*Project] {
+	return func(yield func(*Project) bool) {
+		for _, p := range v.projects.all() {
+			if p.Private && !v.HidesProject(p.Name) && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// dropReader takes a removed person out of all projects: their subscriptions work without a token, and somebody else may get their name.
+func (t *tx) dropReader(user string) {
+	for _, old := range slices.Collect(t.view().PrivateProjects()) {
+		if old.readBy(user) {
+			p := *old
+			p.changeReaders(nil, []string{user})
+			t.put(&p)
+		}
+	}
+}
+
+// mayTell says whether a person may be notified of an experiment.
+func (t *tx) mayTell(user string, e *Experiment) bool {
+	if e == nil || e.User == user || t.view().Project(e.Project).readBy(user) {
+		return true
+	}
+	for a := range t.view().AllAccess() {
+		if (a.Kind == AccessUser || a.Kind == AccessSession) && a.User == user && a.Role == Admin && !t.expired(a) {
+			return true
+		}
+	}
+	return false
+}
+
+// dropUnreadableEvents cleans unsent notifications after somebody has lost a right: their text is made when they are sent, up to a day later.
+func (t *tx) dropUnreadableEvents() {
+	for _, old := range slices.Collect(t.view().Notifications()) {
+		if old.Subscription == "" {
+			continue // the runs' own configs name the address
+		}
+		n := old.clone()
+		n.Happened = slices.DeleteFunc(n.Happened, func(h Happening) bool { return !t.mayTell(n.User, t.view().Experiment(h.Experiment)) })
+		switch len(n.Happened) {
+		case len(old.Happened):
+		case 0:
+			t.drop(old)
+		default:
+			t.put(n)
+		}
+	}
+}

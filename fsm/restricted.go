@@ -1,0 +1,187 @@
+package fsm
+
+import (
+	"iter"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// This file alone decides what people see of projects that they do not read. Redacted records are built from the fields that may be shown,
+// so a new field is hidden until it is added here.
+
+// hiddenName stands in place of the name of a hidden experiment.
+const hiddenName = "(private)"
+
+// restriction is what a view hides from one person.
+type restriction struct {
+	user    string
+	aliases map[string]string // by the name of each project that the person does not read
+	notice  message.Message
+}
+
+// For gives the view of a person who is no administrator. Other people's runs in projects that the person does not read are still in it, since
+// they hold GPUs and places in the queue, but they are Hidden and have no content.
+func (v View) For(user string) View {
+	v = v.whole()
+	for p := range v.PrivateProjects() {
+		if p.readBy(user) {
+			continue
+		}
+		if v.restriction == nil {
+			v.restriction = &restriction{user: user, aliases: map[string]string{}, notice: message.New("state.private_run")}
+		}
+		v.restriction.aliases[p.Name] = p.AliasName()
+	}
+	return v
+}
+
+func (v View) whole() View { return View{tables: v.tables, index: v.index} }
+
+// AliasName is what a private project is called for those who do not read it.
+func (p *Privacy) AliasName() string { return "(private " + strconv.Itoa(p.Alias) + ")" }
+
+// Restricted says whether the view hides any project.
+func (v View) Restricted() bool { return v.restriction != nil }
+
+// HidesProject says whether the view is that of somebody who does not read a project.
+func (v View) HidesProject(name string) bool {
+	return v.Restricted() && v.restriction.aliases[name] != ""
+}
+
+func (v View) hides(user, project string) bool {
+	return v.HidesProject(project) && user != v.restriction.user
+}
+
+// Hides says whether the content of an experiment is hidden.
+func (v View) Hides(experiment uint64) bool {
+	if !v.Restricted() {
+		return false
+	}
+	e := v.experiments.get(experiment)
+	return e != nil && v.hides(e.User, e.Project)
+}
+
+// HidesCode says whether a snapshot of code is used by hidden experiments and by no others.
+func (v View) HidesCode(digest string) (hidden bool) {
+	if !v.Restricted() {
+		return false
+	}
+	for _, b := range v.batches.all() {
+		if b.Spec.Code != digest {
+			continue
+		}
+		if !v.Hides(b.ID) {
+			return false
+		}
+		hidden = true
+	}
+	return hidden
+}
+
+func (v View) redactExperiment(e *Experiment) *Experiment {
+	if e == nil || !v.hides(e.User, e.Project) {
+		return e
+	}
+	shown := &Experiment{
+		Hidden: true, Name: hiddenName, Project: v.restriction.aliases[e.Project], Message: v.restriction.notice,
+		ID: e.ID, Batch: e.Batch, Ordinal: e.Ordinal, User: e.User, Status: e.Status, Class: e.Class, Priority: e.Priority, Place: e.Place,
+		Attempts: e.Attempts, Token: e.Token, Cancelling: e.Cancelling, DiskBytes: e.DiskBytes,
+		CreatedAt: e.CreatedAt, QueuedAt: e.QueuedAt, StartedAt: e.StartedAt, EndedAt: e.EndedAt, EndIndex: e.EndIndex, ModifyIndex: e.ModifyIndex,
+	}
+	if e.Origin != "" {
+		shown.Origin = hiddenName // imported runs count for no usage
+	}
+	return shown
+}
+
+func (v View) redactExperiments(all iter.Seq[*Experiment]) iter.Seq[*Experiment] {
+	if !v.Restricted() {
+		return all
+	}
+	return func(yield func(*Experiment) bool) {
+		all(func(e *Experiment) bool { return yield(v.redactExperiment(e)) })
+	}
+}
+
+func (v View) redactBatch(b *Batch) *Batch {
+	if b == nil || !v.Hides(b.ID) {
+		return b
+	}
+	return &Batch{ID: b.ID, Count: b.Count, User: b.User, Spec: Spec{
+		Project: v.Experiment(b.ID).Project, Priority: b.Spec.Priority, Device: b.Spec.Device,
+		After: b.Spec.After, AfterAny: b.Spec.AfterAny, AfterFailure: b.Spec.AfterFailure,
+	}}
+}
+
+func (v View) redactAttempt(a *Attempt) *Attempt {
+	if a == nil || !v.Hides(a.Experiment) {
+		return a
+	}
+	shown := &Attempt{
+		Token: a.Token, Experiment: a.Experiment, Number: a.Number, Previous: a.Previous, Node: a.Node, GPUs: a.GPUs, State: a.State, Class: a.Class,
+		StoppedBy: a.StoppedBy, Lease: a.Lease, Lacks: a.Lacks, Waited: a.Waited, Load: a.Load, DiskBytes: a.DiskBytes,
+		AssignedAt: a.AssignedAt, StartedAt: a.StartedAt, EndedAt: a.EndedAt, EndIndex: a.EndIndex,
+	}
+	for _, p := range a.Gang {
+		shown.Gang = append(shown.Gang, Part{Slot: p.Slot, StartedAt: p.StartedAt, EndedAt: p.EndedAt, Class: p.Class, Follows: p.Follows, Load: p.Load})
+	}
+	return shown
+}
+
+// redactProject leaves what concerns a former reader's own runs.
+func (v View) redactProject(p *Project) *Project {
+	if p == nil || !v.HidesProject(p.Name) {
+		return p
+	}
+	return &Project{Name: p.Name, Keeping: p.Keeping, Privacy: Privacy{Private: true, Alias: p.Alias}}
+}
+
+func (v View) redactUsage(k UsageKey) UsageKey {
+	if v.hides(k.User, k.Project) {
+		k.Project = v.restriction.aliases[k.Project]
+	}
+	return k
+}
+
+func (v View) redactAudited(a *Audited) *Audited {
+	if !v.Restricted() {
+		return a
+	}
+	shown, alias := *a, ""
+	shown.Sentence = a.Sentence.Rewrite(func(m message.Message) message.Message {
+		if project := m.Text("project"); v.HidesProject(project) {
+			alias = v.restriction.aliases[project]
+		}
+		if m.Code() == "state.checkpoint_path_outside" { // it does not say of which run
+			return message.New("state.checkpoint_path_outside", "path", "…")
+		}
+		return m
+	})
+	if a.Sentence.Code() == "" { // state version 1 stored English sentences
+		_, project, _ := strings.Cut(a.Sentence.String(), " project ")
+		alias = v.restriction.aliases[project]
+	}
+	if alias != "" {
+		shown.Sentence = message.New("state.audit_hidden", "project", alias)
+	}
+	return &shown
+}
+
+// Redact takes out of a message of the planner what may come from a hidden run: the program and the output by which a machine was found
+// faulty. The message does not say of which run they are.
+func (v View) Redact(m message.Message) message.Message {
+	if !v.Restricted() {
+		return m
+	}
+	return m.Rewrite(func(m message.Message) message.Message {
+		switch m.Code() {
+		case "plan.fault_saying":
+			return m.Recode("plan.fault", "experiments")
+		case "plan.fault_of_program":
+			return message.New("state.one_program")
+		}
+		return m
+	})
+}
