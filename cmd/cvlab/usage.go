@@ -22,7 +22,7 @@ func (p *program) usageCommand() *cobra.Command {
 		Use:   "usage",
 		Short: "Show who has used how many GPU hours, how long they waited, and how long GPUs were held idle",
 		Long: `usage sums up the attempts of each person, or of each project, in this month. Two GPUs for an hour are two GPU hours. What still runs
-counts until now. Months begin at midnight UTC.`,
+counts until now. Months begin at midnight UTC. DISK is what the files of the attempts that started in that month take now.`,
 		Example: `  cvlab usage                              this month, by person
   cvlab usage --month 2026-11 --by project
   cvlab usage --since 2026-01 --csv        each person in each project and month, for a spreadsheet`,
@@ -70,7 +70,7 @@ func (p *program) printUsage(answer api.UsageAnswer, by string) error {
 		fmt.Fprintf(p.stdout, "nothing has run from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
 		return nil
 	}
-	t := newTable(p.stdout, "MONTH", map[string]string{"user": "PERSON", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "WAITED EACH")
+	t := newTable(p.stdout, "MONTH", map[string]string{"user": "PERSON", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "WAITED EACH", "DISK")
 	for _, r := range answer.Rows {
 		t.row(append([]string{r.Month, cmp.Or(r.User, r.Project)}, usageCells(r.UsageSum)...)...)
 	}
@@ -89,7 +89,7 @@ func usageCells(u api.UsageSum) []string {
 	if u.Starts > 0 {
 		waited = span(time.Duration(float64(u.WaitedSeconds) / float64(u.Starts) * float64(time.Second)))
 	}
-	return []string{strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), hours(u.GPUSeconds), idleHours(u), waited}
+	return []string{strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), hours(u.GPUSeconds), idleHours(u), waited, size(u.DiskBytes)}
 }
 
 // failures counts the attempts that ended by a fault of their own.
@@ -118,14 +118,14 @@ func idleHours(u api.UsageSum) string {
 // usageCSV prints one row for each row of the answer, with seconds as numbers.
 func (p *program) usageCSV(answer api.UsageAnswer) error {
 	out := newSheet(p.stdout)
-	out.row("month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds")
+	out.row("month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")
 	for _, r := range answer.Rows {
 		idle := ""
 		if r.IdleGPUSeconds != nil {
 			idle = plainNumber(*r.IdleGPUSeconds)
 		}
 		out.row(r.Month, asText(r.User), asText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
-			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle)
+			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10))
 	}
 	return out.flush()
 }

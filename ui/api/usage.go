@@ -16,6 +16,8 @@ type UsageSum struct {
 	IdleGPUSeconds     *Number `json:"idle_gpu_seconds"`
 	// Ended counts the attempts that have ended, by their class.
 	Ended map[fsm.Class]int `json:"ended"`
+	// DiskBytes is how much the files of the attempts that started in this time take now, without copies on other machines.
+	DiskBytes uint64 `json:"disk_bytes"`
 }
 
 // UsageRow is the usage of one month: of a person, of a project, or of a person in a project. What is summed up over is empty.

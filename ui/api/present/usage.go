@@ -79,10 +79,7 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 	type key struct{ month, user, project string }
 	months := map[fsm.Day]string{}
 	sums, total := map[key]fsm.Used{}, fsm.Used{}
-	v.Usage(q.from, now, func(k fsm.UsageKey, u fsm.Used) {
-		if k.Day > q.until {
-			return
-		}
+	rowOf := func(k fsm.UsageKey) key {
 		month, known := months[k.Day]
 		if !known {
 			month = k.Day.Begin().Format(monthLayout)
@@ -95,10 +92,28 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 		if q.perProject {
 			of.project = k.Project
 		}
+		return of
+	}
+	v.Usage(q.from, now, func(k fsm.UsageKey, u fsm.Used) {
+		if k.Day > q.until {
+			return
+		}
+		of := rowOf(k)
 		sum := sums[of]
 		sum.Add(u)
 		sums[of] = sum
 		total.Add(u)
+	})
+	disk := map[key]uint64{}
+	v.DiskUsage(func(k fsm.UsageKey, bytes uint64) {
+		if k.Day < q.from || k.Day > q.until {
+			return
+		}
+		of := rowOf(k)
+		disk[of] += bytes
+		if _, has := sums[of]; !has { // imported runs have files and no other usage
+			sums[of] = fsm.Used{}
+		}
 	})
 	out := api.UsageAnswer{Until: q.until.Begin().Format(time.DateOnly), Rows: make([]api.UsageRow, 0, len(sums)), Total: UsageSum(total)}
 	if q.from > 0 {
@@ -108,7 +123,10 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 		return cmp.Or(strings.Compare(b.month, a.month), cmp.Compare(sums[b].GPUTime, sums[a].GPUTime), strings.Compare(a.user, b.user), strings.Compare(a.project, b.project))
 	})
 	for _, k := range keys {
-		out.Rows = append(out.Rows, api.UsageRow{Month: k.month, User: k.user, Project: k.project, UsageSum: UsageSum(sums[k])})
+		row := api.UsageRow{Month: k.month, User: k.user, Project: k.project, UsageSum: UsageSum(sums[k])}
+		row.DiskBytes = disk[k]
+		out.Total.DiskBytes += disk[k]
+		out.Rows = append(out.Rows, row)
 	}
 	return out
 }

@@ -152,3 +152,27 @@ func TestUsageIsNoEvent(t *testing.T) {
 		t.Error("nothing has grown, so this test shows nothing")
 	}
 }
+
+func TestUsageHasDiskSpace(t *testing.T) {
+	l := newLab(t)
+	l.ahead = 40 * 24 * time.Hour
+	for i, after := range []time.Duration{0, l.ahead} {
+		id := l.later("ana", after, &fsm.Submit{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
+		token := l.start(id)
+		l.finish(token, fsm.ClassCompleted, 0)
+		l.apply(&fsm.ReportSizes{Node: nodeA, Runs: []fsm.RunSize{{Token: token, Bytes: 100 << i}}})
+	}
+	usage := func(query string) api.UsageAnswer {
+		return decoded[api.UsageAnswer](t, l.ask("GET", "/api/usage"+query, tokenViewer, ""))
+	}
+	if all := usage(""); len(all.Rows) != 2 || all.Rows[0].DiskBytes != 200 || all.Rows[1].DiskBytes != 100 || all.Total.DiskBytes != 300 {
+		t.Errorf("all months: %+v", all)
+	}
+	if late, early := usage("?since=5d").Total.DiskBytes, usage("?until=5d").Total.DiskBytes; late != 200 || early != 100 {
+		t.Errorf("%d bytes of late, %d before", late, early)
+	}
+	l.apply(&fsm.DeleteFiles{Experiments: []uint64{2}})
+	if left := usage("").Total.DiskBytes; left != 100 {
+		t.Errorf("%d bytes after a deletion", left)
+	}
+}

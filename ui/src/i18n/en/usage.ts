@@ -13,6 +13,8 @@ export const usage = {
   "usage.unknown": "unknown",
   "usage.unknown.what": "Nobody has measured the load of these GPUs",
   "usage.waited": "Average wait",
+  "usage.disk": "Disk",
+  "usage.disk.what": "What the files of the runs that started in this month take now",
   "usage.run": "{hours} GPU hours",
   "usage.run.idle": "{hours} GPU hours, {idle} of them idle",
   "usage.csv": "Save all months (CSV)",

@@ -15,6 +15,8 @@ export const usage = {
   "usage.unknown": "알 수 없음",
   "usage.unknown.what": "이 GPU의 부하는 측정되지 않았습니다",
   "usage.waited": "평균 대기",
+  "usage.disk": "디스크",
+  "usage.disk.what": "이 달에 시작한 실행의 파일이 지금 차지하는 용량",
   "usage.run": "{hours} GPU 시간",
   "usage.run.idle": "{hours} GPU 시간, 그중 {idle} 시간은 유휴",
   "usage.csv": "모든 달 저장 (CSV)",

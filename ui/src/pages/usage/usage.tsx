@@ -4,7 +4,7 @@ import type { UsageAnswer, UsageRow } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { csv, save } from "../../charts/save";
 import { language, t } from "../../i18n/i18n";
-import { duration, hours, number } from "../../lib/format";
+import { bytes, duration, hours, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { anew, me } from "../../live/live";
@@ -65,12 +65,13 @@ function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
       <td class="more"><meter min={0} max={1} value={r.gpu_seconds! / (total.gpu_seconds || 1)} aria-label={t("usage.share")} /></td>
       <td class="end" title={t(idleKnown(r) ? "usage.idle.what" : "usage.unknown.what")}>{r.gpu_seconds === 0 ? "–" : idleKnown(r) ? hours(r.idle_gpu_seconds!) : <span class="muted">{t("usage.unknown")}</span>}</td>
       <td class="end">{r.starts ? duration(r.waited_seconds! / r.starts, 1) : "–"}</td>
+      <td class="end" title={t("usage.disk.what")}>{bytes(r.disk_bytes)}</td>
     </>
   );
   return (
     <div class="scrolls" tabIndex={0} role="region" aria-label={t("usage")}>
       <table>
-        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th><th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th></tr></thead>
+        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th><th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th><th class="end">{t("usage.disk")}</th></tr></thead>
         <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row"><a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a></th>{line(r)}</tr>)}</tbody>
         {rows.length > 1 && <tfoot><tr><th scope="row">{t("all")}</th>{line(total)}</tr></tfoot>}
       </table>
@@ -86,6 +87,7 @@ function sums(rows: readonly UsageRow[], by: By): UsageRow[] {
     found.set(r[by], !sum ? r : {
       ...sum,
       runs: sum.runs + r.runs,
+      disk_bytes: sum.disk_bytes + r.disk_bytes,
       starts: sum.starts + r.starts,
       waited_seconds: sum.waited_seconds! + r.waited_seconds!,
       gpu_seconds: sum.gpu_seconds! + r.gpu_seconds!,
@@ -112,6 +114,6 @@ function monthName(month: string): string {
 }
 
 function saveUsage(rows: readonly UsageRow[]): void {
-  const head = ["month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds"];
-  save("usage.csv", new Blob(["\ufeff", csv([head, ...rows.map((r) => [r.month, r.user, r.project, r.runs, r.starts, failures(r), r.waited_seconds, r.gpu_seconds, r.measured_gpu_seconds, r.idle_gpu_seconds])])], { type: "text/csv" }));
+  const head = ["month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes"];
+  save("usage.csv", new Blob(["\ufeff", csv([head, ...rows.map((r) => [r.month, r.user, r.project, r.runs, r.starts, failures(r), r.waited_seconds, r.gpu_seconds, r.measured_gpu_seconds, r.idle_gpu_seconds, r.disk_bytes])])], { type: "text/csv" }));
 }
