@@ -189,6 +189,10 @@ type Project struct {
 	KeepDefault string `json:"keep_default"`
 	// Expiring is what goes next; null for nothing.
 	Expiring *Expiring `json:"expiring"`
+	// Private, Readers and Owner are as in Readers.
+	Private bool     `json:"private"`
+	Readers []string `json:"readers"`
+	Owner   string   `json:"owner"`
 }
 
 // Reindexed is what a node found in the files of the runs that it has.

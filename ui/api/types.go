@@ -19,6 +19,8 @@ type Experiment struct {
 	User     string       `json:"user"`
 	Status   fsm.Status   `json:"status"`
 	Priority fsm.Priority `json:"priority"`
+	// Hidden says that it is in a private project which the caller does not read: Name and Project are placeholders, and its content is empty.
+	Hidden bool `json:"hidden"`
 	// Reason says in one sentence why it waits, also while it is frozen in the middle of a run; empty when it does not.
 	Reason string `json:"reason"`
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.

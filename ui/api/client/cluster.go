@@ -150,6 +150,11 @@ func (c *Client) PatchProject(ctx context.Context, name string, p api.ProjectPat
 	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/" + url.PathEscape(name), body: p})
 }
 
+// PatchReaders changes who reads a project.
+func (c *Client) PatchReaders(ctx context.Context, p api.ReadersPatch) (api.Readers, error) {
+	return answer[api.Readers](ctx, c, call{method: http.MethodPatch, path: "/api/readers", body: p})
+}
+
 // PatchKeep changes how long files are kept where a project does not say it.
 func (c *Client) PatchKeep(ctx context.Context, p api.KeepPatch) (api.KeepAnswer, error) {
 	return answer[api.KeepAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/projects", body: p})

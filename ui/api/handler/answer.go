@@ -165,6 +165,9 @@ func assistantOf(r *http.Request) string {
 
 // Propose commits an entry, and answers a refusal as an error.
 func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm.Result, error) {
+	if err := mayPropose(s.View(r), e.Command); err != nil {
+		return fsm.Result{}, err
+	}
 	e.Experiment, e.Assistant = CallerOf(r).Experiment, assistantOf(r)
 	res, err := s.Cluster.Propose(r.Context(), e)
 	if err != nil {

@@ -28,13 +28,11 @@ func ExperimentOf(view fsm.View, r *http.Request) (*fsm.Experiment, error) {
 	return ExperimentNumbered(view, PathValue(r, "id"))
 }
 
-// ExperimentNumbered gives the experiment with a number that somebody wrote.
+// ExperimentNumbered gives the experiment with a number that somebody wrote, if it is Readable.
 func ExperimentNumbered(view fsm.View, word string) (*fsm.Experiment, error) {
 	id, err := strconv.ParseUint(word, 10, 64)
-	if err == nil {
-		if e := view.Experiment(id); e != nil {
-			return e, nil
-		}
+	if err == nil && view.Experiment(id) != nil {
+		return Readable(view, id)
 	}
 	return nil, NoExperiment(message.Clip(word, 20))
 }

@@ -110,7 +110,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	out := UpstreamList{Jobs: []api.UpstreamJob{}}
 	for e := range presenter.View.Newest() {
 		if p := v.Get("project"); p != "" && e.Project != p {
@@ -182,7 +182,7 @@ func (u *UpstreamStats) times(v fsm.View, now time.Time) {
 // Cancel answers POST /api/queue/experiment/{uid}/cancel.
 func (s *Handlers) Cancel(w http.ResponseWriter, r *http.Request) error {
 	// Its scripts send this without a body, or with one that means nothing.
-	e, err := handler.ExperimentNumbered(s.Cluster.State().View(), handler.PathValue(r, "uid"))
+	e, err := handler.ExperimentNumbered(s.View(r), handler.PathValue(r, "uid"))
 	if err != nil {
 		return err
 	}

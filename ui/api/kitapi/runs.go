@@ -81,10 +81,10 @@ func valuesOf(r *fsm.Results, which func(*fsm.Metric) fsm.Real) map[string]any {
 // Project answers GET /api/projects/{name}/experiments.
 func (s *Handlers) Project(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	out := UpstreamProject{Project: name}
 	for e := range presenter.View.Newest() {
-		if e.Project != name {
+		if e.Hidden || e.Project != name {
 			continue
 		}
 		out.Count++
@@ -158,7 +158,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	a := runNamed(presenter, project, run)
 	if a == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.kit_run_not_found", "project", message.Clip(project, 100), "run", message.Clip(run, 100)), message.New("api.kit_list_runs"))
@@ -178,7 +178,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 // runNamed gives the newest attempt of the newest experiment of a name, or of a number.
 func runNamed(presenter *present.Presenter, project, run string) *fsm.Attempt {
 	for e := range presenter.View.Newest() {
-		if e.Project == project && (presenter.Name(e) == run || strconv.FormatUint(e.ID, 10) == run) {
+		if !e.Hidden && e.Project == project && (presenter.Name(e) == run || strconv.FormatUint(e.ID, 10) == run) {
 			if a := presenter.View.Attempt(e.Token); a != nil {
 				return a
 			}

@@ -38,7 +38,7 @@ type asked struct {
 }
 
 func (s *Handlers) asked(r *http.Request) (asked, error) {
-	q := asked{presenter: present.New(s.Cluster.State().View())}
+	q := asked{presenter: present.New(s.View(r))}
 	var err error
 	if q.e, err = handler.ExperimentOf(q.presenter.View, r); err != nil {
 		return q, err

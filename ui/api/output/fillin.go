@@ -9,16 +9,16 @@ import (
 )
 
 // FillIn fills in what the replicated state does not have: why those wait that wait, and how far those are that run.
-func (s *Handlers) FillIn(ctx context.Context, shown []api.Experiment) {
-	s.reasons(ctx, shown)
+func (s *Handlers) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment) {
+	s.reasons(ctx, v, shown)
 	s.progress(ctx, shown)
 }
 
 // reasons fills in why the waiting ones wait.
-func (s *Handlers) reasons(ctx context.Context, shown []api.Experiment) {
+func (s *Handlers) reasons(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	var ids []uint64
 	for _, x := range shown {
-		if x.Status == fsm.Pending {
+		if x.Status == fsm.Pending && !x.Hidden {
 			ids = append(ids, x.ID)
 		}
 	}
@@ -28,13 +28,13 @@ func (s *Handlers) reasons(ctx context.Context, shown []api.Experiment) {
 	why := s.Waiting.Reasons(ctx, ids)
 	for i := range shown {
 		x := &shown[i]
-		if x.Status != fsm.Pending {
+		if x.Status != fsm.Pending || x.Hidden {
 			continue
 		}
 		reason, planned := why[x.ID]
 		if !planned {
 			reason = present.NotPlanned()
 		}
-		x.Reason = x.Codes.Say("reason", reason)
+		x.Reason = x.Codes.Say("reason", v.Redact(reason))
 	}
 }

@@ -37,7 +37,7 @@ type liveLogs struct {
 // followLogs tells output as it is written, goes on with the next attempt when there is one, and ends with an "end" event.
 func (s *Handlers) followLogs(w http.ResponseWriter, r *http.Request, id uint64, q logQuery) error {
 	l := &liveLogs{s: s, r: r, id: id, only: q.attempt > 0, rank: q.rank, attempt: q.attempt, from: q.from, checked: time.Now()}
-	e := s.Cluster.State().View().Experiment(id)
+	e := s.View(r).Experiment(id)
 	if l.attempt == 0 {
 		l.attempt = e.Attempts
 	}
@@ -79,7 +79,7 @@ func (l *liveLogs) resume(last string, q logQuery) error {
 }
 
 func (l *liveLogs) current() *fsm.Attempt {
-	view := l.s.Cluster.State().View()
+	view := l.s.View(l.r)
 	e := view.Experiment(l.id)
 	if e == nil || l.attempt == 0 {
 		return nil
@@ -172,6 +172,9 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 
 // tell sends a piece of output. Text is not cut within a character, unless that is all there is.
 func (l *liveLogs) tell(attempt int, c runs.Chunk) error {
+	if _, err := handler.Readable(l.s.View(l.r), l.id); err != nil { // the piece may have been long in coming
+		return err
+	}
 	data := c.Data
 	if !c.Ended || c.Next < c.Size {
 		if whole := wholeRunes(data); whole > 0 {
@@ -205,7 +208,7 @@ func (l *liveLogs) awaitNext(ctx context.Context) (ended bool, err error) {
 	state := l.s.Cluster.State()
 	for {
 		changed := state.Changed()
-		view := state.View()
+		view := l.s.View(l.r)
 		e := view.Experiment(l.id)
 		a := attemptOf(view, e, l.attempt)
 		switch {
@@ -246,8 +249,8 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 	if e.Status != fsm.Pending && e.Status != fsm.Held {
 		return nil
 	}
-	shown := []api.Experiment{present.New(l.s.Cluster.State().View()).Experiment(e)}
-	l.s.reasons(ctx, shown)
+	shown := []api.Experiment{present.New(l.s.View(l.r)).Experiment(e)}
+	l.s.reasons(ctx, l.s.View(l.r), shown)
 	if shown[0].Reason == l.waits {
 		return nil
 	}
@@ -286,12 +289,15 @@ func (l *liveLogs) pause(ctx context.Context, d time.Duration) error {
 	return backoff.Sleep(ctx, d)
 }
 
-// check keeps the connection alive and ends it when its token was revoked.
+// check keeps the connection alive and ends it when its token was revoked or the run was hidden from its reader.
 func (l *liveLogs) check() error {
 	if time.Since(l.checked) >= handler.RecheckTime {
 		l.checked = time.Now()
 		if !l.s.StillSignedIn(l.r) {
 			return handler.ErrSignedOut
+		}
+		if _, err := handler.Readable(l.s.View(l.r), l.id); err != nil {
+			return err
 		}
 	}
 	return l.out.KeepAlive()

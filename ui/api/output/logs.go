@@ -92,7 +92,7 @@ func (s *Handlers) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.At
 	if err != nil {
 		return q, nil, nil, err
 	}
-	view := s.Cluster.State().View()
+	view := s.View(r)
 	e, err := handler.ExperimentOf(view, r)
 	if err != nil {
 		return q, nil, nil, err
@@ -164,7 +164,7 @@ func (s *Handlers) logSize(ctx context.Context, a *fsm.Attempt) (size int64, inc
 }
 
 func (s *Handlers) logError(r *http.Request, a *fsm.Attempt, err error) error {
-	node := present.New(s.Cluster.State().View()).NodeName(a.Node)
+	node := present.New(s.View(r)).NodeName(a.Node)
 	if errors.Is(err, fs.ErrNotExist) && a.FilesDeleted {
 		return api.NewError(http.StatusNotFound, s.deleted(a))
 	}

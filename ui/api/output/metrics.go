@@ -72,7 +72,7 @@ func (s *Handlers) curves(ctx context.Context, v fsm.View, m *api.Metrics, q cur
 
 // Compare answers for several experiments at once. One whose machine does not answer costs only itself.
 func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	q, err := parseMetrics(r.URL.Query())
 	if err != nil {
 		return err
@@ -81,14 +81,16 @@ func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	for _, id := range ids {
+		if _, err := handler.Readable(presenter.View, id); err != nil {
+			return err
+		}
+	}
 	out := api.Comparison{Runs: make([]api.Metrics, len(ids))}
 	var g sync.WaitGroup
 	slots := make(chan struct{}, comparedAtOnce)
 	for i, id := range ids {
 		e := presenter.View.Experiment(id)
-		if e == nil {
-			return handler.NoExperiment(id)
-		}
 		m := &out.Runs[i]
 		*m = api.Metrics{Experiment: id, Series: []api.MetricSeries{}}
 		a := presenter.View.Attempt(e.Token)
@@ -149,7 +151,7 @@ func parseMetrics(v url.Values) (curves.MetricsRequest, error) {
 func (s *Handlers) progress(ctx context.Context, list []api.Experiment) {
 	var ids []uint64
 	for _, e := range list {
-		if e.Status == fsm.Running {
+		if e.Status == fsm.Running && !e.Hidden {
 			ids = append(ids, e.ID)
 		}
 	}
@@ -158,7 +160,7 @@ func (s *Handlers) progress(ctx context.Context, list []api.Experiment) {
 	}
 	known := s.Charts.Progress(ctx, ids)
 	for i := range list {
-		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running {
+		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
 			list[i].Progress = &p
 		}
 	}

@@ -110,7 +110,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		Params: api.Params(b.Spec.Params(e.Ordinal)), Nodes: []string{}, GPUs: []string{}, Attempt: e.Attempts,
 		ExitCode: e.ExitCode, Class: e.Class, Message: s.text(e.Message), Cancelling: e.Cancelling, Tags: api.NonNil(e.Tags),
 		CreatedAt: e.CreatedAt, StartedAt: api.TimeOrNull(e.StartedAt), EndedAt: api.TimeOrNull(e.EndedAt), Index: e.ModifyIndex,
-		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes,
+		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes, Hidden: e.Hidden,
 	}
 	x.GPUSeconds, x.IdleGPUSeconds, x.WaitedSeconds = s.used(e)
 	x.Codes.Set("message", e.Message)
@@ -131,7 +131,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if b.Count > 1 {
 		x.Sweep = &b.ID
 	}
-	if e.Status == fsm.Held {
+	if e.Status == fsm.Held || e.Status == fsm.Pending && e.Hidden {
 		x.Reason = x.Message
 		x.Codes.Set("reason", e.Message)
 	}

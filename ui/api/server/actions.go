@@ -69,7 +69,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) change(w http.ResponseWriter, r *http.Request, b api.BulkRequest, ids []uint64) error {
 	c, err := s.command(b, ids)
 	if err == nil {
-		err = withinRights(s.Cluster.State().View(), r, c)
+		err = withinRights(s.View(r), r, c)
 	}
 	if err != nil {
 		return err
@@ -86,10 +86,10 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, b api.BulkReques
 	if err != nil {
 		return err
 	}
-	if e := s.Cluster.State().View().Experiment(ids[0]); c.Kind() == "annotate" && len(ids) == 1 && e != nil {
+	if e := s.View(r).Experiment(ids[0]); c.Kind() == "annotate" && len(ids) == 1 && e != nil {
 		setEditTag(w, e)
 	}
-	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: unchanged(s.Cluster.State().View(), ids, res.Experiments)}
+	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: unchanged(s.View(r), ids, res.Experiments)}
 	changed.Message = changed.Codes.Say("message", res.Message)
 	if c.Kind() != "move" {
 		return handler.Answer(w, http.StatusOK, changed)
@@ -200,7 +200,7 @@ func annotate(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 // selected gives the numbers a bulk request means; the caller must be allowed to change each that is named one by one,
 // and a selection finds only what the caller may change.
 func (s *Server) selected(r *http.Request, b api.BulkRequest) ([]uint64, error) {
-	view, who := s.Cluster.State().View(), handler.CallerOf(r)
+	view, who := s.View(r), handler.CallerOf(r)
 	if len(b.IDs) > 0 == (b.Select != nil) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.ids_or_select"))
 	}

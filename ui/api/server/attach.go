@@ -24,7 +24,7 @@ type Attachments interface {
 }
 
 func (s *Server) terminal(w http.ResponseWriter, r *http.Request) error {
-	v := s.Cluster.State().View()
+	v := s.View(r)
 	if e, err := handler.ExperimentOf(v, r); err == nil && !v.Spec(e).Interactive {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.not_interactive", "experiment", e.ID), message.New("api.not_interactive_hint", "experiment", e.ID))
 	}
@@ -53,7 +53,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, lead func(r *htt
 	if r.Header.Get("Authorization") == "" {
 		return api.NewError(http.StatusForbidden, message.New("api.attach_needs_token"), message.New("api.attach_by_command"))
 	}
-	e, err := handler.ExperimentOf(s.Cluster.State().View(), r)
+	e, err := handler.ExperimentOf(s.View(r), r)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, lead func(r *htt
 	defer watch.Wait()
 	defer cancel()
 	if err := lead(r.WithContext(ctx), e, a); err != nil {
-		return s.NotNow(r, err, message.New("api.attach_unreachable", "node", present.New(s.Cluster.State().View()).NodeName(a.Node)))
+		return s.NotNow(r, err, message.New("api.attach_unreachable", "node", present.New(s.View(r)).NodeName(a.Node)))
 	}
 	return nil
 }

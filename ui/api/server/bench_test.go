@@ -35,6 +35,7 @@ func BenchmarkQueue(b *testing.B) {
 	}
 	for i, id := range apply(&fsm.Submit{Spec: fsm.Spec{Project: "p", Name: "vit_{{optimizer.lr}}", Device: fsm.Device{Kind: fsm.DeviceCPU}, Axes: []fsm.Axis{axis}}}).Experiments {
 		token := apply(&fsm.Assign{Experiment: id, Node: nodeA}).Token
+		apply(&fsm.Start{Token: token, Node: nodeA, BootID: "boot"})
 		r := fsm.Results{Epoch: 10, Epochs: 10, Fraction: 1}
 		for _, name := range []string{"loss", "acc", "val_loss", "val_acc", "lr"} {
 			r.Metrics = append(r.Metrics, fsm.Metric{Name: name, Last: fsm.Real(i*7919%runs) / runs, Max: 1})
@@ -46,16 +47,24 @@ func BenchmarkQueue(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	b.Run("GPU hours alone", func(b *testing.B) { // their share of "all"
+		v, now := state.View(), time.Now()
+		for b.Loop() {
+			for e := range v.Experiments() {
+				v.UsedBy(e, now)
+			}
+		}
+	})
 	type ask struct{ name, query string }
 	asks := []ask{
-		{"all", "limit=10000"}, {"page by metric", "limit=200&sort=-metrics.val_acc"},
+		{"all", "limit=10000"}, {"page", "limit=200"}, {"page by metric", "limit=200&sort=-metrics.val_acc"},
 		{"search", "text=val_acc%3E0.5+lr%3C100"}, {"word", "text=vit"}, {"search and sort all", "limit=10000&text=val_acc%3E0.1+user:ana&sort=metrics.loss"},
 	}
 	for _, word := range present.SortWords() { // the columns of the page
 		word = strings.NewReplacer("NAME", "val_acc", "KEY", "lr").Replace(word)
 		asks = append(asks, ask{"all by " + word, "limit=10000&sort=" + word})
 	}
-	for _, c := range asks {
+	measure := func(c ask) {
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				w := httptest.NewRecorder()
@@ -66,4 +75,10 @@ func BenchmarkQueue(b *testing.B) {
 			}
 		})
 	}
+	for _, c := range asks {
+		measure(c)
+	}
+	apply(&fsm.SetReaders{Project: "p"})
+	measure(ask{"all hidden", "limit=10000"})
+	measure(ask{"page hidden", "limit=200"})
 }

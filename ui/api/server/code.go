@@ -70,6 +70,12 @@ func (s *Server) code(w http.ResponseWriter, r *http.Request) error {
 	if out.Digest, err = s.o.Code.Keep(r.Context(), c); err != nil {
 		return err
 	}
+	if s.View(r).HidesCode(out.Digest) { // a private project has the same tree; the owner gives this one another digest
+		c.Owner = handler.CallerOf(r).User
+		if out.Digest, err = s.o.Code.Keep(r.Context(), c); err != nil {
+			return err
+		}
+	}
 	s.Log.InfoContext(r.Context(), "code was shipped", "user", handler.CallerOf(r).User, "digest", out.Digest, "files", len(c.Files))
 	return handler.Answer(w, http.StatusOK, out)
 }
@@ -135,10 +141,10 @@ func (s *Server) snapshot(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, c)
 }
 
-// snapshotOf finds the code that a request or an experiment names.
-func (s *Server) snapshotOf(ctx context.Context, digest string) (*api.CodeSnapshot, error) {
-	c, err := s.o.Code.Snapshot(ctx, digest)
-	if errors.Is(err, fs.ErrNotExist) {
+// snapshotOf finds the code that a request or an experiment names. Knowing its digest is not enough for that of a private project.
+func (s *Server) snapshotOf(r *http.Request, digest string) (*api.CodeSnapshot, error) {
+	c, err := s.o.Code.Snapshot(r.Context(), digest)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest) {
 		return nil, api.NewError(http.StatusNotFound, message.New("api.code_not_found", "digest", message.Clip(digest, 64)), message.New("api.code_ship_it"))
 	}
 	return c, err

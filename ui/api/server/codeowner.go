@@ -52,7 +52,7 @@ func (s *Server) codeFile(ctx context.Context, digest, name string) ([]byte, err
 
 // codeFor gives the part of shipped code that a caller may read: without files that hold somebody else's credentials, whose names it gives.
 func (s *Server) codeFor(r *http.Request, digest string) (c *api.CodeSnapshot, left []string, err error) {
-	whole, err := s.snapshotOf(r.Context(), digest)
+	whole, err := s.snapshotOf(r, digest)
 	if err != nil || handler.CallerOf(r).Role.Allows(fsm.Admin) {
 		return whole, nil, err
 	}

@@ -27,15 +27,14 @@ import (
 
 // diff says what two experiments have differently. What cannot be reached is named; it does not keep the rest back.
 func (s *Server) diff(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	a, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
 	}
-	other, err := strconv.ParseUint(mux.Vars(r)["other"], 10, 64)
-	b := presenter.View.Experiment(other)
-	if err != nil || b == nil {
-		return handler.NoExperiment(message.Clip(mux.Vars(r)["other"], 30))
+	b, err := handler.ExperimentNumbered(presenter.View, mux.Vars(r)["other"])
+	if err != nil {
+		return err
 	}
 	out := api.Diff{A: a.ID, B: b.ID}
 	if out.Config, err = presenter.ConfigDiff(a, b); err != nil {
@@ -214,12 +213,12 @@ func (s *Server) differences(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	flat := make([][]fsm.Param, len(ids))
 	for i, id := range ids {
-		e := presenter.View.Experiment(id)
-		if e == nil {
-			return handler.NoExperiment(id)
+		e, err := handler.Readable(presenter.View, id)
+		if err != nil {
+			return err
 		}
 		if flat[i], err = present.Settings(presenter.Spec(e), e.Ordinal); err != nil {
 			return err

@@ -72,11 +72,11 @@ func (s *Server) editForOlder(c *fsm.Annotate) error {
 }
 
 // editProjectForOlder is the same for a project.
-func (s *Server) editProjectForOlder(c *fsm.SetProject) error {
-	if s.Cluster.State().View().Version() >= fsm.VersionOfEdits {
+func (s *Server) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
+	if s.View(r).Version() >= fsm.VersionOfEdits {
 		return nil
 	}
-	p := s.saidOf(c.Name)
+	p := s.saidOf(r, c.Name)
 	if c.Seen != "" && c.Seen != p.EditTag() {
 		return changedMeanwhile()
 	}
@@ -98,8 +98,8 @@ func retagged(set *[]string, had, add, remove []string) *[]string {
 }
 
 // saidOf gives what people have said of a project, an empty one if nobody has said anything.
-func (s *Server) saidOf(project string) *fsm.Project {
-	if p := s.Cluster.State().View().Project(project); p != nil {
+func (s *Server) saidOf(r *http.Request, project string) *fsm.Project {
+	if p := s.View(r).Project(project); p != nil {
 		return p
 	}
 	return &fsm.Project{Name: project}

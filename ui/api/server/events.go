@@ -81,7 +81,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 		return err
 	}
 	// First the order of the queue: what the rest says of places may be a moment old.
-	if err := x.queue(state.View()); err != nil {
+	if err := x.queue(x.s.View(x.r)); err != nil {
 		return err
 	}
 	if err := x.living(ctx); err != nil {
@@ -89,7 +89,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 	}
 	for {
 		changed := state.Changed() // taken before the view, or a change between the two is missed
-		if err := x.experiments(ctx, state.View()); err != nil {
+		if err := x.experiments(ctx, x.s.View(x.r)); err != nil {
 			return err
 		}
 		select {
@@ -157,7 +157,7 @@ func (x *watcher) experiments(ctx context.Context, view fsm.View) error {
 			some = append(some, presenter.Experiment(e))
 		}
 		changed = changed[n:]
-		x.s.output.FillIn(ctx, some)
+		x.s.output.FillIn(ctx, view, some)
 		x.s.still(ctx, view, some)
 		if err := x.out.Send(id(len(changed) == 0), api.TopicExperiment, api.ExperimentsEvent{Experiments: some}); err != nil {
 			return err
@@ -207,6 +207,7 @@ func (x *watcher) machines(ctx context.Context) error {
 // health tells how machines are of which something has changed.
 func (x *watcher) health(ctx context.Context) error {
 	for _, d := range x.s.devices.get(ctx) {
+		d = redactDevice(x.s.View(x.r), d)
 		plain := d
 		plain.LastHeard = nil // it grows by itself
 		changed, err := differs(plain, x.devices[d.ID])
@@ -265,7 +266,7 @@ func (s *Server) living(ctx context.Context) []api.Experiment {
 	for _, e := range queue[:min(len(queue), followed)] {
 		shown = append(shown, presenter.Experiment(e))
 	}
-	s.output.FillIn(ctx, shown)
+	s.output.FillIn(ctx, view, shown)
 	s.still(ctx, view, shown)
 	return shown
 }
@@ -281,7 +282,15 @@ func (x *watcher) living(ctx context.Context) error {
 	shown := x.s.alive.get(ctx)
 	told := make(map[uint64][32]byte, len(shown))
 	var some []api.Experiment
-	for _, e := range shown {
+	presenter := present.New(x.s.View(x.r))
+	for _, e := range shown { // made once for all readers, with nothing hidden
+		if v := presenter.View; v.Hides(e.ID) {
+			hidden := []api.Experiment{presenter.Experiment(v.Experiment(e.ID))}
+			x.s.still(ctx, v, hidden)
+			e = hidden[0]
+		} else {
+			redactText(v, &e.Codes, "reason", &e.Reason)
+		}
 		if e.Index > x.sent || !x.wants.about(e.Project, e.User) {
 			continue // the first: its own event comes before
 		}

@@ -28,7 +28,7 @@ func (s *Server) deleteFiles(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	view := s.Cluster.State().View()
+	view := s.View(r)
 	if q.Select != nil { // nobody means by "all of this project" what runs, or has no files any more
 		ids = slices.DeleteFunc(ids, func(id uint64) bool { return !view.Experiment(id).HasFiles() })
 		if len(ids) == 0 {
@@ -79,7 +79,7 @@ func (s *Server) patchKeep(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.Commit(w, r, &fsm.SetKeep{Keep: keep}); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, api.KeepAnswer{Keep: present.KeepWords(s.Cluster.State().View().DefaultKeep())})
+	return handler.Answer(w, http.StatusOK, api.KeepAnswer{Keep: present.KeepWords(s.View(r).DefaultKeep())})
 }
 
 // keepOf reads the keep time that a project is to have. Others' files go by it, so only administrators change it where others have runs.
@@ -92,7 +92,7 @@ func (s *Server) keepOf(r *http.Request, project string, text *string) (*fsm.Kee
 		return nil, api.NewError(http.StatusUnprocessableEntity, message.Of(err))
 	}
 	who := handler.CallerOf(r)
-	for e := range s.Cluster.State().View().Experiments() {
+	for e := range s.View(r).Experiments() {
 		if e.Project == project && handler.MayChange(who, e) != nil {
 			return nil, api.NewError(http.StatusForbidden, message.New("api.keep_for_others", "project", project, "user", e.User), message.New("api.keep_by_tag"))
 		}

@@ -14,7 +14,7 @@ import (
 
 // fillIn puts real values in place of the placeholders that a copied config has, for whoever may use them.
 func (s *Server) fillIn(r *http.Request, q *spec.Request) error {
-	view, caller := s.Cluster.State().View(), handler.CallerOf(r)
+	view, caller := s.View(r), handler.CallerOf(r)
 	err := spec.FillIn(q, func(submission uint64) (*fsm.Spec, bool) {
 		b := view.Batch(submission)
 		if b == nil {

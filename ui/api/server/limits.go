@@ -13,13 +13,13 @@ import (
 )
 
 // limits lists the limit for everyone, those of all people, and those of the projects that have any.
-func (s *Server) limits(w http.ResponseWriter, _ *http.Request) error {
-	return handler.Answer(w, http.StatusOK, api.LimitsAnswer{Limits: s.limitTable(func(fsm.Subject) bool { return true })})
+func (s *Server) limits(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, api.LimitsAnswer{Limits: s.limitTable(r, func(fsm.Subject) bool { return true })})
 }
 
 // limitTable gives the rows of some people and projects, with what they use now.
-func (s *Server) limitTable(wanted func(fsm.Subject) bool) []api.Limit {
-	v := s.Cluster.State().View()
+func (s *Server) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []api.Limit {
+	v := s.View(r)
 	used, waiting, roles := v.GPUsInUse(), v.WaitingNow(), s.roles(v)
 	subjects := map[fsm.Subject]bool{{}: true}
 	for l := range v.Limits() {
@@ -37,7 +37,7 @@ func (s *Server) limitTable(wanted func(fsm.Subject) bool) []api.Limit {
 	}
 	rows := []api.Limit{}
 	for subject := range subjects {
-		if !wanted(subject) {
+		if !wanted(subject) || v.HidesProject(subject.Project) {
 			continue
 		}
 		row := limitRow(v, subject)
@@ -106,7 +106,7 @@ func (s *Server) patchLimit(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.Commit(w, r, c); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, s.limitTable(func(of fsm.Subject) bool { return of == subject })[0])
+	return handler.Answer(w, http.StatusOK, s.limitTable(r, func(of fsm.Subject) bool { return of == subject })[0])
 }
 
 func (s *Server) removeLimit(w http.ResponseWriter, r *http.Request) error {

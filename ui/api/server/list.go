@@ -19,25 +19,25 @@ func (s *Server) queue(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	out, err := presenter.Queue(q)
 	if err != nil {
 		return err
 	}
-	s.output.FillIn(r.Context(), out.Experiments)
+	s.output.FillIn(r.Context(), presenter.View, out.Experiments)
 	s.still(r.Context(), presenter.View, out.Experiments)
 	return answerQueue(w, out)
 }
 
 func (s *Server) get(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
 	}
 	d := presenter.Detail(e)
 	shown := []api.Experiment{d.Experiment}
-	s.output.FillIn(r.Context(), shown)
+	s.output.FillIn(r.Context(), presenter.View, shown)
 	s.still(r.Context(), presenter.View, shown)
 	d.Experiment = shown[0]
 	if n := len(d.Attempts); d.Status == fsm.Running && d.Reason != "" && n > 0 {
@@ -50,7 +50,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) why(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
@@ -62,6 +62,7 @@ func (s *Server) why(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return s.NotNow(r, err, message.New("api.no_explanation"))
 		}
+		redactExplanation(presenter.View, &got)
 		x = got
 		x.ID, x.Nodes, x.GPUs, x.Blocking = e.ID, api.NonNil(got.Nodes), api.NonNil(got.GPUs), api.NonNil(got.Blocking)
 	case fsm.Held:
@@ -77,7 +78,7 @@ func (s *Server) why(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) checkpoints(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
@@ -106,7 +107,7 @@ func (s *Server) audit(w http.ResponseWriter, r *http.Request) error {
 			return present.BadCursor()
 		}
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	out := api.Audit{Entries: []api.AuditEntry{}}
 	for a := range presenter.View.Audit(before) {
 		by := cmp.Or(presenter.NodeName(a.By), a.By)

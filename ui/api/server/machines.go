@@ -24,6 +24,10 @@ import (
 func (s *Server) listDevices(w http.ResponseWriter, r *http.Request) error {
 	devices, age := s.allDevices(r.Context())
 	handler.SetAge(w, age)
+	view := s.View(r)
+	for i, d := range devices {
+		devices[i] = redactDevice(view, d)
+	}
 	return handler.Answer(w, http.StatusOK, api.DevicesAnswer{Devices: devices})
 }
 

@@ -28,10 +28,10 @@ type Notifier interface {
 
 // notifications lists who is notified: the caller, and the projects; an administrator sees everybody.
 func (s *Server) notifications(w http.ResponseWriter, r *http.Request) error {
-	view, caller := s.Cluster.State().View(), handler.CallerOf(r)
+	view, caller := s.View(r), handler.CallerOf(r)
 	out := api.Notifications{Subscriptions: []api.Subscription{}}
 	for x := range view.Subscriptions() {
-		if mine := ownSubscription(caller, x); mine || x.Project != "" {
+		if mine := ownSubscription(caller, x); mine || x.Project != "" && !view.HidesProject(x.Project) {
 			out.Subscriptions = append(out.Subscriptions, subscription(x, mine))
 		}
 	}

@@ -18,17 +18,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api/present"
 )
 
-func (s *Server) listProjects(w http.ResponseWriter, _ *http.Request) error {
-	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: projects(s.Cluster.State().View(), "", s.Cluster.Now())})
+func (s *Server) listProjects(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: projects(s.View(r), "", s.Cluster.Now())})
 }
 
 func (s *Server) project(w http.ResponseWriter, r *http.Request) error {
 	name := mux.Vars(r)["name"]
-	found := projects(s.Cluster.State().View(), name, s.Cluster.Now())
+	found := projects(s.View(r), name, s.Cluster.Now())
 	if len(found) == 0 {
 		return handler.NoProject(name)
 	}
-	setEditTag(w, s.saidOf(name))
+	setEditTag(w, s.saidOf(r, name))
 	return handler.Answer(w, http.StatusOK, found[0])
 }
 
@@ -39,7 +39,7 @@ func (s *Server) patchProject(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name := mux.Vars(r)["name"]
-	if len(projects(s.Cluster.State().View(), name, s.Cluster.Now())) == 0 {
+	if len(projects(s.View(r), name, s.Cluster.Now())) == 0 {
 		return handler.NoProject(name)
 	}
 	if p == (api.ProjectPatch{}) {
@@ -58,7 +58,7 @@ func (s *Server) patchProject(w http.ResponseWriter, r *http.Request) error {
 	if c.Seen, err = seenTag(r); err != nil {
 		return err
 	}
-	if err := s.editProjectForOlder(c); err != nil {
+	if err := s.editProjectForOlder(r, c); err != nil {
 		return err
 	}
 	if p.Metric != nil {
@@ -72,8 +72,8 @@ func (s *Server) patchProject(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.Commit(w, r, c); err != nil {
 		return err
 	}
-	setEditTag(w, s.saidOf(name))
-	return handler.Answer(w, http.StatusOK, projects(s.Cluster.State().View(), name, s.Cluster.Now())[0])
+	setEditTag(w, s.saidOf(r, name))
+	return handler.Answer(w, http.StatusOK, projects(s.View(r), name, s.Cluster.Now())[0])
 }
 
 // activeDays is how many days Project.Activity tells of.
@@ -91,7 +91,7 @@ type summary struct {
 func projects(view fsm.View, only string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
 	for e := range view.Experiments() {
-		if only != "" && e.Project != only {
+		if e.Hidden || only != "" && e.Project != only {
 			continue
 		}
 		p := by[e.Project]
@@ -114,9 +114,11 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
 	p := &summary{presenter: presenter, users: map[string]bool{}, metrics: map[string]bool{}}
 	p.Name, p.Counts, p.FirstAt, p.Tags, p.Activity = first.Project, map[fsm.Status]int{}, first.CreatedAt, []string{}, make([]int, activeDays)
+	p.Readers = []string{}
 	p.KeepDefault = present.KeepWords(presenter.View.DefaultKeep())
 	if said := presenter.View.Project(first.Project); said != nil {
 		p.Metric, p.Goal, p.Tags, p.Notes, p.Keep = said.Metric, string(said.Goal), api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
+		p.Private, p.Readers, p.Owner = said.Private, api.NonNil(said.Readers), said.Owner
 	}
 	return p
 }

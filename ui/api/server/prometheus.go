@@ -19,7 +19,7 @@ func (s *Server) prometheus(w http.ResponseWriter, r *http.Request) error {
 	x.family("cvlab_node_info", "The node that was asked")
 	x.value(1, "node", s.o.NodeName, "version", s.o.Version)
 	x.cluster(status)
-	view := s.Cluster.State().View()
+	view := s.View(r)
 	x.experiments(view.Counts())
 	x.usage(s, view)
 	x.queue(s, status, view)

@@ -87,6 +87,8 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/projects/{name}", role: fsm.Viewer, handle: s.project, summary: "One project", out: api.Project{}},
 		{method: "POST", path: "/api/projects/reindex", role: fsm.Member, handle: s.output.Reindex, stream: true, summary: "Read the files of all runs on all nodes again; the answer comes when all are done", out: api.ReindexAnswer{}},
 		{method: "PATCH", path: "/api/projects/{name}", role: fsm.Member, handle: s.patchProject, summary: "Say what a project's experiments are compared by, its tags or notes", in: api.ProjectPatch{}, out: api.Project{}},
+		{method: "GET", path: "/api/readers", role: fsm.Viewer, handle: s.listReaders, summary: "The private projects that you read, with their readers", out: api.ReadersAnswer{}},
+		{method: "PATCH", path: "/api/readers", role: fsm.Member, personal: true, handle: s.patchReaders, summary: "Make a project private or public, add or remove readers; for its owner and administrators", in: api.ReadersPatch{}, out: api.Readers{}},
 		{method: "GET", path: "/api/projects/{name}/experiments", role: fsm.Viewer, handle: s.kit.Project, summary: "A project's experiments in cvlab-kit's shape", out: kitapi.UpstreamAnswer[kitapi.UpstreamProject]{}},
 		{method: "GET", path: "/api/runs/{name}/{run}/metrics", role: fsm.Viewer, handle: s.kit.Metrics, summary: "The rows of a run's curves in cvlab-kit's shape", out: kitapi.UpstreamAnswer[kitapi.UpstreamRows]{}, query: []string{"downsample", "metrics", "as_dict"}},
 		{method: "GET", path: "/api/queue/list", role: fsm.Viewer, handle: s.kit.List, summary: "The queue in cvlab-kit's shape", out: kitapi.UpstreamList{}, query: []string{"status", "project", "limit", "offset"}},

@@ -23,9 +23,9 @@ type Secrets interface {
 }
 
 func (s *Server) listSecrets(w http.ResponseWriter, r *http.Request) error {
-	out, view, caller := api.SecretsAnswer{Secrets: []api.Secret{}}, s.Cluster.State().View(), handler.CallerOf(r)
+	out, view, caller := api.SecretsAnswer{Secrets: []api.Secret{}}, s.View(r), handler.CallerOf(r)
 	for x := range view.Secrets() {
-		if x.Project != "" || x.User == caller.User {
+		if x.Project != "" && !view.HidesProject(x.Project) || x.User == caller.User {
 			out.Secrets = append(out.Secrets, api.Secret{Name: x.Name, User: x.User, Project: x.Project, By: x.By, SetAt: x.At, Machines: len(x.Copies)})
 		}
 	}
@@ -87,7 +87,10 @@ func (s *Server) secretName(r *http.Request, name, project string) (fsm.SecretNa
 		return fsm.SecretName{User: caller.User, Name: name}, nil
 	}
 	n := fsm.SecretName{Project: project, Name: name}
-	if old := s.Cluster.State().View().Secret(n); old != nil && old.By != caller.User && !caller.Role.Allows(fsm.Admin) {
+	if err := handler.MayUse(s.View(r), project); err != nil {
+		return n, err
+	}
+	if old := s.View(r).Secret(n); old != nil && old.By != caller.User && !caller.Role.Allows(fsm.Admin) {
 		return n, api.NewError(http.StatusForbidden, message.New("api.secret_of_other", "secret", name, "project", project, "user", old.By), message.New("api.owner_or_admin"))
 	}
 	return n, nil

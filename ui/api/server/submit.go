@@ -37,7 +37,7 @@ func (s *Server) add(w http.ResponseWriter, r *http.Request) error {
 		err = s.earlier(r, made)
 	}
 	if err == nil {
-		err = question(s.Cluster.State().View(), r, made)
+		err = question(s.View(r), r, made)
 	}
 	if err != nil {
 		return err
@@ -48,21 +48,21 @@ func (s *Server) add(w http.ResponseWriter, r *http.Request) error {
 // submit stores a submission and shows what it made, beside what is known before. It is a sweep also when its lists have one value each: a search that
 // narrows down goes on as it began.
 func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
-	view := s.Cluster.State().View()
+	view := s.View(r)
 	if user := handler.CallerOf(r).User; !view.Answered(user, key) { // a repeat only hears what it has made
 		if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil {
 			return err
 		}
 	}
 	w.Header().Set(api.HeaderKey, key)
-	lowered := lowerUrgent(s.Cluster.State().View(), r, &c.Spec)
-	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.Cluster.State().View().Version() >= fsm.VersionOfNotifications
+	lowered := lowerUrgent(s.View(r), r, &c.Spec)
+	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Key: key, Command: c})
 	if err != nil {
 		return err
 	}
 	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, c.Spec.Device)...), present.WarnKits(presenter.View, &c.Spec)...)
 	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
 	for _, id := range res.Experiments {
@@ -96,7 +96,7 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 	kit := s.kitFor(r.Context(), q)
 	made, err := parseAdd(q, kit)
 	if err == nil && q.Code != "" {
-		_, err = s.snapshotOf(r.Context(), q.Code)
+		_, err = s.snapshotOf(r, q.Code)
 	}
 	if err != nil {
 		return err
@@ -104,12 +104,12 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 	if err := s.earlier(r, made); err != nil {
 		return err
 	}
-	limited := slices.Concat(lowerUrgent(s.Cluster.State().View(), r, &made.Spec), warnOverLimit(s.Cluster.State().View(), r, &made.Spec, made.Count))
+	limited := slices.Concat(lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown),
-		Mistake:  mistaken(s.Cluster.State().View(), made),
-		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.Cluster.State().View(), &made.Spec), present.WarnParents(s.Cluster.State().View(), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
+		Mistake:  mistaken(s.View(r), made),
+		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
 	if made.Spec.NeedsKit() {
 		if p := spec.Fill(q.Config, q.Set, kit); p != nil {
@@ -131,6 +131,7 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 	if fits, err := s.o.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
 		s.Log.DebugContext(r.Context(), "a preview does not say what fits", "error", err)
 	} else {
+		redactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
 		out.Fits = &fits
 	}
 	return handler.Answer(w, http.StatusOK, out)
@@ -230,7 +231,7 @@ func specProblem(status int, err error) error {
 }
 
 func (s *Server) config(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
@@ -273,7 +274,7 @@ func (s *Server) rerun(w http.ResponseWriter, r *http.Request) error {
 	if err := again.Check(); err != nil {
 		return specProblem(http.StatusUnprocessableEntity, err)
 	}
-	presenter := present.New(s.Cluster.State().View())
+	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
 	if err != nil {
 		return err
@@ -287,6 +288,9 @@ func (s *Server) rerun(w http.ResponseWriter, r *http.Request) error {
 		return specProblem(http.StatusBadRequest, err)
 	}
 	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
+		return err
+	}
+	if err := maySubmit(presenter.View, r, &made.Spec); err != nil {
 		return err
 	}
 	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {

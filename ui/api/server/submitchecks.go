@@ -58,19 +58,33 @@ func mistaken(v fsm.View, made *spec.Result) *api.Problem {
 	return &p
 }
 
-// earlier checks the files of earlier runs that a submission names. One that has not ended yet is waited for; of one that has, the file must be
-// there. What cannot be asked just now is left to the start.
-func (s *Server) earlier(r *http.Request, made *spec.Result) error {
-	ctx, v := r.Context(), s.Cluster.State().View()
-	for _, f := range made.Spec.Files {
-		e := v.Experiment(f.Experiment)
-		if e == nil {
+// maySubmit refuses a submission to a project, or with files of an earlier run, that the caller may not read.
+func maySubmit(v fsm.View, r *http.Request, s *fsm.Spec) error {
+	for _, f := range s.Files {
+		if v.Experiment(f.Experiment) == nil {
 			return api.NewError(http.StatusNotFound, message.New("api.earlier_run_not_found", "experiment", f.Experiment, "name", f.Name))
+		}
+		e, err := handler.Readable(v, f.Experiment)
+		if err != nil {
+			return err
 		}
 		// config.yaml has the secrets of its submission in it.
 		if handler.MayChange(handler.CallerOf(r), e) != nil && (credential.IsFile(f.Path) || f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0) {
 			return api.NewError(http.StatusForbidden, message.New("api.file_private", "file", f.Path, "user", e.User))
 		}
+	}
+	return handler.MayUse(v, s.ProjectName())
+}
+
+// earlier checks the files of earlier runs that a submission names. One that has not ended yet is waited for; of one that has, the file must be
+// there. What cannot be asked just now is left to the start.
+func (s *Server) earlier(r *http.Request, made *spec.Result) error {
+	ctx, v := r.Context(), s.View(r)
+	if err := maySubmit(v, r, &made.Spec); err != nil {
+		return err
+	}
+	for _, f := range made.Spec.Files {
+		e := v.Experiment(f.Experiment)
 		if !e.Status.Ended() {
 			if !slices.Contains(slices.Concat(made.Spec.After, made.Spec.AfterAny, made.Spec.AfterFailure), e.ID) {
 				made.Spec.After = append(slices.Clone(made.Spec.After), e.ID)

@@ -17,7 +17,7 @@ func (s *Server) usage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, present.Usage(s.Cluster.State().View(), q, now))
+	return handler.Answer(w, http.StatusOK, present.Usage(s.View(r), q, now))
 }
 
 // usageLag is how far behind now the usage of what runs is told to Prometheus. The end of an attempt is reported by its process's own clock, a

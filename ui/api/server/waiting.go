@@ -60,7 +60,7 @@ func (s *Server) waitForNews(w http.ResponseWriter, r *http.Request, of func(*ht
 	defer tick.Stop()
 	for {
 		more := state.Changed() // taken before the view, or a change between the two is missed
-		if changed(state.View(), after) {
+		if changed(s.View(r), after) {
 			return nil
 		}
 		select {
@@ -96,7 +96,7 @@ func (s *Server) newsOfList(r *http.Request) (news, error) {
 
 // newsOfExperiment looks for a change of the experiment that the path names.
 func (s *Server) newsOfExperiment(r *http.Request) (news, error) {
-	e, err := handler.ExperimentOf(s.Cluster.State().View(), r)
+	e, err := handler.ExperimentOf(s.View(r), r)
 	if err != nil {
 		return nil, err
 	}
