@@ -105,7 +105,7 @@ func (p *program) project(cmd *cobra.Command, name string, patch api.ProjectPatc
 	p.printCounts(x.Counts)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
-		{"files", filesOfProject(x)},
+		{"files", filesOfProject(x)}, {"readers", readersText(x.Private, x.Readers)},
 	} {
 		if line.text != "" && line.text != "-" {
 			fmt.Fprintf(p.stdout, "%-8s %s\n", line.name, plain(line.text))

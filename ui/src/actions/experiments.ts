@@ -108,7 +108,7 @@ export function actions(list: readonly Experiment[]): Item[] {
     waiting.length > 0 && { text: t("hold"), off, run: () => hold(waiting, true) },
     is("held").length > 0 && { text: t("release"), off, run: () => hold(is("held"), false) },
     ended.length > 0 && { text: t("queue.retry"), off, run: () => retry(ended) },
-    one && { text: t("queue.clone"), run: () => go(`/execute?from=${one.id}`) },
+    one && !one.hidden && { text: t("queue.clone"), run: () => go(`/execute?from=${one.id}`) },
     list.length > 1 && { text: t("compare"), run: () => go(`/compare?${list.slice(0, 100).map((e) => `id=${e.id}`).join("&")}`) },
     list.some(hasFiles) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles(list.filter(hasFiles)) },
     is("pending", "held", "running").length > 0 && { text: t("cancel"), keys: "c", bad: true, off, run: () => cancel(is("pending", "held", "running")) },

@@ -24,6 +24,7 @@ import { MenuButton, type Item } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
 import { Table, type Column, type Key } from "../../parts/table";
 import { Views } from "../../parts/views";
+import { Readers } from "./readers";
 import { drives, keyTraits, metricTraits, order, show, spread, useDifferences, word, type Cell, type Trait } from "./values";
 
 /** How many runs the page takes; beyond, it says so. */
@@ -34,7 +35,7 @@ function useRuns(project: string, text: string): { rows: readonly Experiment[]; 
   const [found, set] = useState<{ ids: ReadonlySet<number>; all: number; of: string } | null>(null);
   const [error, fail] = useState<unknown>(null);
   const live = experiments.value;
-  const mine = useMemo(() => [...live.values()].filter((e) => e.project === project), [live, project]);
+  const mine = useMemo(() => [...live.values()].filter((e) => e.project === project && !e.hidden), [live, project]);
   const fresh = text ? mine.reduce((sum, e) => sum + e.index, 0) : mine.length; // a search must be asked again when anything changed
   const query = `project=${encodeURIComponent(project)}&text=${encodeURIComponent(text)}&limit=1000${zone}`;
   useEffect(() => {
@@ -73,6 +74,7 @@ export default function Project({ args: [name = ""] }: { args: string[] }) {
   const [summary, summarize] = useState<Summary | null>(null);
   const selected = useMemo(() => signal<ReadonlySet<Key>>(new Set()), [name]);
   const lit = useMemo(() => signal<Key | null>(null), [name]);
+  const [readers, showReaders] = useState(false);
   const [noted, note] = useState<Noted | null>(null);
   useEffect(() => {
     const stop = new AbortController();
@@ -105,7 +107,9 @@ export default function Project({ args: [name = ""] }: { args: string[] }) {
   ];
   return (
     <>
-      <Head title={name} help="results" sum={summary && <><Counts counts={summary.counts} /> {summary.best && <a href={`/runs/${summary.best.experiment}`}>{t("projects.bestis", { metric: summary.metric, value: value(summary.best.value) })}</a>}</>} />
+      <Head title={name} help="results" sum={summary && <><Counts counts={summary.counts} /> {summary.best && <a href={`/runs/${summary.best.experiment}`}>{t("projects.bestis", { metric: summary.metric, value: value(summary.best.value) })}</a>}</>}>
+        {summary && name !== "default" && <button type="button" onClick={() => showReaders(true)}>{t(summary.private ? "readers.private" : "readers")}</button>}
+      </Head>
       <div class="sieve">
         <input type="search" placeholder={t("projects.search")} title={t("projects.grammar")} aria-label={t("projects.search")} value={text} onInput={(e) => setQuery({ text: e.currentTarget.value })} />
         <label>{t("projects.group")}
@@ -142,9 +146,10 @@ export default function Project({ args: [name = ""] }: { args: string[] }) {
               { text: t("projects.same"), run: () => compare(sorted.filter((x) => x.sweep !== null && x.sweep === e.sweep)), off: e.sweep === null ? t("projects.alone") : "" },
             ]}
             phone={{ high: 72, cell: (e) => <div class="twoline"><span class="row"><b>#{e.id} {e.name}</b><span class="space" /><Badge status={e.status} /></span><span class="row muted">{shown.map((x) => `${x.name} ${show(x.of(e), x.metric)}`).join(" · ")}</span></div> }}
-            empty={<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : (text ? t("projects.nomatch", { word: text }) : t("projects.norun"))}>{text && <button type="button" onClick={() => setQuery({ text: null })}>{t("projects.clear")}</button>}</Empty>} />
+            empty={<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : (text ? t("projects.nomatch", { word: text }) : t(all > 0 ? "readers.hidden" : "projects.norun"))}>{text && <button type="button" onClick={() => setQuery({ text: null })}>{t("projects.clear")}</button>}</Empty>} />
         )}
       </div>}
+      {readers && summary && <Readers of={summary} done={summarize} close={() => showReaders(false)} />}
       {noted && <Notes of={noted} close={() => note(null)} />}
     </>
   );

@@ -41,7 +41,7 @@ export default function Projects() {
   const word = place.value.searchParams.get("text") ?? "";
   const rows = (list ?? []).filter((p) => [p.name, ...(p.tags ?? []), ...(p.users ?? [])].some((x) => x.toLowerCase().includes(word.toLowerCase())));
   const columns: Column<Project>[] = [
-    { id: "name", name: t("queue.project"), width: "24%", cell: (p) => <><a href={projectPath(p.name)}><b>{p.name}</b></a> {(p.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</> },
+    { id: "name", name: t("queue.project"), width: "24%", cell: (p) => <><a href={projectPath(p.name)}><b>{p.name}</b></a> {p.private && <span class="tag">{t("readers.private")}</span>} {(p.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</> },
     { id: "counts", name: t("projects.counts"), width: "22%", cell: (p) => <Counts counts={p.counts} /> },
     { id: "best", name: t("projects.best"), cell: (p) => p.best && <><b>{value(p.best.value)}</b> <span class="muted">{p.metric}</span> <a href={`/runs/${p.best.experiment}`}>#{p.best.experiment}</a></> },
     { id: "active", name: t("projects.activity"), width: "130px", cell: (p) => <Spark values={p.activity ?? []} most={Math.max(1, ...(p.activity ?? []))} points={30} label={t("projects.activity.of", { name: p.name })} /> },

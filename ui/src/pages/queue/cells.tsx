@@ -29,6 +29,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
 
 /** Where it runs, why it waits, or how it ended: the one thing to know of an experiment in its state. */
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
+  if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = headline(e);
   const shown = metric && <span class="muted"> · {metric[0]} {metric[1]}</span>;
   switch (e.status) {

@@ -36,9 +36,9 @@ type Tab = (typeof tabs)[number];
 const pace = 5000;
 
 /** Everything about a run: what is known of it, and the newer news of the cluster over that. */
-function useRun(id: number): { run: Detail | null; error: string } {
+function useRun(id: number): { run: Detail | null; error: number } {
   const [run, set] = useState<Detail | null>(null);
-  const [error, fail] = useState("");
+  const [error, fail] = useState(0); // the status of a refusal
   const live = experiments.value.get(id);
   useEffect(() => {
     const stop = new AbortController();
@@ -49,13 +49,14 @@ function useRun(id: number): { run: Detail | null; error: string } {
           const d = await get<Detail>(`/api/queue/${id}`, stop.signal);
           set(d);
           take([d]);
-          fail("");
+          fail(0);
           if (d.status !== "running" && d.status !== "pending") return;
         }
       } catch (e) {
         if (stop.signal.aborted) return;
-        if (e instanceof Refused && e.status === 404) {
-          fail(e.message);
+        if (e instanceof Refused && (e.status === 404 || e.status === 403)) {
+          set(null);
+          fail(e.status);
           return;
         }
       }
@@ -85,7 +86,7 @@ export default function Run({ args }: { args: string[] }) {
     return (
       <>
         <Head title={`#${args[0]}`} />
-        <div class="body" aria-busy={!error}>{error && <Empty title={t("run.missing", { id: args[0]! })}><a class="button main" href="/queue">{t("nav.queue")}</a></Empty>}</div>
+        <div class="body" aria-busy={!error}>{error > 0 && <Empty title={error === 403 ? t("readers.hidden") : t("run.missing", { id: args[0]! })}><a class="button main" href="/queue">{t("nav.queue")}</a></Empty>}</div>
       </>
     );
   }

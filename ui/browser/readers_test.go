@@ -1,0 +1,41 @@
+package browser
+
+import (
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// A member makes a project private on its page; others see that its runs take GPUs, until it is opened again.
+func TestPrivateProjectOnPages(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", "project: thesis\nrun_name: idea\nlr: [1, 2, 3]\ncvlab: {command: python train.py}\n", spec.Request{})
+	l.submit("kim", "project: cats\ncvlab: {command: python train.py}\n", spec.Request{})
+	l.plan()
+	l.finish(1, fsm.ClassUserError, 1, "no idea")
+	x := l.openAs("minji", fsm.Member, "/projects/thesis")
+	x.click("button", "Readers")
+	x.see("dialog[open] select")
+	x.until(`(s => { s.value = "private"; return s.dispatchEvent(new Event("change")) })(document.querySelector("dialog[open] select"))`)
+	x.click("dialog[open] input")
+	x.write("kim")
+	x.picture("readers")
+	x.press("Enter")
+	x.read("Private")
+	if v := l.state.View(); v.For("kim").Hides(1) || !v.For("bob").Hides(1) {
+		t.Fatalf("the project is %+v", v.Project("thesis"))
+	}
+
+	x = l.openAs("bob", fsm.Member, "/queue")
+	x.allow("403")
+	x.read("(private 1)")
+	x.picture("readers-queue")
+	x.goTo("/usage?by=project")
+	x.read("Disk")
+	x.picture("readers-usage")
+	x.goTo("/runs/1")
+	x.read("Only the readers")
+	l.apply("minji", &fsm.SetReaders{Project: "thesis", Public: true})
+	x.read("idea")
+}
