@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -65,6 +66,10 @@ cvlab:
 // No answer has the keys that somebody has written into a submission, whoever asks. The routes are those of the router, so one that is added
 // later and forgets this fails here.
 func TestNoAnswerHasASecret(t *testing.T) {
+	synctest.Test(t, noAnswerHasASecret) // each event stream is read until its deadline
+}
+
+func noAnswerHasASecret(t *testing.T) {
 	l := newLab(t)
 	ids, canaries := secretive(t, l)
 	if len(ids) != 3 || canaries < 15 {
