@@ -314,6 +314,7 @@ export interface Detail {
   frozen_since: string | null;
   gpu_seconds: number | null;
   gpus: Array<string> | null;
+  hidden: boolean;
   id: number;
   idle_gpu_seconds: number | null | null;
   index: number;
@@ -457,6 +458,7 @@ export interface Experiment {
   frozen_since: string | null;
   gpu_seconds: number | null;
   gpus: Array<string> | null;
+  hidden: boolean;
   id: number;
   idle_gpu_seconds: number | null | null;
   index: number;
@@ -912,6 +914,9 @@ export interface Project {
   metrics: Array<string> | null;
   name: string;
   notes: string;
+  owner: string;
+  private: boolean;
+  readers: Array<string> | null;
   tags: Array<string> | null;
   users: Array<string> | null;
 }
@@ -965,6 +970,25 @@ export interface ReachTo {
   rank_ports?: string;
   ranks?: string;
   udp: string;
+}
+
+export interface Readers {
+  alias: string;
+  owner: string;
+  private: boolean;
+  project: string;
+  readers: Array<string> | null;
+}
+
+export interface ReadersAnswer {
+  projects: Array<Readers> | null;
+}
+
+export interface ReadersPatch {
+  add?: Array<string> | null;
+  private?: boolean | null;
+  project: string;
+  remove?: Array<string> | null;
 }
 
 export interface ReindexAnswer {
@@ -1295,6 +1319,7 @@ export interface UsageAnswer {
 }
 
 export interface UsageRow {
+  disk_bytes: number;
   ended: Record<string, number>;
   gpu_seconds: number | null;
   idle_gpu_seconds: number | null | null;
@@ -1308,6 +1333,7 @@ export interface UsageRow {
 }
 
 export interface UsageSum {
+  disk_bytes: number;
   ended: Record<string, number>;
   gpu_seconds: number | null;
   idle_gpu_seconds: number | null | null;
