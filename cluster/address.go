@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"syscall"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
 // meshAddress finds a member's mesh: gossip knows where it is now, the registry where it was when it last said so,
@@ -44,7 +46,22 @@ func (l *location) DialPeer(ctx context.Context, nodeID, protocol string) (net.C
 	if !ok {
 		return nil, fmt.Errorf("dial node %s: no address of it is known", nodeID)
 	}
-	return l.mesh.Dial(ctx, nodeID, addr, protocol)
+	return l.dialMember(ctx, nodeID, addr, protocol)
+}
+
+// dialMember connects to a member at an address, or at its registered one if it is certainly not there. Any member can gossip an address
+// for another one, but only a node itself registers its own (M7).
+func (l *location) dialMember(ctx context.Context, id, addr, protocol string) (net.Conn, error) {
+	conn, err := l.mesh.Dial(ctx, id, addr, protocol)
+	if err == nil {
+		return conn, nil
+	}
+	if n := l.replica.state.View().Node(id); n != nil && n.Mesh != "" && n.Mesh != addr && (refused(err) || errors.Is(err, mesh.ErrWrongPeer)) {
+		if conn, err := l.mesh.Dial(ctx, id, n.Mesh, protocol); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
 }
 
 // refused says whether a dial met a machine that answers and a port that nobody listens on.

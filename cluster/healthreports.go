@@ -26,11 +26,12 @@ func newOutbox(now time.Time) *outbox {
 	return &outbox{start: uint64(now.UnixNano()), wake: make(chan struct{}, 1)}
 }
 
-// outlive makes this life of the node later than one that others still know: its clock may have been ahead then.
-func (b *outbox) outlive(start uint64) {
+// outlive makes this life of the node later than a report that others know and that it has not made: the clock of an earlier life may have
+// been ahead, or the report is false. Otherwise they would take all that it says for old.
+func (b *outbox) outlive(start, seq uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if start > b.start {
+	if start > b.start || start == b.start && seq > b.seq {
 		b.start = start + 1
 	}
 }

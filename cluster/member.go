@@ -149,7 +149,7 @@ func (m *Member) openGossip() error {
 }
 
 func (m *Member) openRaft() error {
-	w := newWire(m.mesh, func() raft.ServerAddress { return address(m.id, m.meshAddr()) })
+	w := newWire(m.mesh, m.dialMember, func() raft.ServerAddress { return address(m.id, m.meshAddr()) })
 	trans := newTransport(w, m.meshAddress, m.tuning, m.log)
 	phase := m.file.Get().Phase
 	err := m.raft.open(raftOptions{
@@ -185,7 +185,7 @@ func (m *Member) Run(ctx context.Context) error {
 		return nil
 	})
 	for _, run := range []func(context.Context) error{
-		m.raft.trans.run, m.watchLeader, m.watchReplica, m.gossip.Run,
+		m.raft.receive, m.watchLeader, m.watchReplica, m.gossip.Run,
 		m.servePeers(protocolForward, m.serveForward),
 		m.servePeers(protocolJoin, m.serveJoin),
 		m.servePeers(protocolLiveness, serveLiveness),

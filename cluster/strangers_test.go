@@ -3,12 +3,15 @@ package cluster
 import (
 	"bytes"
 	"net"
+	"net/netip"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/membership/gossiptest"
 )
 
 // Who does not have the cluster's gossip key is not heard, whatever it sends, and the members go on as before.
@@ -42,7 +45,7 @@ func TestGossipOfStrangersIsNotHeard(t *testing.T) {
 
 // A member without a vote cannot unseat the leader, however far its log and its term claim to be.
 func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
-	all := lab(t, 4)
+	all := tunedLab(t, 4, steady)
 	leader, _ := leaderOf(t, all)
 	waitVoters(t, leader, 3)
 	votes := map[string]raft.Server{}
@@ -64,16 +67,122 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 		}
 		return n
 	}
+	for _, m := range all {
+		eventually(t, "all know the leader and each other", func() bool {
+			_, known := m.member.Leader()
+			return known && len(m.member.raft.servers()) == len(all)
+		})
+	}
 	before := term(leader)
+	trans, far := learner.member.raft.trans, before+1_000_000
+	from := trans.header(learner.member.ID())
 	for _, s := range votes {
-		ask := raft.RequestVoteRequest{RPCHeader: learner.member.raft.trans.header(learner.member.ID()), Term: before + 1_000_000, LastLogIndex: 1 << 40, LastLogTerm: before + 1_000_000}
-		var answer raft.RequestVoteResponse
-		if err := learner.member.raft.trans.RequestVote(s.ID, s.Address, &ask, &answer); err == nil && answer.Granted {
-			t.Errorf("%s votes for a machine that is no voter", s.ID)
+		var poll raft.RequestPreVoteResponse
+		if err := trans.RequestPreVote(s.ID, s.Address, &raft.RequestPreVoteRequest{RPCHeader: from, Term: far, LastLogIndex: 1 << 40, LastLogTerm: far}, &poll); err != nil || poll.Granted {
+			t.Errorf("%s answers a pre-vote with %+v, %v", s.ID, poll, err)
+		}
+		for _, transfer := range []bool{false, true} {
+			ask := raft.RequestVoteRequest{RPCHeader: from, Term: far, LastLogIndex: 1 << 40, LastLogTerm: far, LeadershipTransfer: transfer}
+			var answer raft.RequestVoteResponse
+			if err := trans.RequestVote(s.ID, s.Address, &ask, &answer); err != nil || answer.Granted || answer.Term != before {
+				t.Errorf("%s, asked with transfer %v in term %d: votes %v, in term %d, %v", s.ID, transfer, before, answer.Granted, answer.Term, err)
+			}
+		}
+		if err := trans.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: from}, &raft.TimeoutNowResponse{}); err == nil {
+			t.Errorf("%s stands for election at the word of a non-voter", s.ID)
 		}
 	}
 	submit(t, leader, "afterwards")
 	if now := term(leader); !leader.member.IsLeader() || now != before {
 		t.Errorf("the leader leads: %v, in term %d, before %d", leader.member.IsLeader(), now, before)
 	}
+}
+
+// steady keeps a busy test machine from causing elections.
+func steady(t *Tuning) { t.Heartbeat, t.Lease, t.RPC = 2*time.Second, 2*time.Second, 5*time.Second }
+
+func gossipTo(t *testing.T, m *machine) *gossiptest.Sender {
+	f := m.member.file.Get()
+	return gossiptest.Dial(t, m.gossip, f.ID, f.GossipKeys[0])
+}
+
+// A node answers pings in the order of their arrival, so one that is passed over was dropped.
+func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
+	m := newMachine(t, "solo")
+	old := m.start(found("lab")).file.Get()
+	submit(t, m, "before")
+	if err := m.stop(); err != nil {
+		t.Fatal(err)
+	}
+	r, err := PlanRecovery(t.Context(), RecoverOptions{Dir: m.dir, Identity: m.id, Logger: testLog(t, m.name)})
+	if err == nil {
+		_, err = r.Carry(time.Now()) // which replaces the key
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, s := m.start(again).file.Get().GossipKeys[0], gossipTo(t, m)
+	s.Send(s.Compressed(s.Ping(1), 1<<10))
+	if got := s.NextAck(); got != 1 {
+		t.Fatalf("a member's compressed ping is answered with %d", got)
+	}
+	bomb := s.Compressed(s.Ping(2), 40<<20)
+	for _, c := range []struct {
+		name, label string
+		key         []byte
+	}{
+		{"no key", old.ID, nil},
+		{"another key", old.ID, bytes.Repeat([]byte{7}, len(key))},
+		{"the key from before the recovery", old.ID, old.GossipKeys[0]},
+		{"another label", "other", key},
+	} {
+		s.SendAs(c.label, c.key, s.Ping(2))
+		s.SendAs(c.label, c.key, bomb)
+		s.Send(s.Ping(3))
+		if s.NextAck() != 3 {
+			t.Fatalf("a packet with %s is answered", c.name)
+		}
+	}
+}
+
+// Who has the gossip key can say that a voter is elsewhere, and so that the voter cannot refute it. It is reached all the same.
+func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
+	all := tunedLab(t, 3, steady)
+	leader, others := leaderOf(t, all)
+	waitVoters(t, leader, 3)
+	victim, liar := others[0], others[1]
+	id, about := victim.member.ID(), victim.member.describeSelf()
+	about.Mesh = liar.addr
+	s := gossipTo(t, leader)
+	s.Send(s.Alive(id, victim.gossip, about))
+	eventually(t, "the leader has heard the claim", func() bool { return leader.member.gossip.MeshOf(id) == liar.addr })
+
+	leader.mesh.Cut(func(peer string, _, _ netip.Addr) bool { return peer == id })
+	conn, err := leader.member.DialPeer(t.Context(), id, protocolLiveness)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if at := conn.RemoteAddr().String(); at != victim.addr {
+		t.Errorf("the leader talks to %s, the voter is at %s", at, victim.addr)
+	}
+	number := submit(t, leader, "afterwards")
+	eventually(t, "the voter has the next entry", func() bool { return victim.member.State().View().Experiment(number) != nil })
+	if at := leader.member.State().View().Node(id).Mesh; at != victim.addr || !victim.member.raft.isVoter() {
+		t.Errorf("it is registered at %s, votes: %v", at, victim.member.raft.isVoter())
+	}
+}
+
+func TestANodeOverrulesAFalseReportInItsName(t *testing.T) {
+	leader, others := leaderOf(t, lab(t, 2))
+	victim := others[0]
+	claim := victim.member.report(membership.KindReport, []byte("free"))
+	claim.Seq += 1 << 40
+	s := gossipTo(t, leader)
+	s.Send(s.Report(claim))
+	eventually(t, "the leader has heard the claim", hears(leader, victim, "free"))
+	eventually(t, "the node's own word counts again", func() bool {
+		victim.member.SendHealth([]byte("busy"))
+		return hears(leader, victim, "busy")()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,7 +35,7 @@ func splitAddress(a raft.ServerAddress) (id, hostport string, err error) {
 
 // wire is raft's stream layer: it dials members by ID over the mesh and accepts only members.
 type wire struct {
-	mesh *mesh.Mesh
+	dial dialFunc
 	ln   net.Listener
 	self func() raft.ServerAddress
 
@@ -49,8 +50,10 @@ type wireConn struct {
 	wire *wire
 }
 
-func newWire(m *mesh.Mesh, self func() raft.ServerAddress) *wire {
-	return &wire{mesh: m, ln: m.Accept(protocolRaft), self: self, conns: map[*wireConn]bool{}}
+type dialFunc func(ctx context.Context, id, hostport, protocol string) (net.Conn, error)
+
+func newWire(m *mesh.Mesh, dial dialFunc, self func() raft.ServerAddress) *wire {
+	return &wire{dial: dial, ln: m.Accept(protocolRaft), self: self, conns: map[*wireConn]bool{}}
 }
 
 // Dial implements raft.StreamLayer.
@@ -61,7 +64,7 @@ func (w *wire) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, erro
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := w.mesh.Dial(ctx, id, hostport, protocolRaft)
+	conn, err := w.dial(ctx, id, hostport, protocolRaft)
 	if err != nil {
 		return nil, err
 	}
@@ -170,12 +173,17 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.out }
 
-// run hands on messages from the network and from this node until ctx ends.
-func (t *transport) run(ctx context.Context) error {
+// receive hands raft the messages from the network and from this node until ctx ends.
+func (c *consensus) receive(ctx context.Context) error {
+	t := c.trans
 	for {
 		var rpc raft.RPC
 		select {
 		case rpc = <-t.NetworkTransport.Consumer():
+			if err := c.checkTransfer(rpc.Command); err != nil {
+				rpc.Respond(nil, err)
+				continue
+			}
 		case rpc = <-t.own:
 		case <-ctx.Done():
 			return nil
@@ -186,6 +194,24 @@ func (t *transport) run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// checkTransfer keeps non-voters out of leadership transfers. Raft lets both messages of a transfer end a healthy leader's term, whoever sends them.
+func (c *consensus) checkTransfer(command any) error {
+	mayTransfer := func(sender []byte) bool {
+		_, leader := c.LeaderWithID() // a follower that is behind may not know yet that its leader votes
+		return leader != "" && string(leader) == string(sender) || slices.Contains(voters(c.servers()), string(sender))
+	}
+	switch m := command.(type) {
+	case *raft.RequestVoteRequest:
+		// Not refused: while there is no leader, raft must learn the term of a former voter, or it may never elect one.
+		m.LeadershipTransfer = m.LeadershipTransfer && mayTransfer(m.ID)
+	case *raft.TimeoutNowRequest:
+		if !mayTransfer(m.ID) {
+			return fmt.Errorf("node %q does not vote, so it cannot transfer leadership", m.ID)
+		}
+	}
+	return nil
 }
 
 // header says who sends a message of raft's that this package makes.

@@ -27,7 +27,7 @@ var layers = map[string]int{
 	"node": 6, "ui/api/server": 5,
 	"ui/api/output": 4, "ui/api/assistant": 4, "ui/api/signin": 4, "ui/api/kitapi": 4,
 	"node/leader": 3, "node/notify": 3, "node/worker": 3, "ui/api/curves": 3, "ui/api/handler": 3,
-	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
+	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/membership/gossiptest": 2, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
 	"ui/api": 1,
 	"fsm":    0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
@@ -41,7 +41,7 @@ var keepers = map[string]struct {
 }{
 	"github.com/hashicorp/raft":        {[]string{"cluster", "cluster/raftlog", "cluster/raftlog/raftlogtest"}, "only the cluster member knows consensus; everybody else proposes"},
 	"github.com/hashicorp/raft-boltdb": {[]string{"cluster/raftlog"}, "how the log is stored is a detail of it"},
-	"github.com/hashicorp/memberlist":  {[]string{"cluster/membership"}, "nothing authoritative travels by gossip"},
+	"github.com/hashicorp/memberlist":  {[]string{"cluster/membership", "cluster/membership/gossiptest"}, "nothing authoritative travels by gossip"},
 	"github.com/tidwall/btree":         {[]string{"fsm"}, "how the state is kept is a detail of it"},
 	"github.com/gorilla/mux":           {[]string{"ui/api/server", "ui/api/handler"}, "routes are stated in one place; others read a path by handler.PathValue"},
 	"github.com/NVIDIA/go-nvml":        {[]string{"node/gpu"}, "cgo stays in one file"},

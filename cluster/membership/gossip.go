@@ -39,8 +39,8 @@ type Gossip struct {
 	Duplicates *DuplicateAlarms
 	Clocks     *Clocks
 	Self       string
-	// Outlive is told when others still know what an earlier life of this node said, dated later than this one by a clock that was ahead.
-	Outlive func(start uint64)
+	// Outlive is told the number of each report that others know of this node: it may be later than any that this life has made.
+	Outlive func(start, seq uint64)
 
 	mu      sync.Mutex
 	members map[string]SeenNode
@@ -221,7 +221,7 @@ func (g *Gossip) hear(h Heard) {
 	case h.tellsClock():
 		g.Clocks.Note(h.Node, time.Unix(0, int64(h.Start)), h.At)
 	case h.Node == g.Self:
-		g.Outlive(h.Start)
+		g.Outlive(h.Start, h.Seq)
 	default:
 		g.Health.Hear(h)
 	}

@@ -145,6 +145,28 @@ type healthEntry struct {
 	at      time.Time // when the node was heard last, with or without one
 	gone    time.Time // when its process was proven to be gone; what was heard before says nothing any more
 	applied uint64
+	// lives has the newest direct report of each of the node's last starts.
+	lives []reportNumber
+}
+
+type reportNumber struct{ start, seq uint64 }
+
+// keptLives bounds how many starts of one node are remembered.
+const keptLives = 32
+
+// advance notes a direct report, and says whether it is the newest of its life. Anybody on the network can replay a packet without the
+// key, and that must not make a dead machine seem alive.
+func (e *healthEntry) advance(r Report) bool {
+	i := slices.IndexFunc(e.lives, func(n reportNumber) bool { return n.start == r.Start })
+	if i < 0 {
+		e.lives = append(e.lives[max(0, len(e.lives)+1-keptLives):], reportNumber{r.Start, r.Seq})
+		return true
+	}
+	if r.Seq <= e.lives[i].seq {
+		return false
+	}
+	e.lives[i].seq = r.Seq
+	return true
 }
 
 func (e *healthEntry) touch(at time.Time) {
@@ -186,7 +208,8 @@ func (t *HealthTable) Hear(h Heard) {
 		e = &healthEntry{}
 		t.nodes[h.Node] = e
 	}
-	if h.Kind == KindReport {
+	direct := h.Kind == KindReport && e.advance(h.Report)
+	if direct {
 		e.applied = h.Applied
 		e.touch(h.At)
 	}
@@ -195,7 +218,7 @@ func (t *HealthTable) Hear(h Heard) {
 	}
 	older := h.Start < e.last.Start || h.Start == e.last.Start && h.Seq <= e.last.Seq
 	// A health report comes from the node itself: a smaller start then means that its clock was set back, not that it is old.
-	if older && (h.Kind != KindReport || h.Start == e.last.Start) {
+	if older && (!direct || h.Start == e.last.Start) {
 		return
 	}
 	e.last = h

@@ -60,3 +60,23 @@ func FuzzDecodeReport(f *testing.F) {
 		}
 	})
 }
+
+func TestReplayedReportsAreNoSignOfLife(t *testing.T) {
+	table, then := newHealthTable(), time.Now()
+	recorded := []Report{
+		{Kind: KindReport, Start: 4, Seq: 70, Applied: 1, Node: "n", Payload: []byte("before its restart")},
+		{Kind: KindState, Start: 5, Seq: 1, Applied: 2, Node: "n", Payload: []byte("free")},
+		{Kind: KindReport, Start: 5, Seq: 3, Applied: 4, Node: "n"},
+		{Kind: KindReport, Start: 5, Seq: 2, Applied: 3, Node: "n", Payload: []byte("busy")}, // overtaken, and still news
+	}
+	for _, r := range recorded {
+		table.Hear(Heard{r, then})
+	}
+	now := then.Add(time.Hour)
+	for _, r := range recorded {
+		table.Hear(Heard{r, now})
+		if applied, ago, _ := table.Progress("n", now); applied != 4 || ago != time.Hour || string(table.Last("n")) != "busy" {
+			t.Errorf("after a replay of report %d of life %d: at entry %d, heard %v ago, saying %q", r.Seq, r.Start, applied, ago, table.Last("n"))
+		}
+	}
+}
