@@ -91,7 +91,7 @@ func leavesIdle(a *fsm.Attempt, health map[string]sched.Health) bool {
 		for _, uuid := range p.GPUs {
 			gpus++
 			i := slices.IndexFunc(h.GPUs, func(g sched.GPUHealth) bool { return g.UUID == uuid })
-			if i < 0 || h.GPUs[i].LoadUnknown || h.GPUs[i].Utilization > fsm.IdleLoad ||
+			if i < 0 || h.GPUs[i].State != sched.StateOK || h.GPUs[i].LoadUnknown || h.GPUs[i].Utilization > fsm.IdleLoad ||
 				strings.HasPrefix(uuid, "MIG-") { // older machines do not say that the driver tells no load of instances
 				return false
 			}

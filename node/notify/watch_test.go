@@ -25,7 +25,7 @@ func TestWatch(t *testing.T) {
 		{31, 0, 1, ""}, {60, 0, 0, ""}, {61, 0, 0, "idle"}, {62, 0, 0, ""},
 		{70, 4, 0, ""}, {71, 5, 0, "lost"}, {72, 6, 0, ""}, {73, 0, 0, "lost back"}, {74, 0, 0, ""},
 	} {
-		health := map[string]sched.Health{"n1": {Node: "n1", Heard: time.Duration(c.silent) * time.Minute, GPUs: []sched.GPUHealth{{UUID: "GPU-1", Utilization: c.load}}}}
+		health := map[string]sched.Health{"n1": {Node: "n1", Heard: time.Duration(c.silent) * time.Minute, GPUs: []sched.GPUHealth{{UUID: "GPU-1", State: "ok", Utilization: c.load}}}}
 		r.now = began.Add(time.Duration(c.minute) * time.Minute)
 		got := ""
 		for _, command := range w.look(r.state.View(), health, r.now) {
@@ -46,5 +46,23 @@ func TestWatch(t *testing.T) {
 	r.do("root", &fsm.Drain{Node: "n1", On: true})
 	if found := w.look(r.state.View(), nil, r.now); len(found) != 0 {
 		t.Errorf("a drained machine is reported: %v", found)
+	}
+}
+
+func TestAGPUWithoutAKnownLoadIsNotIdle(t *testing.T) {
+	for _, c := range []struct {
+		gpu  sched.GPUHealth
+		idle bool
+	}{
+		{sched.GPUHealth{UUID: "GPU-1", State: "ok"}, true},
+		{sched.GPUHealth{UUID: "GPU-1", State: "ok", LoadUnknown: true}, false},
+		{sched.GPUHealth{UUID: "MIG-1", State: "ok"}, false},
+		{sched.GPUHealth{UUID: "GPU-1", State: "suspect"}, false},
+		{sched.GPUHealth{UUID: "GPU-1", State: "lost"}, false},
+	} {
+		a := &fsm.Attempt{Node: "n1", GPUs: []string{c.gpu.UUID}}
+		if got := leavesIdle(a, map[string]sched.Health{"n1": {GPUs: []sched.GPUHealth{c.gpu}}}); got != c.idle {
+			t.Errorf("%+v is idle: %v", c.gpu, got)
+		}
 	}
 }
