@@ -148,6 +148,8 @@ func newCommand(kind string) Command {
 		return new(Unsubscribe)
 	case "delivery":
 		return new(SetDelivery)
+	case "seal-mail-password":
+		return new(SealMailPassword)
 	case "delete-files":
 		return new(DeleteFiles)
 	case "sizes":

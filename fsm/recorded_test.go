@@ -122,6 +122,7 @@ func recordLogs(t *testing.T, version int) {
 	keep("limits", limitsLog(t, founded(version)))
 	keep("notifications", notificationsLog(t, founded(version)))
 	keep("readers", readersLog(t, founded(version)))
+	keep("mail password", mailPasswordLog(t))
 	for seed := range 40 {
 		keep(fmt.Sprint("random ", seed), randomLog(seed, founded(version)))
 	}

@@ -21,6 +21,11 @@ type Secret struct {
 	Index uint64 `json:"index"`
 }
 
+// SealedFor says whether a machine has a copy.
+func (s *Secret) SealedFor(node string) bool {
+	return slices.ContainsFunc(s.Copies, func(c SealedCopy) bool { return c.Node == node })
+}
+
 // SecretName is how a secret is found. Either User or Project is set, or neither for one of the cluster's own, which no run gets.
 type SecretName struct {
 	User    string `json:"user,omitempty"`

@@ -160,6 +160,11 @@ func commandDigest(c Command) []byte {
 		asked.Apart = nil // others may wait when the request is repeated
 		c = &asked
 	}
+	if d, is := c.(*SetDelivery); is {
+		asked := *d
+		asked.MailPassword = nil // a repeat is sealed anew, to another ciphertext
+		c = &asked
+	}
 	body, err := json.Marshal(c)
 	must(err)
 	sum := sha256.Sum256(append([]byte(c.Kind()+"\x00"), body...))

@@ -118,11 +118,13 @@ func (c *Unsubscribe) apply(t *tx) Result {
 
 // Delivery is how the cluster's notifications are sent. An administrator sets it.
 type Delivery struct {
-	// MailServer is smtp://USER:PASSWORD@HOST:PORT, and MailFrom the sender's address.
+	// MailServer is smtp://USER:PASSWORD@HOST:PORT, without the password once that is sealed as MailPassword. MailFrom is the sender's address.
 	MailServer string `json:"mail_server,omitempty"`
 	MailFrom   string `json:"mail_from,omitempty"`
 	// Address is where people open the cluster's pages, for the links in notifications.
 	Address string `json:"address,omitempty"`
+	// MailIndex is that of the entry that has set MailServer, 0 if that was before VersionOfSealedMail.
+	MailIndex uint64 `json:"mail_index,omitempty"`
 }
 
 // SetDelivery changes how notifications are sent; nil means unchanged.
@@ -130,6 +132,8 @@ type SetDelivery struct {
 	MailServer *string `json:"mail_server,omitempty"`
 	MailFrom   *string `json:"mail_from,omitempty"`
 	Address    *string `json:"address,omitempty"`
+	// MailPassword belongs to MailServer. They change in one entry, so that no server is ever sent the password of another.
+	MailPassword []SealedCopy `json:"mail_password,omitempty" since:"7"`
 }
 
 // Kind implements Command.
@@ -138,6 +142,11 @@ func (*SetDelivery) Kind() string { return "delivery" }
 func (*SetDelivery) since() int { return VersionOfNotifications }
 
 func (c *SetDelivery) apply(t *tx) Result {
+	if c.MailServer != nil && t.meta.version() >= VersionOfSealedMail {
+		if r := t.setMailServer(*c.MailServer, c.MailPassword); r.Refused() {
+			return r
+		}
+	}
 	d := &t.meta.Delivery
 	for _, change := range []struct{ field, to *string }{{&d.MailServer, c.MailServer}, {&d.MailFrom, c.MailFrom}, {&d.Address, c.Address}} {
 		if change.to != nil {

@@ -86,6 +86,7 @@ func everyCommand() []fsm.Command {
 		}},
 		&fsm.Unsubscribe{ID: "s1"},
 		&fsm.SetDelivery{MailServer: ptr("smtp://mail"), MailFrom: ptr("cvlab@example.org"), Address: ptr("https://lab")},
+		&fsm.SealMailPassword{Index: 7, Server: "smtp://me@mail", Copies: []fsm.SealedCopy{{Node: node.ID, Data: []byte("sealed")}}},
 		&fsm.BeginNotification{Number: 7},
 		&fsm.EndNotification{Number: 7, Problem: "503"},
 		&fsm.ReportLost{Node: node.ID, Back: true},
@@ -119,6 +120,9 @@ func grownCommands() map[string]fsm.Command {
 		"import-results": &fsm.Import{
 			Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "cvlab-kit:0a1b", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch, Class: fsm.ClassCompleted,
 			Results: &fsm.Results{Metrics: []fsm.Metric{{Name: "loss", Last: 0.5, Min: 0.25, Max: 1}}, Epoch: 2, Epochs: 2, Fraction: 1},
+		},
+		"delivery-password": &fsm.SetDelivery{
+			MailServer: ptr("smtp://me@mail"), MailPassword: []fsm.SealedCopy{{Node: "NODEIDNODEIDNODEIDNODEIDNO", Data: []byte("sealed")}},
 		},
 		"drain-now": &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
 		"start-resumed": &fsm.Start{

@@ -186,6 +186,19 @@ func MailServer(text string) error {
 	return nil
 }
 
+// CutPassword separates the address of a mail server from its password, which is "" if it has none.
+func CutPassword(text string) (server, password string) {
+	u, err := url.Parse(text)
+	if err != nil {
+		return text, ""
+	}
+	if password, _ = u.User.Password(); password == "" {
+		return text, ""
+	}
+	u.User = url.User(u.User.Username())
+	return u.String(), password
+}
+
 // MailAddress says whether a text is the address of a mailbox and nothing else.
 func MailAddress(text string) error {
 	if !mailAddress(text) {

@@ -1,0 +1,47 @@
+package fsm
+
+import "github.com/deveronica/cvlab/fsm/message"
+
+// VersionOfSealedMail is from when on the password of the mail server is a secret of the cluster.
+const VersionOfSealedMail = 7
+
+// MailPassword names the password of Delivery.MailServer.
+func MailPassword() SecretName { return SecretName{Name: "mail server"} }
+
+// setMailServer replaces the server and its sealed password, which may be none.
+func (t *tx) setMailServer(server string, password []SealedCopy) Result {
+	switch copies, old := t.copiesForMembers(password), t.view().Secret(MailPassword()); {
+	case len(copies) > 0:
+		t.put(&Secret{SecretName: MailPassword(), Copies: copies, By: t.by, At: t.now, Index: t.index})
+	case len(password) > 0:
+		return refuse(Conflict, message.New("state.secret_unsealed"))
+	case old != nil:
+		t.drop(old)
+	}
+	t.meta.Delivery.MailServer, t.meta.Delivery.MailIndex = server, t.index
+	return ok()
+}
+
+// SealMailPassword replaces a password that was stored in clear text by its ciphertext.
+type SealMailPassword struct {
+	// Index is the Delivery.MailIndex of what was sealed: a server that was set since then stays.
+	Index uint64 `json:"index"`
+	// Server is the address without the password.
+	Server string       `json:"server"`
+	Copies []SealedCopy `json:"copies"`
+}
+
+// Kind implements Command.
+func (*SealMailPassword) Kind() string { return "seal-mail-password" }
+
+func (*SealMailPassword) since() int { return VersionOfSealedMail }
+
+func (c *SealMailPassword) apply(t *tx) Result {
+	switch {
+	case c.Index != t.meta.Delivery.MailIndex:
+		return refuse(Conflict, message.New("state.secret_changed", "secret", MailPassword().Name))
+	case len(c.Copies) == 0:
+		return refuse(Conflict, message.New("state.secret_unsealed"))
+	}
+	return t.setMailServer(c.Server, c.Copies)
+}
