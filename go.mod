@@ -40,6 +40,8 @@ require (
 require (
 	github.com/coder/websocket v1.8.16
 	github.com/coreos/go-oidc/v3 v3.22.0
+	github.com/emersion/go-sasl v0.0.0-20241020182733-b788ff22d5a6
+	github.com/emersion/go-smtp v0.26.0
 	github.com/modelcontextprotocol/go-sdk v1.9.1
 	golang.org/x/oauth2 v0.36.0
 )

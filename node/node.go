@@ -239,8 +239,9 @@ func (n *Node) openHandlers(context.Context) error {
 	dial := func(ctx context.Context, id string) (net.Conn, error) { return n.member.DialPeer(ctx, id, "peer") }
 	n.peers = newPeers(dial, logger.With("component", "peers"))
 	n.machines = &machines{member: n.member, peers: n.peers, logger: logger.With("component", "machines")}
+	n.vault = &vault{key: n.sealed, self: n.member.ID(), state: n.member.State(), commit: n.member.Commit, announce: n.member.Announce, logger: logger.With("component", "secrets")}
 	n.notifier = notify.New(notify.Options{
-		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
+		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
 	})
 	n.attach = &attachments{self: n.member.ID(), runner: n.runner, peers: n.peers, gpus: n.monitor.Reading, logger: logger.With("component", "interactive")}
 	n.charts = &charts{
@@ -251,7 +252,6 @@ func (n *Node) openHandlers(context.Context) error {
 	n.gpuLoads = &gpuLoads{self: n.member.ID(), state: n.member.State(), reading: n.monitor.Reading, commit: n.member.Commit, logger: logger.With("component", "GPU load")}
 	n.code = &code{dir: filepath.Join(n.o.DataDir, "uploads"), trees: n.archive, logger: logger.With("component", "code")}
 	n.programs = newPrograms(n.o, n.member, n.peers)
-	n.vault = &vault{key: n.sealed, self: n.member.ID(), state: n.member.State(), commit: n.member.Commit, announce: n.member.Announce, logger: logger.With("component", "secrets")}
 	own := ownAccess(n.id.ID(), n.token)
 	inventory := &kitInventory{kit: n.o.Kit, self: n.member.ID(), view: n.member.State().View, peers: n.peers, logger: logger.With("component", "kit")}
 	var err error

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/backoff"
 )
@@ -111,12 +112,12 @@ func (v *vault) Values(user, project string) (map[string]string, error) {
 	return values, failed
 }
 
-// Run shares secrets with machines that have no copy, such as new ones, until ctx ends. Every machine that can does so: the second finds nothing left
-// to do.
+// Run shares secrets with machines that have no copy, such as new ones, and seals what older versions have stored, until ctx ends. Every machine that
+// can does so: the second finds nothing left to do.
 func (v *vault) Run(ctx context.Context) error {
 	for {
 		changed := v.state.Changed()
-		if err := v.share(ctx); err != nil && ctx.Err() == nil {
+		if err := errors.Join(v.share(ctx), v.sealMailPassword(ctx)); err != nil && ctx.Err() == nil {
 			v.logger.DebugContext(ctx, "secrets were not shared; trying again", "error", err)
 			if err := backoff.Sleep(ctx, 5*time.Second); err != nil {
 				return err
@@ -144,7 +145,7 @@ func (v *vault) share(ctx context.Context) error {
 	for s := range view.Secrets() {
 		var lacking []string
 		for n := range view.Nodes() {
-			if !n.Removed && len(n.SealKey) > 0 && !slices.ContainsFunc(s.Copies, func(c fsm.SealedCopy) bool { return c.Node == n.ID }) {
+			if !n.Removed && len(n.SealKey) > 0 && !s.SealedFor(n.ID) {
 				lacking = append(lacking, n.ID)
 			}
 		}
@@ -164,4 +165,23 @@ func (v *vault) share(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sealMailPassword seals a password that the state has in clear text.
+func (v *vault) sealMailPassword(ctx context.Context) error {
+	view := v.state.View()
+	d := view.Delivery()
+	server, password := channel.CutPassword(d.MailServer)
+	if password == "" || view.Version() < fsm.VersionOfSealedMail {
+		return nil
+	}
+	if self := view.Node(v.self); self == nil || len(self.SealKey) == 0 {
+		return nil // just after a restore, only machines that are gone would get a copy
+	}
+	copies, err := v.Seal(fsm.MailPassword(), password)
+	if err != nil {
+		return err
+	}
+	_, err = v.commit(ctx, fsm.Entry{By: v.self, Command: &fsm.SealMailPassword{Index: d.MailIndex, Server: server, Copies: copies}})
+	return err
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,10 +16,11 @@ import (
 
 // safes makes vaults of machines that share one state, the first of which founds it.
 type safes struct {
-	t     *testing.T
-	state *fsm.State
-	index uint64
-	log   strings.Builder
+	t       *testing.T
+	state   *fsm.State
+	version int // of the state; default: the newest
+	index   uint64
+	log     strings.Builder
 }
 
 func (s *safes) commit(_ context.Context, e fsm.Entry) (fsm.Result, error) {
@@ -51,7 +53,7 @@ func (s *safes) add(name string) *vault {
 	}
 	n := fsm.Node{ID: id.ID(), Name: name, SealKey: key.PublicKey().Bytes()}
 	if s.index == 0 {
-		s.do(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fsm.FitNode(n, 1)})
+		s.do(&fsm.Found{Version: cmp.Or(s.version, fsm.Newest), Cluster: "c", Name: "lab", Node: fsm.FitNode(n, 1)})
 		s.do(&fsm.Update{Node: n})
 		s.do(&fsm.Grant{Access: fsm.Access{ID: "j", Kind: fsm.AccessJoin, Secret: []byte("sixteen bytes ok"), Uses: 9}})
 	} else {
@@ -106,5 +108,31 @@ func TestEveryMachineOpensSecrets(t *testing.T) {
 	x.User = "bob"
 	if value, err := c.open(&x); err == nil {
 		t.Errorf("bob gets %q", value)
+	}
+}
+
+func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
+	s := &safes{t: t, state: fsm.New(), version: fsm.VersionOfSealedMail - 1}
+	a, b := s.add("a"), s.add("b")
+	server := "smtp://me%40lab:canary%2F%40@mail.example:587"
+	s.do(&fsm.SetDelivery{MailServer: &server})
+	seal := func(v *vault, want string) {
+		t.Helper()
+		if err := v.sealMailPassword(t.Context()); err != nil || s.state.View().Delivery().MailServer != want {
+			t.Fatalf("the state has %+v, want %s; %v", s.state.View().Delivery(), want, err)
+		}
+	}
+	seal(a, server) // older machines read it there
+	s.do(&fsm.Raise{Version: fsm.VersionOfSealedMail})
+	s.do(&fsm.Admit{Node: fsm.Node{ID: "restored", Name: "restored"}, Access: "j"})
+	seal(&vault{self: "restored", state: s.state, commit: s.commit}, server) // it would have no copy itself
+	for _, v := range []*vault{a, b} {
+		seal(v, "smtp://me%40lab@mail.example:587")
+		if got, err := v.Value(fsm.MailPassword()); got != "canary/@" {
+			t.Errorf("the password is %q, %v", got, err)
+		}
+	}
+	if got, err := a.Values("", ""); len(got) > 0 || err != nil {
+		t.Errorf("a run gets %v, %v", got, err)
 	}
 }

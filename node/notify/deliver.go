@@ -1,8 +1,8 @@
 package notify
 
 import (
-	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,11 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
-
-	"github.com/wneessen/go-mail"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/channel"
@@ -28,11 +24,14 @@ const tryFor = 20 * time.Second
 type courier struct {
 	client *http.Client
 	dialer *dialer
+	open   func(*fsm.Secret) (string, error)
+	// mailRoots vouch for mail servers; nil means the system's.
+	mailRoots *x509.CertPool
 }
 
-func newCourier(allow func(netip.Addr) bool) *courier {
+func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, error)) *courier {
 	d := newDialer(allow)
-	return &courier{dialer: d, client: &http.Client{
+	return &courier{dialer: d, open: open, client: &http.Client{
 		// No proxy: it would look names up itself, and nobody could say where a notification goes.
 		Transport: &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true, TLSHandshakeTimeout: 10 * time.Second, MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
@@ -45,7 +44,7 @@ func newCourier(allow func(netip.Addr) bool) *courier {
 }
 
 // send hands a notification over, or says why not, without the secrets of the address.
-func (c *courier) send(ctx context.Context, address string, d fsm.Delivery, content Content) error {
+func (c *courier) send(ctx context.Context, address string, v fsm.View, content Content) error {
 	ctx, cancel := context.WithTimeout(ctx, tryFor)
 	defer cancel()
 	to, err := channel.Parse(address)
@@ -53,7 +52,7 @@ func (c *courier) send(ctx context.Context, address string, d fsm.Delivery, cont
 		return err
 	}
 	if to.Kind == channel.Mail {
-		return c.mail(ctx, to, d, content)
+		return c.mail(ctx, to, v, content)
 	}
 	for _, p := range posts(to, content) {
 		if err := c.post(ctx, p, to.Kind); err != nil {
@@ -96,58 +95,4 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 		return fmt.Errorf("slack says: %s", message.Clip(app.Error, 200))
 	}
 	return nil
-}
-
-func (c *courier) mail(ctx context.Context, to channel.Channel, d fsm.Delivery, content Content) error {
-	server, from := cmp.Or(to.URL, d.MailServer), cmp.Or(to.From, d.MailFrom)
-	if server == "" || from == "" {
-		return message.Err("notify.no_mail_server")
-	}
-	m, err := letter(from, to.To, content)
-	if err != nil {
-		return err
-	}
-	u, err := url.Parse(server)
-	if err != nil {
-		return message.Err("notify.mail_server_invalid")
-	}
-	options := []mail.Option{mail.WithDialContextFunc(c.dialer.DialContext), mail.WithTimeout(tryFor), mail.WithTLSPolicy(mail.TLSOpportunistic), mail.WithPort(25)}
-	if u.Scheme == "smtps" {
-		options = append(options, mail.WithSSL(), mail.WithPort(465))
-	}
-	if name := u.User.Username(); name != "" {
-		password, _ := u.User.Password()
-		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(name), mail.WithPassword(password), mail.WithTLSPolicy(mail.TLSMandatory))
-		if u.Scheme == "smtp" {
-			options = append(options, mail.WithPort(587))
-		}
-	}
-	if port, err := strconv.Atoi(u.Port()); err == nil {
-		options = append(options, mail.WithPort(port))
-	}
-	client, err := mail.NewClient(u.Hostname(), options...)
-	if err != nil {
-		return fmt.Errorf("mail server: %w", err)
-	}
-	if err := client.DialAndSendWithContext(ctx, m); err != nil {
-		return fmt.Errorf("mail server %s: %w", u.Host, err)
-	}
-	return nil
-}
-
-// letter is a notification as e-mail.
-func letter(from string, to []string, content Content) (*mail.Msg, error) {
-	m := mail.NewMsg(mail.WithNoDefaultUserAgent())
-	if err := errors.Join(m.From(from), m.To(to...)); err != nil {
-		return nil, fmt.Errorf("write e-mail: %w", err)
-	}
-	m.Subject(strings.Join(strings.Fields(content.Title), " "))
-	m.SetMessageIDWithValue(content.ID + "@cvlab.invalid")
-	m.SetGenHeader("Auto-Submitted", "auto-generated")
-	body := content.Text + "\n"
-	if content.URL != "" {
-		body += "\n" + content.URL + "\n"
-	}
-	m.SetBodyString(mail.TypeTextPlain, body)
-	return m, nil
 }

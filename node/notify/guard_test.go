@@ -4,9 +4,15 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // Nothing here opens a connection: permitted is a function of an address.
@@ -67,6 +73,57 @@ func TestDialerConnectsToWhatItHasChecked(t *testing.T) {
 		_, err := d.DialContext(t.Context(), "tcp", c.address)
 		if want := slices.DeleteFunc([]string{c.dialed}, func(s string) bool { return s == "" }); !slices.Equal(dialed, want) || (err == nil) != (c.dialed != "") {
 			t.Errorf("%s: connected to %v, want %q; %v", c.address, dialed, c.dialed, err)
+		}
+	}
+}
+
+// confine gives a courier a network in which nothing exists but one server of the test, as example.com in the lab's network. No name is looked
+// up and no other address is dialled, whatever the guard lets through.
+func confine(t *testing.T, c *courier, server net.Addr) {
+	const lab = "192.168.1.20"
+	c.dialer.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
+		ip, err := netip.ParseAddr(strings.NewReplacer("example.com", lab, "inside.example", "127.0.0.1").Replace(host))
+		return []netip.Addr{ip}, err
+	}
+	c.dialer.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if !strings.HasPrefix(address, lab+":") {
+			t.Errorf("the guard lets %s through", address)
+			return nil, errors.New("no such machine")
+		}
+		return new(net.Dialer).DialContext(ctx, network, server.String())
+	}
+}
+
+func TestRedirectsPassTheGuard(t *testing.T) {
+	var arrived atomic.Int32
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/post":
+			http.Redirect(w, r, r.URL.Query().Get("to"), http.StatusTemporaryRedirect)
+		case "/get":
+			http.Redirect(w, r, "/end", http.StatusFound)
+		case "/loop":
+			http.Redirect(w, r, "/loop", http.StatusPermanentRedirect)
+		default:
+			arrived.Add(1)
+		}
+	}))
+	defer hook.Close()
+	c := newCourier(nil, nil)
+	confine(t, c, hook.Listener.Addr())
+	for path, problem := range map[string]string{
+		"/post?to=http://example.com:81/end": "",
+		"/post?to=" + hook.URL:               "127.0.0.1",
+		"/post?to=http://inside.example/":    "127.0.0.1",
+		"/post?to=/post?to=https://[::1]/":   "::1",
+		"/post?to=http://169.254.1.1/":       "169.254.1.1",
+		"/post?to=file:///nothing":           "unsupported protocol",
+		"/get":                               "example.com",
+		"/loop":                              "example.com",
+	} {
+		err := c.send(t.Context(), "http://example.com"+path, fsm.New().View(), Content{ID: "n1"})
+		if n := arrived.Swap(0); (n == 1) != (problem == "") || (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {
+			t.Errorf("%s: arrived %d times with the error %v, want %q", path, n, err, problem)
 		}
 	}
 }

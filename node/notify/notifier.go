@@ -29,6 +29,8 @@ type Options struct {
 	Cluster Cluster
 	// Health gives the freshest report of each machine, by its ID.
 	Health func() map[string]sched.Health
+	// Open gives the value of a secret, or an error if this machine has no copy.
+	Open func(*fsm.Secret) (string, error)
 	// Self is this machine's ID.
 	Self   string
 	Logger *slog.Logger
@@ -45,7 +47,7 @@ type Notifier struct {
 
 // New makes a Notifier; it sends nothing before Run.
 func New(o Options) *Notifier {
-	return &Notifier{o: o, courier: newCourier(o.Allow)}
+	return &Notifier{o: o, courier: newCourier(o.Allow, o.Open)}
 }
 
 // Run blocks until ctx ends.
@@ -162,7 +164,7 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification) er
 		}
 	}
 	w := writer{view: v, language: language, address: Address(v, n.o.Self)}
-	return n.courier.send(ctx, address, v.Delivery(), w.compose(x))
+	return n.courier.send(ctx, address, v, w.compose(x))
 }
 
 // Test sends a notification that says nothing but that it arrives.
@@ -173,7 +175,7 @@ func (n *Notifier) Test(ctx context.Context, address, user string, language mess
 	c := Content{ID: "test-" + time.Now().UTC().Format("20060102T150405.000000000"), Cluster: name, URL: w.address}
 	c.Title, c.Text = w.say("notify.title_test", "cluster", name), w.say("notify.test", "user", user)
 	c.Events = []Event{{Event: "test", Title: c.Title, Text: c.Text, User: user}}
-	return n.courier.send(ctx, address, v.Delivery(), c)
+	return n.courier.send(ctx, address, v, c)
 }
 
 // Address is where people open the cluster's pages: what an administrator has set, or this machine's own port.

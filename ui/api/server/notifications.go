@@ -173,10 +173,33 @@ func (s *Server) patchDelivery(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
-	if _, err := s.Commit(w, r, &fsm.SetDelivery{MailServer: q.MailServer, MailFrom: q.MailFrom, Address: q.Address}); err != nil {
+	change := &fsm.SetDelivery{MailServer: q.MailServer, MailFrom: q.MailFrom, Address: q.Address}
+	if err := s.sealMailPassword(change); err != nil {
+		return err
+	}
+	if _, err := s.Commit(w, r, change); err != nil {
 		return err
 	}
 	return handler.Answer(w, http.StatusOK, api.MessageAnswer{})
+}
+
+// sealMailPassword keeps the password out of the log, unless an older machine may have to send e-mail with it.
+func (s *Server) sealMailPassword(c *fsm.SetDelivery) (err error) {
+	if c.MailServer == nil || s.Cluster.State().View().Version() < fsm.VersionOfSealedMail {
+		return nil
+	}
+	server, password := channel.CutPassword(*c.MailServer)
+	if password == "" {
+		return nil
+	}
+	if s.o.Secrets == nil {
+		return handler.Unavailable(message.New("api.no_secrets"))
+	}
+	c.MailServer = &server
+	if c.MailPassword, err = s.o.Secrets.Seal(fsm.MailPassword(), password); err == nil && len(c.MailPassword) == 0 {
+		return handler.Unavailable(message.New("state.secret_unsealed"))
+	}
+	return err
 }
 
 func webAddress(text string) error {

@@ -1,0 +1,98 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/wneessen/go-mail"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/channel"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, content Content) error {
+	server, from := cmp.Or(to.URL, v.Delivery().MailServer), cmp.Or(to.From, v.Delivery().MailFrom)
+	if server == "" || from == "" {
+		return message.Err("notify.no_mail_server")
+	}
+	m, err := letter(from, to.To, content)
+	if err != nil {
+		return err
+	}
+	u, err := url.Parse(server)
+	if err != nil {
+		return message.Err("notify.mail_server_invalid")
+	}
+	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && to.URL == "" { // never for a server that a person has named
+		password, err := c.open(sealed)
+		if err != nil {
+			return message.Err("notify.mail_password_not_here")
+		}
+		u.User = url.UserPassword(u.User.Username(), password)
+	}
+	client, err := mail.NewClient(u.Hostname(), c.mailOptions(ctx, u)...)
+	if err != nil {
+		return fmt.Errorf("mail server: %w", err)
+	}
+	if err := client.DialAndSendWithContext(ctx, m); err != nil {
+		return fmt.Errorf("mail server %s: %w", u.Host, err)
+	}
+	return nil
+}
+
+// mailOptions say how to talk to a mail server. The connection is closed when ctx ends: go-mail leaves it open after a failed login, and
+// does not heed a context once it is connected.
+func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
+	secure := &tls.Config{ServerName: u.Hostname(), RootCAs: c.mailRoots, MinVersion: tls.VersionTLS12}
+	dial := func(dialing context.Context, network, address string) (net.Conn, error) {
+		conn, err := c.dialer.DialContext(dialing, network, address)
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		if u.Scheme == "smtps" {
+			return tls.Client(conn, secure), nil
+		}
+		return conn, nil
+	}
+	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(tryFor), mail.WithTLSConfig(secure)}
+	port, policy := 25, mail.TLSOpportunistic
+	if name := u.User.Username(); name != "" {
+		password, _ := u.User.Password()
+		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(name), mail.WithPassword(password))
+		port, policy = 587, mail.TLSMandatory
+	}
+	if u.Scheme == "smtps" {
+		// With a dialer of ours, WithSSL encrypts nothing, and rules out PLAIN and LOGIN. Under this policy go-mail looks at the connection itself.
+		port, policy = 465, mail.TLSOpportunistic
+	}
+	if named, err := strconv.Atoi(u.Port()); err == nil {
+		port = named
+	}
+	return append(options, mail.WithTLSPolicy(policy), mail.WithPort(port))
+}
+
+// letter is a notification as e-mail.
+func letter(from string, to []string, content Content) (*mail.Msg, error) {
+	m := mail.NewMsg(mail.WithNoDefaultUserAgent())
+	if err := errors.Join(m.From(from), m.To(to...)); err != nil {
+		return nil, fmt.Errorf("write e-mail: %w", err)
+	}
+	m.Subject(strings.Join(strings.Fields(content.Title), " "))
+	m.SetMessageIDWithValue(content.ID + "@cvlab.invalid")
+	m.SetGenHeader("Auto-Submitted", "auto-generated")
+	body := content.Text + "\n"
+	if content.URL != "" {
+		body += "\n" + content.URL + "\n"
+	}
+	m.SetBodyString(mail.TypeTextPlain, body)
+	return m, nil
+}
