@@ -69,6 +69,17 @@ type PeerState struct {
 // Kept says whether a member answers and will go on in the recovered cluster by itself.
 func (p PeerState) Kept() bool { return p.Err == nil }
 
+// LostSecrets names the secrets that neither this node nor a member that answers can open.
+func (r *Recovery) LostSecrets() []fsm.SecretName {
+	lost := []fsm.SecretName{}
+	for s := range r.state.View().Secrets() {
+		if !s.SealedFor(r.o.Identity.ID()) && !slices.ContainsFunc(r.Peers, func(p PeerState) bool { return p.Kept() && s.SealedFor(p.ID) }) {
+			lost = append(lost, s.SecretName)
+		}
+	}
+	return lost
+}
+
 // ErrRecoveryRefused marks a recovery that would lose what others still have.
 var ErrRecoveryRefused = errors.New("the cluster need not be recovered here, or must not be")
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // A lab of one writes a backup and burns down. A new machine has the queue again, and the old one's work waits for a word.
@@ -42,4 +43,61 @@ func TestBackupAndRestore(t *testing.T) {
 	fresh.expect(t, 0, say("remove m1 --it-is-off"))
 	l.letGo()
 	l.ended(fresh, running, fsm.Completed)
+}
+
+// Secrets are in no backup and no log. They outlive a recovery; after a restore elsewhere they are named, and work once they are set again.
+func TestSecretsAfterRecoverAndRestore(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1, "--sim-gpus", "1")
+	set := func(m *machine) {
+		t.Helper()
+		l.eventually(30*time.Second, "the machine to have told its key", func() bool {
+			_, err := m.client().SetSecret(t.Context(), api.SecretRequest{Name: "OWN_KEY", Value: "canary-own"})
+			return err == nil && strings.Count(m.must("secret", "list"), "set it again") < 2
+		})
+		_, err := m.client().SetSecret(t.Context(), api.SecretRequest{Name: "TEAM_KEY", Value: "canary-team", Project: "cats"})
+		l.must(err)
+		m.must("notify", "delivery", "--mail-server", "smtp://me:canary-mail@"+m.http, "--mail-from", "cvlab@lab.example")
+	}
+	work := func(m *machine) {
+		t.Helper()
+		l.ended(m, m.added(t, "--project", "cats", "--", "sh", "-c", `test "${OWN_KEY#*-} ${TEAM_KEY#*-}" = "own team"`), fsm.Completed)
+		m.wantMailProblem("127.0.0.1") // the password was opened, and then the guard refuses loopback
+	}
+	old, file := l.machines[0], filepath.Join(l.dir, "lab.backup")
+	set(old)
+	old.must("backup", file)
+	old.kill()
+	for _, path := range []string{file, filepath.Join(old.dir, "raft", "raft.db"), old.dir + ".log"} {
+		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "canary") {
+			t.Errorf("%s has a secret, or cannot be read: %v", path, err)
+		}
+	}
+	if out := old.must("recover", "--yes"); strings.Contains(out, "OWN_KEY") {
+		t.Errorf("a machine that has its key says:\n%s", out)
+	}
+	old.restart()
+	work(old)
+	old.kill()
+
+	lost := []string{"cvlab secret set OWN_KEY", "cvlab secret set --project cats TEAM_KEY", "password of the mail server"}
+	l.must(os.Remove(filepath.Join(old.dir, "identity.key")))
+	old.expect(t, 0, say("recover"), lost...)
+
+	fresh := l.machine("m2", "--sim-gpus", "1")
+	fresh.expect(t, 0, say("restore %s --name m2", file), lost...)
+	fresh.restart()
+	if out := fresh.must("secret", "list"); strings.Count(out, "set it again") != 2 {
+		t.Errorf("the list does not ask for both:\n%s", out)
+	}
+	fresh.wantMailProblem("cannot open the password")
+	set(fresh)
+	work(fresh)
+}
+
+func (m *machine) wantMailProblem(words string) {
+	m.lab.t.Helper()
+	if _, said, code := m.cvlab("notify", "test", "ana@lab.example"); code == 0 || !strings.Contains(said, words) {
+		m.lab.t.Errorf("e-mail ends with exit code %d and %q, want %q", code, said, words)
+	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node"
 )
 
@@ -82,6 +84,7 @@ func recovered(r *node.Recovered) map[string]any {
 	return map[string]any{
 		"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "last_index": r.Last, "last_term": r.Term, "time": r.Time,
 		"lost": append([]string{}, r.Lost...), "against": append([]string{}, r.Against...), "kept": r.Kept, "new_key": r.NewKey, "members": members,
+		"lost_secrets": r.LostSecrets(),
 	}
 }
 
@@ -90,6 +93,9 @@ func (p *program) printRecovery(r *node.Recovered) {
 	fmt.Fprintf(p.stdout, "this node reaches entry %d of term %d, of %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
 	for _, x := range r.Lost {
 		fmt.Fprintf(p.stdout, "lost      %s\n", plain(x))
+	}
+	for _, s := range r.LostSecrets() {
+		fmt.Fprintf(p.stdout, "lost      %s\n", plain(setAgain(s).String()))
 	}
 	away := false
 	for _, peer := range r.Peers {
@@ -223,9 +229,25 @@ func (p *program) restored(r *cluster.Recovery) error {
 	if len(others) > 0 {
 		text += "\nits machines join again with: cvlab join HOST --as-new, or are forgotten with: cvlab remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
 	}
-	if err := p.doneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others}, text); err != nil {
+	for _, s := range r.LostSecrets() {
+		text += "\n" + setAgain(s).String()
+	}
+	if err := p.doneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others, "lost_secrets": r.LostSecrets()}, text); err != nil {
 		return err
 	}
 	p.next("start the node: cvlab up")
 	return nil
+}
+
+// setAgain says how a secret that was lost with its machines is replaced.
+func setAgain(s fsm.SecretName) message.Message {
+	switch {
+	case s == fsm.MailPassword():
+		return message.New("cluster.set_again_mail")
+	case s == fsm.ClientSecret():
+		return message.New("cluster.set_again_provider")
+	case s.Project != "":
+		return message.New("cluster.set_again_project", "secret", s.Name, "project", s.Project)
+	}
+	return message.New("cluster.set_again_user", "secret", s.Name, "user", s.User)
 }

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"context"
 	"net/http"
+	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -24,12 +27,31 @@ type Secrets interface {
 
 func (s *Server) listSecrets(w http.ResponseWriter, r *http.Request) error {
 	out, view, caller := api.SecretsAnswer{Secrets: []api.Secret{}}, s.View(r), handler.CallerOf(r)
+	holders := s.holders(r.Context(), view)
 	for x := range view.Secrets() {
 		if x.Project != "" && !view.HidesProject(x.Project) || x.User == caller.User {
-			out.Secrets = append(out.Secrets, api.Secret{Name: x.Name, User: x.User, Project: x.Project, By: x.By, SetAt: x.At, Machines: len(x.Copies)})
+			out.Secrets = append(out.Secrets, api.Secret{Name: x.Name, User: x.User, Project: x.Project, By: x.By, SetAt: x.At, Machines: holders(x)})
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// holders counts the machines that can open a secret. After a restore the lost machines are still members, and their copies help nobody.
+func (s *Server) holders(ctx context.Context, view fsm.View) func(*fsm.Secret) int {
+	_, _, epoch := view.Cluster()
+	nodes := sync.OnceValue(func() []api.ClusterNode { return s.Cluster.Status(ctx).Nodes })
+	return func(x *fsm.Secret) int {
+		if epoch <= 1 || x.SealedFor(s.o.NodeID) {
+			return len(x.Copies)
+		}
+		count := 0
+		for _, n := range nodes() {
+			if x.SealedFor(n.ID) && n.State != cluster.Dead && n.State != cluster.Unknown {
+				count++
+			}
+		}
+		return count
+	}
 }
 
 func (s *Server) setSecret(w http.ResponseWriter, r *http.Request) error {
