@@ -10,14 +10,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 )
 
 // released names the data formats that users may have on their disks: 1 is that of c9d313b, 2 that of 1d18724, 3 that of d63c536, 4 that of
-// 81c02aa, 5 that of ce42951. Each folder has the data directory of a stopped node with a past of every kind, a backup of it, and what the API answered then.
-func released() []string { return []string{"1", "2", "3", "4", "5"} }
+// 81c02aa, 5 that of ce42951, 6 that of ad63c7f. Each folder has the data directory of a stopped node with a past of every kind, a backup of it, and
+// what the API answered then.
+func released() []string { return []string{"1", "2", "3", "4", "5", "6"} }
 
 type holds struct {
 	Experiments []map[string]any  `json:"experiments"`
@@ -28,6 +30,8 @@ type holds struct {
 	Files       map[string]any    `json:"files"`
 	// Answers are of other questions, by their paths.
 	Answers map[string]map[string]any `json:"answers"`
+	// MailPassword was stored in clear text.
+	MailPassword string `json:"mail_password"`
 }
 
 func TestWhatReleasedVersionsStoredOpens(t *testing.T) {
@@ -57,6 +61,7 @@ func TestWhatReleasedVersionsStoredOpens(t *testing.T) {
 			m.compare(want, true)
 			m.must("cluster", "raise")
 			l.waitVersion(fsm.Newest)
+			m.waitSealed(want.MailPassword)
 			m.compare(want, true)
 		})
 		t.Run("backup of format "+format, func(t *testing.T) {
@@ -69,6 +74,18 @@ func TestWhatReleasedVersionsStoredOpens(t *testing.T) {
 			m.compare(want, false)
 		})
 	}
+}
+
+// waitSealed waits until backups no longer have a mail server's password, if there is one.
+func (m *machine) waitSealed(password string) {
+	m.lab.t.Helper()
+	if password == "" {
+		return
+	}
+	m.lab.eventually(30*time.Second, "the mail server's password to be sealed", func() bool {
+		backup := m.must("backup", "-")
+		return !strings.Contains(backup, password) && strings.Contains(backup, fsm.MailPassword().Name)
+	})
 }
 
 // compare demands that everything that was answered then is answered now. A backup has no files of runs.
