@@ -189,14 +189,15 @@ func TestShutdownIsNoFailure(t *testing.T) {
 		{"the job first", `echo ready; exec sleep 1000`, true, false},
 		{"the job long before", `echo ready; exec sleep 1000`, true, true},
 		{"the supervisor first", `echo ready; exec sleep 1000`, false, false},
-		{"a script that saves and leaves with 0", `trap 'exit 0' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
+		// It saves until the supervisor is told, too: after so short a run nobody waits for that (see TestShutdownAfterExitCodeZero).
+		{"a script that saves and leaves with 0", `trap 'until grep -q stopping "$0"; do sleep 0.01; done; exit 0' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
 		{"one that leaves with another code", `trap 'exit 1' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
 		{"work in the background", `python3 -c 'print("ready", flush=True); import time; time.sleep(1000)' & exit 0`, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
-			b.start(b.job("1-1", "sh", "-c", c.script))
+			b.start(b.job("1-1", "sh", "-c", c.script, filepath.Join(b.dir("1-1"), supervisor.OwnLogFile)))
 			b.untilLog("1-1", "ready")
 			life := b.life("1-1")
 			pids := []int{life.Supervisor.PID, life.Job.PID}

@@ -21,6 +21,8 @@ const (
 	// may come so much later; another end may be the consequence, too.
 	termWait  = 2 * time.Second
 	otherWait = 100 * time.Millisecond
+	// successShare limits that wait after exit code 0 to this fraction of the job's time.
+	successShare = 1000
 )
 
 // stop begins the end, or hastens it. Only the first reason counts, and none if all work was done before.
@@ -245,12 +247,17 @@ func (j *job) shutdownWait() time.Duration {
 	return otherWait
 }
 
-// awaitShutdown finds out whether a job that failed by itself was in fact ended by the shutdown of its machine.
+// awaitShutdown finds out whether a job that ended by itself was in fact ended by the shutdown of its machine.
 func (j *job) awaitShutdown(ctx context.Context) {
-	if status := j.ended(); j.reason != "" || j.heard || status == nil || *status == 0 {
+	status := j.ended()
+	if j.reason != "" || j.heard || status == nil {
 		return
 	}
-	if backoff.Sleep(ctx, j.shutdownWait()) != nil {
+	wait := j.shutdownWait()
+	if *status == 0 { // many trainings answer SIGTERM so; but nearly all such ends are true, and the next job waits for the GPU
+		wait = min(wait, time.Since(j.begun)/successShare)
+	}
+	if backoff.Sleep(ctx, wait) != nil {
 		j.toldToEnd(j.endedAt)
 	}
 }
