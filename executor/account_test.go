@@ -1,8 +1,10 @@
 package executor
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -73,6 +75,69 @@ func TestJobsHaveTheRightsOfTheirAccount(t *testing.T) {
 	}
 	if made := info.Sys().(*syscall.Stat_t); made.Uid != a.UID || made.Gid != a.GID || info.Mode().Perm() != 0o640 {
 		t.Errorf("its file has %d:%d and mode %s", made.Uid, made.Gid, info.Mode())
+	}
+}
+
+// Each way out is first shown to be open to a job of root's: a refusal is then due to the account, and not to a mistake in the script.
+func TestJobsCannotGainRightsOrLeave(t *testing.T) {
+	needs.Root(t)
+	needs.Program(t, "nsenter", "util-linux")
+	a, b := someone(), newBench(t)
+	home := homeOf(t, a)
+	id, err := os.ReadFile(needs.Program(t, "id", "coreutils"))
+	setuid := filepath.Join(home, "id")
+	if err = errors.Join(err, os.WriteFile(setuid, id, 0o755), os.Chmod(setuid, 0o755|os.ModeSetuid)); err != nil {
+		t.Fatal(err)
+	}
+	// Nothing is changed. To open the memory of a process takes the same right as to trace it.
+	const script = `exec 2>/dev/null
+		until [ -e "$0" ]; do sleep 0.01; done
+		[ "$(./id -u)" = 0 ] && echo setuid
+		true <>/proc/$PPID/mem && echo trace
+		kill -0 $PPID && echo signal-supervisor
+		kill -0 $1 && echo signal-daemon
+		nsenter --target $PPID --mount true && echo nsenter
+		if [ -L "$0" ]; then
+			[ -w "$0/cgroup.procs" ] && echo change-cgroup
+			[ -w "$0/../cgroup.procs" ] && echo leave-cgroup
+		fi
+		echo end`
+	// Setuid programs do nothing on a file system with nosuid, or under oldkernel's filter.
+	allowed, direct := "", exec.Command(setuid, "-u")
+	direct.SysProcAttr = &syscall.SysProcAttr{Credential: a.Credential()}
+	if out, err := direct.Output(); err != nil {
+		t.Fatal(err)
+	} else if string(out) == "0\n" {
+		allowed = "setuid "
+	}
+	gains := *a
+	gains.MayGain = true
+	for i, c := range []struct {
+		name           string
+		as             *account.Account
+		want, inCgroup string
+	}{
+		{"root", nil, "setuid trace signal-supervisor signal-daemon nsenter ", "change-cgroup leave-cgroup "},
+		{"a person who may use setuid programs", &gains, allowed, ""},
+		{"a person", a, "", ""},
+	} {
+		told := filepath.Join(home, fmt.Sprint("cgroup", i))
+		j := b.job(fmt.Sprint("1-", i+1), "sh", "-c", script, told, fmt.Sprint(os.Getpid()))
+		j.Account, j.Dir = c.as, home
+		b.start(j)
+		if group := b.life(j.Token).Cgroup; group != "" {
+			c.want += c.inCgroup
+			err = os.Symlink(group, told)
+		} else {
+			err = os.WriteFile(told, nil, 0o644)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.wait(j.Token)
+		if got := strings.Join(strings.Fields(b.log(j.Token)), " "); got != c.want+"end" {
+			t.Errorf("the job of %s can: %q, want %q", c.name, got, c.want+"end")
+		}
 	}
 }
 

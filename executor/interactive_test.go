@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -178,12 +179,17 @@ func TestTerminalWaitsForItsReader(t *testing.T) {
 		}
 	}
 	const most = 2 << 20 // what was read, and twice the window
-	for range 20 {       // nothing is read meanwhile
-		time.Sleep(10 * time.Millisecond)
-		if info, err := os.Stat(b.LogPath("1-1")); err != nil || info.Size() > most {
-			t.Fatalf("the output has %d bytes, %v", info.Size(), err)
+	pids := append(b.living(), b.life("1-1").Supervisor.PID)
+	var before int64
+	until(t, "the program to wait for its reader", func() bool { // nothing is read meanwhile
+		size := int64(len(b.log("1-1")))
+		if size > most {
+			t.Fatalf("the output has %d bytes", size)
 		}
-	}
+		grown := size > before
+		before = size
+		return size > s.at+terminal.Window && !grown && asleep(pids)
+	})
 	s.typeIn("\x03")
 	s.typeIn("echo over$((1+1))\r")
 	s.until("over2")
@@ -194,6 +200,19 @@ func TestTerminalWaitsForItsReader(t *testing.T) {
 	s = b.look("1-1", "")
 	s.typeIn("exit\r")
 	s.code()
+}
+
+// asleep says whether all threads of some processes wait for something other than a processor or a disk.
+func asleep(pids []int) bool {
+	for _, pid := range pids {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is right
+		for _, thread := range threads {
+			if text, err := os.ReadFile(thread); err == nil && !bytes.Contains(text, []byte("State:\tS")) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Much that is pasted arrives as a whole.
