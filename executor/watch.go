@@ -116,12 +116,12 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 		err = fmt.Errorf("exit record of attempt %s in the directory of %s", exit.Token, rec.Token)
 	}
 	if !errors.Is(err, supervisor.ErrBlank) {
-		why += "; its exit record cannot be read: " + err.Error()
+		why = message.Decode(why).String() + "; its exit record cannot be read: " + err.Error()
 		r.keepDamaged(dir)
 	}
 	if rec.BootID == r.opts.BootID {
 		if err := r.sweep(ctx, dir, rec); err != nil {
-			why += "; " + err.Error()
+			why = message.Decode(why).String() + "; " + err.Error()
 			r.log.Error("a lost attempt's processes will not die", "token", rec.Token, "error", err)
 		}
 	}

@@ -112,9 +112,22 @@ func read[T any](dir, name string, limit int64, decode func([]byte) (T, error)) 
 	return decode(data)
 }
 
-// readLimited reads a regular file of at most limit bytes. It does not wait on a fifo somebody put there.
+// OpenRegular opens a file of an attempt's directory. A job with the node's account may have put something else there: no link is followed, and
+// no pipe waited for.
+func OpenRegular(path string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(path, flag|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, errors.Join(fmt.Errorf("%w: %s is not a regular file", ErrDamaged, path), err, f.Close())
+	}
+	return f, nil
+}
+
+// readLimited reads a regular file of at most limit bytes.
 func readLimited(path string, limit int64) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
+	f, err := OpenRegular(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -123,8 +136,8 @@ func readLimited(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > limit {
-		return nil, fmt.Errorf("%w: not a regular file of at most %d bytes", ErrDamaged, limit)
+	if info.Size() > limit {
+		return nil, fmt.Errorf("%w: more than %d bytes", ErrDamaged, limit)
 	}
 	return io.ReadAll(io.LimitReader(f, limit+1))
 }
@@ -132,7 +145,7 @@ func readLimited(path string, limit int64) ([]byte, error) {
 // WriteExit writes exit.json in place and syncs it. Only the supervisor calls it while it lives; afterwards the daemon
 // may, to put down that the supervisor was lost.
 func WriteExit(dir string, e Exit) error {
-	f, err := os.OpenFile(filepath.Join(dir, ExitFile), os.O_WRONLY|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
+	f, err := OpenRegular(filepath.Join(dir, ExitFile), os.O_WRONLY|os.O_CREATE)
 	if err != nil {
 		return fmt.Errorf("write exit record: %w", err)
 	}
@@ -160,7 +173,10 @@ func writeBlock(f *os.File, data []byte) error {
 
 // Bury writes the tombstone: from now on, and after any crash, this attempt cannot be launched.
 func Bury(dir string) error {
-	f, err := os.OpenFile(filepath.Join(dir, TombstoneFile), os.O_WRONLY|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, TombstoneFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) { // the name is all that counts, and it may be that of a link
+		return atomicfile.SyncDir(dir)
+	}
 	if err != nil {
 		return fmt.Errorf("write tombstone: %w", err)
 	}

@@ -131,7 +131,7 @@ func (r *outputRoom) giveUpMiddle(size int64) error {
 	}
 	r.hole = span{from, to}
 	// Not through the job's descriptor: what is written to that goes to the end.
-	f, err := os.OpenFile(r.path, os.O_WRONLY, 0)
+	f, err := OpenRegular(r.path, os.O_WRONLY)
 	if err != nil {
 		return fmt.Errorf("mark what was given up: %w", err)
 	}

@@ -114,7 +114,7 @@ func (t *terminal) serveView(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		from = -1
 	}
-	read, err := os.Open(t.path)
+	read, err := OpenRegular(t.path, os.O_RDONLY)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
