@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -350,7 +351,7 @@ func (w *Worker) insist(ctx context.Context, c fsm.Command) (fsm.Result, error) 
 const tailSize = 64 << 10
 
 func (w *Worker) outputTail(token fsm.Token) []byte {
-	f, err := os.Open(w.o.Records.LogPath(token.String()))
+	f, err := supervisor.OpenRegular(w.o.Records.LogPath(token.String()), os.O_RDONLY)
 	if err != nil {
 		return nil
 	}

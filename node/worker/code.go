@@ -207,12 +207,15 @@ func (s *codeStore) strip(digest, copied string) error {
 	return nil
 }
 
+// onlyDir after a name makes an open fail unless that is a directory. OpenRoot would wait for ever on a pipe that a job has put there.
+const onlyDir = "/."
+
 // openInRun opens a directory right below a run directory, and that. A program may have put a link there, which would lead out of it.
 func openInRun(dir string) (run, inner *os.Root, err error) {
-	if run, err = os.OpenRoot(filepath.Dir(dir)); err != nil {
+	if run, err = os.OpenRoot(filepath.Dir(dir) + onlyDir); err != nil {
 		return nil, nil, err
 	}
-	if inner, err = run.OpenRoot(filepath.Base(dir)); err != nil {
+	if inner, err = run.OpenRoot(filepath.Base(dir) + onlyDir); err != nil {
 		return nil, nil, errors.Join(err, run.Close())
 	}
 	return run, inner, nil
@@ -309,7 +312,11 @@ func (w *Worker) dropInstalled(needed map[string]bool) error {
 		if openErr != nil {
 			continue
 		}
-		entries, _ := fs.ReadDir(root.FS(), installedDir) // most have none
+		var entries []fs.DirEntry
+		if installed, openErr := root.Open(installedDir + onlyDir); openErr == nil { // most have none
+			entries, _ = installed.ReadDir(-1) // the rest is found the next time
+			err = errors.Join(err, installed.Close())
+		}
 		for _, e := range entries {
 			if !needed[e.Name()] {
 				err = errors.Join(err, root.RemoveAll(installedDir+"/"+e.Name()))

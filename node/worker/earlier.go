@@ -65,13 +65,13 @@ func (w *Worker) dropEarlier(ctx context.Context, token fsm.Token) {
 	if a == nil || len(s.Files) == 0 {
 		return
 	}
-	root, err := os.OpenRoot(w.runDir(a.Experiment, a.Number))
+	root, err := os.OpenRoot(w.runDir(a.Experiment, a.Number) + onlyDir)
 	if err != nil {
 		return
 	}
 	defer root.Close()
 	if s.Code != "" && !s.NeedsKit() {
-		if root, err = root.OpenRoot(codeDir); err != nil { // a link that leads out of the run is not followed
+		if root, err = root.OpenRoot(codeDir + onlyDir); err != nil { // a link that leads out of the run is not followed
 			return
 		}
 		defer root.Close()
