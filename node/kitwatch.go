@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
@@ -21,6 +22,8 @@ const (
 // kitWatch knows what code the kit has and whether it starts. Until that is known the registry's last word counts.
 type kitWatch struct {
 	kit worker.Kit
+	// code names its code.
+	code func(context.Context) string
 	// try finds out whether it starts.
 	try    func(context.Context) message.Message
 	last   atomic.Pointer[kitState]
@@ -31,14 +34,33 @@ type kitWatch struct {
 
 type kitState struct {
 	code    string
+	read    bool // the code is known
 	tried   bool
 	problem message.Message
 }
 
-func newKitWatch(ctx context.Context, kit worker.Kit, logger *slog.Logger) *kitWatch {
+func newKitWatch(kit worker.Kit, logger *slog.Logger) *kitWatch {
 	k := &kitWatch{kit: kit, news: make(chan struct{}, 1), asked: make(chan struct{}, 1), logger: logger}
-	k.last.Store(&kitState{code: kit.Code(ctx)})
+	k.last.Store(&kitState{})
 	return k
+}
+
+// watchKit begins once the state is current: the cluster's rule says with whose rights the kit is tried, and a node that founds, joins or replays
+// its log does not know it yet.
+func (n *Node) watchKit(ctx context.Context) error {
+	for {
+		now, changed := n.member.Freshness()
+		state := n.member.State().Changed()
+		if now == cluster.Fresh && n.member.State().View().Node(n.member.ID()) != nil {
+			return n.kit.Run(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-state:
+		}
+	}
 }
 
 // Run looks after the kit until ctx ends.
@@ -49,7 +71,11 @@ func (k *kitWatch) Run(ctx context.Context) error {
 	}
 	asked := false
 	for {
-		was, now := *k.last.Load(), kitState{code: k.kit.Code(ctx), tried: true}
+		was, now := *k.last.Load(), kitState{code: k.code(ctx), read: true, tried: true}
+		if !was.read && now.code != "" { // the first try may take minutes
+			k.last.Store(&kitState{code: now.code, read: true})
+			fill(k.news)
+		}
 		if now.problem = was.problem; asked || !was.tried || !was.problem.IsZero() || was.code != now.code {
 			now.problem = k.try(ctx)
 		}
@@ -92,6 +118,9 @@ func fill(c chan struct{}) {
 func (k *kitWatch) describe(n, old *fsm.Node) {
 	s := k.last.Load()
 	n.KitCode = s.code
+	if !s.read && old != nil && k.kit.Dir != "" {
+		n.KitCode = old.KitCode
+	}
 	switch {
 	case !k.kit.Ready():
 	case s.tried:

@@ -19,7 +19,8 @@ func TestAKitProvesThatItStarts(t *testing.T) {
 		var broken atomic.Bool
 		var tries atomic.Int32
 		broken.Store(true)
-		k := newKitWatch(t.Context(), worker.Kit{Command: []string{"train"}}, quiet())
+		k := newKitWatch(worker.Kit{Command: []string{"train"}}, quiet())
+		k.code = func(context.Context) string { return "" }
 		k.try = func(context.Context) message.Message {
 			tries.Add(1)
 			<-time.After(3 * time.Second) // imports take a while

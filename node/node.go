@@ -172,7 +172,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 		_, lookErr := exec.LookPath("uv")
 		n.o.Kit.UV = lookErr == nil
 	}
-	n.kit = newKitWatch(ctx, n.o.Kit, n.o.Logger.With("component", "kit"))
+	n.kit = newKitWatch(n.o.Kit, n.o.Logger.With("component", "kit"))
 	look := ctx
 	if Admitted(n.o.DataDir) { // the cluster knows its GPUs
 		var cancel context.CancelFunc
@@ -311,7 +311,7 @@ func (n *Node) Run(ctx context.Context) error {
 		ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
 		RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, Kit: n.o.Kit, KitFailed: n.kit.again, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"), Logger: n.o.Logger.With("component", "worker"),
 	})
-	n.kit.try = w.TryKit
+	n.kit.code, n.kit.try = w.KitCode, w.TryKit
 	n.machines.keeper = w // before anybody can ask: the servers start below
 	aside := asides(n.found, n.runner.QuarantineDir())
 	if !n.unable.IsZero() {
@@ -341,7 +341,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"worker", w.Run},
 			{"orders", func(ctx context.Context) error { return n.peers.followOrders(ctx, n.member, orders) }},
 			{"inventory", announce.Run},
-			{"kit", n.kit.Run},
+			{"kit", n.watchKit},
 			{"credentials", keys.Run},
 			{"health reports", reports.Run},
 			{"metrics", n.charts.Run},

@@ -132,3 +132,11 @@ func (a *Account) Start(c *exec.Cmd) error {
 	done.Wait()
 	return err
 }
+
+// Run runs a command as the person, and waits for its end.
+func (a *Account) Run(c *exec.Cmd) error {
+	if err := a.Start(c); err != nil {
+		return err
+	}
+	return c.Wait()
+}

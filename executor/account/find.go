@@ -42,7 +42,7 @@ func Find(ctx context.Context, name string) (*Person, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.UID < firstPerson() || p.UID == nobody || p.GID == 0 {
+	if p.UID < firstPerson() || p.UID == Nobody || p.GID == 0 {
 		return nil, fmt.Errorf("user %d: %w", p.UID, ErrSystem)
 	}
 	out, err := ask(ctx, "id", "-G", name)
@@ -61,8 +61,8 @@ func Find(ctx context.Context, name string) (*Person, error) {
 	return p, nil
 }
 
-// nobody is who owns what has no owner.
-const nobody = 65534
+// Nobody is the user and the group of what has no owner.
+const Nobody = 65534
 
 // ValidName says whether a word may be the name of an account. A number would be looked up as a user ID.
 func ValidName(name string) bool {

@@ -71,7 +71,7 @@ func (w *Worker) equip(ctx context.Context, o Order, t *task) (executor.Job, err
 	}
 	t.rights = job.Account
 	if runsKit(&o.Spec) {
-		t.kitCode = w.o.Kit.Code(ctx)
+		t.kitCode = w.KitCode(ctx)
 	}
 	steps := []func() error{
 		func() error { return w.resume(ctx, o, &job, t) },

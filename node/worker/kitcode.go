@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -25,21 +27,21 @@ const (
 )
 
 // Code names the code of the checkout, as fsm.Node.KitCode: its commit, and a digest of what differs from it, so that
-// equally changed checkouts are equal. It is empty without a checkout that git can read.
-func (k Kit) Code(ctx context.Context) string {
+// equally changed checkouts are equal. It is empty without a checkout that git can read as that account.
+func (k Kit) Code(ctx context.Context, as *account.Person) string {
 	if k.Dir == "" {
 		return ""
 	}
-	commit, err := k.git(ctx, "rev-parse", "--verify", "HEAD")
+	commit, err := k.git(ctx, as, "rev-parse", "--verify", "HEAD")
 	if err != nil {
 		return ""
 	}
 	name := strings.TrimSpace(string(commit))
-	changed, err := k.git(ctx, "diff", "--no-ext-diff", "--no-textconv", "--binary", "HEAD", "--", ".")
+	changed, err := k.git(ctx, as, "diff", "--no-ext-diff", "--no-textconv", "--binary", "HEAD", "--", ".")
 	if err != nil {
 		return name + "+unknown"
 	}
-	added, err := k.git(ctx, "ls-files", "-z", "--others", "--exclude-standard", "--", ".")
+	added, err := k.git(ctx, as, "ls-files", "-z", "--others", "--exclude-standard", "--", ".")
 	if err != nil {
 		return name + "+unknown"
 	}
@@ -48,9 +50,14 @@ func (k Kit) Code(ctx context.Context) string {
 	}
 	sum := sha256.New()
 	sum.Write(changed)
-	left := int64(readWhole)
-	for path := range strings.SplitSeq(strings.TrimSuffix(string(added), "\x00"), "\x00") {
-		left = k.sumNew(sum, path, left)
+	err = rightsOf(as).Do(func() {
+		left := int64(readWhole)
+		for path := range strings.SplitSeq(strings.TrimSuffix(string(added), "\x00"), "\x00") {
+			left = k.sumNew(sum, path, left)
+		}
+	})
+	if err != nil {
+		return name + "+unknown"
 	}
 	return name + "+" + hex.EncodeToString(sum.Sum(nil))[:8]
 }
@@ -73,27 +80,35 @@ func (k Kit) sumNew(to io.Writer, path string, left int64) int64 {
 	return left - info.Size()
 }
 
-// git asks about the checkout without writing into it. The checkout may belong to somebody else than the daemon, whose jobs
-// run its code anyway.
-func (k Kit) git(ctx context.Context, args ...string) ([]byte, error) {
+// git asks about the checkout without writing into it. The checkout may belong to somebody else than the account, which
+// runs its code anyway.
+func (k Kit) git(ctx context.Context, as *account.Person, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, gitTime)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", k.Dir, "-c", "safe.directory=*", "-c", "core.fsmonitor=false"}, args...)...)
-	cmd.Env = append(os.Environ(), "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
+	cmd.Env = os.Environ()
+	if as != nil { // the daemon's other variables may be secrets
+		cmd.Env, cmd.Dir = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + as.Home}, "/"
+	}
+	cmd.Env = append(cmd.Env, "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
 	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
-	if err != nil {
+	var out bytes.Buffer
+	cmd.Stdout = &out
+	if err := rightsOf(as).Run(cmd); err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
-	return out, nil
+	return out.Bytes(), nil
 }
+
+// KitCode names the code of the machine's kit; see Kit.Code.
+func (w *Worker) KitCode(ctx context.Context) string { return w.o.Kit.Code(ctx, w.kitAccount(ctx)) }
 
 // kitCodeOf is Kit.Code for an attempt that another daemon has prepared.
 func (w *Worker) kitCodeOf(ctx context.Context, token fsm.Token) string {
 	if a, s := w.specOf(token); a == nil || !runsKit(s) {
 		return ""
 	}
-	return w.o.Kit.Code(ctx)
+	return w.KitCode(ctx)
 }
 
 // runsKit says whether an experiment runs the node's own checkout.

@@ -41,7 +41,7 @@ func TestKitCode(t *testing.T) {
 	git(t, one, "commit", "-q", "-m", "first")
 	git(t, t.TempDir(), "clone", "-q", one, two)
 	commit := git(t, one, "rev-parse", "HEAD")
-	code := func(dir string) string { return Kit{Dir: dir}.Code(t.Context()) }
+	code := func(dir string) string { return Kit{Dir: dir}.Code(t.Context(), nil) }
 	same := func(what string, want bool) {
 		t.Helper()
 		if a, b := code(one), code(two); (a == b) != want {

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -64,23 +65,27 @@ func (k Kit) trial() []string {
 }
 
 // Try starts Python as a config's training would, with the imports of the kit's program and nothing else, and says why that fails;
-// nothing when all is well. env is the environment of a job.
-func (k Kit) Try(ctx context.Context, env []string) message.Message {
+// nothing when all is well. env is the environment of a job, and as its account.
+func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message.Message {
 	if len(k.Command) == 0 {
 		if _, err := os.Stat(filepath.Join(k.Dir, "main.py")); err != nil {
 			return message.New("kit.no_main", "dir", k.Dir)
 		}
 	}
 	argv, path, home := k.trial(), asMap(env)["PATH"], cmp.Or(k.Dir, "/") // Python may import from where it is started
+	find := func(program string) (found string) {
+		_ = as.Do(func() { found = findProgram(program, path, home) }) // an account that cannot be used finds nothing
+		return found
+	}
 	if argv == nil {
-		if program := strings.ReplaceAll(k.Command[0], "{kit}", k.Dir); findProgram(program, path, home) == "" {
+		if program := strings.ReplaceAll(k.Command[0], "{kit}", k.Dir); find(program) == "" {
 			return k.fails(message.New("kit.no_program", "program", program), program)
 		}
 		return message.Message{}
 	}
 	limited, cancel := context.WithTimeout(ctx, kitTryLimit)
 	defer cancel()
-	if found := findProgram(argv[0], path, home); found != "" {
+	if found := find(argv[0]); found != "" {
 		argv[0] = found
 	}
 	var said bytes.Buffer
@@ -90,7 +95,7 @@ func (k Kit) Try(ctx context.Context, env []string) message.Message {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
-	err := cmd.Run()
+	err := as.Run(cmd)
 	switch last := lastLine(said.Bytes()[max(0, said.Len()-tailSize):]); {
 	case err == nil || ctx.Err() != nil:
 		return message.Message{}
@@ -115,12 +120,31 @@ func (k Kit) fails(output message.Message, program string) message.Message {
 
 // TryKit finds out whether the machine's kit starts in the environment that jobs have; see Kit.Try.
 func (w *Worker) TryKit(ctx context.Context) message.Message {
-	env := maps.Clone(w.login(ctx))
+	p := w.kitAccount(ctx)
+	var env map[string]string
+	switch {
+	case p == nil:
+		env = maps.Clone(w.login(ctx))
+	case p.Home != "":
+		env = w.loginOf(ctx, p)
+	default:
+		var err error
+		if p.Home, err = temporaryHome(&p.Account); err != nil {
+			return message.Of(err)
+		}
+		defer func() {
+			if err := asPerson(&p.Account, func() error { return os.RemoveAll(p.Home) }); err != nil {
+				w.o.Logger.WarnContext(ctx, "the home in which cvlab-kit was tried stays", "error", err)
+			}
+		}()
+		env = w.askLogin(ctx, p)
+		delete(env, umaskTold)
+	}
 	env[visibleDevices] = ""
 	if !w.o.Kit.UV {
 		env[noBytecode] = "1"
 	}
-	return w.o.Kit.Try(ctx, asList(env))
+	return w.o.Kit.Try(ctx, rightsOf(p), asList(env))
 }
 
 // notImported matches what Python says when a package, or a library that it needs, is not there.

@@ -39,7 +39,7 @@ func TestTryAKit(t *testing.T) {
 		{"an interpreter that is not there", Kit{Command: []string{dir + "/python3", "train.py"}}, "there is no program " + dir + "/python3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := c.kit.Try(t.Context(), env)
+			got := c.kit.Try(t.Context(), nil, env)
 			if c.want == "" && !got.IsZero() || !strings.Contains(got.String(), c.want) {
 				t.Errorf("it says %q, want %q", got, c.want)
 			}

@@ -92,10 +92,7 @@ func askShell(ctx context.Context, env map[string]string, how string, as *accoun
 	c.WaitDelay = time.Second
 	var out bytes.Buffer
 	c.Stdout = &out
-	err := as.Start(c)
-	if err == nil {
-		err = c.Wait()
-	}
+	err := as.Run(c)
 	_, told, found := bytes.Cut(out.Bytes(), []byte(endOfGreeting+"\n"))
 	if !found { // an agent that the shell has started may hold its output open: then there is an error, and all was told
 		if err == nil {
