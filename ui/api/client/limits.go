@@ -29,5 +29,5 @@ func (c *Client) RemoveLimit(ctx context.Context, of api.LimitPatch) (api.Messag
 			q.Set(name, value)
 		}
 	}
-	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/limits?" + q.Encode()})
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/limits", query: q})
 }
