@@ -114,7 +114,7 @@ func (p *program) awaitPort(ctx context.Context, c *client.Client, id uint64, po
 		if err == nil || !is || refusal.Status != http.StatusConflict {
 			return err
 		}
-		if why := plain(refusal.Error()); why != said {
+		if why := plainLines(refusal.Error()); why != said {
 			fmt.Fprintf(p.stderr, "%s\nwaiting for it\n", why)
 			said = why
 		}
@@ -148,7 +148,7 @@ func (p *program) lead(ctx context.Context, c *client.Client, id uint64, port in
 		err = conversation.Join(ctx, ws, conn, nil)
 	}
 	if refusal, is := errors.AsType[*api.Error](err); is && ctx.Err() == nil { // a connection that breaks is told by whoever made it
-		fmt.Fprintln(p.stderr, "cvlab: "+plain(refusal.Error()))
+		fmt.Fprintln(p.stderr, "cvlab: "+plainLines(refusal.Error()))
 	}
 }
 
