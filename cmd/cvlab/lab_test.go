@@ -46,6 +46,9 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, servePages(os.Args[2]))
 		os.Exit(1)
 	}
+	if testProgram.path = os.Getenv(isolatedVariable); testProgram.path != "" {
+		os.Exit(m.Run())
+	}
 	dir, err := os.MkdirTemp("", "cvlab-test-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -24,6 +24,7 @@ type person struct {
 	t    *testing.T
 	home string
 	env  []string
+	as   *syscall.Credential // nil for the account of the test
 }
 
 func newPerson(t *testing.T, env ...string) *person {
@@ -35,6 +36,9 @@ func (u *person) command(args ...string) (*exec.Cmd, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(u.t.Context(), 60*time.Second)
 	cmd := exec.CommandContext(ctx, testProgram.path, args...)
 	cmd.Env = append(processes.Environment(), u.env...)
+	if u.as != nil {
+		cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: u.as}
+	}
 	return cmd, cancel
 }
 

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/node/processes"
+)
+
+// isolatedVariable names the program under test in a process that isolated has started.
+const isolatedVariable = "CVLAB_TEST_ISOLATED"
+
+// labAddress stands for a server in the lab's network. It is on the loopback interface of an isolated test.
+const labAddress = "192.0.2.1"
+
+// isolated runs the calling test again in mount and network namespaces of its own, and says whether this is that run. Its accounts and mounts
+// are seen by nobody else, and it reaches no servers but its own.
+func isolated(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv(isolatedVariable) != "" {
+		return true
+	}
+	needs.Root(t)
+	needs.Program(t, "ip", "iproute2")
+	t.Parallel()
+	if err := os.Chmod(filepath.Dir(testProgram.path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	const network = `ip link set lo up && ip address add "$0" dev lo && exec "$@"`
+	c := exec.CommandContext(t.Context(), "sh", "-c", network, labAddress, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m")
+	c.Env = append(os.Environ(), isolatedVariable+"="+testProgram.path)
+	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET}
+	out, err := c.CombinedOutput()
+	switch {
+	case err != nil:
+		t.Errorf("%v:\n%s", err, out)
+	case !strings.Contains(string(out), "--- PASS: "+t.Name()):
+		needs.Missing(t, "%s", out)
+	}
+	return false
+}
+
+// sharedMachine is a machine of an isolated test on which people have accounts.
+type sharedMachine struct {
+	*machine
+	homes  string
+	people map[string]*person
+}
+
+// newSharedMachine makes the accounts, each with a home that is closed to the others. No node runs yet.
+func newSharedMachine(t *testing.T, names ...string) *sharedMachine {
+	t.Helper()
+	l := &lab{t: t, dir: t.TempDir()}
+	l.must(os.Chmod(filepath.Dir(l.dir), 0o755))
+	l.witness = filepath.Join(l.dir, "witness")
+	l.must(os.Mkdir(l.witness, 0o755))
+	s := &sharedMachine{machine: l.machine("m1"), homes: filepath.Join(l.dir, "home"), people: map[string]*person{}}
+	l.must(os.Mkdir(s.homes, 0o755))
+	passwd, group := "root:x:0:0::"+t.TempDir()+":/bin/sh\n", "root:x:0:\n"
+	for i, name := range names {
+		id, home := 30001+i, filepath.Join(s.homes, name)
+		passwd += fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/sh\n", name, id, home)
+		group += fmt.Sprintf("%s:x:%d:\n", name, id)
+		l.must(os.Mkdir(home, 0o700))
+		l.must(os.Chown(home, id, id))
+		s.people[name] = &person{t: t, home: home, env: []string{"HOME=" + home}, as: &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}}
+	}
+	for name, text := range map[string]string{"passwd": passwd, "group": group} {
+		file := filepath.Join(l.dir, name)
+		l.must(os.WriteFile(file, []byte(text), 0o644))
+		l.must(unix.Mount(file, "/etc/"+name, "", unix.MS_BIND, ""))
+	}
+	return s
+}
+
+// up starts the node with the account of a person, or of root for nil, and gives everybody a member's token.
+func (s *sharedMachine) up(as *person) {
+	l := s.lab
+	l.t.Helper()
+	argv := []string{testProgram.path, "up", "--data", s.dir, "--name", s.name, "--http", s.http, "--mesh", s.mesh, "--gossip", s.gossip,
+		"--accounts", "person", "--sim-gpus", "5", "--cpu-slots", "4"}
+	env := append(processes.Environment(), "PATH=/usr/bin:/bin")
+	l.must(os.Mkdir(s.dir, 0o700))
+	if as != nil {
+		id := int(as.as.Uid)
+		l.must(os.Chown(s.dir, id, id))
+		argv = append([]string{needs.Program(l.t, "setpriv", "util-linux"), "--reuid", fmt.Sprint(id), "--regid", fmt.Sprint(id), "--clear-groups"}, argv...)
+		env = append(env, as.env...)
+	}
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Dir, cmd.Env = l.dir, env
+	p, err := processes.Start(cmd, s.dir+".log")
+	l.must(err)
+	s.cmd, s.ended = p, p.Ended
+	l.t.Cleanup(l.end)
+	s.waitLed()
+	for name, u := range s.people {
+		if u != as {
+			u.env = append(u.env, "CVLAB_SERVER_URL=http://"+s.http, "CVLAB_TOKEN="+l.tokenOf(name))
+		}
+	}
+}
+
+// must runs a command that has to succeed.
+func (u *person) must(args ...string) string {
+	u.t.Helper()
+	out, errs, code := u.cvlab(args...)
+	if code != 0 {
+		u.t.Fatalf("cvlab %v: exit code %d\n%s%s", args, code, out, errs)
+	}
+	return out
+}
+
+// squashRoot moves the homes to a file system that lets root into none of them, as NFS with root_squash does.
+func (s *sharedMachine) squashRoot() {
+	l := s.lab
+	l.t.Helper()
+	behind := s.homes + ".server"
+	l.must(os.Rename(s.homes, behind))
+	l.must(os.Mkdir(s.homes, 0o755))
+	root, err := fs.NewLoopbackRoot(behind)
+	l.must(err)
+	top := &squashed{root.(*fs.LoopbackNode)}
+	top.RootData.RootNode = top
+	// Without timeouts the kernel remembers no names, so each path is looked up as whoever uses it.
+	server, err := fs.Mount(s.homes, top, &fs.Options{
+		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, Options: []string{"default_permissions"}},
+	})
+	if err != nil {
+		needs.Missing(l.t, "no FUSE file system can be mounted here: %v", err)
+	}
+	l.t.Cleanup(func() { l.must(server.Unmount()) })
+}
+
+// squashed is a file or directory of that file system.
+type squashed struct{ *fs.LoopbackNode }
+
+// WrapChild implements fs.NodeWrapChilder.
+func (*squashed) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
+	return &squashed{child.(*fs.LoopbackNode)}
+}
+
+// Lookup implements fs.NodeLookuper.
+func (n *squashed) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	if caller, _ := fuse.FromContext(ctx); caller.Uid == 0 && !n.IsRoot() {
+		return nil, syscall.EACCES
+	}
+	return n.LoopbackNode.Lookup(ctx, name, out)
+}
