@@ -189,9 +189,9 @@ func TestShutdownIsNoFailure(t *testing.T) {
 		{"the job first", `echo ready; exec sleep 1000`, true, false},
 		{"the job long before", `echo ready; exec sleep 1000`, true, true},
 		{"the supervisor first", `echo ready; exec sleep 1000`, false, false},
-		// It saves until the supervisor is told, too: after so short a run nobody waits for that (see TestShutdownAfterExitCodeZero).
+		// These two save until the supervisor is told, too. The other order depends on time: TestShutdownAfterAnExit has a clock for it.
 		{"a script that saves and leaves with 0", `trap 'until grep -q stopping "$0"; do sleep 0.01; done; exit 0' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
-		{"one that leaves with another code", `trap 'exit 1' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
+		{"one that leaves with another code", `trap 'until grep -q stopping "$0"; do sleep 0.01; done; exit 1' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
 		{"work in the background", `python3 -c 'print("ready", flush=True); import time; time.sleep(1000)' & exit 0`, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -9,19 +9,21 @@ import (
 	"time"
 )
 
-// A training that answers a shutdown's SIGTERM with exit code 0 may be gone before its supervisor is told. It has not completed.
-func TestShutdownAfterExitCodeZero(t *testing.T) {
+// A training that answers a shutdown's SIGTERM with an exit code may be gone before its supervisor is told. It has neither completed nor failed.
+func TestShutdownAfterAnExit(t *testing.T) {
 	for _, c := range []struct {
+		code             syscall.WaitStatus
 		ran, told, waits time.Duration
 		want             string
 	}{
-		{time.Hour, 50 * time.Millisecond, 50 * time.Millisecond, ReasonStopped},
-		{time.Hour, time.Minute, 100 * time.Millisecond, ReasonExited},
-		{time.Second, time.Minute, time.Millisecond, ReasonExited},
+		{0, time.Hour, 50 * time.Millisecond, 50 * time.Millisecond, ReasonStopped},
+		{0, time.Hour, time.Minute, 100 * time.Millisecond, ReasonExited},
+		{0, time.Second, time.Minute, time.Millisecond, ReasonExited},
+		{1, time.Second, 50 * time.Millisecond, 50 * time.Millisecond, ReasonStopped},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			j := newJob(Record{}, Proc{}, nil, nil, slog.New(slog.DiscardHandler))
-			j.begun, j.endedAt, j.status = time.Now().Add(-c.ran), time.Now(), new(syscall.WaitStatus)
+			j.begun, j.endedAt, j.status = time.Now().Add(-c.ran), time.Now(), new(c.code<<8)
 			j.phase = killing // so that it signals no children of the test
 			ctx, cancel := context.WithTimeout(t.Context(), c.told)
 			defer cancel()
