@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 func (p *program) shellCommand() *cobra.Command {
@@ -101,6 +102,9 @@ func (p *program) attach(ctx context.Context, id uint64, fresh bool) error {
 	}
 	conn, err := p.awaitTerminal(ctx, s)
 	if err != nil {
+		if _, over := errors.AsType[*exitError](err); over && fresh { // a short command ends before its terminal is open
+			return p.follow(ctx, c, id, client.LogOptions{}, true)
+		}
 		if fresh && ctx.Err() != nil {
 			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 			defer cancel()

@@ -253,7 +253,8 @@ func TestShellWaitsForItsTurn(t *testing.T) {
 	}
 	l.waitStatus(m, 2, fsm.Cancelled)
 	m.must("cancel", "1")
-	w = m.window("shell", "--device", "cpu", "--", "sh", "-c", "exit 3")
+	w = m.window("shell", "--device", "cpu", "--", "sh", "-c", "echo answer $((6*7)); exit 3")
+	w.until("answer 42") // also when it has ended before its terminal was open
 	if code := w.code(); code != 3 {
 		t.Errorf("exit code %d, want 3:\n%s", code, w.text())
 	}
