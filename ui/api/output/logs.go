@@ -171,6 +171,9 @@ func (s *Handlers) logError(r *http.Request, a *fsm.Attempt, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewError(http.StatusNotFound, message.New("api.output_not_found", "attempt", a.Number, "experiment", a.Experiment), message.New("api.ran_on", "node", node))
 	}
+	if errors.Is(err, runs.ErrNotRegular) { // asking again would not help
+		return api.NewError(http.StatusConflict, message.New("api.file_unreadable", "file", "out.log", "reason", runs.ErrNotRegular))
+	}
 	return s.NotNow(r, err, message.New("api.output_unavailable", "node", node))
 }
 
