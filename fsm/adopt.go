@@ -67,7 +67,7 @@ func (c *Adopt) apply(t *tx) Result {
 		return refuse(Invalid, message.New("state.adopt_incomplete"))
 	}
 	// A draining node keeps what runs on it.
-	if why := t.slotTaken(Slot{Node: c.Node, GPUs: c.GPUs}, true); !why.IsZero() {
+	if why := t.slotTaken(Slot{Node: c.Node, GPUs: c.GPUs}, 0, true); !why.IsZero() {
 		return refuse(Conflict, why)
 	}
 	a := &Attempt{

@@ -17,6 +17,9 @@ type Assign struct {
 	Others []Slot `json:"others,omitempty"`
 	// Lease is how long the attempt may go on without a word from the cluster; 0 holds for ever.
 	Lease Duration `json:"lease,omitempty"`
+	// Backfill and Share become the attempt's.
+	Backfill Backfill `json:"backfill,omitempty" since:"7"`
+	Share    uint64   `json:"share,omitempty" since:"7"`
 }
 
 // Kind implements Command.
@@ -41,6 +44,12 @@ func (c *Assign) apply(t *tx) Result {
 	if want := max(1, spec.Device.Nodes); len(slots) != want {
 		return refuse(Conflict, message.New("state.wrong_node_count", "experiment", e.ID, "want", want, "given", len(slots)))
 	}
+	if c.Share > 0 && (!t.meta.Scheduling.Packing || e.WholeGPU || len(slots) > 1 || len(c.GPUs) != 1) {
+		return refuse(Conflict, message.New("state.cannot_share", "experiment", e.ID))
+	}
+	if c.Backfill == BackfillStoppable && !t.view().Stoppable(e, spec) {
+		return refuse(Conflict, message.New("state.not_preemptible", "experiment", e.ID))
+	}
 	why := message.Message{}
 	spec.parents(func(id uint64, satisfied func(Status) bool) {
 		if parent := t.experiment(id); why.IsZero() && !satisfied(parent.Status) {
@@ -50,12 +59,13 @@ func (c *Assign) apply(t *tx) Result {
 	if !why.IsZero() {
 		return refuse(Conflict, why)
 	}
-	if why = t.anyTaken(slots); !why.IsZero() {
+	if why = t.anyTaken(slots, c.Share); !why.IsZero() {
 		return refuse(Conflict, why)
 	}
 	a := &Attempt{
 		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: e.Attempts + 1,
 		Node: c.Node, GPUs: c.GPUs, State: AttemptAssigned, AssignedAt: t.now, Lease: c.Lease, RunAs: t.runAs(e.User),
+		Backfill: c.Backfill, Share: c.Share,
 	}
 	if len(slots) > 1 {
 		for _, s := range slots {
@@ -76,7 +86,7 @@ func (t *tx) openAttempt(e *Experiment, a *Attempt) {
 	t.putAttempt(a)
 	for _, p := range a.Parts() {
 		for _, uuid := range p.GPUs {
-			t.put(&hold{GPU: uuid, Token: a.Token})
+			t.setHolders(uuid, append(t.holds.get(uuid).tokens(), a.Token))
 		}
 	}
 	e.Status, e.Token, e.Attempts = Running, a.Token, a.Number
@@ -84,14 +94,14 @@ func (t *tx) openAttempt(e *Experiment, a *Attempt) {
 }
 
 // anyTaken says why not all slots can be given together, "" if they can.
-func (t *tx) anyTaken(slots []Slot) message.Message {
+func (t *tx) anyTaken(slots []Slot, share uint64) message.Message {
 	given := map[string]bool{} // nodes and GPUs
 	for _, s := range slots {
 		if given[s.Node] {
 			return message.New("state.node_named_twice", "node", s.Node)
 		}
 		given[s.Node] = true
-		if why := t.slotTaken(s, false); !why.IsZero() {
+		if why := t.slotTaken(s, share, false); !why.IsZero() {
 			return why
 		}
 		for _, uuid := range s.GPUs {
@@ -105,7 +115,7 @@ func (t *tx) anyTaken(slots []Slot) message.Message {
 }
 
 // slotTaken says why the node cannot give the slot, "" if it can. A draining one gives only what runs there already.
-func (t *tx) slotTaken(s Slot, runs bool) message.Message {
+func (t *tx) slotTaken(s Slot, share uint64, runs bool) message.Message {
 	n := t.view().Node(s.Node)
 	switch {
 	case n == nil || n.Removed:
@@ -128,22 +138,23 @@ func (t *tx) slotTaken(s Slot, runs bool) message.Message {
 	}
 	seen := map[string]bool{}
 	for _, uuid := range s.GPUs {
-		if seen[uuid] || !n.hasGPU(uuid) {
+		if seen[uuid] || n.gpu(uuid) == nil {
 			return message.New("state.gpu_not_free", "node", n.Name, "gpu", uuid)
 		}
 		seen[uuid] = true
-		if h := t.view().Holder(uuid); h != nil {
+		if h := t.view().Holder(uuid); h != nil && !t.view().hasRoom(n.gpu(uuid), share) {
 			return message.New("state.gpu_held", "gpu", uuid, "experiment", h.Experiment)
 		}
 	}
 	return message.Message{}
 }
 
-func (n *Node) hasGPU(uuid string) bool {
-	for _, g := range n.GPUs {
-		if g.UUID == uuid {
-			return true
+// gpu gives one of the node's GPUs, nil if it has none such.
+func (n *Node) gpu(uuid string) *GPU {
+	for i := range n.GPUs {
+		if n.GPUs[i].UUID == uuid {
+			return &n.GPUs[i]
 		}
 	}
-	return false
+	return nil
 }

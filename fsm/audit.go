@@ -153,7 +153,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 	case *SetPerson:
 		return message.New("state.audit_person", "user", c.Name, "account", cmp.Or(t.view().Person(c.Name).Account, c.Name))
 	}
-	return t.notificationDeed(c, r)
+	return t.schedulingDeed(c, r)
 }
 
 func (t *tx) nameOf(node string) string {

@@ -133,6 +133,7 @@ func (c *Retry) apply(t *tx) Result {
 func (e *Experiment) sendBack() {
 	e.Status, e.Message, e.Class, e.ExitCode = Pending, message.Message{}, "", nil
 	e.Failures, e.Losses, e.Downed, e.NotBefore, e.AvoidNode, e.Excused, e.Lacks = 0, 0, nil, time.Time{}, "", false, nil
+	e.LeastMemory = 0 // the larger GPUs may be gone
 	e.StartedAt, e.EndedAt = time.Time{}, time.Time{}
 }
 
@@ -184,6 +185,7 @@ func (c *Annotate) apply(t *tx) Result {
 		if c.Priority != nil {
 			if e.Priority != *c.Priority {
 				e.Place = places[e.ID] // it stood somewhere among others
+				e.Moved = t.movedBack(e)
 			}
 			e.Priority = *c.Priority
 		}

@@ -120,6 +120,7 @@ func (t *tx) redate(r redating) {
 	t.redateMemories(r, old)
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)
+	t.redateScheduling(r, old)
 }
 
 func (t *tx) redateMachines(r redating, old tables) {

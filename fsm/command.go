@@ -130,6 +130,16 @@ func newCommand(kind string) Command {
 		return new(Raise)
 	case "upgrade":
 		return new(Upgrade)
+	case "scheduling":
+		return new(SetScheduling)
+	case "promise":
+		return new(Promise)
+	case "preempt":
+		return new(Preempt)
+	case "reserve":
+		return new(Reserve)
+	case "unreserve":
+		return new(Unreserve)
 	case "clock":
 		return new(SetClock)
 	case "accounts":

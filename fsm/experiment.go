@@ -73,6 +73,8 @@ type Batch struct {
 	Count int    `json:"count"`
 	User  string `json:"user"`
 	Spec  Spec   `json:"spec"`
+	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.
+	Program string `json:"-"`
 	// FailureToldAt is when people were last told that some of a sweep fail.
 	FailureToldAt time.Time `json:"failure_told_at,omitzero"`
 }
@@ -113,9 +115,13 @@ type Experiment struct {
 	Excused bool `json:"excused,omitempty"`
 	// Hidden marks the redacted copy that a restricted view gives; the state has none.
 	Hidden bool `json:"-"`
+	// After it ran out of GPU memory, WholeGPU says that it shares no GPU any more, and LeastMemory how many bytes its GPUs must have.
+	WholeGPU    bool   `json:"whole_gpu,omitempty"`
+	LeastMemory uint64 `json:"least_memory,omitempty"`
 
 	// Place is where it stands among the waiting ones of its priority, smaller first; 0 where its number puts it.
 	Place int64 `json:"place,omitempty"`
+	Moved Moved `json:"moved,omitempty"`
 
 	ExitCode *int            `json:"exit_code,omitempty"`
 	Class    Class           `json:"class,omitempty"`
@@ -188,6 +194,12 @@ type Attempt struct {
 	KitCode string `json:"kit_code,omitempty"`
 	// Preempting is why its node is to stop it, nothing if it is not: the experiment goes on elsewhere.
 	Preempting message.Message `json:"preempting,omitzero"`
+	// Backfill says why it was let onto slots that were kept for another experiment.
+	Backfill Backfill `json:"backfill,omitempty"`
+	// Share is how many bytes of its GPU's memory it may use while it has neighbours there; 0 when the GPU is its own.
+	Share uint64 `json:"share,omitempty"`
+	// Pace is nil until it has reported progress, and after its end.
+	Pace *Pace `json:"pace,omitempty"`
 	// Lacks says that it never started, because its machine lacks something.
 	Lacks bool `json:"lacks,omitempty"`
 	// Adopted says that the state of an earlier epoch made it, and this one took it up again.

@@ -91,13 +91,19 @@ func (t *tx) closeAttempt(a *Attempt, class Class, why message.Message) {
 // endAttempt ends an open attempt and frees what it held.
 func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 	if len(a.Gang) == 0 {
-		t.free(a.GPUs)
+		t.free(a.Token, a.GPUs)
 	}
 	t.endParts(a, ending{class: class, message: why})
 	a.State, a.EndedAt, a.Class, a.Message = AttemptEnded, cmp.Or(a.EndedAt, t.now), class, why
-	a.EndIndex = t.endIndex()
+	a.EndIndex, a.Pace = t.endIndex(), nil
 	t.putAttempt(a)
 	t.tally(a)
+	if t.meta.version() >= VersionOfScheduling {
+		t.learn(a)
+		if class == ClassPreempted {
+			t.meta.PreemptedAt = t.now
+		}
+	}
 }
 
 // afterAttempt decides what becomes of the experiment whose newest attempt just ended.
@@ -122,6 +128,8 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.end(e, Failed)
 	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
+	case t.moreMemory(e, a, spec):
+		e.Status = Pending
 	case t.poisons(e, a):
 		e.Status, e.Message = Held, poisoned(t.view(), e)
 	case a.Class.Infrastructure() && e.Losses < maxLosses:

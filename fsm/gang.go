@@ -163,7 +163,7 @@ func (t *tx) closePart(a *Attempt, node string, how ending) {
 		t.closeAttempt(a, how.class, how.message)
 		return
 	}
-	t.endPart(a.On(node), how)
+	t.endPart(a, a.On(node), how)
 	if a.blames(how.class, how.follows) {
 		a.StoppedBy = node
 	}
@@ -197,22 +197,16 @@ func (a *Attempt) blames(class Class, follows bool) bool {
 }
 
 // endPart ends an open part of a gang and frees what it held.
-func (t *tx) endPart(p *Part, how ending) {
+func (t *tx) endPart(a *Attempt, p *Part, how ending) {
 	p.EndedAt, p.Class, p.ExitCode, p.Message, p.Follows = cmp.Or(how.at, t.now), how.class, how.exit, how.message, how.follows
-	t.free(p.GPUs)
+	t.free(a.Token, p.GPUs)
 }
 
 // endParts ends all parts of a gang that are open.
 func (t *tx) endParts(a *Attempt, how ending) {
 	for i := range a.Gang {
 		if p := &a.Gang[i]; p.Open() {
-			t.endPart(p, how)
+			t.endPart(a, p, how)
 		}
-	}
-}
-
-func (t *tx) free(gpus []string) {
-	for _, uuid := range gpus {
-		t.drop(&hold{GPU: uuid})
 	}
 }

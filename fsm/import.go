@@ -54,7 +54,7 @@ func (c *Import) apply(t *tx) Result {
 		AssignedAt: c.StartedAt.UTC(), StartedAt: c.StartedAt.UTC(), EndedAt: c.EndedAt.UTC(), Class: c.Class, Message: c.Message,
 	}
 	t.putAttempt(a)
-	e := t.newExperiment(b, 0)
+	e := newExperiment(b, 0, t.now)
 	e.Origin, e.Attempts, e.Token, e.Class, e.Message = c.Origin, 1, a.Token, c.Class, c.Message
 	e.CreatedAt, e.StartedAt, e.EndedAt, e.Status = a.StartedAt, a.StartedAt, a.EndedAt, Failed
 	if c.Results != nil && c.Results.malformed().IsZero() {

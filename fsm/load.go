@@ -55,4 +55,5 @@ func (a *Attempt) noteLoad(node string, now GPULoad) {
 		known = &a.On(node).Load
 	}
 	known.Measured, known.Idle = max(known.Measured, now.Measured), max(known.Idle, now.Idle)
+	known.Memory = max(known.Memory, now.Memory)
 }

@@ -124,23 +124,13 @@ func (c *Drain) apply(t *tx) Result {
 	return ok()
 }
 
-// preempt takes back what a node has not started, and has the rest stopped: a gang on all its nodes.
+// preempt takes back what a node has not started, and has the rest stopped.
 func (t *tx) preempt(n *Node, why message.Message) {
 	for _, old := range slices.Collect(t.view().Open(n.ID)) {
 		if old.StoppedBy != "" {
 			continue // a gang that is being stopped already, and what came first counts
 		}
-		a := old.clone()
-		a.Preempting = why
-		if len(a.Gang) > 0 {
-			a.StoppedBy = n.ID
-		}
-		if a.State == AttemptAssigned {
-			t.closeAttempt(a, ClassPreempted, why)
-			continue
-		}
-		t.putAttempt(a)
-		t.putExperiment(t.experiment(a.Experiment)) // who follows the experiment learns of it
+		t.preemptAttempt(old, n.ID, why)
 	}
 }
 

@@ -14,15 +14,14 @@ type Move struct {
 	To          Where    `json:"to,omitempty"`
 	// Before is the waiting experiment in front of which they go, instead of To.
 	Before uint64 `json:"before,omitempty"`
-	// Apart are waiting experiments of their priority that are not in their line: their places do not decide who starts first. View.Move
-	// names them, so that apply does not depend on the order of the queue.
+	// Queue is the waiting experiments of their priority in the order that the proposer saw, so that apply does not depend on how that is
+	// computed. It is empty where places alone decide.
+	Queue []uint64 `json:"queue,omitempty" since:"7"`
+	// Apart are waiting experiments that the move leaves out. Logs of state versions 5 and 6 may have it.
 	Apart []uint64 `json:"apart,omitempty" since:"5"`
 	// Own lets them change places only with others of the same person, so nobody else's experiment starts later or earlier.
 	Own bool `json:"own,omitempty" since:"6"`
 }
-
-// versionOfLines is from when on a move may name who is in another line.
-const versionOfLines = 5
 
 // Where is a word for a place in the queue.
 type Where string
@@ -74,11 +73,15 @@ func (c *Move) apply(t *tx) Result {
 	for _, id := range c.Apart {
 		apart[id] = true
 	}
-	for e := range t.view().ByStatus(Pending) {
+	queue := c.seen(t, priority)
+	for _, e := range queue {
 		switch {
-		case e.Priority != priority || !named[e.ID] && apart[e.ID]:
+		case !named[e.ID] && apart[e.ID]:
 		case c.Own && !named[e.ID] && e.User != owner:
 			l.others++
+			if e.ID == c.Before {
+				l.aheadOfTarget = len(l.rest)
+			}
 		default:
 			l.add(e, named[e.ID])
 		}
@@ -86,6 +89,10 @@ func (c *Move) apply(t *tx) Result {
 	at, no := c.target(t, &l, priority)
 	if no.Refused() {
 		return no
+	}
+	t.passPromise(&l, at)
+	if len(c.Queue) > 0 {
+		return l.overrule(t, queue, at)
 	}
 	return l.move(t, at)
 }
@@ -98,6 +105,8 @@ type line struct {
 	// own says that they only change places with each other, and others counts the experiments of other people between them.
 	own    bool
 	others int
+	// aheadOfTarget is how many of rest stand in front of Move.Before, when that is somebody else's.
+	aheadOfTarget int
 }
 
 func (l *line) add(e *Experiment, isMoved bool) {
@@ -127,7 +136,7 @@ func (c *Move) target(t *tx, l *line, p Priority) (int, Result) {
 			return 0, refuse(Conflict, message.New("state.move_target_apart", "experiment", c.Before))
 		}
 		if l.own && c.To == "" && e != nil && e.Status == Pending && !slices.Contains(c.Experiments, e.ID) {
-			return l.before(e), ok() // as near to that of somebody else as it gets
+			return l.aheadOfTarget, ok() // as near to that of somebody else as it gets
 		}
 		return 0, refuse(Conflict, message.New("state.move_target_not_waiting", "experiment", c.Before))
 	}
@@ -142,16 +151,6 @@ func (c *Move) target(t *tx, l *line, p Priority) (int, Result) {
 		return len(l.rest), ok()
 	}
 	return 0, refuse(Invalid, message.New("state.move_target_unknown", "to", c.To))
-}
-
-// before counts the others that stand in front of an experiment which is not in the line.
-func (l *line) before(e *Experiment) (count int) {
-	for _, other := range l.rest {
-		if placeOf(other).compare(placeOf(e)) < 0 {
-			count++
-		}
-	}
-	return count
 }
 
 // move puts the moved ones behind so many of the others. At the ends they get places of their own; between others, the places
@@ -177,17 +176,18 @@ func (l *line) move(t *tx, at int) Result {
 			places[at+i] = from + int64(i)
 		}
 	}
-	r := ok()
 	for i, e := range order {
 		if i > 0 {
 			places[i] = max(places[i], places[i-1]+1) // two may have come to the same place, from other priorities
 		}
-		if e.Order() != places[i] {
-			changed := t.experiment(e.ID)
-			changed.Place = places[i]
-			t.putExperiment(changed)
-		}
+		t.setPlace(e, places[i], e.Moved)
 	}
+	return l.result(order)
+}
+
+// result is the answer to a move that has led to an order.
+func (l *line) result(order []*Experiment) Result {
+	r := ok()
 	for _, e := range l.moved {
 		r.Experiments = append(r.Experiments, e.ID)
 	}

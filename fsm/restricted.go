@@ -121,7 +121,7 @@ func (v View) redactAttempt(a *Attempt) *Attempt {
 	}
 	shown := &Attempt{
 		Token: a.Token, Experiment: a.Experiment, Number: a.Number, Previous: a.Previous, Node: a.Node, GPUs: a.GPUs, State: a.State, Class: a.Class,
-		StoppedBy: a.StoppedBy, Lease: a.Lease, Lacks: a.Lacks, Waited: a.Waited, Load: a.Load, DiskBytes: a.DiskBytes,
+		StoppedBy: a.StoppedBy, Lease: a.Lease, Lacks: a.Lacks, Waited: a.Waited, Load: a.Load, DiskBytes: a.DiskBytes, Backfill: a.Backfill, Share: a.Share,
 		AssignedAt: a.AssignedAt, StartedAt: a.StartedAt, EndedAt: a.EndedAt, EndIndex: a.EndIndex,
 	}
 	for _, p := range a.Gang {
@@ -143,6 +143,24 @@ func (v View) redactUsage(k UsageKey) UsageKey {
 		k.Project = v.restriction.aliases[k.Project]
 	}
 	return k
+}
+
+func (v View) redactShares(s Shares) Shares {
+	for p := range v.whole().PrivateProjects() {
+		if share := s.Projects[p.Name]; share != nil && v.HidesProject(p.Name) {
+			delete(s.Projects, p.Name)
+			s.Projects[p.AliasName()] = share
+		}
+	}
+	return s
+}
+
+func (v View) redactQueue(queue []*Queued) []*Queued {
+	for i := 0; v.Restricted() && i < len(queue); i++ {
+		q := queue[i]
+		q.Experiment, q.Submission = v.redactExperiment(q.Experiment), v.redactBatch(q.Submission)
+	}
+	return queue
 }
 
 func (v View) redactAudited(a *Audited) *Audited {

@@ -31,6 +31,8 @@ type Result struct {
 	// Overtaken are the experiments that a Move put further back, at most maxOvertaken of them; Behind is how many.
 	Overtaken []uint64 `json:"overtaken,omitempty"`
 	Behind    int      `json:"behind,omitempty"`
+	// Reservation is the number that Reserve has given out.
+	Reservation uint64 `json:"reservation,omitempty"`
 }
 
 // Refused says whether the command changed nothing.

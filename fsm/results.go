@@ -116,7 +116,7 @@ func (r *Results) malformed() message.Message {
 }
 
 // Measure tells how far the attempts of one node are, and what they have reached. A node sends one for all that runs there,
-// seldom: nothing depends on it.
+// seldom: only forecasts depend on it.
 type Measure struct {
 	Node string     `json:"node"`
 	Runs []Measured `json:"runs"`
@@ -177,6 +177,7 @@ func (t *tx) measured(c *Measure, m *Measured) Result {
 		return refuse(Conflict, message.New("state.results_of_ended_attempt", "attempt", a.Token, "state", message.Word(a.State)))
 	}
 	t.tell(a, &m.Results)
+	t.notePace(a, &m.Results)
 	return ok()
 }
 

@@ -61,6 +61,12 @@ func newRecord(table string) any {
 		return new(Notification)
 	case tableUsage:
 		return new(usageRow)
+	case tableShares:
+		return new(shareRow)
+	case tableHistories:
+		return new(history)
+	case tableReservations:
+		return new(Reservation)
 	}
 	return nil
 }

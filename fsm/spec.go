@@ -45,6 +45,8 @@ type Spec struct {
 	Interactive bool `json:"interactive,omitempty" since:"6"`
 	// IdleLimit is how long nothing may happen in an interactive experiment before it ends.
 	IdleLimit Duration `json:"idle_limit,omitempty" since:"6"`
+	// Preemptible lets it use GPUs that are kept for others, and be stopped after a checkpoint when they are needed.
+	Preemptible bool `json:"preemptible,omitempty" since:"7"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the

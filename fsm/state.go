@@ -157,7 +157,7 @@ func (t *tx) drop(record any) { t.tables.drop(t.edit, record) }
 func commandDigest(c Command) []byte {
 	if m, is := c.(*Move); is {
 		asked := *m
-		asked.Apart = nil // others may wait when the request is repeated
+		asked.Apart, asked.Queue = nil, nil // others may wait when the request is repeated
 		c = &asked
 	}
 	if d, is := c.(*SetDelivery); is {

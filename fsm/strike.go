@@ -50,6 +50,9 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	if spec.Interactive { // a shell ends with the code of whatever was typed last
 		return
 	}
+	if a.Share > 0 && a.Class == ClassGPUOOM { // its share was too small, which is not the machine's fault
+		return
+	}
 	if t.meta.version() < versionOfStrikes || len(a.Gang) > 0 || old == nil || old.Removed {
 		return
 	}

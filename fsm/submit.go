@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -37,12 +38,12 @@ func (c *Submit) apply(t *tx) Result {
 	if over := t.view().OverLimit(t.by, &c.Spec, count); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
-	b := &Batch{ID: t.meta.Experiments + 1, Count: count, User: t.by, Spec: c.Spec}
+	b := t.view().NextBatch(t.by, &c.Spec, count)
 	t.put(b)
 	r := ok()
 	r.Experiments = make([]uint64, 0, count)
 	for i := range count {
-		e := t.newExperiment(b, i)
+		e := newExperiment(b, i, t.now)
 		if c.Hold {
 			e.Status = Held
 			e.Message = message.New("state.held_at_submission")
@@ -83,7 +84,12 @@ func (c *Submit) count() (int, message.Message) {
 	return n, message.Message{}
 }
 
-func (t *tx) newExperiment(b *Batch, ordinal int) *Experiment {
+// NextBatch is what a submission would become now.
+func (v View) NextBatch(user string, s *Spec, count int) *Batch {
+	return &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program()}
+}
+
+func newExperiment(b *Batch, ordinal int, now time.Time) *Experiment {
 	id := b.ID + uint64(ordinal)
 	project := b.Spec.ProjectName()
 	name := b.Spec.Name
@@ -93,7 +99,7 @@ func (t *tx) newExperiment(b *Batch, ordinal int) *Experiment {
 	return &Experiment{
 		ID: id, Batch: b.ID, Ordinal: ordinal,
 		Name: name, Project: project, User: b.User,
-		Status: Pending, Priority: b.Spec.Priority, CreatedAt: t.now,
+		Status: Pending, Priority: b.Spec.Priority, CreatedAt: now,
 	}
 }
 
@@ -103,6 +109,9 @@ func (t *tx) view() View { return View{tables: &t.tables} }
 func (t *tx) putExperiment(e *Experiment) {
 	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
 	t.noteQueued(e)
+	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {
+		t.meta.Promise = nil
+	}
 	t.changed = append(t.changed, e.ID)
 	t.texts.ofExperiment(e)
 	t.put(e)

@@ -27,6 +27,9 @@ const (
 	tableLimits        = "limits"
 	tableSubscriptions = "subscriptions"
 	tableNotifications = "notifications"
+	tableShares        = "shares"
+	tableHistories     = "histories"
+	tableReservations  = "reservations"
 )
 
 // tables are the whole state at one moment. A copy costs nothing, and what is changed in it is not seen here. Every record is a pointer to
@@ -50,15 +53,18 @@ type tables struct {
 	limits        sorted[Subject, *Limit]
 	subscriptions sorted[string, *Subscription]
 	notifications sorted[uint64, *Notification]
+	shares        sorted[Subject, *shareRow]
+	histories     sorted[family, *history]
+	reservations  sorted[uint64, *Reservation]
 
 	// These follow from the log of late and are in no snapshot.
 	changes  sorted[uint64, *change]
 	refusals sorted[uint64, *Audited]
 
 	// Other orders of the same records. What has ended is in no queue.
-	queue    sorted[place, *Experiment]
+	queue    sorted[place, queueEntry]
 	origins  sorted[string, *Experiment]
-	open     sorted[openKey, *Attempt]
+	open     sorted[openKey, OpenPart]
 	secrets  sorted[string, *Access]
 	keyOrder sorted[uint64, *key]
 	// collecting has the notification of each channel that still takes events.
@@ -75,8 +81,9 @@ func newTables() *tables {
 		audit:  newSorted[uint64, *Audited](number), keys: newSorted[string, *key](text),
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
-		queue: newSorted[place, *Experiment](place.compare), origins: newSorted[string, *Experiment](text),
-		open: newSorted[openKey, *Attempt](openKey.compare), secrets: newSorted[string, *Access](text), keyOrder: newSorted[uint64, *key](number),
+		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, *Experiment](text),
+		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text), keyOrder: newSorted[uint64, *key](number),
+		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
 		subscriptions: newSorted[string, *Subscription](text), notifications: newSorted[uint64, *Notification](number), collecting: newSorted[string, *Notification](text),
 	}
@@ -113,12 +120,7 @@ type meta struct {
 	// Keeping is of projects that have no keep time of their own; KeepIndex is the newest log index at which any keep time was changed.
 	Keeping
 	KeepIndex uint64 `json:"keep_index,omitempty"`
-}
-
-// hold says that a GPU belongs to an open attempt.
-type hold struct {
-	GPU   string `json:"gpu"`
-	Token Token  `json:"token"`
+	schedulingState
 }
 
 // key remembers the answer to an entry that carried an idempotency key.
@@ -128,6 +130,19 @@ type key struct {
 	Digest []byte   `json:"digest"` // of kind and body: the same key for another request is refused
 	At     nanotime `json:"at"`
 	Result Result   `json:"result"`
+}
+
+// queueEntry and OpenPart have the batch at hand, since a plan would else look up thousands of them.
+type queueEntry struct {
+	experiment *Experiment
+	batch      *Batch
+}
+
+// OpenPart is what an open attempt holds on one machine.
+type OpenPart struct {
+	Slot
+	Attempt *Attempt
+	Batch   *Batch
 }
 
 // place is where an experiment stands that has not ended: of each status, greater priority first, then by place.
@@ -178,6 +193,7 @@ func (f *tables) put(e *edit, record any) {
 		f.access.set(e, r.ID, r)
 		f.secrets.set(e, string(r.Secret), r)
 	case *Batch:
+		r.Program = r.Spec.Program()
 		f.batches.set(e, r.ID, r)
 	case *Experiment:
 		f.putExperiment(e, r)
@@ -202,6 +218,12 @@ func (f *tables) put(e *edit, record any) {
 		f.limits.set(e, r.Subject, r)
 	case *usageRow:
 		f.usage.set(e, r.UsageKey, r)
+	case *shareRow:
+		f.shares.set(e, r.Subject, r)
+	case *history:
+		f.histories.set(e, r.family, r)
+	case *Reservation:
+		f.reservations.set(e, r.ID, r)
 	case *Subscription:
 		f.subscriptions.set(e, r.ID, r)
 	case *Notification:
@@ -230,7 +252,7 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	}
 	f.experiments.set(e, r.ID, r)
 	if !r.Status.Ended() {
-		f.queue.set(e, placeOf(r), r)
+		f.queue.set(e, placeOf(r), queueEntry{r, f.batchOf(r)})
 	}
 	if r.Origin != "" {
 		f.origins.set(e, r.Origin, r)
@@ -243,8 +265,16 @@ func (f *tables) putAttempt(e *edit, r *Attempt) {
 	}
 	f.attempts.set(e, r.Token, r)
 	for k := range openKeys(r) {
-		f.open.set(e, k, r)
+		f.open.set(e, k, OpenPart{r.On(k.node).Slot, r, f.batchOf(f.experiments.get(r.Experiment))})
 	}
+}
+
+// batchOf gives the batch of an experiment. A damaged snapshot may lack either, and is refused only at its end.
+func (f *tables) batchOf(e *Experiment) *Batch {
+	if e == nil {
+		return nil
+	}
+	return f.batches.get(e.Batch)
 }
 
 // openKeys gives one for each node with an open part; nil has none.
@@ -284,6 +314,8 @@ func (f *tables) drop(e *edit, record any) {
 		f.limits.remove(e, r.Subject)
 	case *usageRow:
 		f.usage.remove(e, r.UsageKey)
+	case *Reservation:
+		f.reservations.remove(e, r.ID)
 	case *Subscription:
 		f.subscriptions.remove(e, r.ID)
 	case *Notification:
@@ -306,7 +338,8 @@ func (f *tables) each(yield func(table string, record any) bool) {
 		rows(tableKeys, f.keys, yield) && rows(tablePeople, f.people, yield) && rows(tableSecrets, f.sealed, yield) &&
 		rows(tableSubscriptions, f.subscriptions, yield) && rows(tableNotifications, f.notifications, yield) &&
 		rows(tableLimits, f.limits, yield) &&
-		rows(tableUsage, f.usage, yield)
+		rows(tableUsage, f.usage, yield) &&
+		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield)
 }
 
 func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {

@@ -28,6 +28,10 @@ type Millis int64
 // Seconds gives it in seconds.
 func (m Millis) Seconds() float64 { return float64(m) / 1000 }
 
+func (m Millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+func toMillis(d time.Duration) Millis { return Millis(d.Milliseconds()) }
+
 func millisBetween(from, to time.Time) Millis { return Millis(max(0, to.Sub(from).Milliseconds())) }
 
 // UsageKey says whose usage it is, and when and where it was.
@@ -88,6 +92,8 @@ type usageRow struct {
 type GPULoad struct {
 	Measured Millis `json:"measured,omitempty"`
 	Idle     Millis `json:"idle,omitempty"`
+	// Memory is the most that its processes have had of one GPU's memory, in bytes; 0 if the driver does not tell.
+	Memory uint64 `json:"memory,omitempty" since:"7"`
 }
 
 // used is what a part has used of GPUs since it began.
@@ -125,7 +131,7 @@ func (u Used) spread(from, to time.Time, add func(Day, Used)) {
 	}
 }
 
-// share gives m·part/whole, exactly: floating-point numbers differ between processors. part is less than whole.
+// share gives m·part/whole, exactly: floating-point numbers differ between processors. part is at most whole.
 func (m Millis) share(part, whole uint64) Millis {
 	high, low := bits.Mul64(uint64(m), part)
 	quotient, _ := bits.Div64(high, low, whole)
@@ -178,7 +184,7 @@ func (v View) startedBefore(a *Attempt) bool {
 }
 
 // Usage gives what was used from a day on, by day, person, project and machine; what runs counts until now. The same key may come several
-// times. An order of the queue by what people have used lately can be made of it: let each day count less than the one after it.
+// times.
 func (v View) Usage(from Day, now time.Time, add func(UsageKey, Used)) {
 	late := func(k UsageKey, u Used) {
 		if k.Day >= from {
@@ -252,7 +258,8 @@ func (t *tx) beginUsage() {
 			v.usageOf(x, t.now, t.addUsage)
 		}
 	}
-	for _, e := range old.queue.all() {
+	for _, q := range old.queue.all() {
+		e := q.experiment
 		if since := v.queuedAt(e); !since.IsZero() {
 			c := *e
 			c.QueuedAt = since

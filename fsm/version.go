@@ -35,7 +35,10 @@ import (
 //	   people sign in with the account of their university;
 //	   an interactive experiment has one attempt, and its end says nothing about its machine
 //	7  a project may name its readers;
-//	   the password of the mail server is sealed like a secret
+//	   the password of the mail server is sealed like a secret;
+//	   the state keeps recent usage, run times and progress for fair share and forecasts, and a move overrules the computed order;
+//	   machines are reserved and promised, and attempts are preempted;
+//	   small attempts share a GPU, and one that runs out of GPU memory gets more
 const (
 	Oldest = 1
 	Newest = 7 + testVersions
@@ -94,6 +97,9 @@ func (c *Raise) apply(t *tx) Result {
 	case now + 1:
 		if c.Version == VersionOfUsage {
 			t.beginUsage()
+		}
+		if c.Version == VersionOfScheduling {
+			t.beginScheduling()
 		}
 		t.meta.Version = c.Version
 		return ok()

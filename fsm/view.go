@@ -67,8 +67,14 @@ func (v View) Newest() iter.Seq[*Experiment] {
 // has moved one. Those that have ended are not found by it. In which order they start says Queue.
 func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
 	return func(yield func(*Experiment) bool) {
+		v.withStatus(s)(func(q queueEntry) bool { return yield(v.redactExperiment(q.experiment)) })
+	}
+}
+
+func (v View) withStatus(s Status) iter.Seq[queueEntry] {
+	return func(yield func(queueEntry) bool) {
 		for at, e := range v.queue.from(place{status: s, priority: math.MaxInt, order: math.MinInt64}) {
-			if at.status != s || !yield(v.redactExperiment(e)) {
+			if at.status != s || !yield(e) {
 				return
 			}
 		}
@@ -103,8 +109,8 @@ func (v View) Attempts(experiment uint64) iter.Seq[*Attempt] {
 func (v View) Open(node string) iter.Seq[*Attempt] {
 	if node != "" {
 		return func(yield func(*Attempt) bool) {
-			for at, a := range v.open.from(openKey{node: node}) {
-				if at.node != node || !yield(v.redactAttempt(a)) {
+			for at, p := range v.open.from(openKey{node: node}) {
+				if at.node != node || !yield(v.redactAttempt(p.Attempt)) {
 					return
 				}
 			}
@@ -112,7 +118,8 @@ func (v View) Open(node string) iter.Seq[*Attempt] {
 	}
 	return func(yield func(*Attempt) bool) {
 		gangs := map[Token]bool{}
-		for _, a := range v.open.all() {
+		for _, p := range v.open.all() {
+			a := p.Attempt
 			if gangs[a.Token] {
 				continue
 			}
@@ -126,7 +133,19 @@ func (v View) Open(node string) iter.Seq[*Attempt] {
 	}
 }
 
-// Holder gives the open attempt that holds a GPU, nil if it is free.
+// OpenParts walks the open parts of all attempts, in the order of their nodes' IDs.
+func (v View) OpenParts() iter.Seq[OpenPart] {
+	return func(yield func(OpenPart) bool) {
+		v.open.all()(func(_ openKey, p OpenPart) bool {
+			if v.Restricted() {
+				p.Attempt, p.Batch = v.redactAttempt(p.Attempt), v.redactBatch(p.Batch)
+			}
+			return yield(p)
+		})
+	}
+}
+
+// Holder gives the open attempt that holds a GPU, nil if it is free; of several that share it, the oldest.
 func (v View) Holder(gpu string) *Attempt {
 	h := v.holds.get(gpu)
 	if h == nil {

@@ -1,8 +1,6 @@
 package sched
 
 import (
-	"slices"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -20,7 +18,9 @@ type allowance struct {
 }
 
 // room says whether an experiment may use so many GPUs more.
-func (a *allowance) room(gpus int64) bool { return a.Allows(a.used + a.reserved + gpus) }
+func (a *allowance) room(gpus int64, experiment uint64) bool {
+	return a.Allows(a.used+a.reserved+gpus) || a.reservedFor == experiment && a.Allows(a.used+gpus)
+}
 
 // allowances remembers what each person and project of a pass may use. Nobody's GPUs are counted while there are no limits.
 type allowances struct {
@@ -31,9 +31,14 @@ type allowances struct {
 	user, project string
 }
 
-func newAllowances(v fsm.View) allowances {
-	for range v.Limits() {
-		return allowances{used: v.GPUsInUse(), of: map[fsm.Subject]*allowance{}}
+func (s *survey) newAllowances() allowances {
+	for range s.view.Limits() {
+		used := map[fsm.Subject]int64{}
+		for _, r := range s.runs {
+			used[fsm.Subject{User: r.batch.User}] += r.gpus
+			used[fsm.Subject{Project: r.batch.Spec.ProjectName()}] += r.gpus
+		}
+		return allowances{used: used, of: map[fsm.Subject]*allowance{}}
 	}
 	return allowances{}
 }
@@ -65,18 +70,22 @@ func (p *pass) allowancesOf(user, project string) []*allowance {
 func (n *need) gpusAtOnce() int64 { return int64(n.gpus) * int64(n.nodes) }
 
 // overLimit gives the allowance that keeps an experiment from starting, nil for none.
-func (b *batch) overLimit(n *need) *allowance {
+func (b *batch) overLimit(n *need, experiment uint64) *allowance {
 	for _, a := range b.allowances {
-		if gpus := n.gpusAtOnce(); gpus > 0 && !a.room(gpus) {
+		if gpus := n.gpusAtOnce(); gpus > 0 && !a.room(gpus, experiment) {
 			return a
 		}
 	}
 	return nil
 }
 
-func (b *batch) use(gpus int64) {
+// use counts an experiment that gets its slots.
+func (b *batch) use(n *need, experiment uint64) {
+	b.running = append(b.running, experiment)
 	for _, a := range b.allowances {
-		a.used += gpus
+		if a.used += n.gpusAtOnce(); a.reservedFor == experiment {
+			a.reserved, a.reservedFor = 0, 0
+		}
 	}
 }
 
@@ -97,11 +106,16 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 	}
 }
 
-// possible says whether enough machines could serve a need, busy or not.
+// possible says whether enough machines that are not reserved could serve a need, busy or not.
 func (p *pass) possible(n *need) bool {
 	if !n.judged {
-		fit := slices.DeleteFunc(p.judgeAll(n), func(v verdict) bool { return !v.fits() })
-		n.judged, n.couldStart = true, len(fit) >= n.nodes
+		fit := 0
+		for i := 0; i < len(p.machines) && fit < n.nodes; i++ {
+			if m := p.machines[i]; n.barredBy(m.reservations) == nil && n.judge(m).fits() {
+				fit++
+			}
+		}
+		n.judged, n.couldStart = true, fit >= n.nodes
 	}
 	return n.couldStart
 }
@@ -138,22 +152,9 @@ func (p *pass) missingAllowance(a *allowance, n *need) (blocking []uint64, start
 // holders are the experiments whose ends give an allowance room, those that start now included.
 func (p *pass) holders(of *allowance) []uint64 {
 	var ids []uint64
-	add := func(id uint64) {
-		if e := p.view.Experiment(id); e != nil && (of.User != "" && e.User == of.User || of.Project != "" && e.Project == of.Project) {
-			ids = append(ids, id)
-		}
-	}
-	for a := range p.view.Open("") {
-		for _, part := range a.Parts() {
-			if part.Open() && len(part.GPUs) > 0 {
-				add(a.Experiment)
-				break
-			}
-		}
-	}
-	for _, a := range p.plan.Assignments {
-		if len(a.GPUs) > 0 {
-			add(a.Experiment)
+	for _, r := range p.runs {
+		if r.gpus > 0 && (of.User != "" && r.batch.User == of.User || of.Project != "" && r.batch.Spec.ProjectName() == of.Project) {
+			ids = append(ids, r.experiment)
 		}
 	}
 	return distinct(ids)

@@ -3,6 +3,7 @@ package sched
 import (
 	"slices"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -18,10 +19,12 @@ type CardReason struct {
 	// Experiment holds the card, or is the one for which it is kept; 0 for none.
 	Experiment uint64
 	Sentence   message.Message
+	// Kept is set with the code kept.
+	Kept *Kept
 }
 
-// cards says of every card of the cluster how it stands to an experiment; nothing for an experiment that needs none.
-func (n *need) cards(verdicts []verdict, id uint64) []CardReason {
+// cardReasons says of every card of the cluster how it stands to an experiment; nothing for an experiment that needs none.
+func (p *pass) cardReasons(n *need, verdicts []verdict, id uint64) []CardReason {
 	if n.gpus == 0 {
 		return nil
 	}
@@ -34,10 +37,12 @@ func (n *need) cards(verdicts []verdict, id uint64) []CardReason {
 		for _, c := range v.cards {
 			r := CardReason{Node: v.ID, Name: v.Name, GPU: c.UUID, Index: c.Index, Model: c.Name, Code: "node"}
 			switch {
-			case c.heldBy == id:
+			case slices.Contains(experimentsOf(c.runs), id):
 				r.Code, r.Sentence = "free", message.New("plan.gpu_assigned")
 			case out.IsZero():
-				r.Code, r.Experiment, r.Sentence = n.cardWords(c, v)
+				if r.Code, r.Experiment, r.Sentence = n.cardWords(c, v); r.Code == "kept" {
+					r.Kept = p.keptBy(n.withholds(c))
+				}
 			default:
 				r.Sentence = message.New("plan.node_state", "node", v.Name, "state", out)
 			}
@@ -52,17 +57,17 @@ func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, se
 	case len(n.indexes) > 0 && !slices.Contains(n.indexes, c.Index):
 		return "index", 0, message.New("plan.gpu_other_index", "indexes", n.indexes)
 	case !n.named(c):
-		return "name", 0, message.New("plan.gpu_other_model", "model", n.where[whereGPU])
+		return "name", 0, message.New("plan.gpu_other_model", "model", n.where[fsm.WhereGPU])
 	case n.alone(c):
 		return "name", 0, message.New("plan.gpu_instance")
 	case n.small(c):
-		return "memory", 0, message.New("plan.gpu_too_small", "memory", bytes(c.total), "missing", bytes(n.memory-c.total))
+		return "memory", 0, message.New("plan.gpu_too_small", "memory", bytes(c.total), "missing", bytes(max(n.memory, n.leastMemory)-c.total))
 	}
 	switch n.standing(c) {
 	case unwell:
 		return "state", 0, message.New("plan.gpu_in_state", "state", health(c.state))
 	case held:
-		return "held", c.heldBy, message.New("plan.gpu_held", "experiment", c.heldBy)
+		return "held", c.runs[0].experiment, message.New("plan.gpu_held", "experiment", c.runs[0].experiment)
 	case foreign:
 		if c.astray != 0 {
 			return "foreign", c.astray, message.New("plan.gpu_used_astray", "experiment", c.astray, "free", bytes(c.free))
@@ -75,7 +80,10 @@ func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, se
 	case short:
 		return "memory", 0, message.New("plan.gpu_low_on_memory", "free", bytes(c.free), "missing", bytes(n.room(c)-c.free))
 	case kept:
-		return "kept", c.keptFor, message.New("plan.gpu_reserved", "experiment", c.keptFor)
+		id := n.withholds(c).experiment.ID
+		return "kept", id, message.New("plan.gpu_reserved", "experiment", id)
+	case reserved:
+		return "kept", 0, message.New("plan.gpu_in_reservation", "reservation", n.withholds(c).reservation.Name())
 	}
 	if len(v.give) < n.gpus {
 		return "free", 0, message.New("plan.gpu_free_not_enough", "gpus", n.gpus)

@@ -181,7 +181,9 @@ func (j judge) elsewhere(n *fsm.Node, s fsm.Strike) bool {
 func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
 	s := survey{view: v, hasGPU: len(n.GPUs) > 0}
 	need := newNeed(v, s.keyOf(spec), spec)
-	if !need.unfit(&machine{Node: n, cards: cardsOf(n, Health{}, nil)}).IsZero() {
+	m := &machine{Node: n}
+	m.addCards(Health{})
+	if !need.unfit(m).IsZero() {
 		return false
 	}
 	return len(n.GPUs) >= need.gpus && (need.gpus > 0 || n.CPUSlots > 0)

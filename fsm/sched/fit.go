@@ -13,6 +13,8 @@ type Fit struct {
 	On  []FitOn `json:"on"`  // where, in the order of the first on each
 	// Waiting is what the rest waits for; zero when all would start.
 	Waiting message.Message `json:"waiting"`
+	// Backfilled says that some would start on slots that are kept for others.
+	Backfilled bool `json:"backfilled,omitempty"`
 }
 
 // FitOn is a node that would take some of them.
@@ -25,21 +27,13 @@ type FitOn struct {
 
 // Preview says how many of count experiments of a spec would start at once if a user submitted them now.
 func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
-	p := newPass(in)
-	next := uint64(1)
-	for e := range p.view.Newest() {
-		next += e.ID
-		break
+	p, stored := newSurvey(in).newPass(), in.View.NextBatch(user, spec, count)
+	p.watch = make(map[uint64]bool, count)
+	for i := range uint64(count) {
+		p.watch[stored.ID+i] = true
 	}
-	turn := p.view.Turns()
-	first := turn(&fsm.Experiment{ID: next, User: user, Priority: spec.Priority})
-	for _, e := range p.view.Queue() {
-		if first.Before(turn(e)) {
-			break
-		}
-		p.visit(e)
-	}
-	b := p.batchOfSpec(user, spec)
+	p.walk(in.View.QueueWith(stored))
+	b := p.batchOf(stored)
 	f := Fit{On: []FitOn{}}
 	switch {
 	case b.lost != 0:
@@ -52,29 +46,30 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 		}
 		return f
 	}
-	var over *allowance
-	for f.Now < count && !b.full() {
-		o := outcome{batch: b}
-		p.place(&fsm.Experiment{ID: next + uint64(f.Now)}, &o)
-		if over = o.over; o.cause != starts {
-			break
+	for _, a := range p.plan.Assignments {
+		if !p.watch[a.Experiment] {
+			continue
 		}
 		f.Now++
-		a := p.plan.Assignments[len(p.plan.Assignments)-1]
+		f.Backfilled = f.Backfilled || a.Backfill != ""
 		for _, s := range append([]fsm.Slot{{Node: a.Node, GPUs: a.GPUs}}, a.Others...) {
 			p.note(&f, s)
 		}
 	}
+	next := stored.ID + uint64(f.Now)
+	over, n := p.outcomes[next].over, p.outcomes[next].need
 	switch rest := count - f.Now; {
 	case rest == 0:
+	case len(p.victims[next]) > 0:
+		f.Waiting = message.New("plan.preempts", "experiments", numbered(p.victims[next]))
 	case b.full():
 		f.Waiting = message.New("plan.others_wait_for_max_parallel", "others", rest, "max_parallel", spec.MaxParallel)
 	case over != nil && f.Now == 0:
-		f.Waiting = over.atLimit(b.need)
+		f.Waiting = over.atLimit(n)
 	case over != nil:
-		f.Waiting = message.New("plan.others_wait_for_limit", "others", rest, "reason", over.atLimit(b.need))
+		f.Waiting = message.New("plan.others_wait_for_limit", "others", rest, "reason", over.atLimit(n))
 	case f.Now == 0:
-		f.Waiting = p.noSlot(b.need).reason
+		f.Waiting = p.noSlot(n).reason
 	default:
 		f.Waiting = message.New("plan.others_wait_for_slots", "others", rest)
 	}

@@ -27,6 +27,10 @@ type need struct {
 	judged, couldStart bool
 	// sought is set once a machine to keep cards of was looked for.
 	sought bool
+	// noRoom is set once preemption was found not to help.
+	noRoom bool
+	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
+	offers []verdict
 }
 
 type needKey struct {
@@ -34,6 +38,10 @@ type needKey struct {
 	nodes  int    // machines at once, at least 1
 	node   string // name or ID; "" is anywhere
 	memory uint64
+	// share is as shareOf gives it, and leastMemory as in fsm.Experiment.
+	share, leastMemory uint64
+	// entries has its entry to each claim that was made before it.
+	entries string
 	// indexes and where are the texts of the need's fields of the same names.
 	indexText, whereText string
 	// avoid is the ID of a machine to stay away from; strictly means: as long as another one could serve.
@@ -44,9 +52,6 @@ type needKey struct {
 	// faultText has the keys of the need's faults, and lackText the machines that lacked something lately.
 	faultText, lackText string
 }
-
-// whereGPU is the key of "where" that is matched against a card's name instead of a label.
-const whereGPU = "gpu"
 
 func (s *survey) keyOf(spec *fsm.Spec) needKey {
 	d := spec.Device
@@ -86,7 +91,12 @@ func whereText(where map[string]string) string {
 	return strings.Join(parts, ", ")
 }
 
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string {
+	if len(m) == 0 {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(m))
+}
 
 func joinInts(numbers []int) string {
 	var parts []string
@@ -97,31 +107,34 @@ func joinInts(numbers []int) string {
 }
 
 // large says whether it needs several cards or several machines at once.
-func (k needKey) large() bool { return k.gpus > 1 || k.nodes > 1 }
+func (k *needKey) large() bool { return k.gpus > 1 || k.nodes > 1 }
 
 // standing is how a card stands to a need.
 type standing int
 
 const (
-	usable  standing = iota
-	unwell           // its state is not ok
-	held             // by an open attempt
-	foreign          // somebody else's process leaves too little
-	short            // too little memory is free, though no foreign process is there
-	kept             // for the first waiting experiment that needs several at once
+	usable   standing = iota
+	unwell            // its state is not ok
+	held              // by an open attempt
+	foreign           // somebody else's process leaves too little
+	short             // too little memory is free, though no foreign process is there
+	kept              // for an experiment that waits
+	reserved          // with its machine
 )
 
 func (n *need) standing(c *card) standing {
 	switch {
 	case c.state != StateOK:
 		return unwell
-	case c.heldBy != 0:
+	case len(c.runs) > 0 && !n.fitsBeside(c):
 		return held
 	case c.tier == tierForeign && (c.shared || c.free < max(n.room(c), c.total/2)):
 		return foreign
 	case c.free < n.room(c):
 		return short
-	case c.from(n):
+	case n.barredBy(c.on.reservations) != nil:
+		return reserved
+	case n.barredBy(c.claims) != nil:
 		return kept
 	}
 	return usable
@@ -132,12 +145,24 @@ func (n *need) asked(c *card) bool {
 	return !n.alone(c) && (len(n.indexes) == 0 || slices.Contains(n.indexes, c.Index)) && n.named(c) && !n.small(c)
 }
 
+// askedOf gives those of a machine's cards. Never change the list: mostly it is the machine's own.
+func (n *need) askedOf(m *machine) []*card {
+	other := func(c *card) bool { return !n.asked(c) }
+	if !slices.ContainsFunc(m.cards, other) {
+		return m.cards
+	}
+	return slices.DeleteFunc(slices.Clone(m.cards), other)
+}
+
+// avoids says whether there are machines that it takes only when no others could serve.
+func (n *need) avoids() bool { return n.avoid != "" || len(n.faults) > 0 }
+
 // alone says whether the card is an instance of one (MIG) and the need wants several: CUDA shows a program one instance only.
 func (n *need) alone(c *card) bool { return n.gpus > 1 && c.instance() }
 
 // named says whether the card's name holds the words asked for, in any case.
 func (n *need) named(c *card) bool {
-	return strings.Contains(strings.ToLower(c.Name), strings.ToLower(n.where[whereGPU]))
+	return len(n.where) == 0 || c.IsModel(n.where[fsm.WhereGPU])
 }
 
 // verdict is how one machine stands to a need.
@@ -151,6 +176,8 @@ type verdict struct {
 	faulty bool
 	asked  []*card // cards of the sort asked for
 	give   []*card // those of them that can be given now, best first
+	// judged is machine.changes at that time, and cpuSlots how many of those it could give.
+	judged, cpuSlots int
 }
 
 // fits says whether the machine can take it now or later.
@@ -169,10 +196,16 @@ func (v verdict) enough(n *need) bool {
 
 // slots counts the CPU slots that can be given to a need now.
 func (v verdict) slots(n *need) int {
-	if v.slot.from(n) {
-		return max(0, v.freeSlots()-1)
+	if n.barredBy(v.reservations) != nil {
+		return 0
 	}
-	return v.freeSlots()
+	free := v.freeSlots()
+	for _, c := range v.slotClaims {
+		if n.entry(c) == barred {
+			free--
+		}
+	}
+	return max(0, free)
 }
 
 // has counts what the machine can give now, at most what is asked of it.
@@ -185,26 +218,23 @@ func (v verdict) has(n *need) int {
 
 // judge compares one machine with a need, leaving what the need avoids to the caller.
 func (n *need) judge(m *machine) verdict {
-	v := verdict{machine: m}
+	v := verdict{machine: m, judged: m.changes}
 	if v.unfit = n.unfit(m); !v.fits() {
 		return v
 	}
 	if n.gpus == 0 {
-		if m.CPUSlots == 0 {
+		if v.cpuSlots = v.slots(n); m.CPUSlots == 0 {
 			v.unfit = message.New("plan.node_no_cpu_slots")
 		}
 		return v
 	}
-	for _, c := range m.cards {
-		if !n.asked(c) {
-			continue
-		}
-		v.asked = append(v.asked, c)
+	v.asked = n.askedOf(m)
+	for i, c := range v.asked {
 		if n.standing(c) == usable {
-			v.give = append(v.give, c)
+			v.give = append(slices.Grow(v.give, len(v.asked)-i), c)
 		}
 	}
-	slices.SortStableFunc(v.give, better)
+	slices.SortStableFunc(v.give, n.better)
 	if n.couldServe(v.asked) < n.gpus {
 		v.unfit = n.tooFew(v)
 	}

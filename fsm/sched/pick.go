@@ -3,15 +3,24 @@ package sched
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// better orders cards that can be given: idle ones, then the most free memory. Cards of one machine are compared in the
-// order of their indexes by a stable sort, machines in the order of their names.
-func better(a, b *card) int {
-	return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(b.free, a.free))
+// grade orders cards that can be given: idle ones, those on which nobody would preempt it, then the most free memory in whole GiB.
+func (n *need) grade(a, b *card) int {
+	return cmp.Or(cmp.Compare(a.rank(), b.rank()), compareBool(n.atRisk(a), n.atRisk(b)), cmp.Compare(len(a.runs), len(b.runs)),
+		cmp.Compare((b.free+gib/2)/gib, (a.free+gib/2)/gib))
 }
+
+func (n *need) atRisk(c *card) bool {
+	return n.entryTo(c.claims) == byStopping || n.entryTo(c.on.reservations) > byLimit
+}
+
+// better is grade, and then the free memory exactly. Cards of one machine are compared in the order of their indexes by a stable sort.
+func (n *need) better(a, b *card) int { return cmp.Or(n.grade(a, b), cmp.Compare(b.free, a.free)) }
 
 // judgeAll judges all machines, and rules out the one to avoid, and those that fail such work, as long as others could serve.
 func (s *survey) judgeAll(n *need) []verdict {
@@ -47,36 +56,122 @@ func (s *survey) judgeAll(n *need) []verdict {
 	return verdicts
 }
 
-// pick gives the machines that take the need now, in the order of their names; nil if not as many can as it needs. The
-// first of equals wins.
-func (s *survey) pick(n *need) []verdict {
-	able := slices.DeleteFunc(s.judgeAll(n), func(v verdict) bool { return !v.enough(n) })
-	if len(able) < n.nodes {
+// shortlist is among how many of the best machines, beyond those that it needs, an experiment chooses by its run time.
+const shortlist = 15
+
+// pick gives the machines that take an experiment now, in the order of their names; nil if not as many can as it needs.
+func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
+	offers := p.bestOffers(n, n.nodes+shortlist)
+	if len(offers) < n.nodes {
 		return nil
 	}
-	best := slices.Clone(able)
-	slices.SortStableFunc(best, func(a, b verdict) int { return n.prefer(&a, &b) })
-	best = best[:n.nodes]
+	type choice struct {
+		*verdict
+		misfit time.Duration
+	}
+	choices := make([]choice, 0, shortlist+1)
+	for i := range offers {
+		choices = append(choices, choice{&offers[i], p.misfit(q, n, offers[i].machine)})
+	}
+	prefer := func(a, b choice) int {
+		if c := cmp.Or(n.prefer(a.verdict, b.verdict), cmp.Compare(a.misfit, b.misfit), n.tighter(a.verdict, b.verdict)); c != 0 {
+			return c
+		}
+		return byName(*a.verdict, *b.verdict)
+	}
+	if n.nodes == 1 {
+		return []verdict{*slices.MinFunc(choices, prefer).verdict}
+	}
+	slices.SortFunc(choices, prefer)
+	var best []verdict
+	for _, c := range choices[:n.nodes] {
+		best = append(best, *c.verdict)
+	}
 	slices.SortFunc(best, byName)
 	return best
+}
+
+// bestOffers gives at most so many of the best machines that can take a need now. All are judged once, and then only those again that have
+// changed: within a pass a machine can only get worse.
+func (p *pass) bestOffers(n *need, most int) []verdict {
+	if n.offers == nil || n.avoids() {
+		n.offers = p.offers(n)
+	}
+	for i := 0; i < min(most, len(n.offers)); {
+		v := &n.offers[i]
+		if v.judged == v.changes {
+			i++
+			continue
+		}
+		if *v = n.judge(v.machine); !v.enough(n) {
+			copy(n.offers[1:], n.offers[:i])
+			n.offers = n.offers[1:]
+			continue
+		}
+		for j := i; j+1 < len(n.offers) && n.prefer(&n.offers[j], &n.offers[j+1]) > 0; j++ {
+			n.offers[j], n.offers[j+1] = n.offers[j+1], n.offers[j]
+		}
+	}
+	return n.offers[:min(most, len(n.offers))]
+}
+
+func (p *pass) offers(n *need) []verdict {
+	var offers []verdict
+	if n.avoids() || n.gpus == 0 {
+		offers = p.judgeAll(n)
+	} else {
+		for _, m := range p.withRoom {
+			offers = append(offers, n.judge(m))
+		}
+	}
+	offers = slices.DeleteFunc(offers, func(v verdict) bool { return !v.enough(n) })
+	slices.SortStableFunc(offers, func(a, b verdict) int { return cmp.Or(n.prefer(&a, &b), n.tighter(&a, &b)) })
+	return offers
 }
 
 func byName(a, b verdict) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) }
 
 // prefer compares two machines that can both take the need; negative means a.
 func (n *need) prefer(a, b *verdict) int {
-	if c := cmp.Or(compareBool(n.faults[a.ID] != nil, n.faults[b.ID] != nil), compareBool(a.ID == n.avoid, b.ID == n.avoid)); c != 0 {
+	if n.avoids() {
+		if c := cmp.Or(compareBool(n.faults[a.ID] != nil, n.faults[b.ID] != nil), compareBool(a.ID == n.avoid, b.ID == n.avoid)); c != 0 {
+			return c
+		}
+	}
+	if c := compareBool(n.owns(b.machine), n.owns(a.machine)); c != 0 {
 		return c
 	}
-	switch {
-	case n.gpus == 0:
-		return cmp.Or(cmp.Compare(b.slots(n), a.slots(n)), cmp.Compare(a.cpu, b.cpu))
-	case n.gpus == 1:
-		return better(a.give[0], b.give[0])
+	switch n.gpus {
+	case 0:
+		return cmp.Or(cmp.Compare(b.cpuSlots, a.cpuSlots), cmp.Compare(a.cpu, b.cpu))
+	case 1:
+		return n.grade(a.give[0], b.give[0])
 	}
-	// The worst card that would be used decides first: four idle cards beat three idle and a foreign one. Then the
-	// tightest fit, which leaves the roomier machine whole for the next large experiment.
-	return cmp.Or(cmp.Compare(a.give[n.gpus-1].tier, b.give[n.gpus-1].tier), cmp.Compare(len(a.give), len(b.give)))
+	// The worst card that would be used decides: four idle cards beat three idle and a foreign one.
+	x, y := a.give[n.gpus-1], b.give[n.gpus-1]
+	return cmp.Or(cmp.Compare(x.tier, y.tier), compareBool(n.atRisk(x), n.atRisk(y)))
+}
+
+// misfit says how badly an experiment's end fits that of the work on a machine. Runs that end together leave a whole machine free for a
+// large one, while one long run on each machine blocks them all. Best is to end just before the others, and next to end soon after them.
+func (p *pass) misfit(q *fsm.Queued, n *need, m *machine) time.Duration {
+	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || p.limits.NoGrouping {
+		return 0
+	}
+	longer := p.at + q.Forecast.Expected - p.busyUntil(m)
+	if longer > 0 {
+		return never + longer
+	}
+	return -longer
+}
+
+// tighter decides between machines that are otherwise equal. Several GPUs go where fewest are left over, which leaves the roomier machine
+// whole for the next large experiment.
+func (n *need) tighter(a, b *verdict) int {
+	if n.gpus == 1 {
+		return cmp.Compare(b.give[0].free, a.give[0].free)
+	}
+	return cmp.Compare(len(a.give), len(b.give))
 }
 
 func compareBool(a, b bool) int {
@@ -89,56 +184,41 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// take books a slot in the survey and gives the UUIDs, in the order of the cards' indexes.
-func (s *survey) take(n *need, v verdict, experiment uint64) []string {
-	v.tries = v.tries || n.faults[v.ID] != nil
-	if n.gpus == 0 {
-		v.onCPU = append(v.onCPU[:len(v.onCPU):len(v.onCPU)], experiment)
-		s.freeSlots--
-		return nil
-	}
-	chosen := map[string]bool{}
-	for _, c := range v.give[:n.gpus] {
-		c.heldBy, chosen[c.UUID] = experiment, true
-		s.freeCards--
-	}
-	uuids := make([]string, 0, n.gpus)
-	for _, c := range v.cards {
-		if chosen[c.UUID] {
-			uuids = append(uuids, c.UUID)
+// take books the slots of an experiment in the survey.
+func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
+	r := &run{experiment: q.ID, batch: q.Submission, gpus: n.gpusAtOnce(), start: p.at}
+	p.setEnd(r, p.at, q.Forecast)
+	p.runs = append(p.runs, r)
+	slots, entered := make([]fsm.Slot, len(on)), unrestricted
+	for i, v := range on {
+		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil
+		v.changes++
+		if n.gpus == 0 {
+			for _, c := range v.slotClaims {
+				if e := n.entry(c); e != barred && v.freeSlots() <= len(v.slotClaims) {
+					entered = max(entered, e)
+				}
+			}
+			v.onCPU = append(v.onCPU, r)
+			p.freeSlots--
+		}
+		for _, c := range v.asked {
+			if !slices.Contains(v.give[:n.gpus], c) {
+				continue
+			}
+			c.runs, slots[i].GPUs, entered = append(c.runs, r), append(slots[i].GPUs, c.UUID), max(entered, n.entryTo(c.claims))
+			if r.share = n.shareOn(c); r.share == 0 {
+				p.freeCards--
+			}
 		}
 	}
-	return uuids
-}
-
-// keep withholds, from all later experiments of the pass, the cards or CPU slots of the machines that are nearest to serving
-// a large need. What is kept only grows as work ends, so the need is served in the end; on all other machines smaller
-// experiments go on. It says whether there were such machines.
-func (s *survey) keep(n *need, experiment uint64) bool {
-	fit := slices.DeleteFunc(s.judgeAll(n), func(v verdict) bool { return !v.fits() })
-	if len(fit) < n.nodes {
-		return false
+	if p.view.Version() >= fsm.VersionOfScheduling {
+		r.backfill = backfillOf(entered)
 	}
-	for _, v := range nearest(n, fit)[:n.nodes] {
-		v.keepFor(n, experiment)
-	}
-	return true
-}
-
-// keepFor withholds what the machine is to give: what it can give already, if that is enough, else all that was asked for.
-func (v verdict) keepFor(n *need, experiment uint64) {
-	k := keep{keptBy: n, keptFor: experiment}
-	if n.gpus == 0 {
-		v.slot = k
-		return
-	}
-	cards := v.asked
-	if v.enough(n) {
-		cards = v.give[:n.gpus]
-	}
-	for _, c := range cards {
-		c.keep = k
-	}
+	p.packed = p.packed || r.share > 0
+	a := Assignment{Experiment: q.ID, Node: slots[0].Node, GPUs: slots[0].GPUs, Backfill: r.backfill, Share: r.share}
+	a.Others = append(a.Others, slots[1:]...)
+	return a
 }
 
 // nearest gives the machines in the order of how much they can give of what is asked of each; equals by name.

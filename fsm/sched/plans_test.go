@@ -293,7 +293,9 @@ func eachMessage(v reflect.Value, by func(message.Message) message.Message) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			eachMessage(v.Field(i), by)
+			if v.Field(i).CanSet() {
+				eachMessage(v.Field(i), by)
+			}
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

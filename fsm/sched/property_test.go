@@ -153,7 +153,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 		starts := started(sched.Make(w.input()))
 		waiting := map[string]uint64{}
 		for _, e := range view.Queue() {
-			s := view.Spec(e)
+			s := view.Spec(e.Experiment)
 			if len(s.After) > 0 || s.MaxParallel > 0 || e.NotBefore.After(w.now) || e.AvoidNode != "" {
 				continue
 			}
@@ -193,7 +193,7 @@ func TestNoIdleCardIsWasted(t *testing.T) {
 		starts := started(plan)
 		large := false
 		for _, e := range in.View.Queue() {
-			s := in.View.Spec(e)
+			s := in.View.Spec(e.Experiment)
 			if starts[e.ID] {
 				continue
 			}
@@ -247,7 +247,7 @@ func TestForeignCardsLast(t *testing.T) {
 		plan := sched.Make(in)
 		taken, keeping := map[string]bool{}, false
 		for _, e := range in.View.Queue() {
-			keeping = keeping || !started(plan)[e.ID] && isLarge(in.View.Spec(e))
+			keeping = keeping || !started(plan)[e.ID] && isLarge(in.View.Spec(e.Experiment))
 		}
 		for _, a := range plan.Assignments {
 			spec := in.View.Spec(in.View.Experiment(a.Experiment))

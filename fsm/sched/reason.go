@@ -12,13 +12,13 @@ func Reason(in Input, id uint64) message.Message { return Reasons(in, []uint64{i
 
 // Reasons gives the reasons of many experiments for the price of one plan.
 func Reasons(in Input, ids []uint64) map[uint64]message.Message {
-	p := newPass(in)
+	p := newSurvey(in).newPass()
 	p.watch = make(map[uint64]bool, len(ids))
 	p.outcomes = make(map[uint64]outcome, len(ids))
 	for _, id := range ids {
 		p.watch[id] = true
 	}
-	p.run()
+	p.walk(in.View.Queue())
 	reasons := make(map[uint64]message.Message, len(ids))
 	ofNeed := map[*need]said{}
 	for _, id := range ids {
@@ -41,6 +41,9 @@ func (p *pass) reason(id uint64, ofNeed map[*need]said) message.Message {
 	}
 	if e.Status != fsm.Pending {
 		return p.notWaiting(e)
+	}
+	if victims := p.victims[id]; len(victims) > 0 {
+		return message.New("plan.preempts", "experiments", numbered(victims))
 	}
 	o := p.outcomes[id]
 	switch o.cause {
@@ -94,6 +97,9 @@ func (p *pass) notWaiting(e *fsm.Experiment) message.Message {
 		if a := p.view.Attempt(e.Token); a != nil {
 			if m := p.stalledBy(a); m != nil && !p.substitute(a) {
 				return message.New("plan.stalled", "node", m.Name, "duration", seconds(p.now.Sub(a.AssignedAt)))
+			}
+			if !a.Preempting.IsZero() {
+				return message.New("plan.being_stopped", "reason", a.Preempting)
 			}
 			var names []string
 			for _, part := range a.Parts() {

@@ -8,6 +8,9 @@ func (n *need) request(p *pass) message.Message {
 	if n.nodes > 1 {
 		request = n.requestOfGang()
 	}
+	if n.leastMemory > 0 {
+		request = message.New("plan.larger_after_oom", "slots", request, "memory", bytes(n.leastMemory))
+	}
 	if n.whereText != "" {
 		request = message.New("plan.where", "slots", request, "labels", n.whereText)
 	}

@@ -61,6 +61,8 @@ type Limits struct {
 	AvoidFor time.Duration
 	// Stalled is how long a machine may have an attempt without starting it or getting on with what it needs. 1 min by default.
 	Stalled time.Duration
+	// NoBackfill and NoGrouping switch off backfill and the choice of machines by run time, so that the simulator can show what each contributes.
+	NoBackfill, NoGrouping bool
 }
 
 func (l Limits) orDefault() Limits {
@@ -98,6 +100,14 @@ type Assignment struct {
 	GPUs       []string `json:"gpus,omitempty"` // UUIDs; none means a CPU slot
 	// Others are the slots of the further ranks of a gang; Node and GPUs are rank 0's.
 	Others []fsm.Slot `json:"others,omitempty"`
+	// Backfill and Share are as in fsm.Attempt.
+	Backfill fsm.Backfill `json:"backfill,omitempty"`
+	Share    uint64       `json:"share,omitempty"`
+}
+
+// Command gives the assignment as a change of the state.
+func (a Assignment) Command(lease fsm.Duration) *fsm.Assign {
+	return &fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others, Backfill: a.Backfill, Share: a.Share, Lease: lease}
 }
 
 // Cancel ends an experiment that can never start, because one it should start after did not complete.
@@ -124,17 +134,27 @@ type Excuse struct {
 
 // Plan is what to do now. Assignments stand in the order of the queue.
 type Plan struct {
-	Assignments []Assignment `json:"assignments,omitempty"`
-	Cancels     []Cancel     `json:"cancels,omitempty"`
-	Withdrawals []Withdrawal `json:"withdrawals,omitempty"`
-	Excuses     []Excuse     `json:"excuses,omitempty"`
+	Assignments []Assignment  `json:"assignments,omitempty"`
+	Cancels     []Cancel      `json:"cancels,omitempty"`
+	Withdrawals []Withdrawal  `json:"withdrawals,omitempty"`
+	Excuses     []Excuse      `json:"excuses,omitempty"`
+	Preemptions []fsm.Preempt `json:"preemptions,omitempty"`
+	// Promise is a new one; nil leaves the state's as it is.
+	Promise *fsm.Promise `json:"promise,omitempty"`
 	// Wake is when to plan again although nothing has changed; 0 means never.
 	Wake time.Duration `json:"wake,omitempty"`
 }
 
-// Make plans once over all waiting experiments. It never gives one card, or one CPU slot, twice.
+// Empty says that there is nothing to do.
+func (p *Plan) Empty() bool {
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions) == 0 && p.Promise == nil
+}
+
+// Make plans once over all waiting experiments. It never gives a card, a share of one, or a CPU slot twice.
 func Make(in Input) Plan {
-	p := newPass(in)
-	p.run()
+	p := newSurvey(in).newPass()
+	p.withdraw()
+	p.excuse()
+	p.walk(in.View.Queue())
 	return p.plan
 }

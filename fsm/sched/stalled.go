@@ -1,11 +1,41 @@
 package sched
 
 import (
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
+
+// withdraw takes back what silent machines have kept from starting. What is started may be running, and is theirs until
+// there is proof of its end.
+func (p *pass) withdraw() {
+	for _, r := range p.runs {
+		a := r.attempt
+		if a.State != fsm.AttemptAssigned {
+			continue
+		}
+		var m *machine
+		for _, part := range slices.Backward(a.Parts()) {
+			if on := p.byID[part.Node]; on != nil && !on.silent.IsZero() {
+				m = on
+			}
+		}
+		if m == nil {
+			p.withdrawStalled(a)
+			continue
+		}
+		w := Withdrawal{Token: a.Token, Reason: message.New("plan.silent_before_start", "node", m.Name, "silence", m.silent)}
+		if len(a.Gang) > 0 {
+			w.Node = m.ID
+			if a.On(m.ID).State() == fsm.AttemptStarted {
+				w.Reason = message.New("plan.silent_before_gang_ready", "node", m.Name, "silence", m.silent)
+			}
+		}
+		p.plan.Withdrawals = append(p.plan.Withdrawals, w)
+	}
+}
 
 // withdrawStalled takes back what a machine has had for a minute without starting it, or getting on with the code, the files or the checkpoint
 // that it needs, when another machine could take it. Nothing of it runs, and a start that comes later is refused.
@@ -29,8 +59,8 @@ func (p *pass) stalledBy(a *fsm.Attempt) *machine {
 	if p.now.Sub(a.AssignedAt) < p.limits.Stalled {
 		return nil
 	}
-	for _, m := range p.machines {
-		if part := a.On(m.ID); part != nil && part.State() == fsm.AttemptAssigned && m.begins != nil && p.idle(a, m) >= p.limits.Stalled {
+	for _, part := range a.Parts() {
+		if m := p.byID[part.Node]; m != nil && part.State() == fsm.AttemptAssigned && m.begins != nil && p.idle(a, m) >= p.limits.Stalled {
 			return m
 		}
 	}
@@ -58,7 +88,8 @@ func (p *pass) substitute(a *fsm.Attempt) bool {
 	if e == nil {
 		return false
 	}
-	n := p.needOf(p.batchOf(e.Batch), e)
+	q := &fsm.Queued{Experiment: e, Submission: p.view.Batch(e.Batch)}
+	n := p.needOf(p.batchOf(q.Submission), q)
 	stalled, others := p.stalledBy(a), 0
 	for _, m := range p.machines {
 		if m != stalled && n.judge(m).fits() {

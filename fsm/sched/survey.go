@@ -22,33 +22,34 @@ type tier int
 const (
 	tierIdle    tier = iota
 	tierInUse        // busy, but with no process that is known: often what an attempt that just ended leaves for a second
+	tierPacked       // other experiments have shares of it
 	tierForeign      // somebody works on it without the queue
 )
 
 // card is one GPU with everything that matters to placing.
 type card struct {
-	fsm.GPU
+	*fsm.GPU
+	on          *machine
 	state       string
 	tier        tier
 	free, total uint64 // bytes
 	shared      bool   // its memory is the machine's
 	foreignUser string
 	astray      uint64 // as GPUHealth.Astray
-	heldBy      uint64 // experiment, 0 for none; also one of this plan
-	keep               // for the first waiting experiment that needs several at once
+	runs        []*run // that hold it, also those of this plan
+	claims      []*claim
+}
+
+// rank is its tier with the runs that it has now.
+func (c *card) rank() tier {
+	if len(c.runs) > 0 {
+		return tierPacked
+	}
+	return c.tier
 }
 
 // instance says whether it is a part of a card in MIG mode.
 func (c *card) instance() bool { return strings.HasPrefix(c.UUID, "MIG-") }
-
-// keep says for whom something is withheld from all others.
-type keep struct {
-	keptBy  *need  // nil for nobody
-	keptFor uint64 // experiment
-}
-
-// from says whether it is withheld from a need.
-func (k keep) from(n *need) bool { return k.keptBy != nil && k.keptBy != n }
 
 // machine is one member with its cards in the order of their indexes.
 type machine struct {
@@ -59,8 +60,11 @@ type machine struct {
 	begins map[fsm.Token]time.Duration // as Health.Begins
 	cpu    float64
 	cards  []*card
-	onCPU  []uint64 // experiments in its CPU slots
-	slot   keep     // one of its CPU slots
+	onCPU  []*run
+	// Each of slotClaims keeps one of its CPU slots, each of reservations all that it has.
+	slotClaims, reservations []*claim
+	// changes counts what was taken or claimed of it, so that an older verdict can be told from a current one.
+	changes int
 	// tries is set while it runs something by which it is to show that it is well again.
 	tries bool
 }
@@ -69,42 +73,39 @@ func (m *machine) freeSlots() int { return max(0, m.CPUSlots-len(m.onCPU)) }
 
 // survey is the cluster as one plan sees it.
 type survey struct {
-	view     fsm.View
-	now      time.Time
-	limits   Limits
-	machines []*machine // by name, then ID
-	hasGPU   bool       // see View.HasGPUs
-	faults   []*Fault
-	open     map[uint64][]uint64
-	// freeCards and freeSlots bound what is left to give, so that a full cluster costs nothing to plan.
-	freeCards, freeSlots int
+	view   fsm.View
+	limits Limits
+	// now is began, and in a look ahead later by at.
+	began, now time.Time
+	at         time.Duration
+	machines   []*machine // by name, then ID
+	byID       map[string]*machine
+	cards      int
+	runs       []*run
+	hasGPU     bool // see View.HasGPUs
+	packing    bool
+	faults     []*Fault
+	forecasts  *fsm.Forecaster
+	promise    *fsm.Promise
+	overdueAt  time.Time
+	// In a look ahead, actual says how long runs really take, and ended has the experiments that have completed.
+	actual func(fsm.Forecast) time.Duration
+	ended  map[uint64]bool
 }
 
 func newSurvey(in Input) *survey {
-	s := &survey{view: in.View, now: in.Now, limits: in.Limits.orDefault(), open: map[uint64][]uint64{}, hasGPU: in.View.HasGPUs()}
-	if t := in.View.Time(); t.After(s.now) {
+	v := in.View
+	s := &survey{
+		view: v, now: in.Now, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
+		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), actual: expected,
+	}
+	if t := v.Time(); t.After(s.now) {
 		s.now = t
 	}
-	holders, slots := map[string]uint64{}, map[string][]uint64{}
-	for a := range in.View.Open("") {
-		if e := in.View.Experiment(a.Experiment); e != nil {
-			s.open[e.Batch] = append(s.open[e.Batch], e.ID)
-		}
-		for _, p := range a.Parts() {
-			if !p.Open() {
-				continue
-			}
-			for _, uuid := range p.GPUs {
-				holders[uuid] = a.Experiment
-			}
-			if len(p.GPUs) == 0 {
-				slots[p.Node] = append(slots[p.Node], a.Experiment)
-			}
-		}
-	}
-	for n := range in.View.Nodes() {
+	s.began = s.now
+	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, onCPU: slots[n.ID]}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU}
 		switch {
 		case heard && h.Heard > s.limits.MaxHeard:
 			m.silent = heardAgo(h)
@@ -113,27 +114,57 @@ func newSurvey(in Input) *survey {
 		case !heard && in.Leading > s.limits.MaxHeard:
 			m.silent = message.New("plan.node_not_heard_by_leader")
 		}
-		m.cards = cardsOf(n, h, holders)
-		s.add(m)
+		m.addCards(h)
+		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.cards)
 	}
-	slices.SortFunc(s.machines, func(a, b *machine) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	s.faults = Faults(in.View, s.now)
+	slices.SortFunc(s.machines, func(a, b *machine) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	s.addRuns()
+	s.faults = Faults(v, s.now)
 	for _, f := range s.faults {
-		i := slices.IndexFunc(s.machines, func(m *machine) bool { return m.ID == f.Node.ID })
-		s.machines[i].tries = s.machines[i].tries || f.tried(in.View)
+		m := s.byID[f.Node.ID]
+		m.tries = m.tries || f.tried(v)
 	}
 	return s
 }
 
-func (s *survey) add(m *machine) {
-	s.machines = append(s.machines, m)
-	if !m.out.IsZero() {
-		return
+// addRuns puts the open attempts on their cards and CPU slots.
+func (s *survey) addRuns() {
+	gangs := map[*fsm.Attempt]*run{}
+	s.runs = make([]*run, 0, s.cards)
+	var m *machine
+	for p := range s.view.OpenParts() {
+		a := p.Attempt
+		r := gangs[a]
+		if r == nil {
+			r = &run{experiment: a.Experiment, batch: p.Batch, attempt: a, share: a.Share, backfill: a.Backfill, stopping: !a.Preempting.IsZero()}
+			if s.runs = append(s.runs, r); len(a.Gang) > 0 {
+				gangs[a] = r
+			}
+		}
+		r.gpus += int64(len(p.GPUs))
+		if m == nil || m.ID != p.Node {
+			if m = s.byID[p.Node]; m == nil {
+				continue
+			}
+		}
+		if len(p.GPUs) == 0 {
+			m.onCPU = append(m.onCPU, r)
+		}
+		for _, c := range m.cards {
+			if slices.Contains(p.GPUs, c.UUID) {
+				c.runs = append(c.runs, r)
+			}
+		}
 	}
-	s.freeSlots += m.freeSlots()
-	for _, c := range m.cards {
-		if c.heldBy == 0 && c.state == StateOK {
-			s.freeCards++
+	// A machine that has joined again under a new ID has the same cards, and its old self may still hold them.
+	for _, m := range s.machines {
+		for _, c := range m.cards {
+			if len(c.runs) > 0 {
+				continue
+			}
+			for _, a := range s.view.Holders(c.UUID) {
+				c.runs = append(c.runs, s.runs[slices.IndexFunc(s.runs, func(r *run) bool { return r.attempt == a })])
+			}
 		}
 	}
 }
@@ -164,20 +195,25 @@ func heardAgo(h Health) message.Message {
 // notReported is the state of a card of which its machine says nothing.
 const notReported = "not reported"
 
-func cardsOf(n *fsm.Node, h Health, holders map[string]uint64) []*card {
-	var cards []*card
-	for _, g := range n.GPUs {
-		c := &card{GPU: g, total: g.Memory, heldBy: holders[g.UUID], state: notReported}
-		if i := slices.IndexFunc(h.GPUs, func(x GPUHealth) bool { return x.UUID == g.UUID }); i >= 0 {
-			c.measure(h.GPUs[i])
+func (m *machine) addCards(h Health) {
+	all, cards, runs := make([]card, len(m.GPUs)), make([]*card, len(m.GPUs)), make([]*run, len(m.GPUs))
+	for i := range m.GPUs {
+		g, c := &m.GPUs[i], &all[i]
+		c.GPU, c.on, c.total, c.state, c.runs = g, m, g.Memory, notReported, runs[i:i:i+1]
+		at := i // machines report their cards in the order of the inventory
+		if i >= len(h.GPUs) || h.GPUs[i].UUID != g.UUID {
+			at = slices.IndexFunc(h.GPUs, func(x GPUHealth) bool { return x.UUID == g.UUID })
 		}
-		cards = append(cards, c)
+		if at >= 0 {
+			c.measure(&h.GPUs[at])
+		}
+		cards[i] = c
 	}
-	slices.SortFunc(cards, func(a, b *card) int { return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.UUID, b.UUID)) })
-	return cards
+	slices.SortStableFunc(cards, func(a, b *card) int { return cmp.Compare(a.Index, b.Index) })
+	m.cards = cards
 }
 
-func (c *card) measure(h GPUHealth) {
+func (c *card) measure(h *GPUHealth) {
 	c.state, c.foreignUser, c.astray = cmp.Or(h.State, "without a state"), h.ForeignUser, h.Astray
 	c.total, c.shared = cmp.Or(h.MemoryTotal, c.Memory), h.Shared
 	c.free = c.total - min(h.MemoryUsed, c.total)

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -12,7 +13,8 @@ type tally struct {
 	heldBy                []uint64
 	held, short           int
 	keptFor               []uint64
-	kept                  int
+	kept, reserved        int
+	reservations          []message.Message
 	states                []string // of cards that are not ok
 	users                 []string // of foreign processes
 	foreign               int
@@ -26,31 +28,45 @@ func (n *need) tally(verdicts ...verdict) *tally {
 		if n.gpus == 0 {
 			t.total += v.CPUSlots
 			t.free += v.slots(n)
-			if v.slot.from(n) && v.freeSlots() > 0 {
-				t.kept++
-				t.keptFor = append(t.keptFor, v.slot.keptFor)
+			for range v.freeSlots() - v.slots(n) {
+				t.withheld(cmp.Or(n.barredBy(v.reservations), n.barredBy(v.slotClaims)))
 			}
 			t.held += min(len(v.onCPU), v.CPUSlots)
-			t.heldBy = append(t.heldBy, v.onCPU...)
+			t.heldBy = append(t.heldBy, experimentsOf(v.onCPU)...)
 		}
 		for _, c := range v.asked {
 			t.total++
-			t.add(n.standing(c), c)
+			t.add(n, c)
 		}
 	}
 	return t
 }
 
-func (t *tally) add(s standing, c *card) {
-	switch s {
+func (t *tally) withheld(by *claim) {
+	if by.reservation == nil {
+		t.kept++
+		t.keptFor = append(t.keptFor, by.experiment.ID)
+		return
+	}
+	if t.reserved++; !slices.Contains(t.reservations, by.reservation.Name()) {
+		t.reservations = append(t.reservations, by.reservation.Name())
+	}
+}
+
+// withholds gives the claim that keeps the need off a card, nil for none.
+func (n *need) withholds(c *card) *claim {
+	return cmp.Or(n.barredBy(c.on.reservations), n.barredBy(c.claims))
+}
+
+func (t *tally) add(n *need, c *card) {
+	switch n.standing(c) {
 	case usable:
 		t.free++
 	case held:
 		t.held++
-		t.heldBy = append(t.heldBy, c.heldBy)
-	case kept:
-		t.kept++
-		t.keptFor = append(t.keptFor, c.keptFor)
+		t.heldBy = append(t.heldBy, experimentsOf(c.runs)...)
+	case kept, reserved:
+		t.withheld(n.withholds(c))
 	case foreign:
 		if c.astray != 0 {
 			t.astray = append(t.astray, c.astray)
@@ -82,6 +98,9 @@ func (t *tally) uses() []message.Message {
 	}
 	if t.kept > 0 {
 		uses = append(uses, message.New("plan.slots_reserved", "count", t.kept, "experiments", numbered(t.keptFor)))
+	}
+	if t.reserved > 0 {
+		uses = append(uses, message.New("plan.slots_in_reservation", "count", t.reserved, "reservations", few(t.reservations)))
 	}
 	if len(t.astray) > 0 {
 		uses = append(uses, message.New("plan.gpus_used_astray", "count", len(t.astray), "experiments", numbered(t.astray)))

@@ -3,6 +3,7 @@ package sched
 import (
 	"slices"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -67,7 +68,7 @@ func (n *need) unfit(m *machine) message.Message {
 	for _, key := range sortedKeys(n.where) {
 		want := n.where[key]
 		switch got, labelled := m.Labels[key]; {
-		case key == whereGPU:
+		case key == fsm.WhereGPU:
 			if !slices.ContainsFunc(m.cards, func(c *card) bool { return n.named(c) }) {
 				return message.New("plan.node_no_gpu_of_model", "model", want)
 			}
@@ -101,16 +102,18 @@ func (n *need) tooFew(v verdict) message.Message {
 		return message.New("plan.node_gpus_are_instances")
 	case len(n.indexes) > 0:
 		return message.New("plan.node_no_such_index", "gpus", len(v.cards))
+	case n.leastMemory > n.memory && len(v.cards) >= n.gpus:
+		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytes(n.leastMemory))
 	case n.memory > 0 && len(v.cards) >= n.gpus:
 		if asked == 0 {
 			return message.New("plan.node_no_gpu_of_size", "memory", bytes(n.memory))
 		}
 		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytes(n.memory))
-	case n.where[whereGPU] != "" && len(v.cards) >= n.gpus:
+	case n.where[fsm.WhereGPU] != "" && len(v.cards) >= n.gpus:
 		if asked == 0 {
-			return message.New("plan.node_no_gpu_of_model", "model", n.where[whereGPU])
+			return message.New("plan.node_no_gpu_of_model", "model", n.where[fsm.WhereGPU])
 		}
-		return message.New("plan.node_few_gpus_of_model", "gpus", asked, "model", n.where[whereGPU])
+		return message.New("plan.node_few_gpus_of_model", "gpus", asked, "model", n.where[fsm.WhereGPU])
 	}
 	return message.New("plan.node_gpus", "gpus", len(v.cards))
 }

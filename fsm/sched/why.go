@@ -2,6 +2,7 @@ package sched
 
 import (
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -31,13 +32,25 @@ type Explanation struct {
 	// both only when slots or a limit are what it waits for.
 	Lack  int `json:"-"`
 	Ahead int `json:"-"`
+	// Summary is the cause in a few words, such as "all 16 GPUs busy"; zero when Sentence is short already.
+	Summary message.Message `json:"summary,omitzero"`
+	// Line is its place, from 1, among those that wait for the same sort of slot or within the same limit; 0 when it waits for something else.
+	Line int `json:"line,omitempty"`
+	// Estimate is nil when nobody can tell. StartsBy is a promised latest start, zero for none.
+	Estimate *Estimate `json:"estimate,omitempty"`
+	StartsBy time.Time `json:"starts_by,omitzero"`
+	// Hints are changes of the submission with which it would start now.
+	Hints []message.Message `json:"hints,omitempty"`
+	// Waited says why one that has started waited as long as it did, and Left how much longer it runs; nil when that is not known.
+	Waited []message.Message `json:"waited,omitempty"`
+	Left   *fsm.Forecast     `json:"left,omitempty"`
 }
 
 // Why explains at length what Reason says in a sentence.
 func Why(in Input, id uint64) Explanation {
-	p := newPass(in)
+	p, queue := newSurvey(in).newPass(), in.View.Queue()
 	p.watch = map[uint64]bool{id: true}
-	p.run()
+	p.walk(queue)
 	x := Explanation{Experiment: id, Sentence: p.reason(id, map[*need]said{})}
 	e := in.View.Experiment(id)
 	if e == nil {
@@ -49,12 +62,26 @@ func Why(in Input, id uint64) Explanation {
 		x.Start = message.New("plan.release")
 	case e.Status == fsm.Pending:
 		p.explain(e, o, &x)
+		x.Estimate, x.StartsBy = estimate(in, queue, id), p.startsBy(id)
+		if o.cause == noSlot {
+			x.Hints = p.hints(in, queue, o)
+		}
+	default:
+		x.Waited = p.waited(e)
+		if a := in.View.Attempt(e.Token); e.Status == fsm.Running {
+			if left := p.forecasts.Running(a, in.View.Batch(e.Batch), p.now); left.Basis != fsm.BasisNone {
+				x.Left = &left
+			}
+		}
 	}
 	return x
 }
 
 func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
-	n := p.needOf(o.batch, e)
+	n := o.need
+	if n == nil {
+		n = p.needOf(o.batch, o.queued)
+	}
 	verdicts := p.judgeAll(n)
 	for _, v := range verdicts {
 		line := NodeReason{Node: v.ID, Name: v.Name, Sentence: n.line(v)}
@@ -63,7 +90,11 @@ func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 		}
 		x.Nodes = append(x.Nodes, line)
 	}
-	x.Cards = n.cards(verdicts, e.ID)
+	x.Cards = p.cardReasons(n, verdicts, e.ID)
+	if victims := p.victims[e.ID]; len(victims) > 0 {
+		x.Blocking, x.Start = distinct(victims), message.New("plan.dependencies_end", "experiments", numbered(victims))
+		return
+	}
 	switch o.cause {
 	case afterParents:
 		x.Blocking, x.Start = distinct(o.parents), message.New("plan.dependencies_complete", "experiments", numbered(o.parents))
@@ -76,9 +107,12 @@ func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 		x.Blocking, x.Start = distinct(o.running), message.New("plan.one_ends", "experiments", numbered(o.running))
 	case atLimit:
 		x.Blocking, x.Start, x.Lack = p.missingAllowance(o.over, n)
-		x.Ahead = o.ahead
+		x.Ahead, x.Line = o.ahead, o.ahead+1
 	case noSlot:
 		x.Blocking, x.Start = p.missing(n, verdicts)
+		if x.Summary = n.summary(verdicts); !x.Summary.IsZero() {
+			x.Line = o.ahead + 1
+		}
 		if x.Ahead = o.ahead; n.nodes == 1 && len(x.Blocking) > 0 {
 			x.Lack = max(1, n.gpus)
 			for _, v := range verdicts {
@@ -88,6 +122,22 @@ func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 			}
 		}
 	}
+}
+
+// summary says in a few words what the slots do that could serve a need; zero if there are too few.
+func (n *need) summary(verdicts []verdict) message.Message {
+	t := n.tally(slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })...)
+	switch {
+	case t.machines < n.nodes:
+		return message.Message{}
+	case t.held == t.total && t.total > 1:
+		return message.New("plan.summary_all_busy", "slots", n.amount(t.total))
+	case t.kept+t.reserved > 0:
+		return message.New("plan.summary_kept", "busy", t.held, "slots", n.amount(t.total), "kept", t.kept+t.reserved)
+	case t.free > 0:
+		return message.New("plan.summary_too_few", "free", t.free, "slots", n.amount(t.total))
+	}
+	return message.New("plan.summary_none_free", "slots", n.amount(t.total))
 }
 
 // line is how one machine stands to a need, for a list.
@@ -101,17 +151,19 @@ func (n *need) line(v verdict) message.Message {
 
 // missing says which experiments' ends would give a need its slot.
 func (p *pass) missing(n *need, verdicts []verdict) ([]uint64, message.Message) {
-	var fit []verdict
-	for _, v := range verdicts {
-		if v.fits() {
-			fit = append(fit, v)
-		}
+	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
+	isReserved := func(v verdict) bool { return n.barredBy(v.reservations) != nil }
+	first := slices.IndexFunc(fit, isReserved)
+	if unreserved := slices.DeleteFunc(slices.Clone(fit), isReserved); len(unreserved) >= n.nodes {
+		fit, first = unreserved, -1
 	}
 	switch {
 	case len(fit) == 0 && n.nodes == 1:
 		return nil, message.New("plan.add_node", "request", n.request(p))
 	case len(fit) < n.nodes:
 		return nil, message.New("plan.add_nodes", "nodes", n.nodes-len(fit))
+	case first >= 0:
+		return nil, message.New("plan.reservation_ends", "reservation", n.barredBy(fit[first].reservations).reservation.Name())
 	case n.nodes > 1:
 		return n.missingOfGang(fit)
 	}

@@ -35,3 +35,12 @@ func bytes(n uint64) string {
 	}
 	return strings.TrimSuffix(strconv.FormatFloat(float64(n)/(1<<30), 'f', 1, 64), ".0") + " GiB"
 }
+
+// rounded writes a duration as people say it, rounded down: 45s, 12m, 3h20m.
+func rounded(d time.Duration) string {
+	if d >= 10*time.Minute {
+		d = d.Truncate(time.Minute)
+	}
+	text := max(time.Second, d.Truncate(time.Second)).String()
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
+}

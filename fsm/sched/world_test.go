@@ -126,7 +126,7 @@ func (w *world) start(a *fsm.Attempt) {
 func (w *world) carry(assignments []sched.Assignment) {
 	w.t.Helper()
 	for _, a := range assignments {
-		w.do(&fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others})
+		w.do(a.Command(0))
 	}
 }
 

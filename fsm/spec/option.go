@@ -48,6 +48,7 @@ type Request struct {
 	AfterFailure  []uint64          `json:"after_failure,omitempty"`
 	Hold          bool              `json:"hold,omitempty"`
 	TimeLimit     Duration          `json:"time_limit,omitempty"`
+	Preemptible   bool              `json:"preemptible,omitempty"`
 	Retries       *int              `json:"retries,omitempty"`
 	MaxParallel   int               `json:"max_parallel,omitempty"`
 	Environment   string            `json:"environment,omitempty"`
@@ -90,6 +91,7 @@ var options = sync.OnceValue(func() []Option {
 		elsewhere(deviceKey, option("device", readDevice, nil, message.New("config.hint_device"))),
 		option("where", readWhere, func(s *fsm.Spec) any { return s.Where }, message.New("config.hint_where")),
 		option("time_limit", readTimeLimit, askedTimeLimit, message.New("config.hint_time_limit")),
+		stored("preemptible", func(s *fsm.Spec) *bool { return &s.Preemptible }, readBool, message.New("config.hint_sweep")),
 		number("retries", func(s *fsm.Spec) *int { return &s.Retries }, 0, MaxRetries),
 		number("max_parallel", func(s *fsm.Spec) *int { return &s.MaxParallel }, 1, MaxSweep),
 		stored("after", func(s *fsm.Spec) *[]uint64 { return &s.After }, readAfter, message.New("config.hint_after")),

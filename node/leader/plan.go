@@ -28,23 +28,27 @@ const (
 func (l *Leader) plan(ctx context.Context) error {
 	var c clock
 	began := time.Now()
+	var planned sched.Input
+	var p sched.Plan
 	for {
 		// Both are taken before the inputs are read: a change that comes while planning is seen afterwards.
 		state, health := l.o.Cluster.State().Changed(), l.o.Health.HealthChanged()
 		in := l.input(&c, time.Since(began))
 		made := time.Now()
-		p := sched.Make(in)
+		if !sched.Unchanged(planned, p, in) {
+			planned, p = in, sched.Make(in)
+		}
 		soonest := time.Now().Add(min(restMost, restShare*time.Since(made)))
 		switch changed := l.carryOut(ctx, in.View, p); {
 		case changed:
-		case len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses) > 0:
+		case !p.Empty():
 			// Everything was refused. Even a refused entry wakes whoever watches the state, so waiting for a change would
 			// not wait at all, and a planner that disagrees with the state machine would fill the log.
 			sleep(ctx, planAtMost, nil, nil)
 		case idle(in.View):
 			await(ctx, state) // how machines feel matters to nobody
 		case p.Wake > 0:
-			sleep(ctx, min(planAtLeast, p.Wake), state, health)
+			sleep(ctx, min(planAtLeast, p.Wake-in.Now.Sub(planned.Now)), state, health)
 		default:
 			sleep(ctx, planAtLeast, state, health)
 		}
@@ -120,9 +124,7 @@ func (l *Leader) commands(v fsm.View, p sched.Plan) []fsm.Command {
 		if !l.mayStart(v, a.Experiment, time.Now()) {
 			continue // tried again within planAtMost
 		}
-		list = append(list, &fsm.Assign{
-			Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others, Lease: l.lease(v, a.Experiment),
-		})
+		list = append(list, a.Command(l.lease(v, a.Experiment)))
 	}
 	for _, c := range p.Cancels {
 		list = append(list, &fsm.Cancel{Experiments: []uint64{c.Experiment}, Reason: c.Reason})
@@ -132,6 +134,12 @@ func (l *Leader) commands(v fsm.View, p sched.Plan) []fsm.Command {
 	}
 	for _, x := range p.Excuses {
 		list = append(list, &fsm.Excuse{Node: x.Node, Experiments: x.Experiments})
+	}
+	for _, c := range p.Preemptions {
+		list = append(list, &c)
+	}
+	if p.Promise != nil {
+		list = append(list, p.Promise)
 	}
 	return list
 }

@@ -93,6 +93,7 @@ func (s *Presenter) Queue(q Query) (api.Queue, error) {
 	if err != nil {
 		return api.Queue{}, err
 	}
+	s.follow(after)
 	rows, counts := s.find(q)
 	rows, next := page(rows, q, after)
 	out := api.Queue{Experiments: make([]api.Experiment, 0, len(rows)), Next: next, Counts: counts, Since: q.since, Until: q.until}

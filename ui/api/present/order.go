@@ -57,18 +57,30 @@ func (s *Presenter) queueKey(e *fsm.Experiment) string {
 	case fsm.Running:
 		return "0" + numberKey(-int64(e.Priority))
 	case fsm.Pending:
-		if s.turn == nil {
-			s.turn = s.View.Turns()
-		}
-		key := "1"
-		for _, n := range s.turn(e) {
-			key += numberKey(n)
-		}
-		return key
+		return waitingKey + numberKey(int64(s.position(e.ID)))
 	case fsm.Held:
 		return "2" + numberKey(-int64(e.Priority))
 	}
 	return "3"
+}
+
+// waitingKey begins the keys of the experiments that wait.
+const waitingKey = "1"
+
+// follow moves a cursor in the queue along with its experiment, since positions change whenever one starts. If it has started itself, all
+// that wait stood behind it.
+func (s *Presenter) follow(c *cursor) {
+	if c == nil || strings.TrimPrefix(c.Sort, "-") != "queue" || !strings.HasPrefix(c.Key, waitingKey) {
+		return
+	}
+	switch e := s.View.Experiment(c.ID); {
+	case e != nil && e.Status == fsm.Pending:
+		c.Key = s.queueKey(e)
+	case e != nil && e.Attempts > 0:
+		c.Key = waitingKey
+	default: // held or cancelled: the next one has taken its position
+		c.ID = 0
+	}
 }
 
 // position is where an experiment stands among all that wait, from 1.
@@ -85,18 +97,18 @@ func (s *Presenter) position(id uint64) int {
 // Lines gives the numbers of the waiting experiments in the order in which they start, such as "7,1-3,9". Only those of one text can be
 // moved past each other.
 func Lines(v fsm.View) []string {
-	lines, turn := []string{}, v.Turns()
+	lines := []string{}
 	var b strings.Builder
 	queue := v.Queue()
 	for i := 0; i < len(queue); {
 		first := i
-		for i++; i < len(queue) && queue[i].ID == queue[i-1].ID+1 && turn(queue[i]).InLine(turn(queue[first])); i++ {
+		for i++; i < len(queue) && queue[i].ID == queue[i-1].ID+1 && queue[i].Priority == queue[first].Priority; i++ {
 		}
 		fmt.Fprint(&b, queue[first].ID)
 		if i-first > 1 {
 			fmt.Fprint(&b, "-", queue[i-1].ID)
 		}
-		if i < len(queue) && turn(queue[i]).InLine(turn(queue[first])) {
+		if i < len(queue) && queue[i].Priority == queue[first].Priority {
 			b.WriteByte(',')
 			continue
 		}

@@ -20,9 +20,8 @@ type Presenter struct {
 	batches map[uint64]*fsm.Batch // of 10,000 experiments, most share one; their swept values are as everybody may see them
 	specs   map[uint64]*fsm.Spec  // by batch, without secrets
 	texts   map[message.Message]string
-	// positions are those of the waiting ones, and turn is by what they are sorted; both are made when the first is asked for.
+	// positions are those of the waiting ones, made when the first is asked for.
 	positions map[uint64]int
-	turn      func(*fsm.Experiment) fsm.Turn
 	expiries  *fsm.Expiries // made when it is asked for
 }
 

@@ -264,7 +264,7 @@ func (s *Server) living(ctx context.Context) []api.Experiment {
 	}
 	queue := view.Queue()
 	for _, e := range queue[:min(len(queue), followed)] {
-		shown = append(shown, presenter.Experiment(e))
+		shown = append(shown, presenter.Experiment(e.Experiment))
 	}
 	s.output.FillIn(ctx, view, shown)
 	s.still(ctx, view, shown)

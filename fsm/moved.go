@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Moved says how far the Place of an experiment overrules a computed order. Experiments that were moved past each other keep the
+// positions that the order gives them as a group, and fill these by their places. So later submissions still find their fair position.
+type Moved int8
+
+// The reach of a move.
+const (
+	NotMoved      Moved = iota
+	MovedAmongOwn       // within the line of its person
+	MovedAmongAll       // within its priority
+	MovedToFront        // before all others of its priority, also later ones
+)
+
+// Move gives the command that moves waiting experiments within their priority.
+func (v View) Move(ids []uint64, to Where, before uint64) *Move {
+	c := &Move{Experiments: ids, To: to, Before: before}
+	if len(ids) == 0 || v.Scheduling().Order == OrderSubmitted {
+		return c
+	}
+	first := v.Experiment(ids[0])
+	for _, q := range v.Queue() {
+		if first != nil && q.Priority == first.Priority {
+			c.Queue = append(c.Queue, q.ID)
+		}
+	}
+	return c
+}
+
+// byPlace sorts the experiments that were moved in one way by their places, within the positions that they have.
+func byPlace(queue []*Queued, how Moved) {
+	var moved []*Queued
+	for _, q := range queue {
+		if q.Moved == how {
+			moved = append(moved, q)
+		}
+	}
+	slices.SortFunc(moved, func(a, b *Queued) int { return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID)) })
+	for i := 0; len(moved) > 0; i++ {
+		if queue[i].Moved == how {
+			queue[i], moved = moved[0], moved[1:]
+		}
+	}
+}
+
+// applyMoves changes the computed order of one priority by the moves that passed other people.
+func applyMoves(queue []*Queued) {
+	if !slices.ContainsFunc(queue, func(q *Queued) bool { return q.Moved > MovedAmongOwn }) {
+		return
+	}
+	byPlace(queue, MovedAmongAll)
+	slices.SortStableFunc(queue, func(a, b *Queued) int { return cmp.Compare(max(b.Moved, MovedAmongAll), max(a.Moved, MovedAmongAll)) })
+	byPlace(queue, MovedToFront)
+}
+
+// seen gives the waiting experiments of a priority as the proposer saw them, and behind them those that have come since.
+func (c *Move) seen(t *tx, p Priority) []*Experiment {
+	position := make(map[uint64]int, len(c.Queue))
+	for i, id := range c.Queue {
+		position[id] = i - len(c.Queue)
+	}
+	queue := slices.DeleteFunc(slices.Collect(t.view().ByStatus(Pending)), func(e *Experiment) bool { return e.Priority != p })
+	slices.SortStableFunc(queue, func(a, b *Experiment) int { return cmp.Compare(position[a.ID], position[b.ID]) })
+	return queue
+}
+
+// overrule is line.move for a computed order; queue is the whole priority.
+func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
+	order := slices.Concat(l.rest[:at], l.moved, l.rest[at:])
+	if l.others > 0 && slices.Equal(order, l.all) {
+		return refuse(Forbidden, message.New("state.move_past_others"))
+	}
+	if at == 0 && !l.own {
+		first := min(0, slices.MinFunc(queue, func(a, b *Experiment) int { return cmp.Compare(a.Order(), b.Order()) }).Order())
+		for i, e := range l.moved {
+			t.setPlace(e, first-int64(len(l.moved)-i), MovedToFront)
+		}
+		return l.result(order)
+	}
+	how, replaces := MovedAmongAll, map[uint64]*Experiment{}
+	if l.own {
+		how = MovedAmongOwn
+	}
+	for i, e := range l.all {
+		if order[i] != e {
+			replaces[e.ID], how = order[i], max(how, e.Moved)
+		}
+	}
+	// What leaves the front would fall back to its computed position, so then the whole priority keeps the order that it has.
+	whole := how == MovedToFront
+	how = min(how, MovedAmongAll)
+	var group []*Experiment
+	var places []int64
+	for _, e := range queue {
+		if whole || replaces[e.ID] != nil || e.Moved == how && (how == MovedAmongAll || e.User == l.moved[0].User) {
+			group, places = append(group, cmp.Or(replaces[e.ID], e)), append(places, e.Order())
+		}
+	}
+	slices.Sort(places)
+	for i, e := range group {
+		if i > 0 {
+			places[i] = cmp.Or(max(places[i], places[i-1]+1), 1) // 0 would mean no place
+		}
+		t.setPlace(e, places[i], how)
+	}
+	return l.result(order)
+}
+
+func (t *tx) setPlace(e *Experiment, place int64, how Moved) {
+	if e.Order() != place || e.Moved != how {
+		changed := t.experiment(e.ID)
+		changed.Place, changed.Moved = place, how
+		t.putExperiment(changed)
+	}
+}
+
+// movedBack says how an experiment counts that has got a new priority, and with it perhaps the place that it had there before.
+func (t *tx) movedBack(e *Experiment) Moved {
+	switch {
+	case t.meta.version() < VersionOfScheduling || e.Place == 0:
+		return NotMoved
+	case e.Place < 0:
+		return MovedToFront
+	}
+	return MovedAmongAll
+}
+
+// keepMoves carries what people have moved over into a computed order.
+func (t *tx) keepMoves() {
+	waiting, moved := slices.Collect(t.view().ByStatus(Pending)), map[Priority]bool{}
+	for _, e := range waiting {
+		moved[e.Priority] = moved[e.Priority] || e.Place != 0
+	}
+	for _, e := range waiting {
+		if moved[e.Priority] {
+			t.setPlace(e, e.Order(), MovedAmongAll)
+		}
+	}
+}

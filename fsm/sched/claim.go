@@ -1,0 +1,164 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// claim keeps slots for a waiting experiment or for a reservation. Other work gets them only if it will not be in the way.
+type claim struct {
+	// index is its place in need.entries; closed for one that lets nobody in.
+	index       int
+	experiment  *fsm.Queued
+	reservation *fsm.Reservation
+	// start is when the slots are expected to be needed, and known says that this is more than a guess.
+	start time.Duration
+	known bool
+	// Work is let in whose time limit ends by limitBy, whose forecast ends by forecastBy, or, if stoppable is set, that may be preempted.
+	limitBy, forecastBy time.Duration
+	stoppable           bool
+}
+
+const closed = -1
+
+// entry says whether an experiment may use the slots of a claim, and why; a greater one is less certain to be in nobody's way.
+type entry = byte
+
+const (
+	asOwner entry = iota
+	unrestricted
+	byLimit
+	byForecast
+	byStopping
+	barred
+)
+
+func backfillOf(e entry) fsm.Backfill {
+	switch e {
+	case byLimit:
+		return fsm.BackfillLimit
+	case byForecast:
+		return fsm.BackfillForecast
+	case byStopping:
+		return fsm.BackfillStoppable
+	}
+	return ""
+}
+
+// unknownClearance is how long before a reservation work of unknown length still starts on its machines. Without such a bound, maintenance
+// that is planned for next month would empty the lab today.
+const unknownClearance = 24 * time.Hour
+
+// entryOf says how a waiting experiment stands to a claim.
+func (p *pass) entryOf(c *claim, q *fsm.Queued) entry {
+	spec, f := &q.Submission.Spec, q.Forecast
+	switch {
+	case c.reservation != nil && c.reservation.IsFor(q.User):
+		if c.start > p.at {
+			return unrestricted
+		}
+		return asOwner
+	case c.experiment != nil && q == p.promised && c.experiment.Priority == q.Priority:
+		return unrestricted
+	case spec.TimeLimit > 0 && time.Duration(spec.TimeLimit) <= c.limitBy-p.at:
+		return byLimit
+	case p.view.Stoppable(q.Experiment, spec):
+		if c.stoppable {
+			return byStopping
+		}
+	case f.Basis != fsm.BasisNone && f.High < c.forecastBy-p.at,
+		f.Basis == fsm.BasisNone && c.reservation != nil && unknownClearance < c.forecastBy-p.at:
+		return byForecast
+	}
+	return barred
+}
+
+// entriesOf gives an experiment's entry to each claim so far. It is part of its need, so equal needs still get equal answers.
+func (p *pass) entriesOf(q *fsm.Queued) string {
+	p.scratch = p.scratch[:0]
+	for _, c := range p.claims {
+		p.scratch = append(p.scratch, p.entryOf(c, q))
+	}
+	if p.lastEntries != string(p.scratch) {
+		p.lastEntries = string(p.scratch)
+	}
+	return p.lastEntries
+}
+
+func (p *pass) open(c *claim) *claim {
+	c.index, p.claims = len(p.claims), append(p.claims, c)
+	return c
+}
+
+func (n *need) entry(c *claim) entry {
+	switch {
+	case c.index == closed:
+		return barred
+	case c.index >= len(n.entries): // the claim came later in the queue
+		return unrestricted
+	}
+	return n.entries[c.index]
+}
+
+// entryTo is the least certain entry to any of some claims.
+func (n *need) entryTo(claims []*claim) entry {
+	worst := unrestricted
+	for _, c := range claims {
+		worst = max(worst, n.entry(c))
+	}
+	return worst
+}
+
+// barredBy gives the first of some claims that keeps the need out, nil for none.
+func (n *need) barredBy(claims []*claim) *claim {
+	for _, c := range claims {
+		if n.entry(c) == barred {
+			return c
+		}
+	}
+	return nil
+}
+
+// owns says whether the machine is reserved now for the person who has the need.
+func (n *need) owns(m *machine) bool {
+	return slices.ContainsFunc(m.reservations, func(c *claim) bool { return n.entry(c) == asOwner })
+}
+
+// claimReservations puts the reservations on their machines, and preempts what is in the way of those that are due. That begins StopTime
+// early, so that the machines are free in time.
+func (p *pass) claimReservations() {
+	for r := range p.view.Reservations() {
+		if !r.To.After(p.now) {
+			continue
+		}
+		from := r.From.Sub(p.began)
+		due := from - StopTime
+		c := p.open(&claim{reservation: r, start: from, known: true, limitBy: from, forecastBy: due, stoppable: p.at < due})
+		p.wake(r.From.Add(-StopTime))
+		p.wake(r.To)
+		for _, id := range r.Nodes {
+			m := p.byID[id]
+			if m == nil {
+				continue
+			}
+			m.reservations = append(m.reservations, c)
+			if p.at >= due {
+				p.evict(m, c)
+			}
+		}
+	}
+}
+
+func (p *pass) evict(m *machine, c *claim) {
+	runs := slices.Clone(m.onCPU)
+	for _, card := range m.cards {
+		runs = append(runs, card.runs...)
+	}
+	for _, r := range runs {
+		if r.attempt != nil && p.timed(r).limit > c.start && p.view.Evicts(c.reservation, r.attempt) {
+			p.preempt(r, fsm.Preempt{Reservation: c.reservation.ID})
+		}
+	}
+}

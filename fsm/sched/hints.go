@@ -1,0 +1,49 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// hints says with which other options an experiment that has found no slot would start now. Each is tried in a pass of its own.
+func (p *pass) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.Message) {
+	if p.freeCards == 0 && o.need.gpus > 0 {
+		return nil
+	}
+	startsWith := func(change func(*fsm.Spec)) bool {
+		q, b := *o.queued, *o.queued.Submission
+		change(&b.Spec)
+		b.ID, q.Submission = 0, &b // apart from the rest of its sweep
+		changed := slices.Clone(queue)
+		changed[slices.Index(queue, o.queued)] = &q
+		trial := newSurvey(in).newPass()
+		trial.watch = map[uint64]bool{q.ID: true}
+		trial.walk(changed)
+		return trial.outcomes[q.ID].cause == starts
+	}
+	var limits []time.Duration
+	for _, c := range p.claims {
+		if limit := c.limitBy / 10 * 9; o.need.entry(c) == barred && limit >= 10*time.Second { // with time to submit it again
+			limits = append(limits, limit)
+		}
+	}
+	slices.Sort(limits)
+	for _, limit := range slices.Backward(limits[:min(len(limits), 8)]) {
+		if startsWith(func(s *fsm.Spec) { s.TimeLimit = fsm.Duration(limit) }) {
+			hints = append(hints, message.New("plan.hint_time_limit", "limit", rounded(limit)))
+			break
+		}
+	}
+	if len(p.claims) > 0 && startsWith(func(s *fsm.Spec) { s.Preemptible = true }) {
+		hints = append(hints, message.New("plan.hint_preemptible"))
+	}
+	for gpus := o.need.gpus / 2; gpus > 0; gpus /= 2 {
+		if startsWith(func(s *fsm.Spec) { s.Device.Count = gpus }) {
+			return append(hints, message.New("plan.hint_fewer_gpus", "gpus", gpus))
+		}
+	}
+	return hints
+}

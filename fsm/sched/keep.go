@@ -1,0 +1,176 @@
+package sched
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// seat is a card or a CPU slot that a waiting experiment could have once the runs on it have ended.
+type seat struct {
+	*machine
+	card *card // nil for a CPU slot
+	runs []*run
+	// free is when they are expected to have ended, and limit when their time limits have. What would be preempted for it does not count.
+	free, limit time.Duration
+}
+
+// seatsOf appends those of a machine, leaving out what is kept for others.
+func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
+	if !v.fits() || n.barredBy(v.reservations) != nil {
+		return seats
+	}
+	add := func(c *card, runs []*run) {
+		s := seat{machine: v.machine, card: c, runs: runs, free: p.at, limit: p.at}
+		for _, r := range runs {
+			if !p.makesWay(r, q) {
+				s.free, s.limit = max(s.free, p.timed(r).end), max(s.limit, p.timed(r).limit)
+			}
+		}
+		seats = append(seats, s)
+	}
+	if n.gpus == 0 {
+		if v.slots(n) > 0 {
+			add(nil, nil)
+		}
+		for i, r := range v.onCPU {
+			if !r.awaited {
+				add(nil, v.onCPU[i:i+1])
+			}
+		}
+	}
+	for _, c := range v.asked {
+		switch s := n.standing(c); {
+		case s == usable:
+			add(c, nil)
+		case (s == held || s == short) && n.barredBy(c.claims) == nil:
+			add(c, c.runs)
+		}
+	}
+	return seats
+}
+
+// makesWay says whether a run was let onto kept slots on the condition that it is preempted for an experiment such as this.
+func (p *pass) makesWay(r *run, q *fsm.Queued) bool {
+	return r.backfill == fsm.BackfillStoppable && p.yields(r, q)
+}
+
+// soonest gives the seats that a need is expected to have first, on as many of the machines as it needs; nil if they have too few. Seats whose
+// time limits end by a promised time come before all others.
+func (p *pass) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time.Duration) []seat {
+	want := max(1, n.gpus)
+	var options []option
+	var seats []seat
+	for _, v := range verdicts {
+		if seats = p.seatsOf(seats[:0], q, n, v); len(seats) < want {
+			continue
+		}
+		slices.SortStableFunc(seats, func(a, b seat) int {
+			return cmp.Or(compareBool(a.limit > promised, b.limit > promised), cmp.Compare(a.free, b.free), cmp.Compare(len(a.runs), len(b.runs)))
+		})
+		// The run that ends last may free more cards than are missing. Then as many of the earlier ones are left to others.
+		last := want - 1
+		for last+1 < len(seats) && seats[last].free > p.at && slices.Equal(seats[last].runs, seats[last+1].runs) {
+			last++
+		}
+		options = cheapest(options, n.nodes, option{seats[last+1-want : last+1], seats[last].free, want - v.has(n)})
+	}
+	return seatsIn(options, n.nodes)
+}
+
+// option is the seats of one machine, with what it costs to get them and how many of them are held.
+type option struct {
+	seats []seat
+	cost  time.Duration
+	held  int
+}
+
+// cheapest adds a copy of an option to the few cheapest so far; the first of equals wins.
+func cheapest(options []option, few int, o option) []option {
+	i := len(options)
+	for i > 0 && cmp.Or(cmp.Compare(o.cost, options[i-1].cost), cmp.Compare(o.held, options[i-1].held)) < 0 {
+		i--
+	}
+	if i == few {
+		return options
+	}
+	o.seats = slices.Clone(o.seats)
+	return slices.Insert(options, i, o)[:min(few, len(options)+1)]
+}
+
+func seatsIn(options []option, machines int) (seats []seat) {
+	for i := 0; len(options) == machines && i < machines; i++ {
+		seats = append(seats, options[i].seats...)
+	}
+	return seats
+}
+
+// keep claims seats for an experiment. Work is let in that ends before the last of them is expected to be free, or before a promised time.
+func (p *pass) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
+	c := p.open(&claim{experiment: q, start: p.at, known: true, limitBy: promised, forecastBy: promised})
+	for _, s := range seats {
+		for _, r := range s.runs {
+			if r.stopping || p.makesWay(r, q) {
+				continue
+			}
+			c.start, c.known, c.stoppable = max(c.start, r.end), c.known && r.basis != fsm.BasisNone, true
+			// A run that was let in and overruns must not let in the next one that may overrun, or there would be no end.
+			if r.backfill != fsm.BackfillForecast {
+				c.forecastBy = max(c.forecastBy, r.end)
+			}
+		}
+	}
+	c.limitBy = max(c.limitBy, c.start)
+	if p.limits.NoBackfill {
+		c.limitBy, c.forecastBy, c.stoppable = 0, 0, false
+	}
+	p.put(c, seats)
+	return c
+}
+
+func (p *pass) put(c *claim, seats []seat) {
+	for _, s := range seats {
+		s.changes++
+		if s.card != nil {
+			s.card.claims = append(s.card.claims, c)
+		} else if !slices.ContainsFunc(s.slotClaims, func(o *claim) bool { return o.experiment == c.experiment }) {
+			s.slotClaims = append(s.slotClaims, c)
+		}
+	}
+}
+
+// clear preempts what was let onto an experiment's seats, once nothing else is in its way there.
+func (p *pass) clear(q *fsm.Queued, seats []seat) bool {
+	var runs []*run
+	for _, s := range seats {
+		runs = append(runs, s.runs...)
+	}
+	if len(runs) == 0 || slices.ContainsFunc(runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q) }) {
+		return false
+	}
+	p.vacate(q, seats)
+	return true
+}
+
+// starves says whether later experiments could take, piece by piece and for ever, what a need waits for.
+func (p *pass) starves(n *need) bool { return n.large() || n.gpus > 0 && p.packed }
+
+// keepFor keeps slots for the first waiting experiment that would else starve. One keeps, not all: ten large ones would stop every small one.
+func (p *pass) keepFor(q *fsm.Queued, n *need) {
+	if q == p.promised && p.clear(q, p.promisedSeats) || !p.starves(n) || p.keeping || n.sought {
+		return
+	}
+	n.sought = true
+	if seats := p.soonestOfAll(q, n); seats != nil {
+		p.keeping = true
+		if !p.clear(q, seats) {
+			p.keep(q, seats, 0)
+		}
+	}
+}
+
+func (p *pass) soonestOfAll(q *fsm.Queued, n *need) []seat {
+	return p.soonest(q, n, p.judgeAll(n), never)
+}

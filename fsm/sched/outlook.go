@@ -1,0 +1,110 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// outlookSteps bounds how many experiments and cards one look ahead visits: enough for a queue of about a thousand in a lab.
+const outlookSteps = 600_000
+
+// Estimate says when a waiting experiment starts if nothing more is submitted: when all runs take the time that is expected, and the least and
+// the most of their forecasts. Latest is zero when it has no bound.
+type Estimate struct {
+	Earliest, Expected, Latest time.Time
+}
+
+// whatIsKnown takes a run time from forecasts. A run of which nothing is known never ends, so no time that people read rests on a guess.
+func whatIsKnown(of func(fsm.Forecast) time.Duration) func(fsm.Forecast) time.Duration {
+	return func(f fsm.Forecast) time.Duration {
+		if f.Basis == fsm.BasisNone {
+			return never
+		}
+		return of(f)
+	}
+}
+
+// estimate gives nil when the start depends on runs of unknown length, or is too far down the queue.
+func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
+	// Far behind it, experiments hardly change when it starts.
+	queue = queue[:min(len(queue), 100+slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == id }))]
+	start := func(runTime func(fsm.Forecast) time.Duration) (at time.Time) {
+		s := newSurvey(in)
+		s.lookAhead(queue, runTime, func(p *pass) bool {
+			if slices.ContainsFunc(p.plan.Assignments, func(a Assignment) bool { return a.Experiment == id }) {
+				at = s.now
+			}
+			return at.IsZero()
+		})
+		return at
+	}
+	e := &Estimate{Expected: start(whatIsKnown(expected))}
+	if e.Expected.IsZero() {
+		return nil
+	}
+	e.Earliest = start(func(f fsm.Forecast) time.Duration { return f.Low })
+	e.Latest = start(whatIsKnown(func(f fsm.Forecast) time.Duration { return f.High }))
+	// Shorter runs can close a gap, and longer ones open one.
+	if e.Earliest.IsZero() || e.Earliest.After(e.Expected) {
+		e.Earliest = e.Expected
+	}
+	if !e.Latest.IsZero() && e.Latest.Before(e.Expected) {
+		e.Latest = e.Expected
+	}
+	return e
+}
+
+// lookAhead plans, moves the time on to the next end of a run, and plans again, for as long as the caller wants more. It is the planner
+// itself that is played forward, so the answer knows of limits, dependencies, reservations and backfill.
+func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.Duration, more func(*pass) bool) {
+	queue, s.ended = slices.Clone(queue), map[uint64]bool{}
+	s.actual = runTime
+	for steps := 0; steps < outlookSteps; steps += 10 + len(queue) + s.cards {
+		p := s.newPass()
+		p.walk(queue)
+		for _, a := range p.plan.Assignments {
+			i := slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == a.Experiment })
+			queue = slices.Delete(queue, i, i+1)
+		}
+		if promise := p.plan.Promise; promise != nil {
+			if s.promise = promise; promise.Overdue {
+				s.overdueAt = s.now
+			}
+		}
+		next := never
+		if p.plan.Wake > 0 {
+			next = s.at + min(never, p.plan.Wake)
+		}
+		for _, r := range s.runs {
+			next = min(next, s.timed(r).leaves)
+		}
+		if !more(p) || len(queue) == 0 || next >= never {
+			return
+		}
+		s.advance(next)
+	}
+}
+
+// advance takes the runs out that have ended by a time, and the claims of the last pass.
+func (s *survey) advance(to time.Duration) {
+	s.at, s.now = to, s.began.Add(to)
+	over := func(r *run) bool { return r.leaves <= to }
+	for _, r := range s.runs {
+		r.awaited, r.end = false, max(r.end, to)
+		if over(r) && !r.stopping {
+			s.ended[r.experiment] = true
+		}
+	}
+	s.runs = slices.DeleteFunc(s.runs, over)
+	for _, m := range s.machines {
+		m.onCPU, m.slotClaims, m.reservations = slices.DeleteFunc(m.onCPU, over), nil, nil
+		for _, c := range m.cards {
+			held := len(c.runs) > 0
+			if c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil; held && len(c.runs) == 0 && c.tier != tierForeign {
+				c.tier, c.free = tierIdle, c.total
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package sched
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// settleTime is how long after a preemption a card's memory may still be reported as in use.
+const settleTime = 30 * time.Second
+
+// yields says whether a run may be preempted for a waiting experiment.
+func (p *pass) yields(r *run, q *fsm.Queued) bool {
+	e := p.view.Experiment(r.experiment)
+	return e != nil && p.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority)
+}
+
+// makeRoom preempts what an urgent experiment needs gone, where least work is lost. It stops nothing unless that is enough, and says whether it is.
+func (p *pass) makeRoom(q *fsm.Queued, n *need) bool {
+	if q.Priority != fsm.Urgent || n.noRoom {
+		return false
+	}
+	want := max(1, n.gpus)
+	var options []option
+	var seats []seat
+	for _, v := range p.judgeAll(n) {
+		seats = slices.DeleteFunc(p.seatsOf(seats[:0], q, n, v), func(s seat) bool {
+			if s.card != nil && n.standing(s.card) == short {
+				return p.now.Sub(p.view.PreemptedAt()) > settleTime
+			}
+			return slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.yields(r, q) })
+		})
+		if len(seats) < want {
+			continue
+		}
+		slices.SortStableFunc(seats, func(a, b seat) int { return cmp.Compare(p.loss(a), p.loss(b)) })
+		chosen := fewestRuns(seats, want)
+		options = cheapest(options, n.nodes, option{chosen, p.loss(chosen...), want - v.has(n)})
+	}
+	seats = seatsIn(options, n.nodes)
+	if n.noRoom = seats == nil; !n.noRoom {
+		p.vacate(q, seats)
+	}
+	return !n.noRoom
+}
+
+// fewestRuns takes the first seats, but spares the runs of those that the last run makes up for with its other cards.
+func fewestRuns(seats []seat, want int) []seat {
+	last := seats[want-1].runs
+	spared := func(s seat) bool { return len(s.runs) > 0 && !slices.Equal(s.runs, last) }
+	slices.SortStableFunc(seats, func(a, b seat) int { return compareBool(spared(a), spared(b)) })
+	return seats[:want]
+}
+
+// loss is the GPU time since their last checkpoints that the runs on some seats would lose. A run that did not ask to be preemptible goes last.
+func (p *pass) loss(seats ...seat) (lost time.Duration) {
+	const lastChoice = never / 100
+	var counted []*run
+	for _, s := range seats {
+		for _, r := range s.runs {
+			if r.stopping || slices.Contains(counted, r) {
+				continue
+			}
+			counted = append(counted, r)
+			since := p.at - p.timed(r).start
+			if saved := p.view.Checkpoints(r.experiment); len(saved) > 0 {
+				since = min(since, max(0, p.now.Sub(saved[0].At)))
+			}
+			gpus := time.Duration(max(1, r.gpus))
+			lost = min(never, lost+min(lastChoice/gpus, since+StopTime)*gpus)
+			if !p.view.Stoppable(p.view.Experiment(r.experiment), &r.batch.Spec) {
+				lost += lastChoice
+			}
+		}
+	}
+	return lost
+}
+
+// vacate preempts the runs on some seats, and keeps the seats from everybody else meanwhile.
+func (p *pass) vacate(q *fsm.Queued, seats []seat) {
+	for _, s := range seats {
+		for _, r := range s.runs {
+			r.awaited = true
+			p.preempt(r, fsm.Preempt{Experiment: q.ID})
+			p.victims[q.ID] = append(p.victims[q.ID], r.experiment)
+		}
+	}
+	p.put(&claim{index: closed, experiment: q, start: p.at, known: true}, seats)
+}
+
+func (p *pass) preempt(r *run, c fsm.Preempt) {
+	if r.stopping {
+		return
+	}
+	p.stop(r)
+	if r.attempt == nil {
+		return
+	}
+	if _, stops := p.view.Experiment(r.experiment).Stop(r.attempt); stops == "" { // else it was cancelled, or its gang has failed
+		c.Token = r.attempt.Token
+		p.plan.Preemptions = append(p.plan.Preemptions, c)
+	}
+}

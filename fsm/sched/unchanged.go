@@ -1,0 +1,42 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// forecastAge is how long a plan stands while only time passes. Runs that go on change their forecasts, and with them what may be backfilled.
+const forecastAge = time.Minute
+
+// Unchanged says whether a plan that had nothing to do still stands. Machines report their health every second, and nearly always nothing
+// in it matters: the load of a card that is held, or a few MiB of one that is not.
+func Unchanged(before Input, plan Plan, now Input) bool {
+	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
+	if !plan.Empty() || before.View != now.View || passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake {
+		return false
+	}
+	whole := map[string]bool{} // the cards that one attempt has to itself
+	for p := range now.View.OpenParts() {
+		if p.Attempt.State == fsm.AttemptAssigned {
+			return false // it may have to be taken back
+		}
+		for _, uuid := range p.GPUs {
+			whole[uuid] = p.Attempt.Share == 0
+		}
+	}
+	same := func(a, b GPUHealth) bool {
+		const step = 64 << 20
+		return a.UUID == b.UUID && a.State == b.State &&
+			(whole[a.UUID] || a.Foreign == b.Foreign && a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step)
+	}
+	for n := range now.View.Nodes() {
+		a, was := before.Health[n.ID]
+		b, is := now.Health[n.ID]
+		if was != is || a.Unreached != b.Unreached || (a.Heard > limits.MaxHeard) != (b.Heard > limits.MaxHeard) || !slices.EqualFunc(a.GPUs, b.GPUs, same) {
+			return false
+		}
+	}
+	return true
+}

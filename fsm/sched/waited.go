@@ -1,0 +1,205 @@
+package sched
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// waited says why an experiment has waited as long as it did for its newest attempt. It is worked out from what other attempts held
+// meanwhile, so it costs the state nothing. Machines and limits are taken as they are today.
+func (p *pass) waited(e *fsm.Experiment) []message.Message {
+	a := p.view.Attempt(e.Token)
+	if a == nil || a.StartedAt.IsZero() || e.Origin != "" && a.Number == 1 {
+		return nil
+	}
+	from, to := a.StartedAt.Add(-time.Duration(a.Waited)*time.Millisecond), a.AssignedAt
+	var said []message.Message
+	if before := from.Sub(e.CreatedAt); a.Number == 1 && before >= time.Second {
+		said = append(said, message.New("plan.waited_not_ready", "duration", rounded(before)))
+	}
+	if to.Sub(from) < time.Second {
+		said = append(said, message.New("plan.waited_not"))
+	} else {
+		said = append(said, message.New("plan.waited", "duration", rounded(to.Sub(from))))
+		said = append(said, p.newPast(e, a).explain(from, to)...)
+	}
+	if setup := a.StartedAt.Sub(to); setup >= 2*time.Second {
+		said = append(said, message.New("plan.waited_setup", "duration", rounded(setup)))
+	}
+	switch a.Backfill {
+	case fsm.BackfillLimit:
+		said = append(said, message.New("plan.backfilled_by_limit"))
+	case fsm.BackfillForecast:
+		said = append(said, message.New("plan.backfilled_by_forecast"))
+	case fsm.BackfillStoppable:
+		said = append(said, message.New("plan.backfilled_stoppable"))
+	}
+	return said
+}
+
+// past replays what others held while one experiment waited.
+type past struct {
+	*pass
+	experiment *fsm.Experiment
+	batch      *batch
+	need       *need
+	suitable   map[string]*machine // by the UUID of a card, or for CPU slots by the machine's ID
+	holders    map[string]int      // by the same key
+	free       map[*machine]int
+	reserved   map[*machine]int
+	gpus       map[fsm.Subject]int64
+	siblings   int
+}
+
+// change is the beginning or the end of something that was held.
+type change struct {
+	at    time.Time
+	by    int
+	apply func(by int)
+}
+
+func (p *pass) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
+	b := p.batchOf(p.view.Batch(e.Batch))
+	k := p.keyOf(b.spec)
+	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
+	h := &past{
+		pass: p, experiment: e, batch: b, need: newNeed(p.view, k, b.spec),
+		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
+	}
+	for _, m := range p.machines {
+		if a.On(m.ID) == nil && !h.need.unfit(m).IsZero() {
+			continue
+		}
+		if k.gpus == 0 {
+			h.suitable[m.ID], h.free[m] = m, m.CPUSlots
+			continue
+		}
+		for _, c := range h.need.askedOf(m) {
+			h.suitable[c.UUID] = m
+			h.free[m]++
+		}
+	}
+	return h
+}
+
+func (h *past) explain(from, to time.Time) []message.Message {
+	changes := []change{{to, 0, func(int) {}}}
+	during := func(begin, end time.Time, apply func(int)) bool {
+		if end = cmp.Or(end, to); !begin.Before(to) || !end.After(from) {
+			return false
+		}
+		changes = append(changes, change{begin, 1, apply}, change{end, -1, apply})
+		return true
+	}
+	for r := range h.view.Reservations() {
+		for _, id := range r.Nodes {
+			if !r.IsFor(h.experiment.User) {
+				during(r.From, r.To, func(by int) { h.reserved[h.byID[id]] += by })
+			}
+		}
+	}
+	var people []string
+	var later []uint64
+	for e := range h.view.Experiments() {
+		if e == h.experiment || e.Status.Ended() && e.EndedAt.Before(from) || e.CreatedAt.After(to) {
+			continue
+		}
+		for a := range h.view.Attempts(e.ID) {
+			if during(a.AssignedAt, a.EndedAt, func(by int) { h.hold(e, a, by) }) && h.competes(a) {
+				if people = append(people, e.User); e.ID > h.experiment.ID && !a.AssignedAt.Before(from) {
+					later = append(later, e.ID)
+				}
+			}
+		}
+	}
+	said := h.replay(changes, from, to)
+	if len(people) > 0 {
+		said = append(said, message.New("plan.waited_for_people", "users", few(slices.Compact(slices.Sorted(slices.Values(people))))))
+	}
+	if len(later) > 0 {
+		said = append(said, message.New("plan.waited_for_later", "experiments", numbered(later)))
+	}
+	return said
+}
+
+func (h *past) competes(a *fsm.Attempt) bool {
+	return slices.ContainsFunc(a.Parts(), func(p fsm.Part) bool {
+		return len(p.GPUs) == 0 && h.suitable[p.Node] != nil || slices.ContainsFunc(p.GPUs, func(uuid string) bool { return h.suitable[uuid] != nil })
+	})
+}
+
+func (h *past) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
+	if e.Batch == h.experiment.Batch {
+		h.siblings += by
+	}
+	for _, p := range a.Parts() {
+		h.gpus[fsm.Subject{User: e.User}] += int64(by * len(p.GPUs))
+		h.gpus[fsm.Subject{Project: e.Project}] += int64(by * len(p.GPUs))
+		if len(p.GPUs) == 0 {
+			h.free[h.suitable[p.Node]] -= by
+		}
+		for _, uuid := range p.GPUs {
+			before := h.holders[uuid]
+			h.holders[uuid] += by
+			h.free[h.suitable[uuid]] += min(1, before) - min(1, h.holders[uuid])
+		}
+	}
+}
+
+// replay adds up how long each cause held, in the order in which they first did.
+func (h *past) replay(changes []change, from, to time.Time) (said []message.Message) {
+	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
+	var causes []message.Message
+	took, least := map[message.Message]time.Duration{}, max(time.Second/2, to.Sub(from)/20) // slots are free for a moment between any two runs
+	for _, c := range changes {
+		if c.at.After(from) && !c.at.After(to) {
+			cause := h.cause()
+			if took[cause] == 0 {
+				causes = append(causes, cause)
+			}
+			took[cause] += c.at.Sub(from)
+			from = c.at
+		}
+		c.apply(c.by)
+	}
+	for _, cause := range causes {
+		if took[cause] >= least {
+			said = append(said, message.New("plan.waited_because", "duration", rounded(took[cause]), "reason", cause))
+		}
+	}
+	return said
+}
+
+func (h *past) cause() message.Message {
+	if most := h.batch.spec.MaxParallel; most > 0 && h.siblings >= most {
+		return message.New("plan.was_max_parallel", "max_parallel", most)
+	}
+	for _, a := range h.batch.allowances {
+		if gpus := h.need.gpusAtOnce(); gpus > 0 && !a.Allows(h.gpus[a.Subject]+gpus) {
+			return message.New("plan.was_at_limit", "who", a.Name(), "most", a.Most)
+		}
+	}
+	free, enough, unreserved := 0, 0, 0
+	for _, m := range h.machines {
+		if free += max(0, h.free[m]); h.free[m] >= max(1, h.need.gpus) {
+			if enough++; h.reserved[m] == 0 {
+				unreserved++
+			}
+		}
+	}
+	switch {
+	case free == 0 && h.need.gpus == 0:
+		return message.New("plan.was_cpu_busy")
+	case free == 0:
+		return message.New("plan.was_busy")
+	case enough < h.need.nodes:
+		return message.New("plan.was_too_few")
+	case unreserved < h.need.nodes:
+		return message.New("plan.was_reserved")
+	}
+	return message.New("plan.was_unavailable")
+}

@@ -1,0 +1,130 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfScheduling is from when on the state has what fair share, forecasts, preemption, reservations and packing need.
+const VersionOfScheduling = 7
+
+// QueueOrder says who goes first within one priority.
+type QueueOrder string
+
+// The orders that a lab can choose.
+const (
+	OrderFair      QueueOrder = "fair"      // by what people have used, and by waiting time against run time
+	OrderShortest  QueueOrder = "shortest"  // by waiting time against run time alone
+	OrderSubmitted QueueOrder = "submitted" // first come, first served
+)
+
+// QueueOrders lists all of them.
+func QueueOrders() []QueueOrder { return []QueueOrder{OrderFair, OrderShortest, OrderSubmitted} }
+
+// Scheduling is what a lab has chosen about its queue.
+type Scheduling struct {
+	Order QueueOrder `json:"order,omitempty"`
+	// Packing lets small experiments share a GPU.
+	Packing bool `json:"packing,omitempty"`
+}
+
+// schedulingState is the part of meta that the planner needs.
+type schedulingState struct {
+	Scheduling Scheduling `json:"scheduling,omitzero"`
+	// Protected counts the experiments from before VersionOfScheduling. Nobody told their owners of preemption, so they are never preempted.
+	Protected uint64 `json:"protected,omitempty"`
+	// PreemptedAt is when a preempted attempt last ended.
+	PreemptedAt time.Time `json:"preempted_at,omitzero"`
+	Promise     *Promise  `json:"promise,omitempty"`
+	// OverdueAt is when an experiment last got a promise because it had waited longest.
+	OverdueAt time.Time `json:"overdue_at,omitzero"`
+	// Reservations is how many there have been.
+	Reservations uint64 `json:"reservations,omitempty"`
+}
+
+// Scheduling gives the settings in force.
+func (v View) Scheduling() Scheduling {
+	if v.Version() < VersionOfScheduling {
+		return Scheduling{Order: OrderSubmitted}
+	}
+	s := v.meta.Scheduling
+	s.Order = cmp.Or(s.Order, OrderFair)
+	return s
+}
+
+// SetScheduling changes the settings that it names.
+type SetScheduling struct {
+	Order   QueueOrder `json:"order,omitempty"`
+	Packing *bool      `json:"packing,omitempty"`
+}
+
+// Kind implements Command.
+func (*SetScheduling) Kind() string { return "scheduling" }
+
+func (*SetScheduling) since() int { return VersionOfScheduling }
+
+func (c *SetScheduling) apply(t *tx) Result {
+	s := &t.meta.Scheduling
+	if c.Order != "" {
+		if !slices.Contains(QueueOrders(), c.Order) {
+			return refuse(Invalid, message.New("state.queue_order_unknown", "order", message.Clip(string(c.Order), 50)))
+		}
+		if s.Order == OrderSubmitted && c.Order != OrderSubmitted {
+			t.keepMoves()
+		}
+		s.Order = c.Order
+	}
+	if c.Packing != nil {
+		s.Packing = *c.Packing
+	}
+	return ok()
+}
+
+// beginScheduling learns from the attempts of older versions, and keeps the order that people have made.
+func (t *tx) beginScheduling() {
+	t.meta.Protected = t.meta.Experiments
+	for _, a := range t.attempts.all() {
+		if !a.Open() {
+			t.learn(a)
+		}
+	}
+	t.keepMoves()
+}
+
+// learn notes what an attempt that has ended has used, and how long it took.
+func (t *tx) learn(a *Attempt) {
+	if e := t.view().Experiment(a.Experiment); !a.StartedAt.IsZero() && !e.imported(a) {
+		t.charge(e, a)
+		t.addSample(e, a)
+	}
+}
+
+// redateScheduling is the part of a SetClock that concerns scheduling. Reservations keep the times that people chose.
+func (t *tx) redateScheduling(r redating, old tables) {
+	t.meta.Promise = nil
+	r.move(&t.meta.PreemptedAt, &t.meta.OverdueAt)
+	for _, x := range old.shares.all() {
+		row := *x
+		r.move(&row.At)
+		t.put(&row)
+	}
+}
+
+func (t *tx) schedulingDeed(c Command, r Result) message.Message {
+	switch c := c.(type) {
+	case *SetScheduling:
+		now := t.view().Scheduling()
+		if now.Packing {
+			return message.New("state.audit_scheduling_packing", "order", string(now.Order))
+		}
+		return message.New("state.audit_scheduling", "order", string(now.Order))
+	case *Reserve:
+		return message.New("state.audit_reserve", "reservation", t.view().Reservation(r.Reservation).Name())
+	case *Unreserve:
+		return message.New("state.audit_unreserve", "reservation", c.ID)
+	}
+	return t.notificationDeed(c, r)
+}

@@ -1,0 +1,113 @@
+package fsm
+
+import "time"
+
+// HalfLife is after how long GPU time counts half for fair share.
+const HalfLife = 7 * 24 * time.Hour
+
+// Fractions are whole numbers of 2⁻³¹, because floating-point results differ between processors.
+const (
+	one      = 1 << 31
+	ln2      = 1488522236
+	halfLife = Millis(HalfLife / time.Millisecond)
+	meanLife = halfLife * one / ln2
+)
+
+// decay is the fraction that is left after some time: 2^(-age/HalfLife).
+func decay(age Millis) uint64 {
+	x := int64(age % halfLife * ln2 / halfLife)
+	sum := int64(one)
+	for k, term := int32(1), int64(one); term != 0; k++ { // the series of e^-x
+		term = int64(-int32(term*x/one) / k)
+		sum += term
+	}
+	return uint64(sum) >> min(63, age/halfLife)
+}
+
+// recent is what one GPU counts now that was held from one time to another.
+func recent(from, to, now time.Time) Millis {
+	late, early := decay(millisBetween(to, now)), decay(millisBetween(from, now))
+	return meanLife.share(late-min(late, early), one)
+}
+
+// shareRow is the decayed GPU time of the attempts of a person or a project that have ended, as it stood at one time.
+type shareRow struct {
+	Subject
+	GPUTime Millis    `json:"gpu_time"`
+	At      time.Time `json:"at"`
+}
+
+func (r *shareRow) at(now time.Time) Millis {
+	return r.GPUTime.share(decay(millisBetween(r.At, now)), one)
+}
+
+func (t *tx) charge(e *Experiment, a *Attempt) {
+	var used Millis
+	for _, p := range a.Parts() {
+		used += recent(e.began(a), p.EndedAt, t.now) * Millis(len(p.GPUs))
+	}
+	if used == 0 {
+		return
+	}
+	for _, s := range []Subject{{User: e.User}, {Project: e.Project}} {
+		row := &shareRow{Subject: s, GPUTime: used, At: t.now}
+		if old := t.shares.get(s); old != nil {
+			row.GPUTime += old.at(t.now)
+		}
+		t.put(row)
+	}
+}
+
+// Share is what a person or a project has used lately.
+type Share struct {
+	// GPUTime decays with HalfLife, and includes what runs.
+	GPUTime Millis
+	// GPUs are held now.
+	GPUs int64
+}
+
+// Shares are the figures by which fair share orders the queue. Whoever has used nothing is missing.
+type Shares struct {
+	People, Projects map[string]*Share
+	// GPUTime is that of the whole lab.
+	GPUTime Millis
+}
+
+func shareOf(all map[string]*Share, name string) *Share {
+	s := all[name]
+	if s == nil {
+		s = &Share{}
+		all[name] = s
+	}
+	return s
+}
+
+// Shares gives what people and projects have used lately, as it stands at a time.
+func (v View) Shares(now time.Time) Shares {
+	s := Shares{People: map[string]*Share{}, Projects: map[string]*Share{}}
+	for who, row := range v.shares.all() {
+		switch used := row.at(now); {
+		case used == 0:
+		case who.Project != "":
+			shareOf(s.Projects, who.Project).GPUTime = used
+		default:
+			shareOf(s.People, who.User).GPUTime = used
+			s.GPUTime += used
+		}
+	}
+	for _, p := range v.open.all() {
+		if len(p.GPUs) == 0 {
+			continue
+		}
+		var used Millis
+		if p.Attempt.State == AttemptStarted {
+			used = recent(p.Attempt.StartedAt, now, now) * Millis(len(p.GPUs))
+		}
+		s.GPUTime += used
+		for _, of := range []*Share{shareOf(s.People, p.Batch.User), shareOf(s.Projects, p.Batch.Spec.ProjectName())} {
+			of.GPUTime += used
+			of.GPUs += int64(len(p.GPUs))
+		}
+	}
+	return v.redactShares(s)
+}
