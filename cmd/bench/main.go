@@ -12,6 +12,7 @@
 //	go run ./cmd/bench scale        100,000 experiments and 10,000 that wait: memory, lists, restarts
 //	go run ./cmd/bench faults       kill, pause, wipe, fill and cut off nodes; check that every promise holds
 //	go run ./cmd/bench all          all of them in short form
+//	go run ./cmd/bench sim          waiting times under the real planner, in virtual time and without processes
 //
 // One thing is measured at a time; each repeat prints a line, and a table closes with min, median, p99 and max. What each
 // figure means, and what it does not, is in DESIGN.md of this directory.

@@ -1,0 +1,113 @@
+package sim
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+const never = time.Duration(math.MaxInt64)
+
+// FCFS gives when each job ends if none may pass another.
+func FCFS(t Trace, lab Lab) []time.Duration { return inOrder(t, lab, false) }
+
+// EASY gives when each job ends under EASY backfill: a job may pass the first in the queue if, by the time limits, that does not start later for it.
+func EASY(t Trace, lab Lab) []time.Duration { return inOrder(t, lab, true) }
+
+// machines is a lab under one of the two. Jobs go to the machines on which fewest GPUs are left over.
+type machines struct {
+	Lab
+	free    []int
+	running []placed
+}
+
+type placed struct {
+	nodes      []int
+	each       int
+	end, limit time.Duration
+}
+
+func (p placed) add(to []int, sign int) {
+	for _, n := range p.nodes {
+		to[n] += sign * p.each
+	}
+}
+
+func (l Lab) bestFit(j Job, free []int) (placed, bool) {
+	count, each := l.split(j.GPUs)
+	var nodes []int
+	for n := range free {
+		if free[n] >= each {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b int) int { return cmp.Compare(free[a], free[b]) })
+	return placed{nodes: nodes[:min(count, len(nodes))], each: each}, len(nodes) >= count
+}
+
+// shadow gives when a job can start at the latest, and the GPUs that are left over then.
+func (m *machines) shadow(j Job) (time.Duration, []int) {
+	spare := slices.Clone(m.free)
+	slices.SortStableFunc(m.running, func(a, b placed) int { return cmp.Compare(a.limit, b.limit) })
+	for _, r := range m.running {
+		r.add(spare, 1)
+		if p, fits := m.bestFit(j, spare); fits {
+			p.add(spare, -1)
+			return r.limit, spare
+		}
+	}
+	return never, spare
+}
+
+func inOrder(t Trace, lab Lab, backfill bool) []time.Duration {
+	m := machines{Lab: lab, free: slices.Repeat([]int{lab.GPUs}, lab.Nodes)}
+	ends, coming := make([]time.Duration, len(t)), slices.Concat(t.submissions()...)
+	var queue []int
+	for len(coming)+len(m.running) > 0 {
+		now := never
+		if len(coming) > 0 {
+			now = t[coming[0]].Submit
+		}
+		for _, r := range m.running {
+			now = min(now, r.end)
+		}
+		m.running = slices.DeleteFunc(m.running, func(r placed) bool {
+			if r.end <= now {
+				r.add(m.free, 1)
+			}
+			return r.end <= now
+		})
+		for ; len(coming) > 0 && t[coming[0]].Submit <= now; coming = coming[1:] {
+			queue = append(queue, coming[0])
+		}
+		var shadow time.Duration
+		var spare []int // nil until a job has to wait
+		queue = slices.DeleteFunc(queue, func(i int) bool {
+			if spare != nil && (!backfill || slices.Max(m.free) == 0) {
+				return false
+			}
+			j, limit, free := t[i], never, slices.Clone(m.free)
+			if j.Limit > 0 {
+				limit = now + j.Limit
+			}
+			outlasts := spare != nil && (limit > shadow || limit == never)
+			for n := 0; outlasts && n < len(free); n++ {
+				free[n] = min(free[n], spare[n])
+			}
+			p, fits := m.bestFit(j, free)
+			switch {
+			case fits:
+				p.end, p.limit, ends[i] = now+j.Run, limit, now+j.Run
+				m.running = append(m.running, p)
+				if p.add(m.free, -1); outlasts {
+					p.add(spare, -1)
+				}
+			case spare == nil:
+				shadow, spare = m.shadow(j)
+			}
+			return fits
+		})
+	}
+	return ends
+}

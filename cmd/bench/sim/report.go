@@ -1,0 +1,148 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
+)
+
+// Policy is one row of a report.
+type Policy struct {
+	Name string
+	play func(context.Context, Trace, Lab) ([]time.Duration, error)
+}
+
+func baseline(name string, play func(Trace, Lab) []time.Duration) Policy {
+	return Policy{name, func(_ context.Context, t Trace, lab Lab) ([]time.Duration, error) { return play(t, lab), nil }}
+}
+
+func variant(name string, o Options) Policy {
+	return Policy{name, func(ctx context.Context, t Trace, lab Lab) ([]time.Duration, error) { return Cvlab(ctx, t, lab, o) }}
+}
+
+// Policies are the three that are always played. The first is the yardstick.
+func Policies() []Policy {
+	return []Policy{baseline("easy", EASY), baseline("fcfs", FCFS), variant("cvlab", Options{})}
+}
+
+// Variants show what each mechanism contributes, and what happens when jobs tell more or less.
+func Variants() []Policy {
+	return []Policy{
+		variant("cvlab, fair share off", Options{Order: fsm.OrderShortest}),
+		variant("cvlab, fair share and history off", Options{Order: fsm.OrderShortest, NoHistory: true}),
+		variant("cvlab, order of submission", Options{Order: fsm.OrderSubmitted}),
+		variant("cvlab, backfill off", Options{Planner: sched.Limits{NoBackfill: true}}),
+		variant("cvlab, grouping off", Options{Planner: sched.Limits{NoGrouping: true}}),
+		variant("cvlab, preemptible", Options{Preemptible: true}),
+		variant("cvlab, rough limits", Options{RoughLimits: true}),
+		baseline("easy, no limits", func(t Trace, lab Lab) []time.Duration {
+			t = slices.Clone(t)
+			for i := range t {
+				t[i].Limit = 0
+			}
+			return EASY(t, lab)
+		}),
+		variant("cvlab, no limits", Options{NoLimits: true}),
+		variant("cvlab, no limits, progress", Options{NoLimits: true, Progress: true}),
+		variant("cvlab, no limits, progress, preemptible", Options{NoLimits: true, Progress: true, Preemptible: true}),
+	}
+}
+
+// Row has the figures of one policy, for each trace.
+type Row struct {
+	Policy string
+	Traces []Figures
+}
+
+// Play plays all traces under all policies.
+func Play(ctx context.Context, traces []Trace, lab Lab, policies []Policy) ([]Row, error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	rows := make([]Row, len(policies))
+	for i, p := range policies {
+		rows[i] = Row{p.Name, make([]Figures, len(traces))}
+		for k, t := range traces {
+			g.Go(func() error {
+				ends, err := p.play(ctx, t, lab)
+				if err != nil {
+					return fmt.Errorf("%s, trace %d: %w", p.Name, k+1, err)
+				}
+				rows[i].Traces[k] = Measure(t, lab, ends)
+				return nil
+			})
+		}
+	}
+	return rows, g.Wait()
+}
+
+// Mean is the geometric mean of a figure over the traces. A trace in which nobody waited does not make it zero.
+func (r Row) Mean(figure func(Figures) float64) float64 {
+	sum := 0.0
+	for _, f := range r.Traces {
+		sum += math.Log(max(0.001, figure(f)))
+	}
+	return math.Exp(sum / float64(len(r.Traces)))
+}
+
+// Print writes the table of all policies, and that of each person's single runs.
+func Print(to io.Writer, rows []Row) error {
+	var b strings.Builder
+	b.WriteString("policy\tmean wait\tp95 wait\tlongest wait\tbounded slowdown\tGPU use\n")
+	for _, r := range rows {
+		cell := func(format string, unit float64, figure func(Figures) float64) string {
+			return fmt.Sprintf("\t"+format, r.Mean(figure)/unit, r.Mean(figure)/rows[0].Mean(figure))
+		}
+		const minutes = "%.0f min (%.2f)"
+		b.WriteString(r.Policy + cell(minutes, 60, func(f Figures) float64 { return f.MeanWait }) + cell(minutes, 60, func(f Figures) float64 { return f.P95Wait }) +
+			cell(minutes, 60, func(f Figures) float64 { return f.LongestWait }) + cell("%.1f (%.2f)", 1, func(f Figures) float64 { return f.Slowdown }) +
+			cell("%.1f %% (%.3f)", 0.01, func(f Figures) float64 { return f.GPUUse }) + "\n")
+	}
+	rows = rows[:len(Policies())]
+	b.WriteString("\nmean wait of single runs")
+	for _, r := range rows {
+		b.WriteString("\t" + r.Policy)
+	}
+	for _, user := range slices.Sorted(maps.Keys(rows[0].Traces[0].SingleWait)) {
+		quoted := strconv.Quote(user) // no control character of a name reaches the terminal
+		b.WriteString("\n" + quoted[1:len(quoted)-1])
+		for _, r := range rows {
+			fmt.Fprintf(&b, "\t%.0f min", r.Mean(func(f Figures) float64 { return f.SingleWait[user] })/60)
+		}
+	}
+	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, b.String())
+	return w.Flush()
+}
+
+// CheckEstimates counts the runs that started before, within and after the range that "cvlab why" gave at their submission, with rough limits.
+func CheckEstimates(ctx context.Context, t Trace, lab Lab) (before, within, after int, err error) {
+	ranges := map[int][2]time.Duration{}
+	ends, err := Cvlab(ctx, t, lab, Options{RoughLimits: true, Estimated: func(job int, earliest, latest time.Duration) { ranges[job] = [2]time.Duration{earliest, latest} }})
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	for job, r := range ranges {
+		switch start := ends[job] - t[job].Run; {
+		case start < r[0]:
+			before++
+		case start > r[1]:
+			after++
+		default:
+			within++
+		}
+	}
+	return before, within, after, nil
+}

@@ -1,0 +1,163 @@
+// Package sim plays traces of jobs in virtual time: through cvlab's own state machine and planner, and through first come, first served
+// and EASY backfill for comparison.
+package sim
+
+import (
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Job is one line of a trace. Run is never longer than Limit, which is 0 for none.
+type Job struct {
+	Submit, Run, Limit time.Duration
+	GPUs               int
+	User               string
+}
+
+// Trace has its jobs in the order of its lines, which need not be that of their submission.
+type Trace []Job
+
+// Lab is so many equal machines.
+type Lab struct{ Nodes, GPUs int }
+
+// split says on how many machines a job runs, and with how many GPUs of each; 0 machines if it does not fit.
+func (l Lab) split(gpus int) (nodes, each int) {
+	for nodes = 1; nodes <= min(l.Nodes, fsm.MaxGang); nodes++ {
+		if gpus%nodes == 0 && gpus/nodes <= l.GPUs {
+			return nodes, gpus / nodes
+		}
+	}
+	return 0, 0
+}
+
+// submissions gives the jobs' indexes in the order of submission. Neighbours that differ only in their run time are one sweep.
+func (t Trace) submissions() (all [][]int) {
+	order := make([]int, len(t))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(t[a].Submit, t[b].Submit) })
+	var before Job
+	for _, i := range order {
+		j := t[i]
+		if j.Run = 0; j != before || len(all[len(all)-1]) == fsm.MaxBatch {
+			all, before = append(all, nil), j
+		}
+		all[len(all)-1] = append(all[len(all)-1], i)
+	}
+	return all
+}
+
+const (
+	columns = "submit_s,run_s,gpus,user,limit_s"
+	// maxSeconds has room for submissions that are dated in seconds since 1970.
+	maxSeconds = 3e9
+)
+
+// ReadTrace reads CSV as programs and spreadsheets write it. The columns may stand in any order, and others are ignored.
+func ReadTrace(r io.Reader, lab Lab) (Trace, error) {
+	data, err := io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
+	if err != nil {
+		return nil, fmt.Errorf("read the trace: %w", err)
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	rows := csv.NewReader(strings.NewReader(text))
+	if i := strings.IndexAny(text, ",;\t"); i >= 0 {
+		rows.Comma = rune(text[i])
+	}
+	rows.FieldsPerRecord, rows.TrimLeadingSpace = -1, rows.Comma != '\t'
+	var header []string
+	var trace Trace
+	for {
+		row, err := rows.Read()
+		switch {
+		case errors.Is(err, io.EOF) && len(trace) == 0:
+			return nil, fmt.Errorf("the trace has no jobs: write the line %s, and a line for each job", columns)
+		case errors.Is(err, io.EOF):
+			return trace, nil
+		case err != nil:
+			return nil, fmt.Errorf("%w; save the trace as CSV", err)
+		}
+		switch all := strings.TrimSpace(strings.Join(row, "")); {
+		case all == "" || header == nil && all == "sep=":
+		case header == nil:
+			header, err = readHeader(row)
+		default:
+			var j Job
+			j, err = readJob(header, row, rows.Comma == ';', lab)
+			trace = append(trace, j)
+		}
+		if err != nil {
+			line, _ := rows.FieldPos(0)
+			return nil, fmt.Errorf("line %d: %w", line, err)
+		}
+	}
+}
+
+func readHeader(row []string) ([]string, error) {
+	for i := range row {
+		row[i] = strings.ToLower(strings.TrimSpace(row[i]))
+	}
+	for name := range strings.SplitSeq(columns, ",") {
+		if !slices.Contains(row, name) {
+			return nil, fmt.Errorf("the column %s is missing: begin the trace with %s", name, columns)
+		}
+	}
+	return row, nil
+}
+
+func readJob(header, row []string, decimalComma bool, lab Lab) (j Job, err error) {
+	if len(row) > len(header) && strings.TrimSpace(strings.Join(row[len(header):], "")) != "" {
+		return j, fmt.Errorf("it has %d cells, and the header %d: write numbers without separators, and quote names", len(row), len(header))
+	}
+	cell := func(name string) string {
+		if i := slices.Index(header, name); i < len(row) {
+			return strings.TrimSpace(row[i])
+		}
+		return ""
+	}
+	number := func(name string) float64 {
+		text := cell(name)
+		if decimalComma {
+			text = strings.Replace(text, ",", ".", 1)
+		}
+		n, bad := strconv.ParseFloat(text, 64)
+		if bad != nil || math.IsNaN(n) || n < 0 || n > maxSeconds {
+			err = cmp.Or(err, fmt.Errorf("%s is %.40q: write a number from 0 to %.0f", name, cell(name), maxSeconds))
+			return 0
+		}
+		return n
+	}
+	duration := func(name string) time.Duration { return time.Duration(math.Round(number(name)*1e6)) * time.Microsecond }
+	gpus := number("gpus")
+	j = Job{Submit: duration("submit_s"), Run: duration("run_s"), GPUs: int(gpus), User: cell("user")}
+	if cell("limit_s") != "" {
+		j.Limit = duration("limit_s")
+	}
+	if j.Limit > 0 {
+		j.Run = min(j.Run, j.Limit)
+	}
+	switch nodes, _ := lab.split(j.GPUs); {
+	case err != nil:
+	case j.GPUs < 1 || float64(j.GPUs) != gpus:
+		err = fmt.Errorf("gpus is %.40q: write a whole number from 1", cell("gpus"))
+	case nodes == 0:
+		err = fmt.Errorf("%d GPUs cannot be divided evenly among %d machines with %d: change --nodes or --gpus", j.GPUs, lab.Nodes, lab.GPUs)
+	case j.User == "":
+		err = errors.New("user is empty: write a name")
+	}
+	return j, err
+}
