@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -47,6 +48,8 @@ const (
 type Forecaster struct {
 	view     View
 	families map[family]*runTimes
+	// beyondSweep has the nearest family of each program, with a GPU and without.
+	beyondSweep [2]map[family]*runTimes
 	// last is what was found last: neighbours in the queue mostly share their batch.
 	lastBatch *Batch
 	last      *runTimes
@@ -61,29 +64,43 @@ type runTimes struct {
 }
 
 // Forecaster gives one for this view.
-func (v View) Forecaster() *Forecaster { return &Forecaster{view: v, families: map[family]*runTimes{}} }
+func (v View) Forecaster() *Forecaster {
+	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}}
+}
 
 // nearest gives the closest family of a batch that has enough runs, nil for none.
 func (f *Forecaster) nearest(b *Batch) *runTimes {
 	if b == f.lastBatch {
 		return f.last
 	}
-	f.lastBatch, f.last = b, nil
-	for _, basis := range []Basis{BasisSweep, BasisProgram, BasisPerson, BasisProject} {
-		key, has := b.family(basis)
-		if !has || b.Spec.Interactive {
-			continue
-		}
-		times, known := f.families[key]
-		if !known {
-			times = sortedTimes(f.view.histories.get(key), basis)
-			f.families[key] = times
-		}
-		if f.last = times; times != nil {
-			break
-		}
+	if f.lastBatch, f.last = b, f.timesOf(b, BasisSweep); f.last != nil || b.Spec.Interactive {
+		return f.last
 	}
-	return f.last
+	found := f.beyondSweep[0]
+	if b.Spec.Device.Kind == DeviceCPU {
+		found = f.beyondSweep[1]
+	}
+	program, _ := b.family(BasisProgram)
+	times, known := found[program]
+	if !known {
+		times = cmp.Or(f.timesOf(b, BasisProgram), f.timesOf(b, BasisPerson), f.timesOf(b, BasisProject))
+		found[program] = times
+	}
+	f.last = times
+	return times
+}
+
+func (f *Forecaster) timesOf(b *Batch, basis Basis) *runTimes {
+	key, has := b.family(basis)
+	if !has {
+		return nil
+	}
+	times, known := f.families[key]
+	if !known {
+		times = sortedTimes(f.view.histories.get(key), basis)
+		f.families[key] = times
+	}
+	return times
 }
 
 func sortedTimes(h *history, basis Basis) *runTimes {

@@ -78,10 +78,7 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 		return refuse(Forbidden, message.New("state.move_past_others"))
 	}
 	if at == 0 && !l.own {
-		first := min(0, slices.MinFunc(queue, func(a, b *Experiment) int { return cmp.Compare(a.Order(), b.Order()) }).Order())
-		for i, e := range l.moved {
-			t.setPlace(e, first-int64(len(l.moved)-i), MovedToFront)
-		}
+		l.toFront(t)
 		return l.result(order)
 	}
 	how, replaces := MovedAmongAll, map[uint64]*Experiment{}
@@ -97,11 +94,36 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 	whole := how == MovedToFront
 	how = min(how, MovedAmongAll)
 	var group []*Experiment
-	var places []int64
 	for _, e := range queue {
 		if whole || replaces[e.ID] != nil || e.Moved == how && (how == MovedAmongAll || e.User == l.moved[0].User) {
-			group, places = append(group, cmp.Or(replaces[e.ID], e)), append(places, e.Order())
+			group = append(group, cmp.Or(replaces[e.ID], e))
 		}
+	}
+	t.fixOrder(group, how)
+	return l.result(order)
+}
+
+func (l *line) toFront(t *tx) {
+	// An experiment that leaves a group takes one of its positions along. Those between the others join the group, so that nobody changes places.
+	grouped := func(e *Experiment) bool { return e.Moved == MovedAmongAll }
+	if slices.ContainsFunc(l.moved, grouped) {
+		span := l.all[slices.IndexFunc(l.all, grouped):]
+		for !grouped(span[len(span)-1]) {
+			span = span[:len(span)-1]
+		}
+		t.fixOrder(span, MovedAmongAll)
+	}
+	first := min(0, slices.MinFunc(l.all, func(a, b *Experiment) int { return cmp.Compare(a.Order(), b.Order()) }).Order())
+	for i, e := range l.moved {
+		t.setPlace(e, first-int64(len(l.moved)-i), MovedToFront)
+	}
+}
+
+// fixOrder gives the places of a group out anew, in its order.
+func (t *tx) fixOrder(group []*Experiment, how Moved) {
+	places := make([]int64, len(group))
+	for i, e := range group {
+		places[i] = e.Order()
 	}
 	slices.Sort(places)
 	for i, e := range group {
@@ -110,7 +132,6 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 		}
 		t.setPlace(e, places[i], how)
 	}
-	return l.result(order)
 }
 
 func (t *tx) setPlace(e *Experiment, place int64, how Moved) {

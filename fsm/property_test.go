@@ -67,7 +67,9 @@ func (d draws) attempt() (fsm.Token, string) {
 }
 
 func (d draws) command() fsm.Command {
-	switch d.pick("kind", 28) {
+	switch d.pick("kind", 31) {
+	case 28, 29, 30:
+		return d.scheduling()
 	case 27:
 		people := rapid.SliceOfN(rapid.SampledFrom([]string{"ana", "bob", "kim"}), 0, 2)
 		return &fsm.SetReaders{
@@ -91,7 +93,7 @@ func (d draws) command() fsm.Command {
 		if d.pick("load", 3) == 0 {
 			return &fsm.ReportLoad{Node: node, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: *d.load()}}}
 		}
-		return &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{Epoch: d.pick("epoch", 3)}}}}
+		return &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{Epoch: d.pick("epoch", 3), Fraction: float64(d.pick("done", 5)) / 4}}}}
 	case 19, 20:
 		return d.publish()
 	case 21:
@@ -131,6 +133,23 @@ func (d draws) command() fsm.Command {
 		return &fsm.Expire{Token: token, Node: d.maybe(node), LeaderEpoch: reign, Silent: fsm.Duration(time.Minute)}
 	}
 	return d.memberCommand()
+}
+
+func (d draws) scheduling() fsm.Command {
+	switch d.pick("scheduling", 7) {
+	case 0:
+		return &fsm.SetScheduling{Order: rapid.SampledFrom(fsm.QueueOrders()).Draw(d.T, "order")}
+	case 1:
+		return &fsm.Promise{Experiment: d.id(), Nodes: []string{d.node()}, By: d.view.Time(), Overdue: d.pick("overdue", 2) == 0}
+	case 2:
+		return &fsm.Reserve{Nodes: []string{d.node()}, To: epoch.Add(time.Duration(d.pick("minutes", 20)) * time.Minute), For: d.maybe("ana")}
+	case 3:
+		return &fsm.Unreserve{ID: uint64(d.pick("reservation", 3))}
+	case 4:
+		return d.view.Move(d.ids(), rapid.SampledFrom([]fsm.Where{fsm.Up, fsm.Down, fsm.Top, fsm.Bottom}).Draw(d.T, "to"), 0)
+	}
+	token, _ := d.attempt()
+	return &fsm.Preempt{Token: token, Experiment: d.id(), Reservation: uint64(d.pick("reservation", 3))}
 }
 
 // maybe leaves a node out now and then, as old leaders do.

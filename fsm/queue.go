@@ -24,7 +24,7 @@ const (
 	ownShort = time.Minute
 	short    = 15 * time.Minute
 	// Above long, runs count as equally long.
-	long = 12 * time.Hour
+	long = 8 * time.Hour
 	// turnCost counts as used for each GPU that a person holds, or gets earlier in the queue, so that people take turns.
 	turnCost = time.Hour
 	// A project's usage counts with one part in projectPart. Everybody starts with one part in labPart of the lab's, which bounds the
@@ -164,14 +164,15 @@ func orderLine(line []turn, shares *Shares) {
 
 // singlesBeforeSweeps puts the next run of a person who has no sweep, if it takes an hour at most, before the sweeps of others, however much that person has used.
 func singlesBeforeSweeps(lines [][]turn) {
+	isSweep := func(line []turn) bool { return len(line) >= manyRuns || line[0].Submission.Count > 1 }
 	var first *turn
 	for _, line := range lines {
-		if len(line) >= manyRuns && (first == nil || line[0].key < first.key) {
+		if isSweep(line) && (first == nil || line[0].key < first.key) {
 			first = &line[0]
 		}
 	}
 	for _, line := range lines {
-		if t := &line[0]; first != nil && len(line) < manyRuns && t.Forecast.Expected <= unknownRun {
+		if t := &line[0]; first != nil && !isSweep(line) && t.Forecast.Expected <= unknownRun {
 			t.key = min(t.key, first.key-1)
 		}
 	}

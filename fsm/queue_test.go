@@ -1,88 +1,140 @@
-package fsm
+package fsm_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
-func queued(t *testing.T, submissions ...Entry) *State {
-	t.Helper()
-	s := New()
-	all := append([]Entry{{By: "ana", Command: &Found{Cluster: "c", Name: "lab", Version: Newest, Node: Node{ID: "a", Name: "a"}}}}, submissions...)
-	for i, e := range all {
-		e.At = time.Date(2026, 1, 1, 0, 0, i, 0, time.UTC)
-		data, err := Encode(e)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, err := s.Apply(uint64(i+1), data); err != nil || r.Refused() {
-			t.Fatalf("%s: %+v, %v", e.Command.Kind(), r, err)
-		}
+// submitFor submits so many experiments of a person, with a time limit unless that is 0, and gives the first.
+func (l *lab) submitFor(user string, times int, limit time.Duration, change ...func(*fsm.Spec)) uint64 {
+	s := sweep(times)
+	s.TimeLimit = fsm.Duration(limit)
+	for _, c := range change {
+		c(&s)
 	}
-	return s
+	return l.apply(fsm.Entry{By: user, Command: &fsm.Submit{Spec: s}}).Experiments[0]
 }
 
-func submitted(by string, priority Priority) Entry {
-	return Entry{By: by, Command: &Submit{Spec: Spec{Command: []string{"true"}, Priority: priority, Device: Device{Kind: DeviceCPU}}}}
+// runFor runs an experiment on one GPU to its end.
+func (l *lab) runFor(id uint64, d time.Duration) {
+	token := l.run(id, "a", "a-0")
+	l.now = l.now.Add(d)
+	l.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted})
 }
 
-func idsOf(queue []*Experiment) (ids []uint64) {
-	for _, e := range queue {
-		ids = append(ids, e.ID)
+func (l *lab) order() (ids []uint64) {
+	for _, q := range l.state.View().Queue() {
+		ids = append(ids, q.ID)
 	}
 	return ids
 }
 
-func TestQueueGoesByPriorityThenByPlace(t *testing.T) {
-	s := queued(t, submitted("ana", Normal), submitted("ana", Low), submitted("jun", Urgent), submitted("jun", Normal), submitted("ana", Normal),
-		Entry{By: "ana", Command: &Move{Experiments: []uint64{5}, To: Top}})
-	if got, want := idsOf(s.View().Queue()), []uint64{3, 5, 1, 4, 2}; !slices.Equal(got, want) {
-		t.Errorf("the queue is %v, want %v", got, want)
+func TestOrderOfTheQueue(t *testing.T) {
+	inProject := func(s *fsm.Spec) { s.Project = "other" }
+	for _, c := range []struct {
+		story string
+		play  func(l *lab)
+		want  []uint64
+	}{
+		{"priority comes first", func(l *lab) {
+			l.submitFor("ana", 1, time.Minute, func(s *fsm.Spec) { s.Priority = fsm.Low })
+			l.submitFor("ana", 1, time.Hour)
+			l.submitFor("ana", 1, 9*time.Hour, func(s *fsm.Spec) { s.Priority = fsm.High })
+		}, []uint64{3, 2, 1}},
+		{"two sweeps take turns", func(l *lab) {
+			l.submitFor("ana", 3, 0)
+			l.submitFor("bob", 3, 0)
+		}, []uint64{1, 4, 2, 5, 3, 6}},
+		{"who has used less goes first", func(l *lab) {
+			l.runFor(l.submitFor("ana", 1, 0), 100*time.Hour)
+			l.submitFor("ana", 2, 0)
+			l.submitFor("bob", 2, 0)
+		}, []uint64{4, 5, 2, 3}},
+		{"not without fair share", func(l *lab) {
+			l.ok(&fsm.SetScheduling{Order: fsm.OrderShortest})
+			l.runFor(l.submitFor("ana", 1, 0), 100*time.Hour)
+			l.submitFor("ana", 2, 0)
+			l.submitFor("bob", 2, 0)
+		}, []uint64{2, 3, 4, 5}},
+		{"the project that has used less goes first", func(l *lab) {
+			l.runFor(l.submitFor("kim", 1, 0), 100*time.Hour)
+			l.submitFor("ana", 1, 0)
+			l.submitFor("bob", 1, 0, inProject)
+		}, []uint64{3, 2}},
+		{"old usage counts little", func(l *lab) {
+			l.runFor(l.submitFor("bob", 1, 0), 100*time.Hour)
+			l.now = l.now.Add(4 * fsm.HalfLife)
+			l.runFor(l.submitFor("ana", 1, 0), 10*time.Hour)
+			l.submitFor("ana", 1, 0)
+			l.submitFor("bob", 1, 0)
+		}, []uint64{4, 3}},
+		{"a single short run passes a sweep, whatever its person has used", func(l *lab) {
+			l.runFor(l.submitFor("ana", 1, 0), 1000*time.Hour)
+			l.submitFor("bob", 5, time.Minute)
+			l.submitFor("ana", 1, 30*time.Minute)
+		}, []uint64{7, 2, 3, 4, 5, 6}},
+		{"a person's shorter run goes first, unless the longer one has waited long", func(l *lab) {
+			l.submitFor("ana", 1, 4*time.Hour)
+			l.now = l.now.Add(24 * time.Hour)
+			l.submitFor("ana", 1, 2*time.Hour)
+			l.submitFor("ana", 1, time.Hour)
+		}, []uint64{1, 3, 2}},
+		{"what was moved to the top stays before later ones", func(l *lab) {
+			l.submitFor("ana", 2, 8*time.Hour)
+			l.ok(l.state.View().Move([]uint64{2}, fsm.Top, 0))
+			l.submitFor("bob", 1, time.Minute)
+		}, []uint64{2, 3, 1}},
+		{"a long run gains nothing against others from the place of a short one", func(l *lab) {
+			l.submitFor("ana", 1, time.Minute)
+			l.submitFor("ana", 1, 8*time.Hour)
+			l.submitFor("bob", 1, 2*time.Hour)
+			move := l.state.View().Move([]uint64{2}, fsm.Top, 0)
+			move.Own = true
+			l.ok(move)
+		}, []uint64{3, 2, 1}},
+	} {
+		l := foundedAs(t, fsm.Newest)
+		if c.play(l); !slices.Equal(l.order(), c.want) {
+			t.Errorf("%s: the queue is %v, want %v", c.story, l.order(), c.want)
+		}
 	}
 }
 
-// The order of the queue can go by something that no experiment and no place says. Then moves pass nobody whom they cannot pass, and say so.
-func TestMovesKeepToAnotherOrder(t *testing.T) {
-	s := queued(t, submitted("ana", Normal), submitted("jun", Normal), submitted("ana", Normal), submitted("jun", Normal), submitted("ana", Normal))
-	junFirst := func(e *Experiment) Turn {
-		turn := s.View().Turns()(e)
-		if e.User == "ana" {
-			turn[0]++
+// However the order was computed and moved before, a move changes what people see as it would change a list.
+func TestMovesWorkOnTheOrderThatPeopleSee(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l, own := foundedAs(t, fsm.Newest), rapid.Bool().Draw(t, "own")
+		for range 12 {
+			l.submitFor(rapid.SampledFrom([]string{"ana", "bob", "kim"}).Draw(t, "user"), rapid.IntRange(1, 2).Draw(t, "times"), time.Duration(rapid.IntRange(0, 4).Draw(t, "hours"))*time.Hour)
+			id := rapid.SampledFrom(l.order()).Draw(t, "moved")
+			line := func() []uint64 {
+				return slices.DeleteFunc(l.order(), func(x uint64) bool { return own && l.experiment(x).User != l.experiment(id).User })
+			}
+			from := slices.Index(line(), id)
+			rest := slices.Delete(line(), from, from+1)
+			to := rapid.SampledFrom([]fsm.Where{fsm.Up, fsm.Down, fsm.Top, fsm.Bottom}).Draw(t, "to")
+			at := map[fsm.Where]int{fsm.Up: max(0, from-1), fsm.Down: min(len(rest), from+1), fsm.Bottom: len(rest)}[to]
+			move := l.state.View().Move([]uint64{id}, to, 0)
+			move.Own = own
+			l.do(move)
+			if want := slices.Insert(rest, at, id); !slices.Equal(line(), want) {
+				t.Fatalf("%d %s in %v leads to %v, want %v", id, to, move.Queue, line(), want)
+			}
 		}
-		return turn
-	}
-	for i, c := range []struct {
-		move             Move
-		queue, overtaken []uint64
-		code             string
-	}{
-		{move: Move{Experiments: []uint64{5}, To: Up}, queue: []uint64{2, 4, 1, 5, 3}, overtaken: []uint64{3}},
-		{move: Move{Experiments: []uint64{5}, To: Top}, queue: []uint64{2, 4, 5, 1, 3}, overtaken: []uint64{1}},
-		{move: Move{Experiments: []uint64{2}, To: Down}, queue: []uint64{4, 2, 5, 1, 3}},
-		{move: Move{Experiments: []uint64{3}, Before: 1}, queue: []uint64{4, 2, 5, 3, 1}, overtaken: []uint64{1}},
-		{move: Move{Experiments: []uint64{3}, Before: 2}, queue: []uint64{4, 2, 5, 3, 1}, code: "state.move_target_apart"},
-	} {
-		data, err := Encode(Entry{By: "ana", Key: fmt.Sprint(i), Command: s.View().moveBy(junFirst, &c.move)})
-		if err != nil {
-			t.Fatal(err)
+	})
+}
+
+func TestARepeatedMoveIsAnsweredAsBefore(t *testing.T) {
+	l := foundedAs(t, fsm.Newest)
+	for range 2 {
+		l.submitFor("ana", 3, 0)
+		if r := l.apply(fsm.Entry{By: "ana", Key: "k", Command: l.state.View().Move([]uint64{3}, fsm.Up, 0)}); !slices.Equal(r.Overtaken, []uint64{2}) {
+			t.Errorf("%+v", r)
 		}
-		r, err := s.Apply(s.Index()+1, data)
-		if err != nil || r.Message.Code() != c.code || !slices.Equal(r.Overtaken, c.overtaken) {
-			t.Errorf("%+v: %+v, %v", c.move, r, err)
-		}
-		if got := idsOf(s.View().queueBy(junFirst)); !slices.Equal(got, c.queue) {
-			t.Errorf("%+v leads to %v, want %v", c.move, got, c.queue)
-		}
-	}
-	// A repeat of the first is answered as then, though others cannot be passed now.
-	again := Entry{By: "ana", Key: "0", Command: &Move{Experiments: []uint64{5}, To: Up, Apart: []uint64{77}}}
-	data, err := Encode(again)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r, err := s.Apply(s.Index()+1, data); err != nil || !slices.Equal(r.Overtaken, []uint64{3}) {
-		t.Errorf("the repeat is answered by %+v, %v", r, err)
 	}
 }

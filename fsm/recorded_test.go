@@ -123,6 +123,8 @@ func recordLogs(t *testing.T, version int) {
 	keep("notifications", notificationsLog(t, founded(version)))
 	keep("readers", readersLog(t, founded(version)))
 	keep("mail password", mailPasswordLog(t))
+	keep("packing", packingLog(t))
+	keep("raise to scheduling", raisedLog(t))
 	for seed := range 40 {
 		keep(fmt.Sprint("random ", seed), randomLog(seed, founded(version)))
 	}

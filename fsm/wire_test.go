@@ -41,6 +41,11 @@ func everyCommand() []fsm.Command {
 	}
 	token := fsm.Token{RecoveryEpoch: 1, Index: 42}
 	return []fsm.Command{
+		&fsm.SetScheduling{Order: fsm.OrderShortest, Packing: ptr(true)},
+		&fsm.Promise{Experiment: 7, Nodes: []string{node.ID}, By: epoch, Overdue: true},
+		&fsm.Preempt{Token: token, Experiment: 7, Reservation: 2},
+		&fsm.Reserve{Nodes: []string{node.ID}, From: epoch, To: epoch.Add(time.Hour), For: "ana", Note: "deadline"},
+		&fsm.Unreserve{ID: 2},
 		&fsm.Found{Cluster: "c", Name: "lab", Node: node},
 		&fsm.Submit{Spec: spec, Hold: true},
 		&fsm.Assign{Experiment: 7, Node: node.ID, GPUs: []string{"GPU-1"}},
@@ -149,6 +154,10 @@ func grownCommands() map[string]fsm.Command {
 		"update-marks":       &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", Name: "gpu1", Marks: []string{"board 0a1b2c3d4e5f"}}},
 		"submit-environment": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Environment: "/home/ana/vision"}},
 		"submit-image":       &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Image: "pytorch/pytorch"}},
+		"move-queue":         &fsm.Move{Experiments: []uint64{3}, To: fsm.Up, Queue: []uint64{4, 3, 1}},
+		"assign-share":       &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", GPUs: []string{"GPU-1"}, Backfill: fsm.BackfillLimit, Share: 4 << 30},
+		"finish-memory":      &fsm.Finish{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", Class: fsm.ClassCompleted, Load: &fsm.GPULoad{Memory: 4 << 30}},
+		"submit-preemptible": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Preemptible: true}},
 		"move-apart":         &fsm.Move{Experiments: []uint64{3, 4}, To: fsm.Up, Apart: []uint64{1}},
 		"project-keep":       &fsm.SetProject{Name: "p", Keep: ptr(fsm.KeepForever)},
 		"move-own":           &fsm.Move{Experiments: []uint64{3, 4}, To: fsm.Top, Own: true},

@@ -89,9 +89,9 @@ func (b *batch) use(n *need, experiment uint64) {
 	}
 }
 
-// reserve keeps for a large experiment that waits what its person and its project may use, unless it never starts.
+// reserve keeps for an experiment that waits what its person and its project may use, unless it never starts.
 func (p *pass) reserve(b *batch, n *need, experiment uint64) {
-	if len(b.allowances) == 0 || !n.large() || n.gpus == 0 || !p.possible(n) {
+	if len(b.allowances) == 0 || n.gpus == 0 || !p.possible(n) {
 		return
 	}
 	for _, a := range b.allowances {

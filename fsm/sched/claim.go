@@ -65,7 +65,8 @@ func (p *pass) entryOf(c *claim, q *fsm.Queued) entry {
 	case spec.TimeLimit > 0 && time.Duration(spec.TimeLimit) <= c.limitBy-p.at:
 		return byLimit
 	case p.view.Stoppable(q.Experiment, spec):
-		if c.stoppable {
+		// What was preempted a moment ago must not take back the slots that it was stopped for.
+		if c.stoppable && (q.Class != fsm.ClassPreempted || c.reservation != nil || p.now.Sub(q.QueuedAt) >= settleTime) {
 			return byStopping
 		}
 	case f.Basis != fsm.BasisNone && f.High < c.forecastBy-p.at,

@@ -17,6 +17,11 @@ type seat struct {
 	free, limit time.Duration
 }
 
+// guessed says that nothing is known about when it is free.
+func (s seat) guessed() bool {
+	return slices.ContainsFunc(s.runs, func(r *run) bool { return r.timed && r.basis == fsm.BasisNone })
+}
+
 // seatsOf appends those of a machine, leaving out what is kept for others.
 func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 	if !v.fits() || n.barredBy(v.reservations) != nil {
@@ -25,7 +30,7 @@ func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 	add := func(c *card, runs []*run) {
 		s := seat{machine: v.machine, card: c, runs: runs, free: p.at, limit: p.at}
 		for _, r := range runs {
-			if !p.makesWay(r, q) {
+			if !p.makesWay(r, q, v.machine) {
 				s.free, s.limit = max(s.free, p.timed(r).end), max(s.limit, p.timed(r).limit)
 			}
 		}
@@ -53,8 +58,16 @@ func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 }
 
 // makesWay says whether a run was let onto kept slots on the condition that it is preempted for an experiment such as this.
-func (p *pass) makesWay(r *run, q *fsm.Queued) bool {
-	return r.backfill == fsm.BackfillStoppable && p.yields(r, q)
+func (p *pass) makesWay(r *run, q *fsm.Queued, on *machine) bool {
+	if r.backfill != fsm.BackfillStoppable {
+		return false
+	}
+	// A run on promised machines may stand first in its priority. If it were preempted for anything but the promise, it would be let in again at once.
+	forPromise := q == p.promised && slices.Contains(p.promise.Nodes, on.ID)
+	if p.promised != nil && !forPromise && q.Priority <= p.promised.Priority && slices.ContainsFunc(p.promisedSeats, func(s seat) bool { return s.hosts(r) }) {
+		return false
+	}
+	return p.yields(r, q)
 }
 
 // soonest gives the seats that a need is expected to have first, on as many of the machines as it needs; nil if they have too few. Seats whose
@@ -112,10 +125,10 @@ func (p *pass) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim 
 	c := p.open(&claim{experiment: q, start: p.at, known: true, limitBy: promised, forecastBy: promised})
 	for _, s := range seats {
 		for _, r := range s.runs {
-			if r.stopping || p.makesWay(r, q) {
+			if r.stopping || p.makesWay(r, q, s.machine) {
 				continue
 			}
-			c.start, c.known, c.stoppable = max(c.start, r.end), c.known && r.basis != fsm.BasisNone, true
+			c.start, c.known, c.stoppable = max(c.start, p.timed(r).end), c.known && r.basis != fsm.BasisNone, true
 			// A run that was let in and overruns must not let in the next one that may overrun, or there would be no end.
 			if r.backfill != fsm.BackfillForecast {
 				c.forecastBy = max(c.forecastBy, r.end)
@@ -143,15 +156,17 @@ func (p *pass) put(c *claim, seats []seat) {
 
 // clear preempts what was let onto an experiment's seats, once nothing else is in its way there.
 func (p *pass) clear(q *fsm.Queued, seats []seat) bool {
-	var runs []*run
+	held := false
 	for _, s := range seats {
-		runs = append(runs, s.runs...)
+		if slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q, s.machine) }) {
+			return false
+		}
+		held = held || len(s.runs) > 0
 	}
-	if len(runs) == 0 || slices.ContainsFunc(runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q) }) {
-		return false
+	if held {
+		p.vacate(q, seats)
 	}
-	p.vacate(q, seats)
-	return true
+	return held
 }
 
 // starves says whether later experiments could take, piece by piece and for ever, what a need waits for.
@@ -163,7 +178,13 @@ func (p *pass) keepFor(q *fsm.Queued, n *need) {
 		return
 	}
 	n.sought = true
-	if seats := p.soonestOfAll(q, n); seats != nil {
+	seats := p.soonestOfAll(q, n)
+	// Neither other cards of the promised machines nor a guess are a reason to empty more.
+	elsewhere := func(s seat) bool { return !slices.Contains(p.promise.Nodes, s.ID) }
+	if q == p.promised && (slices.ContainsFunc(seats, seat.guessed) || !slices.ContainsFunc(seats, elsewhere)) {
+		seats = p.promisedSeats
+	}
+	if seats != nil {
 		p.keeping = true
 		if !p.clear(q, seats) {
 			p.keep(q, seats, 0)
@@ -171,6 +192,21 @@ func (p *pass) keepFor(q *fsm.Queued, n *need) {
 	}
 }
 
+// keepAmong is among how many machines, beyond those that it needs, an experiment chooses where to wait. In a larger cluster, forecasts for
+// all that runs would take longer than the rest of the plan.
+const keepAmong = 64
+
 func (p *pass) soonestOfAll(q *fsm.Queued, n *need) []seat {
-	return p.soonest(q, n, p.judgeAll(n), never)
+	if n.avoids() || len(p.machines) <= keepAmong {
+		return p.soonest(q, n, p.judgeAll(n), never)
+	}
+	var verdicts []verdict
+	for _, m := range slices.SortedStableFunc(slices.Values(p.machines), func(a, b *machine) int { return cmp.Compare(b.room, a.room) }) {
+		if v := n.judge(m); v.fits() && n.barredBy(m.reservations) == nil {
+			if verdicts = append(verdicts, v); len(verdicts) == n.nodes+keepAmong {
+				break
+			}
+		}
+	}
+	return p.soonest(q, n, verdicts, never)
 }

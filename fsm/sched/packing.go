@@ -44,5 +44,5 @@ func (n *need) fitsBeside(c *card) bool {
 		}
 		given += r.share
 	}
-	return given+share <= c.Memory && share <= c.free && c.total-c.free <= given+shareStep
+	return given+share <= c.Memory && share <= c.free && c.total-c.free <= given
 }

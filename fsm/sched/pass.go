@@ -95,13 +95,13 @@ func (s *survey) newPass() *pass {
 			continue
 		}
 		p.freeSlots += m.freeSlots()
-		before := p.freeCards
+		m.room = 0
 		for _, c := range m.cards {
 			if (len(c.runs) == 0 || c.runs[0].share > 0) && c.state == StateOK {
-				p.freeCards++
+				m.room++
 			}
 		}
-		if p.freeCards > before {
+		if p.freeCards += m.room; m.room > 0 {
 			p.withRoom = append(p.withRoom, m)
 		}
 	}
@@ -188,7 +188,9 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	if o.over = o.overLimit(n, q.ID); o.over != nil {
 		o.cause, o.need, o.ahead = atLimit, n, o.over.waiting
 		o.over.waiting++
-		p.reserve(o.batch, n, q.ID)
+		if n.large() {
+			p.reserve(o.batch, n, q.ID)
+		}
 		return
 	}
 	o.need, o.ahead = n, *p.waiting.of(n)
@@ -206,7 +208,9 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	}
 	p.noteWaiter(q, n)
 	p.keepFor(q, n)
-	p.reserve(o.batch, n, q.ID)
+	if n.large() {
+		p.reserve(o.batch, n, q.ID)
+	}
 	if n.strictly {
 		p.wake(q.NotBefore.Add(p.limits.AvoidFor))
 	}

@@ -121,7 +121,9 @@ func (p *pass) offers(n *need) []verdict {
 		offers = p.judgeAll(n)
 	} else {
 		for _, m := range p.withRoom {
-			offers = append(offers, n.judge(m))
+			if m.room >= n.gpus {
+				offers = append(offers, n.judge(m))
+			}
 		}
 	}
 	offers = slices.DeleteFunc(offers, func(v verdict) bool { return !v.enough(n) })
@@ -209,6 +211,7 @@ func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 			c.runs, slots[i].GPUs, entered = append(c.runs, r), append(slots[i].GPUs, c.UUID), max(entered, n.entryTo(c.claims))
 			if r.share = n.shareOn(c); r.share == 0 {
 				p.freeCards--
+				v.room--
 			}
 		}
 	}

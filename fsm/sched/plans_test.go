@@ -62,23 +62,26 @@ type cardState struct {
 
 // step is one thing that happened; exactly one of its fields is set, besides Times, By, Class, Of and On.
 type step struct {
-	Submit   *fsm.Spec     `json:"submit"`
-	By       string        `json:"by"` // who submits; "" is ana
-	Times    int           `json:"times"`
-	Assign   *fsm.Assign   `json:"assign"`
-	Start    uint64        `json:"start"`
-	Ready    *fsm.Start    `json:"ready"` // a part of a gang; its token is its experiment's
-	Of       uint64        `json:"of"`
-	Finish   uint64        `json:"finish"` // the part on one node
-	On       string        `json:"on"`
-	End      uint64        `json:"end"`
-	Class    fsm.Class     `json:"class"`
-	Lacks    uint64        `json:"lacks"` // whose machine has no image for it
-	Cancel   []uint64      `json:"cancel"`
-	Hold     []uint64      `json:"hold"`
-	Annotate *fsm.Annotate `json:"annotate"`
-	Limit    *fsm.SetLimit `json:"limit"`
-	Wait     string        `json:"wait"`
+	Submit     *fsm.Spec          `json:"submit"`
+	By         string             `json:"by"` // who submits; "" is ana
+	Times      int                `json:"times"`
+	Assign     *fsm.Assign        `json:"assign"`
+	Start      uint64             `json:"start"`
+	Ready      *fsm.Start         `json:"ready"` // a part of a gang; its token is its experiment's
+	Of         uint64             `json:"of"`
+	Finish     uint64             `json:"finish"` // the part on one node
+	On         string             `json:"on"`
+	End        uint64             `json:"end"`
+	Class      fsm.Class          `json:"class"`
+	Lacks      uint64             `json:"lacks"` // whose machine has no image for it
+	Cancel     []uint64           `json:"cancel"`
+	Hold       []uint64           `json:"hold"`
+	Annotate   *fsm.Annotate      `json:"annotate"`
+	Limit      *fsm.SetLimit      `json:"limit"`
+	Reserve    *fsm.Reserve       `json:"reserve"`
+	Scheduling *fsm.SetScheduling `json:"scheduling"`
+	Plan       bool               `json:"plan"` // plans are carried out, and what they assign starts
+	Wait       string             `json:"wait"`
 }
 
 const gib = 1 << 30
@@ -183,6 +186,12 @@ func (st step) apply(t *testing.T, w *world) {
 		w.do(st.Annotate)
 	case st.Limit != nil:
 		w.do(st.Limit)
+	case st.Reserve != nil:
+		w.do(st.Reserve)
+	case st.Scheduling != nil:
+		w.do(st.Scheduling)
+	case st.Plan:
+		w.settle()
 	case st.Wait != "":
 		w.now = w.now.Add(duration(t, st.Wait))
 	default:

@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// settleTime is how long after a preemption a card's memory may still be reported as in use.
+// settleTime is how long it may take after a preemption until the slots are taken over: their memory is reported as in use for a while.
 const settleTime = 30 * time.Second
 
 // yields says whether a run may be preempted for a waiting experiment.

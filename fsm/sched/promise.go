@@ -8,7 +8,7 @@ import (
 )
 
 // patience is how long the oldest experiment waits before it gets the promise although it is not first, and how often one gets it so.
-const patience = 6 * time.Hour
+const patience = 12 * time.Hour
 
 // waiter is an experiment that has found no slot.
 type waiter struct {

@@ -65,11 +65,18 @@ type machine struct {
 	slotClaims, reservations []*claim
 	// changes counts what was taken or claimed of it, so that an older verdict can be told from a current one.
 	changes int
+	// room counts its cards that are free or shared.
+	room int
 	// tries is set while it runs something by which it is to show that it is well again.
 	tries bool
 }
 
 func (m *machine) freeSlots() int { return max(0, m.CPUSlots-len(m.onCPU)) }
+
+// hosts says whether a run has any of its slots.
+func (m *machine) hosts(r *run) bool {
+	return slices.Contains(m.onCPU, r) || slices.ContainsFunc(m.cards, func(c *card) bool { return slices.Contains(c.runs, r) })
+}
 
 // survey is the cluster as one plan sees it.
 type survey struct {

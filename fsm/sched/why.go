@@ -63,7 +63,7 @@ func Why(in Input, id uint64) Explanation {
 	case e.Status == fsm.Pending:
 		p.explain(e, o, &x)
 		x.Estimate, x.StartsBy = estimate(in, queue, id), p.startsBy(id)
-		if o.cause == noSlot {
+		if o.cause == noSlot && len(p.victims[id]) == 0 {
 			x.Hints = p.hints(in, queue, o)
 		}
 	default:

@@ -130,6 +130,28 @@ func (w *world) carry(assignments []sched.Assignment) {
 	}
 }
 
+// settle carries plans out and starts what they assign, until nothing is left to do at this moment.
+func (w *world) settle() {
+	w.t.Helper()
+	for range 50 {
+		p := sched.Make(w.input())
+		if p.Empty() {
+			return
+		}
+		w.carry(p.Assignments)
+		for _, a := range p.Assignments {
+			w.start(w.current(a.Experiment))
+		}
+		for _, c := range p.Preemptions {
+			w.do(&c)
+		}
+		if p.Promise != nil {
+			w.do(p.Promise)
+		}
+	}
+	w.t.Fatalf("planning does not come to rest: %+v", sched.Make(w.input()))
+}
+
 // card changes how one card of a node feels.
 func (w *world) card(uuid string, change func(*sched.GPUHealth)) {
 	w.t.Helper()
