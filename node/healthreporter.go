@@ -108,7 +108,7 @@ func (h *leaderHealth) Health() map[string]sched.Health { return h.machines.Heal
 // HealthChanged implements leader.Health.
 func (h *leaderHealth) HealthChanged() <-chan struct{} { return h.member.HealthChanged() }
 
-// openHere walks the open attempts of this machine, as far as it is known here.
+// openHere walks the open attempts of this machine, as far as it is known here. A gang has the GPUs of this machine's part.
 func (n *Node) openHere(visit func(*fsm.Attempt)) {
 	n.memberMu.Lock()
 	member := n.member
@@ -117,7 +117,9 @@ func (n *Node) openHere(visit func(*fsm.Attempt)) {
 		return
 	}
 	for a := range member.State().View().Open(member.ID()) {
-		visit(a)
+		here := *a
+		here.GPUs = a.On(member.ID()).GPUs
+		visit(&here)
 	}
 }
 
