@@ -28,6 +28,7 @@ type Monitor struct {
 
 	mu        sync.Mutex
 	changed   chan struct{} // closed at the next change of cards or states, then replaced
+	measured  chan struct{} // likewise, at each measurement of the cards
 	inventory inventory
 	reading   Reading
 	taken     uint64 // the newest call into the source whose answer is in reading
@@ -40,7 +41,7 @@ type paced interface{ every() int }
 func newMonitor(s Source, h *host, log *slog.Logger) *Monitor {
 	m := &Monitor{
 		log: log, guard: &guard{source: s, deadline: deadline}, host: h, every: 1,
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), measured: make(chan struct{}),
 		reading: Reading{Source: s.Name(), Host: Host{Cores: h.cores}},
 	}
 	if p, ok := s.(paced); ok {
@@ -114,6 +115,13 @@ func (m *Monitor) Changed() <-chan struct{} {
 	return m.changed
 }
 
+// Measured is like Changed, for every measurement of the GPUs.
+func (m *Monitor) Measured() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.measured
+}
+
 // Close lets go of the driver; call it when Run has returned. It waits a few seconds at most and says so when a call that
 // hangs in the driver had to be left behind. Closing twice does nothing.
 func (m *Monitor) Close() error { return m.guard.close() }
@@ -149,6 +157,8 @@ func (m *Monitor) take(number uint64, gpus []GPU, err error) {
 		m.reading.GPUs[i].share(m.reading.Host)
 	}
 	m.reading.Taken = time.Now()
+	close(m.measured)
+	m.measured = make(chan struct{})
 	if sameCards(before, m.reading.GPUs) {
 		return
 	}

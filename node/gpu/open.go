@@ -25,6 +25,9 @@ type Options struct {
 	NodeID string
 	// Held returns the UUIDs of GPUs that jobs hold now. Pretended GPUs are busy then. It must be quick and may be nil.
 	Held func() []string
+	// Pretended returns the processes that jobs pretend to have on pretended GPUs, by UUID. A GPU with an entry, even an empty one, has
+	// only the memory of its processes in use. It must be quick and may be nil.
+	Pretended func() map[string][]Process
 	// DataDir is the directory whose disk is measured; empty measures none.
 	DataDir string
 	// Logger must not be nil.

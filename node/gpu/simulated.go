@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -23,9 +24,11 @@ type simulated struct {
 	file   string
 	nodeID string
 	held   func() []string
+	jobs   func() map[string][]Process // as Options.Pretended
 
 	probes int
 	load   map[string]float64 // by UUID, 0 to 1
+	fill   map[string]float64 // likewise, for the memory that no process accounts for
 }
 
 func newSimulated(o Options) (*simulated, error) {
@@ -33,7 +36,8 @@ func newSimulated(o Options) (*simulated, error) {
 		return nil, fmt.Errorf("%d simulated GPUs asked for; ask for 0 to %d", o.Simulated, MaxSimulated)
 	}
 	s := &simulated{
-		count: o.Simulated, file: o.SimulatedFile, nodeID: o.NodeID, held: o.Held, load: map[string]float64{},
+		count: o.Simulated, file: o.SimulatedFile, nodeID: o.NodeID, held: o.Held, jobs: o.Pretended,
+		load: map[string]float64{}, fill: map[string]float64{},
 	}
 	if s.held == nil {
 		s.held = func() []string { return nil }
@@ -72,6 +76,10 @@ func (s *simulated) Probe(ctx context.Context) ([]GPU, error) {
 	for _, uuid := range s.held() {
 		held[uuid] = true
 	}
+	var jobs map[string][]Process
+	if s.jobs != nil {
+		jobs = s.jobs()
+	}
 	special := make(map[int]simGPU, len(d.GPUs))
 	for _, g := range d.GPUs {
 		special[g.Index] = g
@@ -81,7 +89,7 @@ func (s *simulated) Probe(ctx context.Context) ([]GPU, error) {
 		if special[i].Missing {
 			continue
 		}
-		gpus = append(gpus, s.gpu(i, special[i], held))
+		gpus = append(gpus, s.gpu(i, special[i], held, jobs))
 	}
 	return gpus, nil
 }
@@ -122,7 +130,7 @@ func (s *simulated) number(d simFile) int {
 	return n
 }
 
-func (s *simulated) gpu(index int, d simGPU, held map[string]bool) GPU {
+func (s *simulated) gpu(index int, d simGPU, held map[string]bool, jobs map[string][]Process) GPU {
 	g := GPU{
 		UUID: d.UUID, Index: index, Name: simName, State: OK, MemoryTotal: simMemory, Processes: d.Processes,
 	}
@@ -132,12 +140,16 @@ func (s *simulated) gpu(index int, d simGPU, held map[string]bool) GPU {
 	set(&g.MemoryTotal, d.MemoryTotal)
 	load := step(s.load[g.UUID], held[g.UUID])
 	s.load[g.UUID] = load
+	s.fill[g.UUID] = step(s.fill[g.UUID], held[g.UUID])
+	if processes, told := jobs[g.UUID]; told {
+		s.fill[g.UUID], g.Processes = 0, slices.Concat(g.Processes, processes)
+	}
 	wave := math.Sin(float64(s.probes)/5 + float64(index))
-	g.MemoryUsed = uint64(load * 0.7 * float64(g.MemoryTotal))
+	g.MemoryUsed = uint64(s.fill[g.UUID] * 0.7 * float64(g.MemoryTotal))
 	g.Utilization = int(math.Round(load * (90 + 6*wave)))
 	g.Temperature = math.Round(34 + load*(38+2*wave))
 	g.Power = math.Round(25 + load*(240+15*wave))
-	for _, p := range d.Processes {
+	for _, p := range g.Processes {
 		g.MemoryUsed += p.MemoryUsed
 	}
 	set(&g.MemoryUsed, d.MemoryUsed)
