@@ -38,6 +38,9 @@ func (w *Worker) environment(ctx context.Context, o Order, dir string, meeting *
 		"CUDA_DEVICE_ORDER": "PCI_BUS_ID",
 		"PYTHONUNBUFFERED":  "1",
 	})
+	if o.Attempt.Share > 0 {
+		env["CVLAB_GPU_MEMORY"] = strconv.FormatUint(o.Attempt.Share, 10)
+	}
 	show(env, w.gpus(), o.Attempt.GPUs, o.Spec.Env[visibleDevices])
 	meeting.tell(env, len(o.Attempt.GPUs))
 	groupReports(env, o)

@@ -47,6 +47,9 @@ func classify(x executor.Exit, tail []byte, cancelled bool) outcome {
 		o.class, o.message = fsm.ClassNodeLost, message.Decode(x.Message)
 	case supervisor.ReasonRevoked:
 		o.class, o.message = fsm.ClassPreempted, message.Decode(x.Message)
+		if isOutgrown(o.message) {
+			o.class = fsm.ClassGPUOOM
+		}
 	case supervisor.ReasonTimeLimit:
 		o.class, o.message = fsm.ClassTimeLimit, message.Decode(x.Message)
 	case supervisor.ReasonStartFailed:

@@ -95,7 +95,7 @@ type Options struct {
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody
 	// knows.
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results
-	// GPULoad gives how long an attempt has left its GPUs idle, nil for nothing known. Nil: nobody knows.
+	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
 	// Boottime is the clock of leases; default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
