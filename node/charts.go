@@ -30,6 +30,7 @@ type charts struct {
 	// runs holds the files of this machine's attempts, cache the columns made from them, both by experiment and attempt.
 	runs, cache string
 	files       output.Runs
+	memory      *gpuMemory
 	telemetry   *telemetry
 	commit      func(context.Context, fsm.Entry) (fsm.Result, error)
 	logger      *slog.Logger
@@ -105,7 +106,7 @@ func (c *charts) look(ctx context.Context) (any bool) {
 		}
 		if now := time.Now(); systemDue(a, o.noted, now) {
 			o.noted = now
-			if err := noteSystem(c.runs, a, c.telemetry.monitor.Reading(), now); err != nil {
+			if err := noteSystem(c.runs, a, c.memory.seenBy(a), now); err != nil {
 				c.logger.DebugContext(ctx, "system figures of a run", "token", a.Token.String(), "error", err)
 			}
 		}

@@ -16,6 +16,7 @@ type gpuLoads struct {
 	self    string // this node's ID
 	state   *fsm.State
 	reading func() gpu.Reading
+	peak    func(fsm.Token) uint64 // of its GPU memory
 	commit  func(context.Context, fsm.Entry) (fsm.Result, error)
 	logger  *slog.Logger
 
@@ -87,7 +88,11 @@ func (l *gpuLoads) look(passed time.Duration, r gpu.Reading, now time.Time) {
 func (l *gpuLoads) of(token fsm.Token) *fsm.GPULoad {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if load := l.known[token]; load.Measured > 0 {
+	load := l.known[token]
+	if l.state.View().Version() >= fsm.VersionOfScheduling { // an older state refuses an entry that has it
+		load.Memory = max(load.Memory, l.peak(token))
+	}
+	if load != (fsm.GPULoad{}) {
 		return &load
 	}
 	return nil

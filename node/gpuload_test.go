@@ -17,7 +17,7 @@ func TestGPULoads(t *testing.T) {
 	a = f.View().Attempt(a.Token)
 	told := 0
 	loads := func() *gpuLoads {
-		return &gpuLoads{self: nodeA, state: f.State, logger: quiet(), commit: func(_ context.Context, e fsm.Entry) (fsm.Result, error) {
+		return &gpuLoads{self: nodeA, state: f.State, peak: func(fsm.Token) uint64 { return 0 }, logger: quiet(), commit: func(_ context.Context, e fsm.Entry) (fsm.Result, error) {
 			told++
 			f.must(e.Command)
 			return fsm.Result{Code: fsm.OK}, nil

@@ -1,13 +1,11 @@
 package node
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,28 +148,33 @@ func newHealthReport(r gpu.Reading, held func(uuid string) bool) healthReport {
 			gb.State = ""
 		}
 		if !held(g.UUID) {
-			for _, p := range g.Processes[:min(len(g.Processes), maxForeign)] {
-				gb.Foreign = append(gb.Foreign, processReport{PID: p.PID, User: p.User, Name: p.Name, Used: p.MemoryUsed / mib, Experiment: experimentOf(p.PID)})
-			}
+			gb.Foreign = foreignReports(g.Processes)
 		}
 		b.GPUs = append(b.GPUs, gb)
 	}
 	return b
 }
 
-// experimentOf says of which experiment of this machine a process is, by the environment that all of them get; 0 for none.
-func experimentOf(pid int) uint64 {
-	env, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	if err != nil {
-		return 0
-	}
-	for entry := range bytes.SplitSeq(env, []byte{0}) {
-		if id, is := bytes.CutPrefix(entry, []byte("CVLAB_EXPERIMENT=")); is {
-			n, _ := strconv.ParseUint(string(id), 10, 64) // 0 for what is no number
-			return n
+// besideShares adds to the report of a reading the foreign processes on shared GPUs, which unlike other held ones could get more work.
+func (b *healthReport) besideShares(r gpu.Reading, use func(uuid string) gpuUse) {
+	for i, g := range r.GPUs {
+		if foreign := use(g.UUID).foreign; len(foreign) > 0 {
+			b.GPUs[i].Foreign = foreignReports(foreign)
 		}
 	}
-	return 0
+}
+
+func foreignReports(processes []gpu.Process) (reports []processReport) {
+	for _, p := range processes[:min(len(processes), maxForeign)] {
+		reports = append(reports, processReport{PID: p.PID, User: p.User, Name: p.Name, Used: p.MemoryUsed / mib, Experiment: experimentOf(p.PID)})
+	}
+	return reports
+}
+
+// experimentOf says of which experiment of this machine a process is, by the environment that all of them get; 0 for none.
+func experimentOf(pid int) uint64 {
+	n, _ := strconv.ParseUint(variableOf(pid, "CVLAB_EXPERIMENT"), 10, 64) // 0 for what is no number
+	return n
 }
 
 // withDisk adds what the cluster member knows of its disk.

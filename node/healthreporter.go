@@ -21,6 +21,7 @@ type healthReporter struct {
 	monitor measurer
 	disk    disk
 	held    func(uuid string) bool
+	shared  func(uuid string) gpuUse           // as gpuMemory.use; nil where no GPU is shared
 	far     func() map[uint64]metrics.Progress // how far what runs here is
 	begins  func() map[fsm.Token]time.Duration // how what is not started here gets on
 	alerts  func() nodeAlerts
@@ -53,7 +54,11 @@ func (b *healthReporter) Run(ctx context.Context) error {
 	var said nodeAlerts
 	for n := 0; ; n++ {
 		changed, leader, room := b.monitor.Changed(), b.member.LeaderChanged(), b.disk.DiskChanged()
-		word := newHealthReport(b.monitor.Reading(), b.held).withDisk(b.disk)
+		reading := b.monitor.Reading()
+		word := newHealthReport(reading, b.held).withDisk(b.disk)
+		if b.shared != nil {
+			word.besideShares(reading, b.shared)
+		}
 		word.tell(b.far())
 		word.begin(b.begins())
 		word.nodeAlerts = b.alerts()

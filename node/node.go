@@ -73,6 +73,7 @@ type Node struct {
 	machines *machines
 	charts   *charts
 	gpuLoads *gpuLoads
+	memory   *gpuMemory
 	code     *code
 	programs *programs
 	notifier *notify.Notifier
@@ -161,7 +162,7 @@ func (n *Node) openPorts(context.Context) error {
 func (n *Node) openMachine(ctx context.Context) error {
 	var err error
 	n.monitor, err = gpu.Open(ctx, gpu.Options{
-		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs,
+		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs, Pretended: n.pretended,
 		DataDir: n.o.DataDir, Logger: n.o.Logger,
 	})
 	if err != nil {
@@ -244,12 +245,13 @@ func (n *Node) openHandlers(context.Context) error {
 		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
 	})
 	n.attach = &attachments{self: n.member.ID(), runner: n.runner, peers: n.peers, gpus: n.monitor.Reading, logger: logger.With("component", "interactive")}
+	n.memory = &gpuMemory{state: n.member.State(), monitor: n.monitor, owners: n.owners, kill: n.runner.Revoke, logger: logger.With("component", "GPU memory")}
 	n.charts = &charts{
 		self: n.member.ID(), member: n.member, peers: n.peers, runs: filepath.Join(n.o.DataDir, "runs"), cache: filepath.Join(n.o.DataDir, "metrics"),
-		files: n.archive, logger: logger.With("component", "metrics"), away: n.away, commit: n.member.Commit,
+		files: n.archive, logger: logger.With("component", "metrics"), away: n.away, commit: n.member.Commit, memory: n.memory,
 		telemetry: newTelemetry(n.monitor, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
-	n.gpuLoads = &gpuLoads{self: n.member.ID(), state: n.member.State(), reading: n.monitor.Reading, commit: n.member.Commit, logger: logger.With("component", "GPU load")}
+	n.gpuLoads = &gpuLoads{self: n.member.ID(), state: n.member.State(), reading: n.monitor.Reading, peak: n.memory.peak, commit: n.member.Commit, logger: logger.With("component", "GPU load")}
 	n.code = &code{dir: filepath.Join(n.o.DataDir, "uploads"), trees: n.archive, logger: logger.With("component", "code")}
 	n.programs = newPrograms(n.o, n.member, n.peers)
 	own := ownAccess(n.id.ID(), n.token)
@@ -322,7 +324,7 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &credentials{member: n.member, own: ownAccess(n.id.ID(), n.token)}
 	systemd := &notifier{ready: n.ready, alive: n.alive, ends: func() bool { return ctx.Err() != nil }, logger: n.o.Logger}
 	wake := &awake{busy: func() bool { return len(n.runner.Running()) > 0 }, hold: holdAwake, every: 10 * time.Second, logger: n.o.Logger}
-	reports := &healthReporter{member: n.member, monitor: n.monitor, disk: n.member, held: n.holds, far: n.charts.Here, begins: w.Begins, alerts: func() nodeAlerts { return n.alerts(w, aside) }, logger: n.o.Logger}
+	reports := &healthReporter{member: n.member, monitor: n.monitor, disk: n.member, held: n.holds, shared: n.memory.use, far: n.charts.Here, begins: w.Begins, alerts: func() nodeAlerts { return n.alerts(w, aside) }, logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runDisk{member: n.member, archive: n.archive, charts: n.charts, running: n.runner.Running, logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
@@ -347,6 +349,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"metrics", n.charts.Run},
 			{"telemetry", n.charts.telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
+			{"GPU memory", n.memory.Run},
 			{"results", (&reporter{charts: n.charts, logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
 			{"keep times", (&keepTimes{member: n.member, logger: n.o.Logger.With("component", "files")}).Run},
@@ -383,6 +386,9 @@ func (n *Node) runMesh(ctx context.Context) error {
 	}
 	return err
 }
+
+// Member is this node's membership, through which tests read and change the state.
+func (n *Node) Member() *cluster.Member { return n.member }
 
 // Close frees what New has opened, for a node that is not run.
 func (n *Node) Close() error { return n.closers.closeAll() }

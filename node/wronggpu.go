@@ -12,7 +12,7 @@ import (
 type wrongGPU struct {
 	Experiment uint64 `json:"x"`
 	GPU        int    `json:"g"`           // index
-	Holder     uint64 `json:"h,omitempty"` // the experiment that was given the GPU, 0 for none
+	Holder     uint64 `json:"h,omitempty"` // an experiment that was given the GPU, 0 for none
 }
 
 func (a wrongGPU) shown() api.Astray {
@@ -31,8 +31,9 @@ func onWrongGPU(r gpu.Reading, open []*fsm.Attempt, of func(pid int) uint64) []w
 		}
 		for _, p := range g.Processes {
 			id := of(p.PID)
-			runs := slices.ContainsFunc(open, func(a *fsm.Attempt) bool { return a.Experiment == id }) // else it is ending, or was left behind
-			if found := (wrongGPU{Experiment: id, GPU: g.Index, Holder: holder}); runs && id != holder && !slices.Contains(list, found) {
+			// A process without an open attempt is ending, or was left behind.
+			astray := slices.ContainsFunc(open, func(a *fsm.Attempt) bool { return a.Experiment == id && !slices.Contains(a.GPUs, g.UUID) })
+			if found := (wrongGPU{Experiment: id, GPU: g.Index, Holder: holder}); astray && !slices.Contains(list, found) {
 				list = append(list, found)
 			}
 		}
