@@ -251,6 +251,21 @@ func (m *Node) Run(script string) uint64 {
 	return added.Experiments[0].ID
 }
 
+// View is this node's replica of the state.
+func (m *Node) View() fsm.View { return m.node.Member().State().View() }
+
+// Propose has a command applied in a person's name, past the API and its checks.
+func (m *Node) Propose(by string, c fsm.Command) fsm.Result {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	defer cancel()
+	r, err := m.node.Member().Propose(ctx, fsm.Entry{By: by, At: time.Now().UTC(), Command: c})
+	if err != nil || r.Refused() {
+		m.t.Fatalf("propose %s on %s: %s, %v", c.Kind(), m.o.Name, r.Message, err)
+	}
+	return r
+}
+
 // WaitStatus waits until this node knows an experiment in a status, and gives it.
 func (m *Node) WaitStatus(id uint64, want fsm.Status) api.Detail {
 	m.t.Helper()
