@@ -10,15 +10,17 @@
 //
 // The rules, in the order in which they are asked:
 //
-//  1. The order of the queue, which is fsm.View.Turns.
+//  1. The order of the queue, which is fsm.View.Queue.
 //  2. An experiment is ready when all its parents have ended as it wants them to, its NotBefore has passed, and fewer than max_parallel
 //     of its batch run. One whose parent failed or was cancelled is cancelled.
 //  3. A machine takes work when it was heard within 3 s, is not draining, and runs experiments at all.
-//  4. A card is given out when its state is "ok" and no open attempt holds it. Idle cards go first, then cards in use by
+//  4. A card is given out when its state is "ok" and no open attempt holds it, or with packing its share fits. Idle cards go first, then cards in use by
 //     nobody known, then cards with a foreign process that leave at least half their memory free; within each, the card
-//     with most free memory, then the machine's name, then the card's index.
+//     with most free memory, then the machine whose work ends with it, then the machine's name, then the card's index.
 //  5. Several GPUs come from one machine: the one that has fewest usable cards left over. A gang gets such a slot from each
 //     of as many machines as it asks for, or nothing.
 //  6. An experiment that finds no slot does not hold up others with other needs, except that the first one that wants
-//     several GPUs or several machines and cannot start keeps the cards of the machines nearest to serving it.
+//     several GPUs or several machines and cannot start keeps the cards that are free soonest.
+//  7. Kept and reserved cards take work that ends in time, by its limit or its forecast, or that may be preempted.
+//  8. Urgent experiments and reservations that are due preempt what may be stopped.
 package sched
