@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/gpu"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/present"
 )
 
 // machines answers how the nodes feel and why experiments wait. Health reports go to the leader, so the leader answers from what
@@ -25,6 +26,8 @@ type machines struct {
 	peers  *peers
 	keeper attemptStatus // of this machine's own attempts
 	logger *slog.Logger
+	kept   planCache[map[string]sched.Kept]
+	spans  planCache[map[string][]api.Span]
 }
 
 // healthSource is the cluster member as machines needs it.
@@ -117,32 +120,19 @@ func (m *machines) Why(ctx context.Context, id uint64) (api.Explanation, error) 
 	}
 	x = m.localWhy(id)
 	if _, known := m.member.Leader(); !known && x.Status == fsm.Pending {
-		x.Sentence, x.Start = x.Codes.Say("sentence", noLeader()), ""
-		delete(x.Codes, "start")
+		x = api.Explanation{ID: id, Status: x.Status, Nodes: x.Nodes, GPUs: x.GPUs, Blocking: x.Blocking} // no time or hint holds without a leader
+		x.Sentence = x.Codes.Say("sentence", noLeader())
 	}
 	return x, nil
 }
 
 func (m *machines) localWhy(id uint64) api.Explanation {
 	in := m.input()
-	w := sched.Why(in, id)
-	x := api.Explanation{ID: id, Blocking: w.Blocking, Estimate: estimate(w, heardProgress(m.member))}
-	x.Sentence, x.Start = x.Codes.Say("sentence", w.Sentence), x.Codes.Say("start", w.Start)
-	for _, c := range w.Cards {
-		r := api.GPUReason{Node: c.Node, Name: c.Name, GPU: c.GPU, Index: c.Index, Model: c.Model, Code: c.Code}
-		r.Sentence = r.Codes.Say("sentence", c.Sentence)
-		if c.Experiment != 0 {
-			r.Experiment = &c.Experiment
+	x, w := present.Explanation(in, id)
+	if x.Estimate == nil { // health reports tell of progress before the state does
+		if x.Estimate = estimate(w, heardProgress(m.member)); x.Estimate != nil {
+			x.Estimate.At = in.Now.Add(time.Duration(x.Estimate.Seconds * float64(time.Second)))
 		}
-		x.GPUs = append(x.GPUs, r)
-	}
-	if e := in.View.Experiment(id); e != nil {
-		x.Status = e.Status
-	}
-	for _, n := range w.Nodes {
-		r := api.NodeReason{Node: n.Node, Name: n.Name}
-		r.Sentence = r.Codes.Say("sentence", n.Sentence)
-		x.Nodes = append(x.Nodes, r)
 	}
 	return x
 }
@@ -178,6 +168,7 @@ func (m *machines) localDevices() []api.Device {
 		}
 		devices = append(devices, d)
 	}
+	present.MarkKept(devices, m.keptGPUs(v))
 	tellFaults(v, m.member.Now(), devices)
 	return devices
 }

@@ -145,6 +145,7 @@ func (s *peerServer) Run(ctx context.Context, l net.Listener) error {
 	mux.HandleFunc("GET /orders", s.orders)
 	mux.HandleFunc("GET /reasons", s.reasons)
 	mux.HandleFunc("GET /why", s.why)
+	mux.HandleFunc("GET /timeline", s.timeline)
 	mux.HandleFunc("GET /devices", s.devices)
 	mux.HandleFunc("GET /kit", s.sendKit)
 	mux.HandleFunc("GET /metrics", s.metrics)

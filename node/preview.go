@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/present"
 )
 
 // previewRequest asks the leader what would become of a submission.
@@ -40,13 +41,7 @@ func (m *machines) Fits(ctx context.Context, user string, spec *fsm.Spec, count 
 }
 
 func (m *machines) localPreview(user string, spec *fsm.Spec, count int) api.Fits {
-	got := sched.Preview(m.input(), user, spec, count)
-	f := api.Fits{Now: got.Now, On: []api.FitOn{}}
-	f.Waiting = f.Codes.Say("waiting", got.Waiting)
-	for _, on := range got.On {
-		f.On = append(f.On, api.FitOn(on))
-	}
-	return f
+	return present.Fits(m.input(), user, spec, count)
 }
 
 func (s *peerServer) preview(w http.ResponseWriter, r *http.Request) {

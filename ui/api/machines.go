@@ -84,7 +84,7 @@ type GPU struct {
 	UUID  string `json:"uuid"`
 	Index int    `json:"index"`
 	Name  string `json:"name"`
-	// State is one word of the backend's: idle, busy, foreign, suspect, lost and so on.
+	// State is one word of the backend's: idle, kept, busy, foreign, suspect, lost and so on.
 	State       string `json:"state"`
 	MemoryUsed  uint64 `json:"memory_used"`  // bytes
 	MemoryTotal uint64 `json:"memory_total"` // bytes
@@ -94,8 +94,19 @@ type GPU struct {
 	Temperature  float64      `json:"temperature"` // degrees Celsius
 	Power        float64      `json:"power"`       // watts
 	Processes    []GPUProcess `json:"processes"`
-	// Experiment is the number of the experiment that holds the card, null when it is free.
+	// Experiment is the number of the experiment that holds the card, the oldest of several; null when none does.
 	Experiment *uint64 `json:"experiment"`
+	// Holders are all that hold it: more than one when it is shared.
+	Holders []Holder `json:"holders"`
+	// Kept says for whom it is withheld, also while it is still held; null for nobody. Such a card is not free.
+	Kept *Kept `json:"kept"`
+}
+
+// Holder is an experiment that holds a GPU.
+type Holder struct {
+	Experiment uint64 `json:"experiment"`
+	User       string `json:"user"`
+	Share      uint64 `json:"share"` // bytes of its memory; 0 for the whole GPU
 }
 
 // GPUProcess is a process that uses a card.

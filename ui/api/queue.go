@@ -107,8 +107,10 @@ type Changed struct {
 	Message string `json:"message"`
 	// Unchanged are the others, one by one.
 	Unchanged []Unchanged `json:"unchanged"`
-	Index     uint64      `json:"-"`
-	Codes     Codes       `json:"codes,omitzero"`
+	// Warnings tell of consequences, such as that a run may be preempted now.
+	Warnings []Problem `json:"warnings,omitempty"`
+	Index    uint64    `json:"-"`
+	Codes    Codes     `json:"codes,omitzero"`
 }
 
 // Unchanged is an experiment that an action has left as it was.
@@ -133,7 +135,18 @@ type Explanation struct {
 	Start string `json:"start"`
 	// Estimate is about when it starts; null when there is nothing to go by.
 	Estimate *Estimate `json:"estimate"`
-	Codes    Codes     `json:"codes,omitzero"`
+	// Summary is the cause in a few words, such as "all 16 GPUs busy"; empty when Sentence is short already.
+	Summary string `json:"summary"`
+	// Line is its place, from 1, among those that wait for the same; 0 when it waits for something else than slots or a limit.
+	Line int `json:"line"`
+	// StartsBy is a promised latest start, null for none.
+	StartsBy *time.Time `json:"starts_by"`
+	// Hints are changes of the submission with which it would start now.
+	Hints []string `json:"hints"`
+	// Waited says why one that has started waited as long as it did. Left is about when it ends; null when nobody can tell.
+	Waited []string  `json:"waited"`
+	Left   *Estimate `json:"left"`
+	Codes  Codes     `json:"codes,omitzero"`
 }
 
 // PortAnswer says whether a running experiment listens on a port.
@@ -146,7 +159,11 @@ type PortAnswer struct {
 type Estimate struct {
 	Seconds float64 `json:"seconds"` // from now
 	Basis   string  `json:"basis"`
-	Codes   Codes   `json:"codes,omitzero"`
+	// At is the expected time. Earliest and Latest are its spread, each null when it is not known.
+	At       time.Time  `json:"at"`
+	Earliest *time.Time `json:"earliest"`
+	Latest   *time.Time `json:"latest"`
+	Codes    Codes      `json:"codes,omitzero"`
 }
 
 // GPUReason is why one card does not take an experiment. Code is one word for it: free, held, kept, foreign, memory, state,
@@ -160,6 +177,7 @@ type GPUReason struct {
 	Code  string `json:"code"`
 	// Experiment is the one that holds the card, or for which it is kept; null else.
 	Experiment *uint64 `json:"experiment"`
+	Kept       *Kept   `json:"kept"` // with the code kept
 	Sentence   string  `json:"sentence"`
 	Codes      Codes   `json:"codes,omitzero"`
 }

@@ -153,6 +153,10 @@ type Attempt struct {
 	EndedAt    *time.Time       `json:"ended_at"`
 	ExitCode   *int             `json:"exit_code"`
 	Class      fsm.Class        `json:"class"`
+	// Share is the bytes that it may use of a shared GPU; 0 when it has whole GPUs.
+	Share uint64 `json:"share"`
+	// Backfill says why it was let onto GPUs that were kept for others: limit, forecast or stoppable; "" if it was not.
+	Backfill string `json:"backfill"`
 	// Resumed is the checkpoint it went on from, null if it began anew.
 	Resumed *CheckpointRef `json:"resumed"`
 	// Anew says why it began from the start although earlier attempts had run; "" if that is not known, or if it did not.
@@ -283,7 +287,9 @@ type Fits struct {
 	On  []FitOn `json:"on"`
 	// Waiting is what the rest waits for, in one sentence; empty when all would start.
 	Waiting string `json:"waiting"`
-	Codes   Codes  `json:"codes,omitzero"`
+	// Backfilled says that some would start on GPUs that are kept for others.
+	Backfilled bool  `json:"backfilled"`
+	Codes      Codes `json:"codes,omitzero"`
 }
 
 // FitOn is a node that would take some of a submission at once.

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/present"
 )
 
 type machinesOf struct{ l *lab }
@@ -32,13 +33,19 @@ func (m machinesOf) input() sched.Input {
 }
 
 func (m machinesOf) Devices(context.Context) ([]api.Device, time.Duration) {
+	kept := sched.KeptGPUs(m.input())
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
 	var all []api.Device
 	for _, d := range m.l.devices {
 		all = append(all, d)
 	}
+	present.MarkKept(all, kept)
 	return all, 0
+}
+
+func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
+	return present.Spans(m.input())
 }
 
 func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.Message {
@@ -46,34 +53,13 @@ func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.
 }
 
 func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
-	w := sched.Why(m.input(), id)
-	x := api.Explanation{ID: id, Status: fsm.Pending, Blocking: w.Blocking}
-	x.Sentence, x.Start = x.Codes.Say("sentence", w.Sentence), x.Codes.Say("start", w.Start)
-	for _, c := range w.Cards {
-		r := api.GPUReason{Node: c.Node, Name: c.Name, GPU: c.GPU, Index: c.Index, Model: c.Model, Code: c.Code}
-		r.Sentence = r.Codes.Say("sentence", c.Sentence)
-		if c.Experiment != 0 {
-			r.Experiment = &c.Experiment
-		}
-		x.GPUs = append(x.GPUs, r)
-	}
-	for _, n := range w.Nodes {
-		r := api.NodeReason{Node: n.Node, Name: n.Name}
-		r.Sentence = r.Codes.Say("sentence", n.Sentence)
-		x.Nodes = append(x.Nodes, r)
-	}
+	x, _ := present.Explanation(m.input(), id)
 	return x, nil
 }
 
 // Fits answers by the planner, as a leader does.
 func (m machinesOf) Fits(_ context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error) {
-	got := sched.Preview(m.input(), user, spec, count)
-	f := api.Fits{Now: got.Now, On: []api.FitOn{}}
-	f.Waiting = f.Codes.Say("waiting", got.Waiting)
-	for _, on := range got.On {
-		f.On = append(f.On, api.FitOn(on))
-	}
-	return f, nil
+	return present.Fits(m.input(), user, spec, count), nil
 }
 
 func (m machinesOf) KillOrphan(context.Context, string, fsm.Token, string) error {

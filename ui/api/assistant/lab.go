@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -45,8 +46,15 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 		for _, g := range d.GPUs {
 			holder := "free"
 			switch {
+			case len(g.Holders) > 1:
+				holder = "shared by experiments"
+				for _, h := range g.Holders {
+					holder += fmt.Sprintf(" %d", h.Experiment)
+				}
 			case g.Experiment != nil:
 				holder = fmt.Sprintf("experiment %d", *g.Experiment)
+			case g.State == "kept" && g.Kept != nil:
+				holder = clean(g.Kept.Text(time.Now().UTC())) + ", times in UTC"
 			case g.State != "idle":
 				holder = g.State
 			}
@@ -180,7 +188,20 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 		return "", err
 	}
 	var l list
-	l.line("%s", clean(w.Sentence))
+	now := time.Now().UTC()
+	l.line("%s", clean(w.Headline(now)))
+	if w.Summary != "" {
+		l.line("%s", clean(w.Sentence))
+	}
+	if w.StartsBy != nil {
+		l.line("it is promised to start by %s", api.ClockText(*w.StartsBy, now))
+	}
+	if w.Left != nil {
+		l.line("it ends %s, judged by: %s", w.Left.Text(now), clean(w.Left.Basis))
+	}
+	for _, text := range slices.Concat(w.Waited, w.Hints) {
+		l.line("%s", clean(text))
+	}
 	l.unless(w.Start, "what would start it: %s")
 	if w.Estimate != nil {
 		l.line("about %.0f minutes from now, judged by: %s", w.Estimate.Seconds/60, clean(w.Estimate.Basis))
@@ -190,6 +211,14 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	}
 	for _, n := range w.Nodes {
 		l.line("%s: %s", clean(n.Name), clean(n.Sentence))
+	}
+	for _, g := range w.GPUs {
+		if g.Kept != nil {
+			l.line("%s GPU %d: %s", clean(g.Name), g.Index, clean(g.Kept.Text(now)))
+		}
+	}
+	if !w.Status.Ended() {
+		l.line("Times are in UTC; now is %s.", when(now))
 	}
 	return l.String(), nil
 }

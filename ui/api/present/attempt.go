@@ -121,7 +121,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	x := api.Attempt{
 		Number: a.Number, Token: a.Token, State: a.State, Node: s.NodeName(a.Node), NodeID: a.Node, GPUs: gpusOf(a),
 		AssignedAt: a.AssignedAt, StartedAt: api.TimeOrNull(a.StartedAt), EndedAt: api.TimeOrNull(a.EndedAt), ExitCode: a.ExitCode, Class: a.Class,
-		Resumed: s.resumed(a.Resumed), KitCode: a.KitCode, Parts: s.parts(a),
+		Resumed: s.resumed(a.Resumed), KitCode: a.KitCode, Parts: s.parts(a), Share: a.Share, Backfill: string(a.Backfill),
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Anew = x.Codes.Say("anew", a.Anew)

@@ -91,6 +91,9 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, b api.BulkReques
 	}
 	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: unchanged(s.View(r), ids, res.Experiments)}
 	changed.Message = changed.Codes.Say("message", res.Message)
+	if edit, is := c.(*fsm.Annotate); is && edit.Priority != nil && *edit.Priority == fsm.Low {
+		changed.Warnings = present.WarnLowered(s.View(r), res.Experiments)
+	}
 	if c.Kind() != "move" {
 		return handler.Answer(w, http.StatusOK, changed)
 	}

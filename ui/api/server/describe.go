@@ -152,10 +152,8 @@ func (d describer) responses(row route) object {
 	case row.method == http.MethodGet:
 		content["text/plain"] = object{"schema": object{"type": "string"}}
 	}
-	if _, makes := row.out.(api.Added); makes {
-		status = "201"
-	}
-	if _, makes := row.out.(api.NewToken); makes {
+	switch row.out.(type) {
+	case api.Added, api.NewToken, api.Reserved:
 		status = "201"
 	}
 	good := object{"description": "done"}

@@ -111,7 +111,7 @@ func TestEventsTellTheOrderOfTheQueue(t *testing.T) {
 		l.submit("ana", fsm.Spec{Project: "cats", Priority: p})
 	}
 	within(t, "two lines", func() bool { return slices.Equal(order(), []string{"1-2,4", "3"}) })
-	l.apply(&fsm.Move{Experiments: []uint64{4}, To: fsm.Top})
+	l.apply(l.state.View().Move([]uint64{4}, fsm.Top, 0))
 	within(t, "the move", func() bool { return slices.Equal(order(), []string{"4,1-2", "3"}) })
 	l.start(1)
 	within(t, "the start", func() bool { return slices.Equal(order(), []string{"4,2", "3"}) })

@@ -12,7 +12,9 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/present"
 )
 
 type machinesOf struct{ l *lab }
@@ -36,6 +38,10 @@ func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
 		return api.Explanation{}, errors.New("dial leader: refused")
 	}
 	return api.Explanation{Sentence: "waits for a GPU", Nodes: []api.NodeReason{{Node: nodeA, Name: "gpu1", Sentence: "has 0 of 1 GPUs free"}}, Start: "1 more free GPU"}, nil
+}
+
+func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
+	return present.Spans(sched.Input{View: m.l.state.View(), Now: m.l.Now()})
 }
 
 // Fits says that one of them starts on gpu1.

@@ -73,7 +73,15 @@ func (s *Server) why(w http.ResponseWriter, r *http.Request) error {
 		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
 	default:
 		x.Sentence = x.Codes.Say("sentence", s.condition(r.Context(), presenter, e))
+		if got, err := s.o.Machines.Why(r.Context(), e.ID); err == nil { // how it runs or ended is worth telling without this
+			x.Left, x.Waited = got.Left, got.Waited
+			for i := range got.Waited {
+				field := fmt.Sprintf("waited.%d", i)
+				x.Codes.Set(field, got.Codes[field])
+			}
+		}
 	}
+	x.Hints, x.Waited = api.NonNil(x.Hints), api.NonNil(x.Waited)
 	return handler.Answer(w, http.StatusOK, x)
 }
 

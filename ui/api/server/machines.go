@@ -87,7 +87,10 @@ func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
 		}
 	}
 	for i := range gpus {
-		gpus[i].Experiment = nil
+		gpus[i].Experiment, gpus[i].Holders = nil, []api.Holder{}
+		for _, a := range view.Holders(gpus[i].UUID) {
+			gpus[i].Holders = append(gpus[i].Holders, api.Holder{Experiment: a.Experiment, User: view.Experiment(a.Experiment).User, Share: a.Share})
+		}
 		gpus[i].Processes = api.NonNil(gpus[i].Processes)
 		if a := view.Holder(gpus[i].UUID); a != nil {
 			gpus[i].Experiment = &a.Experiment

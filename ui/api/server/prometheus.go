@@ -114,6 +114,7 @@ func (x *exposition) cards(devices []api.Device) {
 		always     bool
 	}{
 		{"cvlab_gpu_held", "Whether an experiment has a GPU", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, true},
+		{"cvlab_gpu_kept", "Whether a GPU that no experiment has is kept for a waiting one or a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, true},
 		{"cvlab_gpu_utilization_ratio", "Use of a GPU, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, false},
 		{"cvlab_gpu_memory_used_bytes", "Memory of a GPU in use", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, false},
 		{"cvlab_gpu_memory_bytes", "Memory of a GPU", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, true},

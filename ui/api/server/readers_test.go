@@ -151,6 +151,8 @@ func privateBodies(t *testing.T, row route) (bodies []string) {
 		return []string{`{"add_tags": ["x"]}`}
 	case api.MoveRequest:
 		return []string{`{"before": 3}`}
+	case api.ReserveRequest:
+		return []string{`{"nodes": ["gpu1"], "to": "2001-01-01T00:00:00Z"}`}
 	case api.ReadersPatch:
 		return []string{`{"project": "skunkworks", "add": ["bob"]}`}
 	case api.SecretRequest:

@@ -125,8 +125,10 @@ type Machines interface {
 	Devices(ctx context.Context) ([]api.Device, time.Duration)
 	// Reasons gives for each of these waiting experiments why it waits; unknown ones are left out.
 	Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
-	// Why explains one waiting experiment at length.
+	// Why explains at length why an experiment waits, or has waited.
 	Why(ctx context.Context, id uint64) (api.Explanation, error)
+	// Timeline gives, by UUID, what runs on each GPU and what is expected next. Callers share it, and must not change it.
+	Timeline(ctx context.Context) map[string][]api.Span
 	// Fits says what would become of so many experiments of a spec if they were submitted now.
 	Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
 	// KillOrphan ends an orphaned attempt of a node in somebody's name. One that is not there gives an error that wraps

@@ -56,6 +56,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 	}
 	w.Header().Set(api.HeaderKey, key)
 	lowered := lowerUrgent(s.View(r), r, &c.Spec)
+	out.Warnings = append(out.Warnings, s.warnPreemption(r, c)...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Key: key, Command: c})
 	if err != nil {
@@ -134,6 +135,7 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 		redactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
 		out.Fits = &fits
 	}
+	out.Warnings = append(out.Warnings, present.WarnPreemption(s.View(r), s.Cluster.Now(), handler.CallerOf(r).User, &made.Spec, out.Fits != nil && out.Fits.Backfilled)...)
 	return handler.Answer(w, http.StatusOK, out)
 }
 

@@ -1,0 +1,114 @@
+package present
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Explanation asks the planner why an experiment waits or has waited. Its own answer comes along for callers that know more.
+func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation) {
+	w := sched.Why(in, id)
+	x := api.Explanation{ID: id, Status: w.Status, Blocking: w.Blocking, Line: w.Line, StartsBy: api.TimeOrNull(w.StartsBy)}
+	x.Sentence, x.Start, x.Summary = x.Codes.Say("sentence", w.Sentence), x.Codes.Say("start", w.Start), x.Codes.Say("summary", w.Summary)
+	x.Hints, x.Waited = x.Codes.SayAll("hints", w.Hints), x.Codes.SayAll("waited", w.Waited)
+	if w.Estimate != nil {
+		x.Estimate = estimate(*w.Estimate, in.Now, message.New("api.basis_plan"))
+	}
+	if f := w.Left; f != nil {
+		x.Left = estimate(sched.Estimate{Earliest: in.Now.Add(f.Low), Expected: in.Now.Add(f.Expected), Latest: in.Now.Add(f.High)}, in.Now, basis(f.Basis))
+	}
+	for _, c := range w.Cards {
+		r := api.GPUReason{Node: c.Node, Name: c.Name, GPU: c.GPU, Index: c.Index, Model: c.Model, Code: c.Code}
+		r.Sentence = r.Codes.Say("sentence", c.Sentence)
+		if c.Experiment != 0 {
+			r.Experiment = &c.Experiment
+		}
+		if c.Kept != nil {
+			r.Kept = kept(*c.Kept)
+		}
+		x.GPUs = append(x.GPUs, r)
+	}
+	for _, n := range w.Nodes {
+		r := api.NodeReason{Node: n.Node, Name: n.Name}
+		r.Sentence = r.Codes.Say("sentence", n.Sentence)
+		x.Nodes = append(x.Nodes, r)
+	}
+	return x, w
+}
+
+func estimate(e sched.Estimate, now time.Time, basis message.Message) *api.Estimate {
+	x := &api.Estimate{Seconds: max(0, e.Expected.Sub(now).Seconds()), At: e.Expected, Earliest: api.TimeOrNull(e.Earliest), Latest: api.TimeOrNull(e.Latest)}
+	x.Basis = x.Codes.Say("basis", basis)
+	return x
+}
+
+func basis(b fsm.Basis) message.Message {
+	switch b {
+	case fsm.BasisSweep:
+		return message.New("api.basis_sweep")
+	case fsm.BasisProgram:
+		return message.New("api.basis_program")
+	case fsm.BasisPerson:
+		return message.New("api.basis_person")
+	case fsm.BasisProject:
+		return message.New("api.basis_project")
+	case fsm.BasisLimit:
+		return message.New("api.basis_limit")
+	}
+	return message.New("plan.basis_pace")
+}
+
+func kept(k sched.Kept) *api.Kept {
+	return &api.Kept{Experiment: k.Experiment, Reservation: k.Reservation, User: k.User, From: api.TimeOrNull(k.From), Until: api.TimeOrNull(k.Until)}
+}
+
+// AnyPending says whether an experiment waits, for which GPUs could be kept.
+func AnyPending(v fsm.View) bool {
+	for range v.ByStatus(fsm.Pending) {
+		return true
+	}
+	return false
+}
+
+// MarkKept says of the machines' GPUs for whom they are kept. An idle one gets the state kept, so that scripts do not count it as free.
+func MarkKept(devices []api.Device, byUUID map[string]sched.Kept) {
+	for i := range devices {
+		gpus := slices.Clone(devices[i].GPUs)
+		for j, g := range gpus {
+			if k, is := byUUID[g.UUID]; is {
+				gpus[j].Kept = kept(k)
+				if g.State == "idle" {
+					gpus[j].State = "kept"
+				}
+			}
+		}
+		devices[i].GPUs = gpus
+	}
+}
+
+// Fits asks the planner what would become of a submission.
+func Fits(in sched.Input, user string, s *fsm.Spec, count int) api.Fits {
+	got := sched.Preview(in, user, s, count)
+	f := api.Fits{Now: got.Now, On: []api.FitOn{}, Backfilled: got.Backfilled}
+	f.Waiting = f.Codes.Say("waiting", got.Waiting)
+	for _, on := range got.On {
+		f.On = append(f.On, api.FitOn(on))
+	}
+	return f
+}
+
+// Spans asks the planner for the time line of each GPU, by UUID. Names are left out, since they depend on who reads them.
+func Spans(in sched.Input) map[string][]api.Span {
+	lines := map[string][]api.Span{}
+	for uuid, spans := range sched.Timeline(in) {
+		for _, s := range spans {
+			lines[uuid] = append(lines[uuid], api.Span{Experiment: s.Experiment, User: s.User, Running: s.Running, From: s.From, To: api.TimeOrNull(s.To), Basis: string(s.Basis)})
+		}
+	}
+	return lines
+}

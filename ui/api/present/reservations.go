@@ -1,0 +1,53 @@
+package present
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// OpenReservations gives those that have not ended, the earliest first.
+func OpenReservations(v fsm.View, now time.Time) []*fsm.Reservation {
+	open := slices.DeleteFunc(slices.Collect(v.Reservations()), func(r *fsm.Reservation) bool { return !r.To.After(now) })
+	slices.SortStableFunc(open, func(a, b *fsm.Reservation) int { return a.From.Compare(b.From) })
+	return open
+}
+
+// Reservation shows one with the runs that are in its way. It needs the whole state, and tells nothing of a run but its number.
+func Reservation(v fsm.View, r *fsm.Reservation, now time.Time) api.Reservation {
+	x := api.Reservation{
+		ID: r.ID, Nodes: nodeNames(v, r.Nodes), From: r.From, To: r.To, For: r.For, By: r.By, Note: r.Note, Active: !r.From.After(now),
+	}
+	for _, node := range r.Nodes {
+		for a := range v.Open(node) {
+			e := v.Experiment(a.Experiment)
+			limit := time.Duration(v.Spec(e).TimeLimit)
+			switch {
+			case r.IsFor(e.User), limit > 0 && !cmp.Or(a.StartedAt, now).Add(limit).After(r.From):
+			case v.Evicts(r, a):
+				x.Preempts = append(x.Preempts, e.ID)
+			default:
+				x.Overlaps = append(x.Overlaps, e.ID)
+			}
+		}
+	}
+	for _, ids := range []*[]uint64{&x.Preempts, &x.Overlaps} {
+		slices.Sort(*ids)
+		*ids = api.NonNil(slices.Compact(*ids)) // a gang is on several machines
+	}
+	return x
+}
+
+func nodeNames(v fsm.View, ids []string) []string {
+	names := slices.Clone(ids)
+	for i, id := range ids {
+		if n := v.Node(id); n != nil {
+			names[i] = n.Name
+		}
+	}
+	slices.Sort(names)
+	return names
+}
