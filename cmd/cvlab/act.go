@@ -100,6 +100,7 @@ func (p *program) bulk(cmd *cobra.Command, r api.BulkRequest, numbers []string, 
 		missing = slices.ContainsFunc(changed.Unchanged, func(x api.Unchanged) bool { return x.Status == nil })
 		return changed, err
 	}, func(changed api.Changed) error {
+		p.warn(changed.Warnings)
 		if changed.Message != "" {
 			fmt.Fprintf(p.stderr, "%s\n", plain(changed.Message))
 		}

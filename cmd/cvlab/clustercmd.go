@@ -46,15 +46,11 @@ func (p *program) printDevices(list []api.Device) error {
 			if i > 0 {
 				row = []string{"", "", "", "", "", ""}
 			}
-			runs := ""
-			if g.Experiment != nil {
-				runs = word(*g.Experiment)
-			}
 			memory := size(g.MemoryUsed) + " of " + size(g.MemoryTotal)
 			if g.SharedMemory {
 				memory += ", shared"
 			}
-			t.row(append(row, fmt.Sprint(g.Index), g.Name, g.State, fmt.Sprintf("%.0f%%", g.Utilization), memory, runs)...)
+			t.row(append(row, fmt.Sprint(g.Index), g.Name, g.State, fmt.Sprintf("%.0f%%", g.Utilization), memory, holders(g))...)
 		}
 	}
 	if err := t.flush(); err != nil {
@@ -63,6 +59,23 @@ func (p *program) printDevices(list []api.Device) error {
 	p.printAlerts(list)
 	p.next("what runs there: cvlab queue")
 	return nil
+}
+
+// holders names the experiments that hold a GPU, and for whom it is kept.
+func holders(g api.GPU) string {
+	var names []string
+	for _, h := range g.Holders {
+		if h.Share > 0 {
+			names = append(names, fmt.Sprintf("%d (%s)", h.Experiment, size(h.Share)))
+		}
+	}
+	if len(names) == 0 && g.Experiment != nil {
+		names = append(names, word(*g.Experiment))
+	}
+	if g.Kept != nil {
+		names = append(names, g.Kept.Text(time.Now()))
+	}
+	return strings.Join(names, ", ")
 }
 
 // kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ from it.

@@ -82,7 +82,7 @@ func (p *program) root() *cobra.Command {
 	add("queue", p.shellCommand(), p.forwardCommand())
 	add("queue", p.actionCommands()...)
 	add("queue", p.deleteCommand())
-	add("cluster", p.devicesCommand(), p.topCommand(), p.clusterCommand(), p.upgradeCommand(), p.doctorCommand(), p.drainCommand(), p.resumeCommand(), p.removeCommand(), p.killOrphanCommand(), p.tokenCommand(), p.userCommand(), p.limitCommand(), p.secretCommand(), p.notifyCommand(), p.mcpCommand(), p.loginCommand(), p.certificateCommand(), p.openCommand(), p.backupCommand())
+	add("cluster", p.devicesCommand(), p.topCommand(), p.timelineCommand(), p.reserveCommand(), p.unreserveCommand(), p.clusterCommand(), p.upgradeCommand(), p.doctorCommand(), p.drainCommand(), p.resumeCommand(), p.removeCommand(), p.killOrphanCommand(), p.tokenCommand(), p.userCommand(), p.limitCommand(), p.shareCommand(), p.schedulingCommand(), p.secretCommand(), p.notifyCommand(), p.mcpCommand(), p.loginCommand(), p.certificateCommand(), p.openCommand(), p.backupCommand())
 	root.AddCommand(p.versionCommand(), p.openapiCommand())
 	for _, c := range root.Commands() {
 		c.SuggestFor = elsewhere()[c.Name()]

@@ -64,7 +64,7 @@ func (p *program) printDetail(_ uint64, d api.Detail) error {
 		fmt.Fprintln(p.stdout)
 		t := newTable(p.stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "TOOK", "RESULT")
 		for _, a := range d.Attempts {
-			t.row(fmt.Sprint(a.Number), first(among(a.Parts), a.Node), gpus(a.GPUs), clock(a.StartedAt), took(a, time.Now()), origin(a)+a.Sentence)
+			t.row(fmt.Sprint(a.Number), first(among(a.Parts), a.Node), gpus(a.GPUs), clock(a.StartedAt), took(a, time.Now()), origin(a)+a.Sentence+placement(a))
 			for _, x := range a.Parts {
 				t.row("  rank "+fmt.Sprint(x.Rank), x.Node, gpus(x.GPUs), clock(x.StartedAt),
 					took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, time.Now()), x.Sentence)
@@ -139,31 +139,13 @@ func took(a api.Attempt, now time.Time) string {
 	return span(a.EndedAt.Sub(*a.StartedAt))
 }
 
-func (p *program) whyCommand() *cobra.Command {
-	return about(p, "why", "Explain why an experiment waits, or why it failed", func(ctx context.Context, c *client.Client, id uint64) (api.Explanation, error) { return c.Why(ctx, id) }, p.printWhy)
-}
-
-func (p *program) printWhy(id uint64, x api.Explanation) error {
-	fmt.Fprintln(p.stdout, plain(x.Sentence))
-	for _, n := range x.Nodes {
-		fmt.Fprintf(p.stdout, "  %-12s %s\n", plain(n.Name), plain(n.Sentence))
-		for _, g := range x.GPUs {
-			if g.Node == n.Node && g.Code != "node" {
-				fmt.Fprintf(p.stdout, "    GPU %-6d %s\n", g.Index, plain(g.Sentence))
-			}
-		}
+// placement says whether an attempt shares its GPU, and whether it was backfilled.
+func placement(a api.Attempt) (text string) {
+	if a.Share > 0 {
+		text = "; with " + size(a.Share) + " of a shared GPU"
 	}
-	if x.Start != "" {
-		fmt.Fprintf(p.stdout, "would start it: %s\n", plain(x.Start))
+	if a.Backfill != "" {
+		text += "; backfilled (" + a.Backfill + ")"
 	}
-	switch {
-	case x.Estimate != nil:
-		fmt.Fprintf(p.stdout, "in about %s: %s\n", span(time.Duration(x.Estimate.Seconds*float64(time.Second))), plain(x.Estimate.Basis))
-	case x.Status == fsm.Pending:
-		fmt.Fprintln(p.stdout, "no estimate of when")
-	}
-	if x.Status == fsm.Failed {
-		p.next("its output: cvlab logs %d", id)
-	}
-	return nil
+	return text
 }

@@ -229,10 +229,7 @@ func (b *board) cards() []string {
 			t.row(node, "-", "CPU", bar(d.CPU.Utilization), fmt.Sprintf("%.0f%%", d.CPU.Utilization), size(d.Memory.Used)+" of "+size(d.Memory.Total), "", joined(d.Running))
 		}
 		for _, g := range d.GPUs {
-			runs := g.State
-			if g.Experiment != nil {
-				runs = word(*g.Experiment)
-			}
+			runs := first(holders(g), g.State)
 			t.row(node, fmt.Sprint(g.Index), g.Name, bar(g.Utilization), fmt.Sprintf("%.0f%%", g.Utilization), size(g.MemoryUsed)+" of "+size(g.MemoryTotal),
 				fmt.Sprintf("%.0f°C", g.Temperature), runs)
 		}

@@ -37,6 +37,7 @@ import subprocess
 import sys
 import time
 import uuid
+import warnings
 from pathlib import Path
 from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union, overload
 from urllib.parse import quote, urlencode, urlsplit
@@ -292,7 +293,8 @@ class Lab:
     def submit(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]] = None, *, code: Optional[str] = None, **options: Any) -> Run:
         """Submits one run: a command, as text or as a list of words, or a config, as text or as the name of its file. values are keys of the config, or
         stand for {key} in the command. code is a directory whose files the run needs; the cvlab program sends them. All options of a config can
-        follow, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2, priority="high", env={"A": "1"}, after=[17]."""
+        follow, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2, priority="high", env={"A": "1"}, after=[17].
+        With preemptible=True it may start on GPUs that are kept for others, and is stopped and queued again when they are needed."""
         return self._submit(what, values, code, options, one=True)[0]
 
     def sweep(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]] = None, *, code: Optional[str] = None, **options: Any) -> Sweep:
@@ -344,7 +346,11 @@ class Lab:
             count = send(True)["count"]
             if count != 1:
                 raise ValueError(f"this makes {count} runs; submit them with lab.sweep(...)")
-        return Sweep(self, send(False)["experiments"][0]["id"])
+        added = send(False)
+        for problem in added.get("warnings") or []:
+            if problem.get("codes", {}).get("message", {}).get("code", "").startswith("api.preempt_"):
+                warnings.warn(f"{problem['message']}; {problem['hint']}", stacklevel=3)
+        return Sweep(self, added["experiments"][0]["id"])
 
     def _by_program(self, command: List[str], config: str, sets: List[str], code: str, options: Mapping[str, Any], dry: bool) -> Dict[str, Any]:
         """Lets "cvlab run" send the code: it knows which files belong to it, and leaves passwords out."""
