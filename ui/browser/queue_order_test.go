@@ -214,8 +214,8 @@ func TestQueueIsOrdered(t *testing.T) {
 // With another priority an experiment stands among others; taken back, it stands where somebody had put it.
 func TestQueuePriorityWithUndo(t *testing.T) {
 	l := waiting(t, 6)
-	l.apply("minji", &fsm.Move{Experiments: []uint64{5}, Before: 2})
-	l.apply("minji", &fsm.Move{Experiments: []uint64{1}, To: fsm.Bottom})
+	l.apply("minji", l.state.View().Move([]uint64{5}, "", 2))
+	l.apply("minji", l.state.View().Move([]uint64{1}, fsm.Bottom, 0))
 	x := l.open("/queue")
 	x.stand(5, 2, 3, 4, 6, 1)
 	for _, id := range []uint64{5, 1, 3} {

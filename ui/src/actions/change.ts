@@ -1,7 +1,7 @@
 import { said, t } from "../i18n/i18n";
 import { Refused, send } from "../lib/http";
 import { toast, wrong } from "../parts/toast";
-import type { Changed } from "../api.gen";
+import type { Changed, Problem } from "../api.gen";
 
 /** Changes something and tells the person what became of it; undefined when it did not happen. */
 export async function change<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown): Promise<T | undefined> {
@@ -17,11 +17,17 @@ export async function change<T>(method: "POST" | "PATCH" | "DELETE", path: strin
   }
 }
 
+/** Tells of the consequences of a change, for long enough to read them. */
+export function warn(warnings: readonly Problem[] | null | undefined): void {
+  for (const w of warnings ?? []) toast([said(w, "message"), said(w, "hint")].filter(Boolean).join(" · "), { lasts: 20 });
+}
+
 /** Does one thing to many experiments and gives those that were changed; the others are told. */
 export async function bulk(action: string, ids: readonly number[], more: Record<string, unknown> = {}): Promise<number[] | undefined> {
   const answer = await change<Changed>("POST", "/api/queue/bulk", { action, ids, ...more });
   if (!answer) return undefined;
   if (answer.message) toast(said(answer, "message"));
+  warn(answer.warnings);
   return answer.experiments ?? [];
 }
 

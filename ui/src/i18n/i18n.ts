@@ -9,6 +9,7 @@ import { projects as enProjects } from "./en/projects";
 import { settings as enSettings } from "./en/settings";
 import { usage as enUsage } from "./en/usage";
 import { files as enFiles } from "./en/files";
+import { scheduling as enScheduling } from "./en/scheduling";
 import { shell as koShell } from "./ko/shell";
 import { cluster as koCluster } from "./ko/cluster";
 import { queue as koQueue } from "./ko/queue";
@@ -19,14 +20,15 @@ import { projects as koProjects } from "./ko/projects";
 import { settings as koSettings } from "./ko/settings";
 import { usage as koUsage } from "./ko/usage";
 import { files as koFiles } from "./ko/files";
+import { scheduling as koScheduling } from "./ko/scheduling";
 import type { Codes } from "../api.gen";
 import table from "../../../fsm/message/help.json";
 import { hangul, plain, render, type Piece, type Templates } from "./message";
 
 // Each area of the pages has a file of its own in en/ and ko/. English is the type: a Korean text that is missing does not compile.
 const texts = {
-  en: { ...enShell, ...enCluster, ...enQueue, ...enExecute, ...enRun, ...enCharts, ...enProjects, ...enSettings, ...enUsage, ...enFiles },
-  ko: { ...koShell, ...koCluster, ...koQueue, ...koExecute, ...koRun, ...koCharts, ...koProjects, ...koSettings, ...koUsage, ...koFiles },
+  en: { ...enShell, ...enCluster, ...enQueue, ...enExecute, ...enRun, ...enCharts, ...enProjects, ...enSettings, ...enUsage, ...enFiles, ...enScheduling },
+  ko: { ...koShell, ...koCluster, ...koQueue, ...koExecute, ...koRun, ...koCharts, ...koProjects, ...koSettings, ...koUsage, ...koFiles, ...koScheduling },
 };
 
 const places: Readonly<Record<string, string>> = table;

@@ -7,7 +7,7 @@ export function room(d: Device, g: GPU): number {
 
 /** Whether an experiment could start on a GPU now. */
 export function free(d: Device, g: GPU): boolean {
-  return open(d) && g.experiment === null && !g.processes?.length && ["idle", "free", "ok"].includes(g.state);
+  return open(d) && g.experiment === null && !g.kept && !g.processes?.length && ["idle", "free", "ok"].includes(g.state);
 }
 
 /** Whether a machine takes new work. */

@@ -45,15 +45,17 @@ export default function Cluster() {
     d,
     gpus: (d.gpus ?? []).filter((g) => {
       const e = holder(g.experiment);
-      const text = [d.name, model(g.name), e?.user, e?.project, e?.name, ...(g.processes ?? []).map((p) => p.user)].join(" ").toLowerCase();
+      const text = [d.name, model(g.name), e?.user, e?.project, e?.name, g.kept?.user, ...[...(g.holders ?? []), ...(g.processes ?? [])].map((p) => p.user)].join(" ").toLowerCase();
       return words.every((w) => text.includes(w)) && (!least || room(d, g) >= least * 2 ** 30 * 0.95); // a card of 24 GiB never has all of it
     }),
   })).filter((x) => x.gpus.length || (!words.length && !least));
   const cards = (all ?? []).flatMap((d) => (d.gpus ?? []).map((g) => ({ d, g })));
   const watts = cards.reduce((sum, { g }) => sum + g.power, 0);
   const heard = cards.filter(({ d }) => d.state === "active");
+  const withheld = heard.filter(({ g }) => g.state === "kept").length;
   const sum = [
     t("cluster.sum", { all: cards.length, free: cards.filter(({ d, g }) => free(d, g)).length, busy: percent(heard.reduce((s, { g }) => s + g.utilization, 0) / 100 / (heard.length || 1)) }),
+    withheld > 0 && t("kept.count", { n: withheld }),
     watts > 0 && t("cluster.watts", { n: number(watts / 1000, 1) }),
   ].filter(Boolean).join(" · ");
   const selected = cards.find(({ g }) => g.uuid === shown);
@@ -62,6 +64,7 @@ export default function Cluster() {
   return (
     <>
       <Head title={t("nav.cluster")} help="gpus" sum={cards.length > 0 && sum}>
+        <a class="button" href="/timeline">{t("timeline")}</a>
         <a class="button" href="/add-machine"><Icon name="add" size={14} />{t("add")}</a>
       </Head>
       <div class="body">

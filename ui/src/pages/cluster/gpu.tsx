@@ -6,6 +6,7 @@ import { get } from "../../lib/http";
 import { usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
+import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
 import { free, model, named, open } from "../../parts/gpus";
 import { Bar, Spark } from "../../parts/spark";
@@ -22,6 +23,10 @@ const state = (g: GPU) => (states[g.state] ? t(states[g.state]!) : g.state);
 
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
 function Holder({ device: d, gpu: g, holder: e }: { device: Device; gpu: GPU; holder: Experiment | undefined }) {
+  const kept = g.kept && <span class="warn kept" title={keptFor(g.kept)}>{keptFor(g.kept)}</span>;
+  if (g.holders && g.holders.length > 1) {
+    return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
+  }
   if (g.experiment !== null) {
     const p = e?.progress;
     return (
@@ -29,6 +34,7 @@ function Holder({ device: d, gpu: g, holder: e }: { device: Device; gpu: GPU; ho
         {e && <span>{e.user}</span>}
         <a class="clip" href={`/runs/${g.experiment}`}>#{g.experiment} {e?.name}</a>
         {p && <span class="muted clip">{percent(p.fraction)}{p.left_s !== null && p.left_s !== undefined && ` · ${t("cluster.left", { time: duration(p.left_s) })}`}</span>}
+        {kept}
       </>
     );
   }
@@ -37,6 +43,7 @@ function Holder({ device: d, gpu: g, holder: e }: { device: Device; gpu: GPU; ho
     const one = others[0]!;
     return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{one.user} · {t("cluster.process", { name: one.name, pid: one.pid })}{others.length > 1 && ` +${others.length - 1}`}</span></>;
   }
+  if (kept && open(d) && !states[g.state]) return kept;
   if (free(d, g)) return <span class="good">{t("cluster.free")}</span>;
   return <span class="muted">{g.state === "lost" && open(d) ? state(g) : known(g) ? (open(d) ? state(g) : t("cluster.kept")) : t("cluster.na")}</span>;
 }

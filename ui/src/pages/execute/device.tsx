@@ -1,8 +1,9 @@
 import { useState } from "preact/hooks";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
-import { devices, experiments } from "../../live/live";
+import { devices } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
+import { keptFor } from "../../parts/forecast";
 import { free, model } from "../../parts/gpus";
 import { Bar } from "../../parts/spark";
 
@@ -28,14 +29,13 @@ export function DevicePicker({ device, take, close }: { device: string; take: (d
           <section key={d.id}>
             <h2>{d.name} <span class="muted">{model(d.gpus![0]!.name)}</span></h2>
             {d.gpus!.map((g) => {
-              const e = g.experiment === null ? undefined : experiments.value.get(g.experiment);
               return (
                 <label key={g.uuid}>
                   <input type="checkbox" checked={on.name === d.name && on.indexes.includes(g.index)} onChange={() => toggle(d.name, g.index)} />
                   <span>{d.name}:{g.index}</span>
                   <Bar share={g.memory_total ? g.memory_used / g.memory_total : 0} />
                   <span class="much">{number((g.memory_total - g.memory_used) / 2 ** 30)} GiB</span>
-                  <span class={`clip ${free(d, g) ? "good" : "muted"}`}>{free(d, g) ? t("cluster.free") : e ? `${e.user} #${e.id}` : g.processes?.length ? `${t("cluster.outside")}: ${g.processes[0]!.user}` : g.experiment === null ? t("cluster.kept") : `#${g.experiment}`}</span>
+                  <span class={`clip ${free(d, g) ? "good" : "muted"}`} title={g.kept ? keptFor(g.kept) : undefined}>{free(d, g) ? t("cluster.free") : g.holders?.length ? g.holders.map((h) => `${h.user} #${h.experiment}`).join(", ") : g.processes?.length ? `${t("cluster.outside")}: ${g.processes[0]!.user}` : g.kept ? keptFor(g.kept) : t("cluster.kept")}</span>
                 </label>
               );
             })}

@@ -22,7 +22,7 @@ import { Plan } from "./plan";
 import { templates } from "./templates";
 import type { Editor } from "./editor";
 
-interface Draft { config: string; priority: (typeof priorities)[number]; name: string; retries: string; device: string }
+interface Draft { config: string; priority: (typeof priorities)[number]; name: string; retries: string; device: string; preemptible?: boolean }
 
 const blank: Draft = { config: "", priority: "normal", name: "", retries: "", device: "any" };
 /** What was written and not yet queued; it survives a reload. */
@@ -30,7 +30,7 @@ const draft = kept<Draft>("draft", blank);
 
 function request(d: Draft): AddRequest {
   return {
-    config: d.config, priority: d.priority, device: d.device,
+    config: d.config, priority: d.priority, device: d.device, ...(d.preemptible && { preemptible: true }),
     ...(d.name.trim() && { name: d.name.trim() }), ...(d.retries !== "" && { retries: Number(d.retries) }),
   };
 }
@@ -199,6 +199,7 @@ export default function Execute() {
               {priorities.map((p) => <option key={p} value={p} disabled={!!reserved(p)}>{t(`queue.priority.${p}`)}</option>)}
             </select>
           </label>
+          <label title={t("preemptible.what")}><input type="checkbox" name="preemptible" checked={!!d.preemptible} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}</label>
           <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries} placeholder="–" onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
           <label class="rare">{t("execute.name")}<input type="text" maxLength={200} value={d.name} placeholder={t("execute.name.hint")} onInput={(e) => revise({ name: e.currentTarget.value })} /></label>
           <span class="space" />

@@ -10,6 +10,7 @@ import { Act } from "../../parts/act";
 import { Command, Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
 import { Said } from "../../parts/said";
+import { Waiting } from "./waiting";
 import { ending, resumed, where } from "./words";
 
 /** What happened to a run, what it was asked to do, and what people wrote about it. */
@@ -26,6 +27,7 @@ export function Overview({ run }: { run: Detail }) {
         <Timeline run={run} />
         {(run.gpu_seconds ?? 0) > 0 && <p class="muted small">{run.idle_gpu_seconds === null ? t("usage.run", { hours: hours(run.gpu_seconds ?? 0) }) : t("usage.run.idle", { hours: hours(run.gpu_seconds ?? 0), idle: hours(run.idle_gpu_seconds) })}</p>}
       </section>
+      <Waiting run={run} />
       {s.options.interactive === true && run.status === "running" && (
         <section class="part">
           <h2>{t("run.interactive")}</h2>
@@ -138,7 +140,7 @@ function Timeline({ run }: { run: Detail }) {
             <span class={look}><Icon name={icon} size={14} /></span>
             <time dateTime={a.assigned_at}>{when(a.started_at ?? a.assigned_at)}</time>
             <div>
-              <p><b>{t("run.attempt.n", { n: a.number })}</b> · {where(a.node, a.gpus, devices.value)}{from && <> · <span class="from">{from}</span></>}</p>
+              <p><b>{t("run.attempt.n", { n: a.number })}</b> · {where(a.node, a.gpus, devices.value)}{a.share > 0 && ` · ${t("attempt.share", { memory: bytes(a.share) })}`}{a.backfill && <> · <a href="/help/scheduling">{t("attempt.backfill")}</a></>}{from && <> · <span class="from">{from}</span></>}</p>
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
               <p class="muted small">
                 {waited >= 1 && <>{t("run.waited", { time: duration(waited) })} · </>}

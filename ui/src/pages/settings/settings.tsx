@@ -8,6 +8,7 @@ import { Limits } from "./limits";
 import { People } from "./people";
 import { Machines } from "./machines";
 import { Notifications } from "./notifications";
+import { Scheduling } from "./scheduling";
 import { Secrets } from "./secrets";
 import { Tokens } from "./tokens";
 import { You } from "./you";
@@ -29,6 +30,7 @@ const sections: Section[] = [
   { id: "machines", name: "settings.machines", Part: Machines, help: "cluster" },
   { id: "people", name: "people", Part: People, help: "sharing" },
   { id: "limits", name: "limits", Part: Limits, help: "sharing#limits" },
+  { id: "scheduling", name: "scheduling", Part: Scheduling, help: "scheduling" },
   { id: "tokens", name: "settings.tokens", Part: Tokens, help: "sharing#invite-a-colleague", admin: true },
   { id: "about", name: "settings.about", Part: About, help: "api" },
 ];

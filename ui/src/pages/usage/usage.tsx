@@ -10,6 +10,7 @@ import { place, setQuery } from "../../lib/router";
 import { anew, me } from "../../live/live";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Shares } from "./shares";
 
 type By = "user" | "project";
 
@@ -50,6 +51,7 @@ export default function Usage() {
             <p class="muted small">{t("usage.how")}</p>
           </section>
         )}
+        {answer && <Shares by={by} />}
       </div>
     </>
   );

@@ -1,0 +1,21 @@
+import type { Detail, Explanation } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { useRead } from "../../live/read";
+import { about, Headline, Points } from "../../parts/forecast";
+import { Said } from "../../parts/said";
+
+/** When a run will start or end, and why it waited as long as it did. */
+export function Waiting({ run }: { run: Detail }) {
+  const pace = run.status === "pending" ? 5000 : run.status === "running" ? 15_000 : 0;
+  const x = useRead<Explanation>(`/api/queue/${run.id}/why`, pace, [run.status, run.attempt, run.started_at, run.reason]).answer;
+  if (!x || (x.status !== "pending" && !x.left && !x.waited?.length)) return null;
+  return (
+    <section class="part wide" id="run-waiting">
+      <h2>{t("forecast.waited")}</h2>
+      {x.status === "pending" && <Headline of={x} />}
+      <Points of={x} field="hints" />
+      <Points of={x} field="waited" />
+      {x.left && <p><b>{t("forecast.ends", { time: about(x.left) })}</b> <span class="muted">· <Said of={x.left} field="basis" /></span></p>}
+    </section>
+  );
+}

@@ -1,0 +1,23 @@
+import "../../base";
+import type { Timeline as Answer } from "../../api.gen";
+import { Head } from "../../app/frame";
+import { t } from "../../i18n/i18n";
+import { useRead } from "../../live/read";
+import { Empty } from "../../parts/empty";
+import { Refusal } from "../../parts/said";
+import { Lanes } from "./lanes";
+import { Reservations } from "./reservations";
+
+/** Who has each GPU now, who is next, and what is reserved. */
+export default function Timeline() {
+  const { answer, error, again } = useRead<Answer>("/api/timeline", 3000);
+  return (
+    <>
+      <Head title={t("timeline")} help="scheduling" />
+      <div class="body outlook">
+        {answer ? <><Lanes of={answer} /><Reservations list={answer.reservations ?? []} read={again} /></>
+          : error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div aria-busy="true" />}
+      </div>
+    </>
+  );
+}

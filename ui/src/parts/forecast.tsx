@@ -1,0 +1,59 @@
+import type { Estimate, Explanation, Kept } from "../api.gen";
+import { language, t } from "../i18n/i18n";
+import { Said } from "./said";
+
+const formats = new Map<string, Intl.DateTimeFormat>();
+
+/** A time in the reader's zone: with its day unless that is today, and with seconds when it is near. */
+export function clock(at: string | number, seconds = Math.abs(+new Date(at) - Date.now()) < 600_000): string {
+  const d = new Date(at);
+  const today = new Date();
+  const days = Math.round((new Date(d).setHours(12) - today.setHours(12)) / 86_400_000);
+  const options: Intl.DateTimeFormatOptions = {
+    hourCycle: "h23", hour: "2-digit", minute: "2-digit", ...(seconds && { second: "2-digit" }),
+    ...(days !== 0 && days !== 1 && { month: "short", day: "numeric" }), ...(Math.abs(days) > 180 && { year: "numeric" }),
+  };
+  const key = language.value + Object.keys(options).join();
+  if (!formats.has(key)) formats.set(key, new Intl.DateTimeFormat(language.value, options));
+  const time = formats.get(key)!.format(d);
+  return days === 1 ? t("forecast.tomorrow", { time }) : time;
+}
+
+/** An estimate with its spread: about 14:20 (13:50–15:30). */
+export function about(e: Estimate): string {
+  const text = t("forecast.about", { time: clock(Date.parse(e.at) > 0 ? e.at : Date.now() + e.seconds * 1000) }); // an older leader gives only seconds
+  if (!e.earliest) return text;
+  const earliest = clock(e.earliest);
+  if (!e.latest) return `${text} (${t("forecast.later", { time: earliest })})`;
+  return earliest === clock(e.latest) ? text : `${text} (${earliest}–${clock(e.latest)})`;
+}
+
+/** For whom a GPU is kept, and until when. */
+export function keptFor(k: Kept): string {
+  return [
+    t("kept.for", { who: k.experiment ? `${k.user} #${k.experiment}` : k.user || t("reserve.maintenance") }),
+    k.from && Date.parse(k.from) > Date.now() && t("kept.from", { time: clock(k.from) }),
+    k.until ? t("kept.until", { time: k.experiment ? t("forecast.about", { time: clock(k.until) }) : clock(k.until) }) : t("kept.starts"),
+  ].filter(Boolean).join(" ");
+}
+
+const ordinal = (n: number) => n + ((Math.floor(n / 10) % 10 !== 1 && ["", "st", "nd", "rd"][n % 10]) || "th");
+
+/** The first line of why an experiment waits, and what it was promised. */
+export function Headline({ of: x }: { of: Explanation }) {
+  return (
+    <>
+      <p class={`headline ${x.summary ? "summary" : ""}`}>
+        <Said of={x} field={x.summary ? "summary" : "sentence"} />
+        {x.line > 0 && ` · ${t("forecast.line", { n: language.value === "en" ? ordinal(x.line) : x.line })}`}
+        {x.estimate ? ` · ${about(x.estimate)}` : x.line > 0 && ` · ${t("forecast.none")}`}
+      </p>
+      {x.starts_by && <p class="good">{t("forecast.promise", { time: clock(x.starts_by) })}</p>}
+    </>
+  );
+}
+
+/** What would start an experiment now, or why it has waited. */
+export function Points({ of: x, field }: { of: Explanation; field: "hints" | "waited" }) {
+  return x[field]?.length ? <ul class="findings">{x[field]!.map((text, i) => <li key={text}><Said of={x} field={`${field}.${i}`} /></li>)}</ul> : null;
+}
