@@ -121,6 +121,8 @@ func TestQueueIsOrdered(t *testing.T) {
 	l.submit("jun", cpuConfig, spec.Request{Name: "jun's"})
 	l.submit("minji", cpuConfig, spec.Request{Name: "first of all", Priority: "high"})
 	x := l.open("/queue")
+	x.stand(6, 1, 5, 2, 3, 4) // people take turns
+	l.apply("minji", l.state.View().Move([]uint64{5}, fsm.Bottom, 0))
 	x.stand(6, 1, 2, 3, 4, 5)
 	nothing := func() {}
 
@@ -237,7 +239,8 @@ func TestQueueOrderIsForOwners(t *testing.T) {
 	x.press("j")
 	x.alt(func() {}, "ArrowDown")
 	x.read("Only its owner or an administrator", ".toasts")
-	x.press("j", "j")
-	x.alt(func() {}, "ArrowUp", "ArrowUp")
+	x.stand(1, 3, 2)
+	x.press("j")
+	x.alt(func() {}, "ArrowUp")
 	x.stand(3, 1, 2)
 }
