@@ -15,10 +15,14 @@ import (
 const nearTime = 10 * time.Minute
 
 // ClockText writes a time with its day unless that is today, and with seconds when it is near.
-func ClockText(at, now time.Time) string {
+func ClockText(at, now time.Time) string { return clockText(at, now, isNear(at, now)) }
+
+func isNear(at, now time.Time) bool { return at.Sub(now).Abs() < nearTime }
+
+func clockText(at, now time.Time, seconds bool) string {
 	at = at.In(now.Location())
 	layout := "15:04"
-	if at.Sub(now).Abs() < nearTime {
+	if seconds {
 		layout = time.TimeOnly
 	}
 	switch day := at.Format(time.DateOnly); {
@@ -42,11 +46,11 @@ func (e *Estimate) Text(now time.Time) string {
 	if e.Earliest == nil {
 		return about
 	}
-	earliest := ClockText(*e.Earliest, now)
+	earliest := clockText(*e.Earliest, now, isNear(at, now))
 	if e.Latest == nil {
 		return fmt.Sprintf("%s (%s or later)", about, earliest)
 	}
-	if latest := ClockText(*e.Latest, now); latest != earliest {
+	if latest := clockText(*e.Latest, now, isNear(at, now)); latest != earliest {
 		return fmt.Sprintf("%s (%s–%s)", about, earliest, latest)
 	}
 	return about

@@ -3,9 +3,10 @@ import { language, t } from "../i18n/i18n";
 import { Said } from "./said";
 
 const formats = new Map<string, Intl.DateTimeFormat>();
+const near = (at: string | number) => Math.abs(+new Date(at) - Date.now()) < 600_000;
 
 /** A time in the reader's zone: with its day unless that is today, and with seconds when it is near. */
-export function clock(at: string | number, seconds = Math.abs(+new Date(at) - Date.now()) < 600_000): string {
+export function clock(at: string | number, seconds = near(at)): string {
   const d = new Date(at);
   const today = new Date();
   const days = Math.round((new Date(d).setHours(12) - today.setHours(12)) / 86_400_000);
@@ -23,9 +24,10 @@ export function clock(at: string | number, seconds = Math.abs(+new Date(at) - Da
 export function about(e: Estimate): string {
   const text = t("forecast.about", { time: clock(Date.parse(e.at) > 0 ? e.at : Date.now() + e.seconds * 1000) }); // an older leader gives only seconds
   if (!e.earliest) return text;
-  const earliest = clock(e.earliest);
+  const earliest = clock(e.earliest, near(e.at));
   if (!e.latest) return `${text} (${t("forecast.later", { time: earliest })})`;
-  return earliest === clock(e.latest) ? text : `${text} (${earliest}–${clock(e.latest)})`;
+  const latest = clock(e.latest, near(e.at));
+  return earliest === latest ? text : `${text} (${earliest}–${latest})`;
 }
 
 /** For whom a GPU is kept, and until when. */
