@@ -47,6 +47,7 @@ export interface AddRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  preemptible?: boolean;
   priority?: string;
   project?: string;
   retries?: number | null;
@@ -76,6 +77,7 @@ export interface Astray {
 export interface Attempt {
   anew?: string;
   assigned_at: string;
+  backfill: string;
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
   codes?: Codes;
   ended_at: string | null;
@@ -89,6 +91,7 @@ export interface Attempt {
   parts: Array<Part> | null;
   resumed: CheckpointRef | null;
   sentence: string;
+  share: number;
   started_at: string | null;
   state: string;
   token: string;
@@ -146,6 +149,7 @@ export interface Changed {
   experiments: Array<number> | null;
   message: string;
   unchanged: Array<Unchanged> | null;
+  warnings?: Array<Problem> | null;
 }
 
 export interface Checkpoint {
@@ -281,6 +285,7 @@ export interface Deleted {
   experiments: Array<number> | null;
   message: string;
   unchanged: Array<Unchanged> | null;
+  warnings?: Array<Problem> | null;
 }
 
 export interface Delivery {
@@ -437,8 +442,11 @@ export interface Error {
 }
 
 export interface Estimate {
+  at: string;
   basis: string;
   codes?: Codes;
+  earliest: string | null;
+  latest: string | null;
   seconds: number;
 }
 
@@ -499,11 +507,17 @@ export interface Explanation {
   codes?: Codes;
   estimate: Estimate | null;
   gpus: Array<GPUReason> | null;
+  hints: Array<string> | null;
   id: number;
+  left: Estimate | null;
+  line: number;
   nodes: Array<NodeReason> | null;
   sentence: string;
   start: string;
+  starts_by: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  summary: string;
+  waited: Array<string> | null;
 }
 
 export interface FilesDeleted {
@@ -522,6 +536,7 @@ export interface FitOn {
 }
 
 export interface Fits {
+  backfilled: boolean;
   codes?: Codes;
   now: number;
   on: Array<FitOn> | null;
@@ -538,7 +553,9 @@ export interface Frozen {
 
 export interface GPU {
   experiment: number | null;
+  holders: Array<Holder> | null;
   index: number;
+  kept: Kept | null;
   memory_total: number;
   memory_used: number;
   name: string;
@@ -575,10 +592,22 @@ export interface GPUReason {
   experiment: number | null;
   gpu: string;
   index: number;
+  kept: Kept | null;
   model: string;
   name: string;
   node: string;
   sentence: string;
+}
+
+export interface GPUTimeline {
+  gpu: string;
+  index: number;
+  kept: Kept | null;
+  model: string;
+  name: string;
+  node: string;
+  spans: Array<Span> | null;
+  state: string;
 }
 
 export interface Hello {
@@ -602,6 +631,12 @@ export interface History {
   name: string;
   node: string;
   times: Array<number | null> | null;
+}
+
+export interface Holder {
+  experiment: number;
+  share: number;
+  user: string;
 }
 
 export interface IdentityProvider {
@@ -646,6 +681,14 @@ export interface KeepAnswer {
 
 export interface KeepPatch {
   keep: string;
+}
+
+export interface Kept {
+  experiment?: number;
+  from: string | null;
+  reservation?: number;
+  until: string | null;
+  user: string;
 }
 
 export interface Limit {
@@ -768,6 +811,7 @@ export interface Moved {
   message: string;
   overtaken: Array<number> | null;
   unchanged: Array<Unchanged> | null;
+  warnings?: Array<Problem> | null;
 }
 
 export interface NewToken {
@@ -1040,12 +1084,53 @@ export interface RerunRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  preemptible?: boolean;
   priority?: string;
   project?: string;
   retries?: number | null;
   set?: Array<string> | null;
   time_limit?: number | string;
   where?: Record<string, string>;
+}
+
+export interface Reservation {
+  active: boolean;
+  by: string;
+  for: string;
+  from: string;
+  id: number;
+  nodes: Array<string> | null;
+  note: string;
+  overlaps: Array<number> | null;
+  preempts: Array<number> | null;
+  to: string;
+}
+
+export interface ReservationsAnswer {
+  reservations: Array<Reservation> | null;
+}
+
+export interface ReserveRequest {
+  for?: string;
+  from?: string | null;
+  maintenance?: boolean;
+  nodes: Array<string> | null;
+  note?: string;
+  to: string;
+}
+
+export interface Reserved {
+  active: boolean;
+  by: string;
+  for: string;
+  from: string;
+  id: number;
+  nodes: Array<string> | null;
+  note: string;
+  overlaps: Array<number> | null;
+  preempts: Array<number> | null;
+  to: string;
+  warnings: Array<Problem> | null;
 }
 
 export interface RolePatch {
@@ -1074,6 +1159,17 @@ export interface RunFiles {
   note: string;
   passed: number;
   source: string;
+}
+
+export interface Scheduling {
+  available: boolean;
+  order: string;
+  packing: boolean;
+}
+
+export interface SchedulingPatch {
+  order?: string;
+  packing?: boolean | null;
 }
 
 export interface Secret {
@@ -1108,9 +1204,34 @@ export interface SessionsAnswer {
   sessions: Array<Session> | null;
 }
 
+export interface Share {
+  fraction: number;
+  gpu_seconds: number;
+  gpus: number;
+  name: string;
+  waiting: number;
+}
+
+export interface Shares {
+  half_life_s: number;
+  order: string;
+  people: Array<Share> | null;
+  projects: Array<Share> | null;
+}
+
 export interface Space {
   total: number;
   used: number;
+}
+
+export interface Span {
+  basis: string;
+  experiment: number;
+  from: string;
+  name: string;
+  running: boolean;
+  to: string | null;
+  user: string;
 }
 
 export interface Spec {
@@ -1168,6 +1289,12 @@ export interface SubscriptionRequest {
   on?: Array<string> | null;
   project?: string;
   url: string;
+}
+
+export interface Timeline {
+  gpus: Array<GPUTimeline> | null;
+  now: string;
+  reservations: Array<Reservation> | null;
 }
 
 export interface TokenInfo {
