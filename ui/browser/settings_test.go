@@ -20,6 +20,7 @@ func TestSettings(t *testing.T) {
 
 	// A token is shown only once, and works.
 	x.click(".tabs a", "Access")
+	x.read("Join codes") // the tab before has a button of the same name
 	x.click("button", "New token")
 	x.see("dialog[open] input")
 	x.write("sua")
