@@ -47,6 +47,7 @@ func (c *Import) apply(t *tx) Result {
 		return r
 	}
 	b := &Batch{ID: t.meta.Experiments + 1, Count: 1, User: t.by, Spec: c.Spec}
+	t.texts.ofBatch(b)
 	t.put(b)
 	t.meta.Experiments++
 	a := &Attempt{

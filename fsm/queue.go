@@ -6,16 +6,6 @@ import (
 	"time"
 )
 
-// Queued is a waiting experiment with its submission, and how long it will run.
-type Queued struct {
-	*Experiment
-	Submission *Batch
-	Forecast   Forecast
-
-	gpus   int64 // at least 1: a CPU slot counts as one
-	waited int64 // seconds, with the head start
-}
-
 // The constants of the order. sched/DESIGN.md says why they have these values.
 const (
 	// headStart counts as waited already, so that a short run does not first have to wait to pass a long one.
@@ -48,9 +38,8 @@ func (v View) ordered(more *Batch) []*Queued {
 	forecasts := v.Forecaster()
 	for i := range all {
 		q := &all[i]
-		d := &q.Submission.Spec.Device
-		q.Forecast, q.gpus = forecasts.Waiting(q.Experiment, q.Submission), int64(max(1, d.Count)*max(1, d.Nodes))
-		q.waited = seconds(headStart) + max(0, now.Unix()-q.CreatedAt.Unix())
+		q.fill(now)
+		q.Forecast = forecasts.Waiting(q.Experiment, q.Submission)
 		queue[i] = q
 	}
 	if more != nil {
@@ -115,9 +104,9 @@ func orderPriority(queue []*Queued, shares *Shares) {
 	var lines [][]turn
 	lineOf := map[string]int{}
 	for _, q := range queue {
-		i, known := lineOf[q.User]
+		i, known := lineOf[q.user]
 		if !known {
-			i, lineOf[q.User], lines = len(lines), len(lines), append(lines, nil)
+			i, lineOf[q.user], lines = len(lines), len(lines), append(lines, nil)
 		}
 		lines[i] = append(lines[i], turn{cost(max(ownShort, q.Forecast.Expected), q.waited), q.ID, q})
 	}
@@ -143,7 +132,7 @@ func orderLine(line []turn, shares *Shares) {
 	byPlace(order, MovedAmongOwn)
 	var used, all int64 // seconds of GPU time
 	if shares != nil {
-		own := shareOf(shares.People, line[0].User)
+		own := shareOf(shares.People, line[0].user)
 		all = 1 + int64(shares.GPUTime/1000)
 		used = 1 + all/labPart + int64(own.GPUTime/1000) + own.GPUs*seconds(turnCost)
 	}
@@ -155,8 +144,8 @@ func orderLine(line []turn, shares *Shares) {
 		}
 		key := cost(runs, line[i].waited)
 		if shares != nil {
-			key *= min(1<<35, used+int64(shareOf(shares.Projects, q.Project).GPUTime/1000/projectPart))
-			used += q.gpus * seconds(turnCost)
+			key *= min(1<<35, used+int64(shareOf(shares.Projects, q.project).GPUTime/1000/projectPart))
+			used += q.Slots * seconds(turnCost)
 		}
 		line[i].key, line[i].Queued = key, q
 	}

@@ -100,11 +100,11 @@ func (v View) Shares(now time.Time) Shares {
 			continue
 		}
 		var used Millis
-		if p.Attempt.State == AttemptStarted {
-			used = recent(p.Attempt.StartedAt, now, now) * Millis(len(p.GPUs))
+		if !p.startedAt.IsZero() {
+			used = recent(p.startedAt, now, now) * Millis(len(p.GPUs))
 		}
 		s.GPUTime += used
-		for _, of := range []*Share{shareOf(s.People, p.Batch.User), shareOf(s.Projects, p.Batch.Spec.ProjectName())} {
+		for _, of := range []*Share{shareOf(s.People, p.user), shareOf(s.Projects, p.project)} {
 			of.GPUTime += used
 			of.GPUs += int64(len(p.GPUs))
 		}

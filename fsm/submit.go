@@ -39,6 +39,7 @@ func (c *Submit) apply(t *tx) Result {
 		return refuse(Conflict, over)
 	}
 	b := t.view().NextBatch(t.by, &c.Spec, count)
+	t.texts.ofBatch(b)
 	t.put(b)
 	r := ok()
 	r.Experiments = make([]uint64, 0, count)

@@ -132,19 +132,6 @@ type key struct {
 	Result Result   `json:"result"`
 }
 
-// queueEntry and OpenPart have the batch at hand, since a plan would else look up thousands of them.
-type queueEntry struct {
-	experiment *Experiment
-	batch      *Batch
-}
-
-// OpenPart is what an open attempt holds on one machine.
-type OpenPart struct {
-	Slot
-	Attempt *Attempt
-	Batch   *Batch
-}
-
 // place is where an experiment stands that has not ended: of each status, greater priority first, then by place.
 type place struct {
 	status   Status
@@ -193,7 +180,6 @@ func (f *tables) put(e *edit, record any) {
 		f.access.set(e, r.ID, r)
 		f.secrets.set(e, string(r.Secret), r)
 	case *Batch:
-		r.Program = r.Spec.Program()
 		f.batches.set(e, r.ID, r)
 	case *Experiment:
 		f.putExperiment(e, r)
@@ -252,7 +238,7 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	}
 	f.experiments.set(e, r.ID, r)
 	if !r.Status.Ended() {
-		f.queue.set(e, placeOf(r), queueEntry{r, f.batchOf(r)})
+		f.queue.set(e, placeOf(r), queueEntry{r, f.batches.get(r.Batch)})
 	}
 	if r.Origin != "" {
 		f.origins.set(e, r.Origin, r)
@@ -265,16 +251,8 @@ func (f *tables) putAttempt(e *edit, r *Attempt) {
 	}
 	f.attempts.set(e, r.Token, r)
 	for k := range openKeys(r) {
-		f.open.set(e, k, OpenPart{r.On(k.node).Slot, r, f.batchOf(f.experiments.get(r.Experiment))})
+		f.open.set(e, k, f.openPart(r, k.node))
 	}
-}
-
-// batchOf gives the batch of an experiment. A damaged snapshot may lack either, and is refused only at its end.
-func (f *tables) batchOf(e *Experiment) *Batch {
-	if e == nil {
-		return nil
-	}
-	return f.batches.get(e.Batch)
 }
 
 // openKeys gives one for each node with an open part; nil has none.

@@ -24,6 +24,14 @@ func (m texts) share(s *string) {
 	m[*s] = *s
 }
 
+// ofBatch is for a batch that is not in the state yet.
+func (m texts) ofBatch(b *Batch) {
+	b.Program = b.Spec.Program()
+	for _, s := range []*string{&b.User, &b.Program, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
+		m.share(s)
+	}
+}
+
 func (m texts) ofExperiment(e *Experiment) {
 	for _, s := range []*string{&e.Project, &e.User, (*string)(&e.Status), (*string)(&e.Class), &e.AvoidNode} {
 		m.share(s)
@@ -58,6 +66,8 @@ func (d derived) complete(record any, index uint64) {
 	switch r := record.(type) {
 	case *meta:
 		r.Forgotten = index
+	case *Batch:
+		d.texts.ofBatch(r)
 	case *Experiment:
 		d.texts.ofExperiment(r)
 		d.texts.ofResults(r.Results)

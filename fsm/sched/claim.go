@@ -158,7 +158,11 @@ func (p *pass) evict(m *machine, c *claim) {
 		runs = append(runs, card.runs...)
 	}
 	for _, r := range runs {
-		if r.attempt != nil && p.timed(r).limit > c.start && p.view.Evicts(c.reservation, r.attempt) {
+		a := r.attempt
+		if a == nil { // a look ahead has started it, so it is newer than the reservation
+			a = &fsm.Attempt{Experiment: r.experiment, Node: m.ID, Token: fsm.Token{RecoveryEpoch: c.reservation.Made.RecoveryEpoch + 1}}
+		}
+		if p.timed(r).limit > c.start && p.view.Evicts(c.reservation, a) {
 			p.preempt(r, fsm.Preempt{Reservation: c.reservation.ID})
 		}
 	}

@@ -80,11 +80,29 @@ func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.
 		for _, r := range s.runs {
 			next = min(next, s.timed(r).leaves)
 		}
-		if !more(p) || len(queue) == 0 || next >= never {
+		if !more(p) || next >= never {
 			return
 		}
+		queue = s.requeue(queue, next)
 		s.advance(next)
 	}
+}
+
+// requeue puts the preempted runs that have left by a time at the end of their priority.
+func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
+	for _, r := range s.runs {
+		if !r.stopping || r.leaves > by {
+			continue
+		}
+		e := *s.view.Experiment(r.experiment)
+		e.Class, e.QueuedAt = fsm.ClassPreempted, s.began.Add(by)
+		at := len(queue)
+		for at > 0 && queue[at-1].Priority < e.Priority {
+			at--
+		}
+		queue = slices.Insert(queue, at, s.view.Queued(&e))
+	}
+	return queue
 }
 
 // advance takes the runs out that have ended by a time, and the claims of the last pass.

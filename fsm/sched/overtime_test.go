@@ -212,6 +212,18 @@ func TestTimelineAndKeptGPUs(t *testing.T) {
 	}
 }
 
+func TestTimelineShowsARunAgainAfterMaintenance(t *testing.T) {
+	w := newWorld(t)
+	w.join(gpuNode("gpu1", 1, "RTX", 24*gib))
+	s, over := gpus(1), epoch.Add(2*time.Hour)
+	s.Preemptible = true
+	w.submit(s, 1)
+	w.do(&fsm.Reserve{Nodes: []string{"gpu1"}, From: epoch.Add(time.Hour), To: over})
+	if line := sched.Timeline(w.input())["gpu1-0"]; len(line) != 2 || !line[0].To.Equal(epoch.Add(59*time.Minute)) || !line[1].From.Equal(over) {
+		t.Errorf("%+v", line)
+	}
+}
+
 func TestNoPlanWhereNothingChanged(t *testing.T) {
 	for _, c := range []struct {
 		what      string

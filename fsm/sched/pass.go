@@ -132,10 +132,17 @@ func (p *pass) walk(queue []*fsm.Queued) {
 	p.makePromise()
 }
 
-// hopeless says whether an experiment finds no slot because its neighbour of the same batch found none, or a limit used up: nearly all of a long queue.
+// hopeless says whether looking at an experiment would change nothing: no card is left and others come first for what is kept, or another of
+// its batch has found no slot or a limit used up. That is nearly all of a long queue.
 func (p *pass) hopeless(q *fsm.Queued) bool {
-	b := p.lastBatch
-	return b != nil && b.id == q.Batch && b.stuck && q.Attempts == 0 && q != p.promised && q.Priority == b.spec.Priority
+	if q == p.promised {
+		return false
+	}
+	if q.Ordinary && p.hasGPU && p.freeCards == 0 && q.Priority < fsm.Urgent && (p.keeping || q.Slots == 1 && !p.packed) && p.oldest.Queued != nil && q.ID > p.oldest.ID {
+		return true
+	}
+	b := p.batches[q.Batch]
+	return b != nil && b.stuck && (q.Ordinary || q.Attempts == 0) && q.Priority == b.spec.Priority
 }
 
 // excuse puts back what machines have failed that are taken for broken.

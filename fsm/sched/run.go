@@ -20,6 +20,8 @@ type run struct {
 	gpus       int64        // on all its machines
 	share      uint64
 	backfill   fsm.Backfill
+	// assigned says that its attempt has not started yet.
+	assigned bool
 	// stopping says that it is being preempted, and awaited that somebody counts on its CPU slot.
 	stopping, awaited bool
 	// The rest is filled in by survey.timed: most plans need it of few runs.

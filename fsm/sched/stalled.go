@@ -13,7 +13,7 @@ import (
 func (p *pass) withdraw() {
 	for _, r := range p.runs {
 		a := r.attempt
-		if a.State != fsm.AttemptAssigned {
+		if !r.assigned {
 			continue
 		}
 		var m *machine
@@ -88,7 +88,7 @@ func (p *pass) substitute(a *fsm.Attempt) bool {
 	if e == nil {
 		return false
 	}
-	q := &fsm.Queued{Experiment: e, Submission: p.view.Batch(e.Batch)}
+	q := p.view.Queued(e)
 	n := p.needOf(p.batchOf(q.Submission), q)
 	stalled, others := p.stalledBy(a), 0
 	for _, m := range p.machines {

@@ -143,9 +143,12 @@ func (s *survey) addRuns() {
 		a := p.Attempt
 		r := gangs[a]
 		if r == nil {
-			r = &run{experiment: a.Experiment, batch: p.Batch, attempt: a, share: a.Share, backfill: a.Backfill, stopping: !a.Preempting.IsZero()}
-			if s.runs = append(s.runs, r); len(a.Gang) > 0 {
-				gangs[a] = r
+			r = &run{experiment: p.Experiment, batch: p.Batch, attempt: a}
+			if s.runs = append(s.runs, r); !p.Ordinary {
+				r.share, r.backfill, r.stopping, r.assigned = a.Share, a.Backfill, !a.Preempting.IsZero(), a.State == fsm.AttemptAssigned
+				if len(a.Gang) > 0 {
+					gangs[a] = r
+				}
 			}
 		}
 		r.gpus += int64(len(p.GPUs))

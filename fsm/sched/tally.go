@@ -19,6 +19,8 @@ type tally struct {
 	users                 []string // of foreign processes
 	foreign               int
 	astray                []uint64 // experiments on cards that they were not given
+	// last are the experiments after whose ends the held slots are free for the need: their holders, or those for whom they are kept.
+	last []uint64
 }
 
 func (n *need) tally(verdicts ...verdict) *tally {
@@ -33,6 +35,7 @@ func (n *need) tally(verdicts ...verdict) *tally {
 			}
 			t.held += min(len(v.onCPU), v.CPUSlots)
 			t.heldBy = append(t.heldBy, experimentsOf(v.onCPU)...)
+			t.last = append(t.last, experimentsOf(v.onCPU)...)
 		}
 		for _, c := range v.asked {
 			t.total++
@@ -65,6 +68,11 @@ func (t *tally) add(n *need, c *card) {
 	case held:
 		t.held++
 		t.heldBy = append(t.heldBy, experimentsOf(c.runs)...)
+		if next := n.barredBy(c.claims); next != nil {
+			t.last = append(t.last, next.experiment.ID)
+		} else {
+			t.last = append(t.last, experimentsOf(c.runs)...)
+		}
 	case kept, reserved:
 		t.withheld(n.withholds(c))
 	case foreign:

@@ -178,7 +178,7 @@ func (p *pass) missing(n *need, verdicts []verdict) ([]uint64, message.Message) 
 	if len(fit) == 1 || n.gpus > 1 {
 		slots = message.New("plan.on_node", "slots", slots, "node", best.Name)
 	}
-	return blocking, whenEnded(slots, distinct(append(one.heldBy, one.keptFor...)), more)
+	return blocking, whenEnded(slots, distinct(append(one.last, one.keptFor...)), more)
 }
 
 // missingOfGang says it of the machines that are nearest to giving a gang what it needs of each.
@@ -192,7 +192,7 @@ func (n *need) missingOfGang(fit []verdict) ([]uint64, message.Message) {
 		}
 		t, lack := n.tally(v), max(1, n.gpus)-v.has(n)
 		slots = append(slots, message.New("plan.on_node", "slots", n.additional(lack), "node", v.Name))
-		holders = append(holders, append(t.heldBy, t.keptFor...)...)
+		holders = append(holders, append(t.last, t.keptFor...)...)
 		more += lack
 	}
 	holders = distinct(holders)
