@@ -34,7 +34,7 @@ func (p *program) printWhy(id uint64, x api.Explanation) error {
 		fmt.Fprintln(p.stdout, plain(text))
 	}
 	if x.StartsBy != nil {
-		fmt.Fprintf(p.stdout, "promised to start by %s\n", api.ClockText(*x.StartsBy, now))
+		fmt.Fprintf(p.stdout, "promised to start by %s, unless a higher priority comes or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
 	}
 	switch {
 	case x.Estimate != nil:

@@ -11,7 +11,8 @@ import (
 
 // WarnPreemption tells whoever submits that the run may be stopped for others. Backfilled is as in api.Fits.
 func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfilled bool) []api.Problem {
-	e := &fsm.Experiment{ID: v.NextBatch(user, s, 1).ID, Priority: s.Priority}
+	b := v.NextBatch(user, s, 1)
+	e := &fsm.Experiment{ID: b.ID, Priority: s.Priority}
 	switch {
 	case v.Protected(e, s):
 		return nil
@@ -26,7 +27,8 @@ func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfil
 			return mayBePreempted(message.New("api.preempt_reservation", "reservation", r.Name(), "nodes", nodeNames(v, r.Nodes), "duration", api.DurationText(r.From.Sub(now).Round(time.Second))))
 		}
 	}
-	if backfilled {
+	// A plan for each submission would cost too much. While GPUs are kept, whatever has a forecast may be backfilled, now or later.
+	if backfilled || v.Promise() != nil && s.Device.Kind != fsm.DeviceCPU && s.Priority < fsm.Urgent && v.Forecaster().Waiting(e, b).Basis != fsm.BasisNone {
 		return mayBePreempted(message.New("api.preempt_backfill"))
 	}
 	return nil

@@ -56,7 +56,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 	}
 	w.Header().Set(api.HeaderKey, key)
 	lowered := lowerUrgent(s.View(r), r, &c.Spec)
-	out.Warnings = append(out.Warnings, s.warnPreemption(r, c)...)
+	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.nowOf(view), handler.CallerOf(r).User, &c.Spec, false)...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Key: key, Command: c})
 	if err != nil {

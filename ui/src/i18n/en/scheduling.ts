@@ -5,7 +5,7 @@ export const scheduling = {
   "forecast.line": "{n} in line",
   "forecast.none": "no estimate of when",
   "forecast.none.why": "An estimate needs a time limit, progress or earlier runs of what is ahead of it.",
-  "forecast.promise": "Promised to start by {time}",
+  "forecast.promise": "Promised to start by {time}, unless a higher priority comes or a backfilled run overruns",
   "forecast.ends": "Ends {time}",
   "forecast.waited": "Waiting time",
   "kept.count": "kept {n}",

@@ -7,7 +7,7 @@ export const scheduling = {
   "forecast.line": "대기 {n}번째",
   "forecast.none": "시작 시각 예상 불가",
   "forecast.none.why": "예상하려면 앞선 실험의 시간 제한, 진행률 또는 이전 실행 기록이 필요합니다.",
-  "forecast.promise": "늦어도 {time}까지 시작합니다",
+  "forecast.promise": "더 높은 우선순위가 오거나 백필된 실행이 예측을 넘기지 않으면 늦어도 {time}까지 시작합니다",
   "forecast.ends": "종료 예상: {time}",
   "forecast.waited": "대기 시간",
   "kept.count": "확보됨 {n}개",
