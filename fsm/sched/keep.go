@@ -15,11 +15,8 @@ type seat struct {
 	runs []*run
 	// free is when they are expected to have ended, and limit when their time limits have. What would be preempted for it does not count.
 	free, limit time.Duration
-}
-
-// guessed says that nothing is known about when it is free.
-func (s seat) guessed() bool {
-	return slices.ContainsFunc(s.runs, func(r *run) bool { return r.timed && r.basis == fsm.BasisNone })
+	// guessed says that nothing is known about that, and taken that it is being vacated for another experiment first.
+	guessed, taken bool
 }
 
 // seatsOf appends those of a machine, leaving out what is kept for others.
@@ -32,6 +29,7 @@ func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 		for _, r := range runs {
 			if !p.makesWay(r, q, v.machine) {
 				s.free, s.limit = max(s.free, p.timed(r).end), max(s.limit, p.timed(r).limit)
+				s.guessed = s.guessed || r.basis == fsm.BasisNone
 			}
 		}
 		seats = append(seats, s)
@@ -47,11 +45,14 @@ func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 		}
 	}
 	for _, c := range v.asked {
-		switch s := n.standing(c); {
+		switch s, next := n.standing(c), n.barredBy(c.claims); {
 		case s == usable:
 			add(c, nil)
-		case (s == held || s == short) && n.barredBy(c.claims) == nil:
+		case (s == held || s == short) && next == nil:
 			add(c, c.runs)
+		case next != nil && next.index == closed && next.experiment != q:
+			f := next.experiment.Forecast
+			seats = append(seats, seat{machine: v.machine, card: c, free: p.at + f.Expected, limit: never, guessed: f.Basis == fsm.BasisNone, taken: true})
 		}
 	}
 	return seats
@@ -85,7 +86,7 @@ func (p *pass) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time
 		})
 		// The run that ends last may free more cards than are missing. Then as many of the earlier ones are left to others.
 		last := want - 1
-		for last+1 < len(seats) && seats[last].free > p.at && slices.Equal(seats[last].runs, seats[last+1].runs) {
+		for last+1 < len(seats) && seats[last].free > p.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
 			last++
 		}
 		options = cheapest(options, n.nodes, option{seats[last+1-want : last+1], seats[last].free, want - v.has(n)})
@@ -124,14 +125,15 @@ func seatsIn(options []option, machines int) (seats []seat) {
 func (p *pass) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
 	c := p.open(&claim{experiment: q, start: p.at, known: true, limitBy: promised, forecastBy: promised})
 	for _, s := range seats {
+		c.start, c.known = max(c.start, s.free), c.known && !s.guessed
 		for _, r := range s.runs {
 			if r.stopping || p.makesWay(r, q, s.machine) {
 				continue
 			}
-			c.start, c.known, c.stoppable = max(c.start, p.timed(r).end), c.known && r.basis != fsm.BasisNone, true
+			c.stoppable = true
 			// A run that was let in and overruns must not let in the next one that may overrun, or there would be no end.
 			if r.backfill != fsm.BackfillForecast {
-				c.forecastBy = max(c.forecastBy, r.end)
+				c.forecastBy = max(c.forecastBy, p.timed(r).end)
 			}
 		}
 	}
@@ -158,7 +160,7 @@ func (p *pass) put(c *claim, seats []seat) {
 func (p *pass) clear(q *fsm.Queued, seats []seat) bool {
 	held := false
 	for _, s := range seats {
-		if slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q, s.machine) }) {
+		if s.taken || slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q, s.machine) }) {
 			return false
 		}
 		held = held || len(s.runs) > 0
@@ -181,7 +183,7 @@ func (p *pass) keepFor(q *fsm.Queued, n *need) {
 	seats := p.soonestOfAll(q, n)
 	// Neither other cards of the promised machines nor a guess are a reason to empty more.
 	elsewhere := func(s seat) bool { return !slices.Contains(p.promise.Nodes, s.ID) }
-	if q == p.promised && (slices.ContainsFunc(seats, seat.guessed) || !slices.ContainsFunc(seats, elsewhere)) {
+	if q == p.promised && (slices.ContainsFunc(seats, func(s seat) bool { return s.guessed }) || !slices.ContainsFunc(seats, elsewhere)) {
 		seats = p.promisedSeats
 	}
 	if seats != nil {

@@ -224,6 +224,24 @@ func TestTimelineShowsARunAgainAfterMaintenance(t *testing.T) {
 	}
 }
 
+// A short urgent run borrows one of the kept GPUs. The large one keeps its machine and its time.
+func TestAPromiseOutlastsAnUrgentRun(t *testing.T) {
+	w := newWorld(t)
+	w.join(gpuNode("gpu1", 2, "RTX", 24*gib))
+	w.join(gpuNode("gpu2", 2, "RTX", 24*gib))
+	low, urgent := gpus(1), limited(1, time.Minute)
+	low.Priority, urgent.Priority = fsm.Low, fsm.Urgent
+	for _, s := range []fsm.Spec{limited(1, time.Hour), limited(2, 5*time.Hour), limited(2, time.Hour), low, urgent} {
+		w.submit(s, 1)
+		w.settle()
+	}
+	w.end(4, fsm.ClassPreempted)
+	w.settle()
+	if x := sched.Why(w.input(), 3); !x.StartsBy.Equal(epoch.Add(63*time.Minute)) || x.Estimate.Latest.After(x.StartsBy) {
+		t.Errorf("promised by %s, estimate %+v", x.StartsBy, x.Estimate)
+	}
+}
+
 func TestNoPlanWhereNothingChanged(t *testing.T) {
 	for _, c := range []struct {
 		what      string

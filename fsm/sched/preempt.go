@@ -27,6 +27,9 @@ func (p *pass) makeRoom(q *fsm.Queued, n *need) bool {
 	var seats []seat
 	for _, v := range p.judgeAll(n) {
 		seats = slices.DeleteFunc(p.seatsOf(seats[:0], q, n, v), func(s seat) bool {
+			if s.taken {
+				return true
+			}
 			if s.card != nil && n.standing(s.card) == short {
 				return p.now.Sub(p.view.PreemptedAt()) > settleTime
 			}
