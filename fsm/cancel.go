@@ -221,7 +221,8 @@ func (t *tx) each(ids []uint64, do func(*Experiment) message.Message) Result {
 	var others []message.Message
 	for _, id := range ids {
 		e := t.experiment(id)
-		why, code := message.Message{}, Conflict
+		var why message.Message
+		code := Conflict
 		if e == nil {
 			why, code = message.New("state.experiment_not_found", "experiment", id), NotFound
 		} else {

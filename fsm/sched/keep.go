@@ -181,10 +181,8 @@ func (p *pass) keepFor(q *fsm.Queued, n *need) {
 	}
 	n.sought = true
 	seats := p.soonestOfAll(q, n)
-	// Neither other cards of the promised machines nor a guess are a reason to empty more.
-	elsewhere := func(s seat) bool { return !slices.Contains(p.promise.Nodes, s.ID) }
-	if q == p.promised && (slices.ContainsFunc(seats, func(s seat) bool { return s.guessed }) || !slices.ContainsFunc(seats, elsewhere)) {
-		seats = p.promisedSeats
+	if q == p.promised {
+		seats = p.reconsider(seats)
 	}
 	if seats != nil {
 		p.keeping = true

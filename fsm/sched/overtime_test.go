@@ -242,6 +242,22 @@ func TestAPromiseOutlastsAnUrgentRun(t *testing.T) {
 	}
 }
 
+// Where nothing is known of run times, the large one waits on the machine that is nearest to being empty.
+func TestAPromiseFollowsTheFreeGPUs(t *testing.T) {
+	w := newWorld(t)
+	w.join(gpuNode("gpu1", 2, "RTX", 24*gib))
+	w.join(gpuNode("gpu2", 2, "RTX", 24*gib))
+	w.submit(gpus(1), 4)
+	w.submit(gpus(2), 1)
+	w.submit(gpus(1), 1)
+	w.settle()
+	w.end(4, fsm.ClassUserError)
+	w.settle()
+	if kept := sched.KeptGPUs(w.input()); len(kept) != 2 || kept["gpu2-1"].Experiment != 5 || w.current(6) != nil {
+		t.Errorf("kept: %+v", kept)
+	}
+}
+
 func TestNoPlanWhereNothingChanged(t *testing.T) {
 	for _, c := range []struct {
 		what      string

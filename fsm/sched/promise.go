@@ -69,10 +69,13 @@ func (p *pass) makePromise() {
 	n := *w.need
 	n.entries = n.entries[:p.reservations] // a promise goes before what others of its priority keep
 	seats := p.soonestOfAll(w.Queued, &n)
-	if seats == nil {
-		return
+	if seats != nil {
+		p.promiseSeats(w.ID, seats, overdue)
 	}
-	promise, by := &fsm.Promise{Experiment: w.ID, Overdue: overdue}, p.at
+}
+
+func (p *pass) promiseSeats(experiment uint64, seats []seat, overdue bool) {
+	promise, by := &fsm.Promise{Experiment: experiment, Overdue: overdue}, p.at
 	for _, s := range seats {
 		promise.Nodes = append(promise.Nodes, s.ID)
 		if by = max(by, s.free); s.limit < never {
@@ -80,9 +83,34 @@ func (p *pass) makePromise() {
 		}
 	}
 	promise.Nodes, promise.By = slices.Compact(promise.Nodes), p.began.Add(by)
-	if old := p.promise; old == nil || old.Experiment != w.ID || !slices.Equal(old.Nodes, promise.Nodes) {
+	if old := p.promise; old == nil || old.Experiment != experiment || !slices.Equal(old.Nodes, promise.Nodes) {
 		p.plan.Promise = promise
 	}
+}
+
+// reconsider says which seats the promised experiment keeps when its turn comes, given those that look soonest now. A promise without a
+// latest start moves there if fewer of them are still to become free; so it cannot move for ever.
+func (p *pass) reconsider(soonest []seat) []seat {
+	elsewhere := func(s seat) bool { return !slices.Contains(p.promise.Nodes, s.ID) }
+	switch {
+	case !slices.ContainsFunc(soonest, elsewhere):
+	case p.startsBy(p.promised.ID).IsZero() && stillHeld(soonest) < stillHeld(p.promisedSeats):
+		p.promiseSeats(p.promised.ID, soonest, false)
+		return soonest
+	case !slices.ContainsFunc(soonest, func(s seat) bool { return s.guessed }): // a guess is no reason to empty a second machine
+		return soonest
+	}
+	return p.promisedSeats
+}
+
+// stillHeld counts the seats with runs that were not backfilled.
+func stillHeld(seats []seat) (count int) {
+	for _, s := range seats {
+		if slices.ContainsFunc(s.runs, func(r *run) bool { return r.backfill == "" }) {
+			count++
+		}
+	}
+	return count
 }
 
 // startsBy is the latest start of the promised experiment; zero while something on its slots neither has a time limit that ends in time
