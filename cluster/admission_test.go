@@ -187,6 +187,7 @@ func TestAnImpostorIsNotBelieved(t *testing.T) {
 }
 
 func TestAWipedMachineJoinsAgainAsSomebodyElse(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)

@@ -66,6 +66,7 @@ func ahead(set func(*Options)) func(*Options) {
 }
 
 func TestNoMachineMovesTheClustersTime(t *testing.T) {
+	t.Parallel()
 	m := []*machine{newMachine(t, "m0"), newMachine(t, "m1"), newMachine(t, "m2")}
 	m[0].start(found("lab"))
 	m[1].start(joining(m[0].addr, newToken(t, m[0], 1)))
@@ -126,6 +127,7 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 
 // The state that an older version has dated eleven years ahead find back.
 func TestFactsFindBack(t *testing.T) {
+	t.Parallel()
 	all := tunedLab(t, 3, func(o *Tuning) { o.ClockSteady = 400 * time.Millisecond })
 	waitVoters(t, all[0], 3)
 	leader, _ := leaderOf(t, all)

@@ -179,6 +179,7 @@ func hurt(t *testing.T, m *machine, path string, w wound, want fsm.View) (opened
 }
 
 func TestALogThatIsDeletedUnderItsNodeEndsIt(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, "solo")
 	m.start(found("lab"))
 	submit(t, m, "a")

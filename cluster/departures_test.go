@@ -55,6 +55,7 @@ func settled(t *testing.T, m *machine, n int) {
 }
 
 func TestTheOneThatHoldsTheQueueLeaves(t *testing.T) {
+	t.Parallel()
 	for _, itself := range []bool{true, false} {
 		t.Run(fmt.Sprintf("asks itself: %v", itself), func(t *testing.T) {
 			all := lab(t, 2)
@@ -88,6 +89,7 @@ func TestTheOnlyMachineCannotLeave(t *testing.T) {
 }
 
 func TestNobodyLeavesOnWhomTheOthersDepend(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 2)
 	eventually(t, "the second follows", func() bool { return len(all[0].member.raft.servers()) == 2 })
 	all[1].kill()
@@ -122,6 +124,7 @@ func TestOneLeavesWhileAnotherIsAway(t *testing.T) {
 
 // F60.
 func TestRemovedOneByOneAndAddedBack(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 5)
 	settled(t, all[0], 5)
 	for len(all) > 1 {
@@ -149,6 +152,7 @@ func TestRemovedOneByOneAndAddedBack(t *testing.T) {
 // F57. The leader dies in the midst of a change of the membership, and comes back. Whatever had come of the change, it can
 // be repeated, and the cluster comes to rest at an odd number of voters and decides.
 func TestTheLeaderDiesDuringAChange(t *testing.T) {
+	t.Parallel()
 	t.Run("join", func(t *testing.T) {
 		all := lab(t, 3)
 		settled(t, all[0], 3)
@@ -220,6 +224,7 @@ func TestTheLeaderDiesDuringAChange(t *testing.T) {
 // A wiped machine joins again, on its address and under its name. Its old self, which runs nothing, is forgotten by itself,
 // and its name goes to the new one.
 func TestTheOldSelfIsForgotten(t *testing.T) {
+	t.Parallel()
 	for _, runs := range []bool{false, true} {
 		t.Run(fmt.Sprintf("it may run something: %v", runs), func(t *testing.T) {
 			all := lab(t, 3)

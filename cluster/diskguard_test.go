@@ -52,6 +52,7 @@ func votingLab(t *testing.T, tune func(*Tuning)) (leader *machine, followers []*
 }
 
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, calm)
 	release := leader.disk.Hang()
 	defer release()
@@ -79,6 +80,7 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 }
 
 func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.DeadDisk = 4 * time.Second })
 	release := leader.disk.Hang()
 	defer release()
@@ -92,6 +94,7 @@ func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
 }
 
 func TestASuccessorIsNamedPastTheLoopThatHangs(t *testing.T) {
+	t.Parallel()
 	// Nothing closes here, so that no other way to a new leader is quicker than the timers.
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.SlowDisk = time.Hour })
 	defer leader.disk.Hang()()
@@ -107,6 +110,7 @@ func TestASuccessorIsNamedPastTheLoopThatHangs(t *testing.T) {
 }
 
 func TestAFollowerWhoseDiskHangsStopsAnswering(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.DeadDisk = time.Second })
 	sick := followers[0]
 	term := leader.member.Stats().Term
@@ -126,6 +130,7 @@ func TestAFollowerWhoseDiskHangsStopsAnswering(t *testing.T) {
 }
 
 func TestALeaderOnAFullDiskUsesItsReserveThenStops(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
 	leader.disk.Fail(syscall.ENOSPC)
 	submit(t, leader, "from the reserve")
@@ -156,6 +161,7 @@ func publish(m *machine) bool {
 }
 
 func TestAFollowerThatCannotWriteItsTermEndsInOrder(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
 	followers[0].disk.FailAll(syscall.EIO)
 	if err := leader.stop(); err != nil { // hands over: the next term must be written by both
@@ -169,6 +175,7 @@ func TestAFollowerThatCannotWriteItsTermEndsInOrder(t *testing.T) {
 }
 
 func TestALeaderThatCommitsNothingSaysSoAndNamesWho(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning) })
 	var releases []func()
 	for _, f := range followers {
@@ -218,6 +225,7 @@ func TestALeaderThatCommitsNothingSaysSoAndNamesWho(t *testing.T) {
 }
 
 func TestNoExperimentsAreTakenWhileAMajorityHasNoRoom(t *testing.T) {
+	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
 	first := submit(t, leader, "a repeat gets its answer")
 	want := followers[0].name + " and " + followers[1].name + " are out of disk space; free some there"

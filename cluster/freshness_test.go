@@ -16,6 +16,7 @@ func waitFresh(t *testing.T, m *machine, want Freshness) {
 
 // After a power cut with a minority back, nobody says what is committed. What was known stays known, and goes on from there.
 func TestTheLastKnownStateOutlivesAPowerCut(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	waitVoters(t, all[0], 3)
 	for _, key := range []string{"a", "b", "c"} {

@@ -85,6 +85,7 @@ func TestALateComerLearnsTheStateOfAll(t *testing.T) {
 }
 
 func TestAMemberForgottenByGossipIsFoundAgain(t *testing.T) {
+	t.Parallel()
 	all := []*machine{newMachine(t, "m0"), newMachine(t, "m1")}
 	for _, m := range all {
 		m.tuning.Gossip.ForgetDead = 300 * time.Millisecond

@@ -9,6 +9,7 @@ import (
 )
 
 func TestLeadIsCalledOncePerTermAndCancelled(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)

@@ -153,6 +153,7 @@ func TestAConfirmedReadSeesEveryEarlierAnswer(t *testing.T) {
 }
 
 func TestAKilledLeaderIsReplacedByProof(t *testing.T) {
+	t.Parallel()
 	// So calm that only proof can be quick, also on a machine that stalls for a second.
 	all := tunedLab(t, 3, func(tuning *Tuning) {
 		tuning.Heartbeat, tuning.Lease, tuning.RPC = 5*time.Second, 2*time.Second, 5*time.Second
@@ -272,6 +273,7 @@ func TestTheLeaderRefusesWhatItDoesNotUnderstand(t *testing.T) {
 }
 
 func TestWithoutAMajorityNothingIsClaimed(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)
@@ -300,6 +302,7 @@ func TestWithoutAMajorityNothingIsClaimed(t *testing.T) {
 }
 
 func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
+	t.Parallel()
 	all := tunedLab(t, 4, func(tuning *Tuning) { tuning.VoterAway = time.Second })
 	for _, m := range all {
 		waitVoters(t, m, 3)
@@ -327,6 +330,7 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 }
 
 func TestAllKilledAndStartedAgainLoseNothing(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)

@@ -169,6 +169,7 @@ func TestARefusalIsAResult(t *testing.T) {
 }
 
 func TestConcurrentWritersOnAllMachinesAreCountedOnce(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	waitVoters(t, all[0], 3)
 	const writers, each = 8, 10

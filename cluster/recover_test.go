@@ -34,6 +34,7 @@ func (m *machine) recover() *Recovery {
 }
 
 func TestOneOfThreeGoesOnWhenTheOthersAreLost(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)
@@ -178,6 +179,7 @@ func TestARecoveryThatIsCutShortIsFinished(t *testing.T) {
 }
 
 func TestAKeyThatWasLostIsReplacedByRecovery(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, "solo")
 	m.start(found("lab"))
 	submit(t, m, "a")

@@ -35,6 +35,7 @@ func recovered(t *testing.T) (survivor *machine, old []*machine) {
 }
 
 func TestAnOldMajorityGoesOnInTheRecoveredCluster(t *testing.T) {
+	t.Parallel()
 	survivor, old := recovered(t)
 	survivor.start(again)
 	submit(t, survivor, "after")
@@ -59,6 +60,7 @@ func TestAnOldMajorityGoesOnInTheRecoveredCluster(t *testing.T) {
 
 // The recovered machine is away while the old majority goes on and takes submissions: these must not vanish in silence.
 func TestAnOldMajorityThatHasMoreStopsAndSaysSo(t *testing.T) {
+	t.Parallel()
 	survivor, old := recovered(t)
 	for _, m := range old {
 		m.start(again)
@@ -89,6 +91,7 @@ func TestAnOldMajorityThatHasMoreStopsAndSaysSo(t *testing.T) {
 
 // Two people recover on two machines at once. The longer log wins, and the other machine goes on there.
 func TestOneOfTwoRecoveriesWins(t *testing.T) {
+	t.Parallel()
 	all := lab(t, 3)
 	for _, m := range all {
 		waitVoters(t, m, 3)
@@ -132,6 +135,7 @@ func TestOneOfTwoRecoveriesWins(t *testing.T) {
 }
 
 func TestAMoveThatIsCutShort(t *testing.T) {
+	t.Parallel()
 	survivor, old := recovered(t)
 	m := old[0]
 	move := func() error { return finishMove(m.dir, m.member.file.Get(), time.Now()) }

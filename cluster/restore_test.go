@@ -12,6 +12,7 @@ import (
 
 // The lab has burnt down, and what is left is a file. On a new machine everything that was in it is there again.
 func TestABackupBecomesACluster(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t, "burnt")
 	m.start(found("lab"))
 	submit(t, m, "a")

@@ -51,6 +51,7 @@ func labOfBefore(t *testing.T, after time.Duration) []*machine {
 }
 
 func TestTheStateIsRaisedOnceAllSupportIt(t *testing.T) {
+	t.Parallel()
 	all := labOfBefore(t, 300*time.Millisecond)
 	for _, m := range all {
 		eventually(t, "the state has the newest version on "+m.name, func() bool { return m.member.State().View().Version() == fsm.Newest })

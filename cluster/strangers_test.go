@@ -45,6 +45,7 @@ func TestGossipOfStrangersIsNotHeard(t *testing.T) {
 
 // A member without a vote cannot unseat the leader, however far its log and its term claim to be.
 func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
+	t.Parallel()
 	all := tunedLab(t, 4, steady)
 	leader, _ := leaderOf(t, all)
 	waitVoters(t, leader, 3)
@@ -147,6 +148,7 @@ func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 
 // Who has the gossip key can say that a voter is elsewhere, and so that the voter cannot refute it. It is reached all the same.
 func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
+	t.Parallel()
 	all := tunedLab(t, 3, steady)
 	leader, others := leaderOf(t, all)
 	waitVoters(t, leader, 3)

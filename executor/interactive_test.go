@@ -231,6 +231,7 @@ func TestTerminalTakesPastes(t *testing.T) {
 
 // Nobody works in it: people are warned, and then it ends. What is running in it keeps it.
 func TestIdleTerminalEnds(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.shell("1-1", 3*time.Second, "sh", "-i")
 	s := b.look("1-1", "&from=0")

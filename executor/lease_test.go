@@ -135,6 +135,7 @@ func (b *bench) state(token string) State {
 }
 
 func TestRenewedJobIsNeverFrozen(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	c := newClock(b, time.Second, "freeze")
 	var gap, before time.Duration
@@ -151,6 +152,7 @@ func TestRenewedJobIsNeverFrozen(t *testing.T) {
 
 // Nobody is left who could tell the supervisor anything.
 func TestDeadDaemonsJobIsFrozen(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	c := newClock(b, time.Second, "freeze")
 	b.stop()
@@ -221,6 +223,7 @@ func TestPolicies(t *testing.T) {
 }
 
 func TestWarningBeforeTheEnd(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	j := b.job("1-1", os.Args[0], "play", "listener")
 	j.Lease = 2 * time.Second
@@ -266,6 +269,7 @@ func TestLateLaunch(t *testing.T) {
 
 // An attempt that nobody vouches for stands still, whatever is renewed, until somebody ends it.
 func TestFrozenForGood(t *testing.T) {
+	t.Parallel()
 	for _, lease := range []time.Duration{0, 2 * time.Second} {
 		t.Run(fmt.Sprintf("lease %s", lease), func(t *testing.T) {
 			ofBoth(t, func(t *testing.T, b *bench) {

@@ -135,6 +135,7 @@ func TestKilledSupervisorIsReportedAndLeavesNothing(t *testing.T) {
 }
 
 func TestRevokeGetsPastAHungSupervisor(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.job("1-1", "sleep", "1000"))
 	kill(t, b.life("1-1").Supervisor.PID, unix.SIGSTOP)

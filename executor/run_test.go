@@ -75,6 +75,7 @@ func TestHowAJobEnds(t *testing.T) {
 }
 
 func TestOutputArrivesByteForByte(t *testing.T) {
+	t.Parallel()
 	const size = 100 << 20
 	b := newBench(t)
 	b.start(b.job("1-1", os.Args[0], "play", "write", fmt.Sprint(size)))
@@ -199,6 +200,7 @@ func TestSupervisorsOwnSIGTERMStopsTheJob(t *testing.T) {
 }
 
 func TestLeftoversOfAFinishedJob(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.start(b.job("1-1", "sh", "-c", `(sleep 0.1; echo late) & (trap '' TERM; while :; do sleep 1; done) & exit 5`))
 	e := b.wait("1-1")

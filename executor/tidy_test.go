@@ -66,6 +66,7 @@ func TestTidy(t *testing.T) {
 }
 
 func TestTidyKeepsTheNewest(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	const more = 3
 	for i := range recordsMost + more {

@@ -115,6 +115,7 @@ func TestDamagedArchiveOpens(t *testing.T) {
 
 // An archive that cannot be opened is put aside, people are told where it is, and the others fill the new one.
 func TestArchiveIsPutAsideAndFilledAgain(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	weights := string(noise(5, 1<<20))
@@ -142,6 +143,7 @@ func TestArchiveIsPutAsideAndFilledAgain(t *testing.T) {
 
 // A pack that was cut off is found out, and what was in it comes again.
 func TestCutPackIsFilledAgain(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	weights := string(noise(8, 2<<20))
@@ -179,6 +181,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 
 // A keeper that has lost everything gets the files of a run again that goes on, also those that do not change any more.
 func TestRunThatGoesOnIsCopiedAgain(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	m.write(t, "config.yaml", "lr: 1\n")
@@ -196,6 +199,7 @@ func TestRunThatGoesOnIsCopiedAgain(t *testing.T) {
 
 // Somebody frees some disk in the way that is known to everybody, while the machines run.
 func TestRemovedArchiveIsMadeAgain(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	m.write(t, "config.yaml", "lr: 1\n")

@@ -28,6 +28,7 @@ func (m *machine) kept(run runs.Ref) []string {
 
 // A machine that was away when the files of a run were deleted brings them back nowhere, and removes its copy when it knows.
 func TestDeletedFilesStayDeleted(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, func(o *Options) { o.Copies = 2 })
 	a, b, away := l.machines["a"], l.machines["b"], l.machines["c"]
 	text := make([]byte, 2<<20)

@@ -104,6 +104,7 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 
 // A disk has changed a byte of a checkpoint, which nobody can see from its times. It is copied as it is, and never taken for what was published.
 func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	b.stop()

@@ -49,6 +49,7 @@ func TestReceiverIsKilledAgainAndAgain(t *testing.T) {
 
 // A file that shrinks, grows and is replaced all the time never ends the copying, and the last state is what counts.
 func TestFileChangesWhileItIsRead(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	for i := range 200 {
@@ -70,6 +71,7 @@ func TestFileChangesWhileItIsRead(t *testing.T) {
 }
 
 func TestFlippedBitsInACopyAreHealed(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	weights := string(noise(4, 3<<20))
@@ -109,6 +111,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 }
 
 func TestDamagedRecordComesAgain(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	m.write(t, "config.yaml", "lr: 1\n")
@@ -147,6 +150,7 @@ func TestTooManyFiles(t *testing.T) {
 
 // An archive that is full gives up checkpoints that a newer one has replaced, and only while another machine has them.
 func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, func(o *Options) {
 		if o.Self == "b" {
 			o.Size = 9 << 20

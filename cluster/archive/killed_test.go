@@ -139,6 +139,7 @@ func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 
 // A machine with many GPUs has more runs than are copied at once, and all of them write all the time. Each gets its turn.
 func TestEveryRunIsCopied(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	b.stop() // so that all have something to copy when it comes back

@@ -272,6 +272,7 @@ func (l *lab) keepers(run runs.Ref) []*machine {
 }
 
 func TestRunIsReadableWithoutItsMachine(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, nil)
 	m := l.machines["a"]
 	weights := string(noise(1, 5<<20))
@@ -349,6 +350,7 @@ func TestOutputIsWholeAfterARestart(t *testing.T) {
 }
 
 func TestEndedRunIsWholeElsewhere(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
 	m.write(t, "metrics.jsonl", `{"step":1}`)
@@ -381,6 +383,7 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 
 // Machines that join take over what they should have, and the former keepers let it go.
 func TestJoinedMachinesTakeTheirPart(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 5, nil)
 	late := []string{"c", "d", "e"}
 	for _, id := range late {

@@ -111,6 +111,7 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 
 // A page of a directory with very many names is a page, and says that more follow.
 func TestManyTinyFilesAreCutIntoPages(t *testing.T) {
+	t.Parallel()
 	run := newRun(t)
 	dir := run.dir
 	const count = 30_000

@@ -126,6 +126,7 @@ func TestFilesAreSummedWhereTheyLie(t *testing.T) {
 
 // Who follows the output sees each line when it is written, and the end once all is there: on the run's own machine, on another one, and from a copy.
 func TestOutputIsFollowed(t *testing.T) {
+	t.Parallel()
 	hereAndThere(t, func(t *testing.T, m, reader *machine) {
 		must(t, os.Remove(m.path(runs.Output)))
 		read := func(from int64, most int, wait bool) runs.Chunk {

@@ -11,6 +11,7 @@ import (
 
 // When there is no room and no checkpoint is left to give up, small files and logs of old runs go too, as long as others have them.
 func TestFullArchiveGivesUpOldRuns(t *testing.T) {
+	t.Parallel()
 	var size atomic.Int64
 	l := newLab(t, 2, func(o *Options) {
 		if o.Self == "b" {
@@ -93,6 +94,7 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 
 // When the maker is gone, of two that have a file only one may give it up: they could do so at the same time.
 func TestTwoKeepersDoNotRelyOnEachOther(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 3, nil)
 	m := l.machines["a"]
 	m.write(t, "model.bin", "weights")

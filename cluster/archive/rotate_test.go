@@ -21,6 +21,7 @@ func (m *machine) writeLater(t *testing.T, name, text string) {
 
 // A job removes its checkpoints faster than they are copied. Others keep the newest that they have whole until a newer one has come.
 func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
+	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	publish := func(seq int, files ...string) {

@@ -15,13 +15,10 @@ import (
 )
 
 // TestFaultBed does every fault of the matrix that the bed knows, each in its short form, with all checks. That takes the machine
-// for some minutes, root, network namespaces, nft and FUSE, so without CVLAB_TEST=all it only kills nodes, which anybody can.
+// for some minutes, root, network namespaces, nft and FUSE.
 func TestFaultBed(t *testing.T) {
+	needs.Machine(t)
 	matrix, times := scenarios(), shortForm()
-	if !needs.All() {
-		matrix = slices.DeleteFunc(matrix, func(s scenario) bool { return !slices.Contains([]string{"F01", "F05", "F15"}, s.id) })
-		times.leaderKills, times.allKills = 2, 1
-	}
 	for _, s := range matrix {
 		if why := s.on.missing(); why != "" {
 			needs.Missing(t, "%s %s", s.id, why)

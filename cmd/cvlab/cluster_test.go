@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/node/processes"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -323,6 +324,7 @@ func TestRunningNodeIsToldToJoin(t *testing.T) {
 // A machine comes back under other addresses, as after a new lease of DHCP: it is the same node, found again without
 // anybody's help.
 func TestMachineComesBackUnderAnotherAddress(t *testing.T) {
+	needs.Machine(t)
 	t.Parallel()
 	l := newLab(t, 3)
 	_, others := l.leader()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/node/processes"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -58,6 +59,7 @@ func (m *machine) copied(name string) *machine {
 
 // One day of a lab whose disks are copied, damaged and lost.
 func TestDamageStory(t *testing.T) {
+	needs.Machine(t)
 	t.Parallel()
 	l := newLabWith(t, []string{"CVLAB_TEST_MACHINE=A"}, 3, "--sim-gpus", "1")
 	m1, m2, m3 := l.machines[0], l.machines[1], l.machines[2]

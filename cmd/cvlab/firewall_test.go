@@ -9,11 +9,13 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Three machines, and nobody has opened the firewall of the third: it joins, and gets neither a vote nor work until somebody does.
 func TestAMachineBehindAClosedFirewall(t *testing.T) {
+	needs.Machine(t)
 	h := newHosts(t, 3)
 	first, second, closed := h.all[0], h.all[1], h.all[2]
 	closed.closeFirewall()

@@ -109,6 +109,7 @@ func (l *lab) host(id uint64) (host *machine, others []*machine) {
 // A worker's daemon dies and nobody is there to renew: its job is frozen when the lease of 6 s ends, goes on elsewhere after
 // the wait of 12.1 s and no earlier, and the old process is killed when the daemon is back.
 func TestKilledWorkersExperimentGoesOnElsewhere(t *testing.T) {
+	needs.Machine(t)
 	t.Parallel()
 	l := newLabWith(t, []string{"CVLAB_TEST_LEASE=6s,1s"}, 3, "--cpu-slots", "1")
 	id := l.submit(l.machines[0], api.AddRequest{Command: l.beatingJob(), Device: "cpu"})
