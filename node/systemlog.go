@@ -42,12 +42,18 @@ func noteSystem(runs string, a *fsm.Attempt, r gpu.Reading, now time.Time) error
 		return fmt.Errorf("note system figures: %w", err)
 	}
 	// The directory is the job's: whatever lies there under this name is followed nowhere and waited for never.
-	root, err := os.OpenRoot(filepath.Join(runs, strconv.FormatUint(a.Experiment, 10), strconv.Itoa(a.Number)))
+	// The job may also have replaced the directory itself, so it is opened from the one above.
+	root, err := os.OpenRoot(filepath.Join(runs, strconv.FormatUint(a.Experiment, 10)))
 	if err != nil {
 		return fmt.Errorf("note system figures: %w", err)
 	}
 	defer root.Close()
-	f, err := root.OpenFile(curves.SystemFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
+	own, err := root.OpenRoot(strconv.Itoa(a.Number))
+	if err != nil {
+		return fmt.Errorf("note system figures: %w", err)
+	}
+	defer own.Close()
+	f, err := own.OpenFile(curves.SystemFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
 	if err != nil {
 		return fmt.Errorf("note system figures: %w", err)
 	}
