@@ -74,6 +74,9 @@ func furnished(t *testing.T) *lab {
 	foreign(true)
 
 	ago(26 * time.Hour)
+	// Tests name what runs on which GPU, so the scene is set in the order of submission.
+	l.apply("minji", &fsm.SetScheduling{Order: fsm.OrderSubmitted})
+	defer l.apply("minji", &fsm.SetScheduling{Order: fsm.OrderFair})
 	var done []uint64
 	for _, lr := range []string{"0.1", "0.03", "0.01", "0.003", "0.001"} {
 		done = append(done, l.submit("sua", fmt.Sprintf(resnetConfig, lr), spec.Request{Name: "resnet18 lr=" + lr})...)

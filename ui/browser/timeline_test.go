@@ -21,6 +21,8 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.click("dialog input[name=maintenance]")
 	x.click("dialog button.main")
 	x.read("reserved: maintenance", ".lanes")
+	x.goTo("/timeline") // the toast would stay in the language in which it was shown
+	x.read("reserved: maintenance", ".lanes")
 	x.picture("timeline")
 	x.accessible()
 	x.goTo("/")
