@@ -142,7 +142,6 @@ func (p *person) says(script string) string {
 const whoAmI = `id -u; id -g; id -G; umask; echo $HOME $USER $LOGNAME; grep -E '^(CapPrm|CapBnd|NoNewPrivs)' /proc/self/status; touch $HOME/made; greet || true`
 
 func TestExperimentsRunAsWhoSubmittedThem(t *testing.T) {
-	t.Parallel()
 	if !withAccounts(t) {
 		return
 	}

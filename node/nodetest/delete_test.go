@@ -32,7 +32,6 @@ func filesOf(t *testing.T, m *nodetest.Node, e api.Detail) (found []string) {
 // The machine that ran an experiment is away while somebody deletes its files. It deletes them when it is back, brings them back nowhere, and what is
 // known of the run stays.
 func TestFilesAreDeletedOnMachinesThatWereAway(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 3)
 	id := lab.Nodes[0].Run(`printf 'step,loss\n1,0.5\n2,0.25\n' > m.csv; head -c 100000 /dev/urandom > last.pt; echo hello`)
 	e := lab.Nodes[0].WaitStatus(id, fsm.Completed)

@@ -13,7 +13,6 @@ import (
 
 // What a run has written is read through every machine, its output too.
 func TestFilesOfARunFromEveryMachine(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 2)
 	id := lab.Nodes[0].Run(`echo hello; mkdir -p logs; printf 'step,loss\n1,0.5\n' > logs/train.csv; ln -s /etc/passwd secret`)
 	for _, m := range lab.Nodes {

@@ -15,7 +15,6 @@ import (
 
 // Somebody with the gossip key tells the leader that a GPU in use is free, and then that its machine is dead.
 func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 2)
 	leader := lab.Leader()
 	victim, c := lab.Other(leader), leader.Client()

@@ -16,7 +16,6 @@ import (
 
 // What cvlab-kit has left in its logs is seen from every machine like a run of the cluster's own, and is there once.
 func TestImportedRunsAreLikeOthers(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 2)
 	logs := t.TempDir()
 	old := time.Now().Add(-time.Hour)

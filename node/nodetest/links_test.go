@@ -20,7 +20,6 @@ import (
 // A job puts links and pipes in the place of what the node reads and writes for it. The node neither shows nor changes what they lead to, and
 // reports the true exit code. Only a job with the node's account reaches its records at all.
 func TestJobsThatReplaceTheirOwnFiles(t *testing.T) {
-	t.Parallel()
 	t.Run("with the person's account", func(t *testing.T) {
 		needs.Root(t)
 		replaceOwnFiles(t, peoplesLab(t), false)

@@ -15,7 +15,6 @@ import (
 
 // A run's curve and its progress are seen from every machine while it runs, and afterwards.
 func TestCurvesFromAnyMachine(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 2)
 	signs := t.TempDir()
 	end := filepath.Join(signs, "end")

@@ -23,7 +23,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestExperimentSurvivesItsLeader(t *testing.T) {
-	t.Parallel()
 	lab := nodetest.Start(t, 3)
 	first, last := lab.Nodes[0], lab.Nodes[2]
 

@@ -19,7 +19,6 @@ import (
 
 // The leader goes when a notification has arrived and before it could say so. The next one sends it again, as the same one.
 func TestNotificationSurvivesItsLeader(t *testing.T) {
-	t.Parallel()
 	arrived := make(chan notify.Content, 10)
 	var told atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

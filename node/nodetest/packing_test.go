@@ -12,7 +12,6 @@ const outOfMemory = `echo "torch.OutOfMemoryError: CUDA out of memory."; exit 1`
 
 // The node restarts in between: shares hold for attempts that it only finds.
 func TestWhoOutgrowsItsShareCompletesAlone(t *testing.T) {
-	t.Parallel()
 	l := newSharedLab(t, 24)
 	l.Propose("ana", &fsm.SetScheduling{Packing: new(true)})
 	const says = `echo "share $CVLAB_GPU_MEMORY"; `

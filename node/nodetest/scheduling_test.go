@@ -30,7 +30,6 @@ func TestOnlyLimitedWorkIsBackfilled(t *testing.T) {
 }
 
 func TestUrgentPreemptsOnlyLow(t *testing.T) {
-	t.Parallel()
 	l := newSharedLab(t, 24, 24)
 	l.Propose("root", &fsm.SetLimit{Limit: fsm.Limit{Urgent: new(true)}})
 	low := l.start("ana", saves, api.AddRequest{Priority: "low"})

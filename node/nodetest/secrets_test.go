@@ -15,7 +15,6 @@ import (
 // A secret that was given to one machine is a variable of runs on another, and neither the output nor the reason of a failure shows it. It is in
 // clear text in no file of a node but those of the run itself.
 func TestRunsGetSecretsThatNobodyReads(t *testing.T) {
-	t.Parallel()
 	const canary = "c4nary-s3cret/value"
 	lab := nodetest.Start(t, 2)
 	first, last := lab.Nodes[0], lab.Nodes[1]
