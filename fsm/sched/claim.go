@@ -124,7 +124,7 @@ func (n *need) barredBy(claims []*claim) *claim {
 
 // owns says whether the machine is reserved now for the person who has the need.
 func (n *need) owns(m *machine) bool {
-	return slices.ContainsFunc(m.reservations, func(c *claim) bool { return n.entry(c) == asOwner })
+	return len(m.reservations) > 0 && slices.ContainsFunc(m.reservations, func(c *claim) bool { return n.entry(c) == asOwner })
 }
 
 // claimReservations puts the reservations on their machines, and preempts what is in the way of those that are due. That begins StopTime

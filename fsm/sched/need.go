@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -30,7 +31,7 @@ type need struct {
 	// noRoom is set once preemption was found not to help.
 	noRoom bool
 	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
-	offers []verdict
+	offers []*verdict
 }
 
 type needKey struct {
@@ -147,11 +148,19 @@ func (n *need) asked(c *card) bool {
 
 // askedOf gives those of a machine's cards. Never change the list: mostly it is the machine's own.
 func (n *need) askedOf(m *machine) []*card {
+	if n.anyCard() && (n.gpus == 1 || !m.hasInstances) {
+		return m.cards
+	}
 	other := func(c *card) bool { return !n.asked(c) }
 	if !slices.ContainsFunc(m.cards, other) {
 		return m.cards
 	}
 	return slices.DeleteFunc(slices.Clone(m.cards), other)
+}
+
+// anyCard says whether the need names no index, model or size.
+func (n *need) anyCard() bool {
+	return len(n.indexes) == 0 && len(n.where) == 0 && n.memory == 0 && n.leastMemory == 0
 }
 
 // avoids says whether there are machines that it takes only when no others could serve.
@@ -178,6 +187,9 @@ type verdict struct {
 	give   []*card // those of them that can be given now, best first
 	// judged is machine.changes at that time, and cpuSlots how many of those it could give.
 	judged, cpuSlots int
+	// busyUntil is survey.busyUntil of the machine, once timed is set.
+	busyUntil time.Duration
+	timed     bool
 }
 
 // fits says whether the machine can take it now or later.
@@ -229,16 +241,26 @@ func (n *need) judge(m *machine) verdict {
 		return v
 	}
 	v.asked = n.askedOf(m)
-	for i, c := range v.asked {
-		if n.standing(c) == usable {
-			v.give = append(slices.Grow(v.give, len(v.asked)-i), c)
-		}
-	}
-	slices.SortStableFunc(v.give, n.better)
-	if n.couldServe(v.asked) < n.gpus {
+	v.give = n.usableOf(v.asked)
+	if len(v.give) < n.gpus && n.couldServe(v.asked) < n.gpus {
 		v.unfit = n.tooFew(v)
 	}
 	return v
+}
+
+// usableOf gives the cards that can be given now, best first. Never change the list: equal cards are given in the order of their indexes,
+// so mostly it is the end of the machine's own.
+func (n *need) usableOf(cards []*card) []*card {
+	busy := func(c *card) bool { return n.standing(c) != usable }
+	for len(cards) > 0 && busy(cards[0]) {
+		cards = cards[1:]
+	}
+	if !slices.ContainsFunc(cards, busy) && slices.IsSortedFunc(cards, n.better) {
+		return cards
+	}
+	cards = slices.DeleteFunc(slices.Clone(cards), busy)
+	slices.SortStableFunc(cards, n.better)
+	return cards
 }
 
 // couldServe counts the cards that serve once the work of the queue on them has ended. A foreign process may stay for

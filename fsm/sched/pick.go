@@ -11,6 +11,9 @@ import (
 
 // grade orders cards that can be given: idle ones, those on which nobody would preempt it, then the most free memory in whole GiB.
 func (n *need) grade(a, b *card) int {
+	if a.plain() && b.plain() && a.tier == b.tier && a.free == b.free {
+		return 0
+	}
 	return cmp.Or(cmp.Compare(a.rank(), b.rank()), compareBool(n.atRisk(a), n.atRisk(b)), cmp.Compare(len(a.runs), len(b.runs)),
 		cmp.Compare((b.free+gib/2)/gib, (a.free+gib/2)/gib))
 }
@@ -70,14 +73,14 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 		misfit time.Duration
 	}
 	choices := make([]choice, 0, shortlist+1)
-	for i := range offers {
-		choices = append(choices, choice{&offers[i], p.misfit(q, n, offers[i].machine)})
+	for _, v := range offers {
+		choices = append(choices, choice{v, p.misfit(q, n, v)})
 	}
 	prefer := func(a, b choice) int {
 		if c := cmp.Or(n.prefer(a.verdict, b.verdict), cmp.Compare(a.misfit, b.misfit), n.tighter(a.verdict, b.verdict)); c != 0 {
 			return c
 		}
-		return byName(*a.verdict, *b.verdict)
+		return byName(a.machine, b.machine)
 	}
 	if n.nodes == 1 {
 		return []verdict{*slices.MinFunc(choices, prefer).verdict}
@@ -87,18 +90,18 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 	for _, c := range choices[:n.nodes] {
 		best = append(best, *c.verdict)
 	}
-	slices.SortFunc(best, byName)
+	slices.SortFunc(best, func(a, b verdict) int { return byName(a.machine, b.machine) })
 	return best
 }
 
 // bestOffers gives at most so many of the best machines that can take a need now. All are judged once, and then only those again that have
 // changed: within a pass a machine can only get worse.
-func (p *pass) bestOffers(n *need, most int) []verdict {
+func (p *pass) bestOffers(n *need, most int) []*verdict {
 	if n.offers == nil || n.avoids() {
 		n.offers = p.offers(n)
 	}
 	for i := 0; i < min(most, len(n.offers)); {
-		v := &n.offers[i]
+		v := n.offers[i]
 		if v.judged == v.changes {
 			i++
 			continue
@@ -108,30 +111,37 @@ func (p *pass) bestOffers(n *need, most int) []verdict {
 			n.offers = n.offers[1:]
 			continue
 		}
-		for j := i; j+1 < len(n.offers) && n.prefer(&n.offers[j], &n.offers[j+1]) > 0; j++ {
+		for j := i; j+1 < len(n.offers) && n.prefer(n.offers[j], n.offers[j+1]) > 0; j++ {
 			n.offers[j], n.offers[j+1] = n.offers[j+1], n.offers[j]
 		}
 	}
 	return n.offers[:min(most, len(n.offers))]
 }
 
-func (p *pass) offers(n *need) []verdict {
-	var offers []verdict
+func (p *pass) offers(n *need) []*verdict {
+	var verdicts []verdict
 	if n.avoids() || n.gpus == 0 {
-		offers = p.judgeAll(n)
+		verdicts = p.judgeAll(n)
 	} else {
+		p.withRoom = slices.DeleteFunc(p.withRoom, func(m *machine) bool { return m.room == 0 })
+		verdicts = make([]verdict, 0, len(p.withRoom))
 		for _, m := range p.withRoom {
 			if m.room >= n.gpus {
-				offers = append(offers, n.judge(m))
+				verdicts = append(verdicts, n.judge(m))
 			}
 		}
 	}
-	offers = slices.DeleteFunc(offers, func(v verdict) bool { return !v.enough(n) })
-	slices.SortStableFunc(offers, func(a, b verdict) int { return cmp.Or(n.prefer(&a, &b), n.tighter(&a, &b)) })
+	offers := make([]*verdict, 0, len(verdicts))
+	for i := range verdicts {
+		if verdicts[i].enough(n) {
+			offers = append(offers, &verdicts[i])
+		}
+	}
+	slices.SortStableFunc(offers, func(a, b *verdict) int { return cmp.Or(n.prefer(a, b), n.tighter(a, b)) })
 	return offers
 }
 
-func byName(a, b verdict) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) }
+func byName(a, b *machine) int { return cmp.Compare(a.place, b.place) }
 
 // prefer compares two machines that can both take the need; negative means a.
 func (n *need) prefer(a, b *verdict) int {
@@ -151,16 +161,22 @@ func (n *need) prefer(a, b *verdict) int {
 	}
 	// The worst card that would be used decides: four idle cards beat three idle and a foreign one.
 	x, y := a.give[n.gpus-1], b.give[n.gpus-1]
+	if x.plain() && y.plain() {
+		return cmp.Compare(x.tier, y.tier)
+	}
 	return cmp.Or(cmp.Compare(x.tier, y.tier), compareBool(n.atRisk(x), n.atRisk(y)))
 }
 
 // misfit says how badly an experiment's end fits that of the work on a machine. Runs that end together leave a whole machine free for a
 // large one, while one long run on each machine blocks them all. Best is to end just before the others, and next to end soon after them.
-func (p *pass) misfit(q *fsm.Queued, n *need, m *machine) time.Duration {
+func (p *pass) misfit(q *fsm.Queued, n *need, v *verdict) time.Duration {
 	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || p.limits.NoGrouping {
 		return 0
 	}
-	longer := p.at + q.Forecast.Expected - p.busyUntil(m)
+	if !v.timed {
+		v.busyUntil, v.timed = p.busyUntil(v.machine), true
+	}
+	longer := p.at + q.Forecast.Expected - v.busyUntil
 	if longer > 0 {
 		return never + longer
 	}

@@ -48,13 +48,17 @@ func (c *card) rank() tier {
 	return c.tier
 }
 
+// plain says that nothing runs on it and that it is kept for nobody.
+func (c *card) plain() bool { return len(c.runs)+len(c.claims)+len(c.on.reservations) == 0 }
+
 // instance says whether it is a part of a card in MIG mode.
 func (c *card) instance() bool { return strings.HasPrefix(c.UUID, "MIG-") }
 
 // machine is one member with its cards in the order of their indexes.
 type machine struct {
 	*fsm.Node
-	out message.Message // why it takes nothing now, zero when it does
+	place int             // in the order of names
+	out   message.Message // why it takes nothing now, zero when it does
 	// silent says how long it was not heard, zero while it is heard often enough, or may be.
 	silent message.Message
 	begins map[fsm.Token]time.Duration // as Health.Begins
@@ -67,6 +71,8 @@ type machine struct {
 	changes int
 	// room counts its cards that are free or shared.
 	room int
+	// hasInstances says that some of its cards are parts of one in MIG mode.
+	hasInstances bool
 	// tries is set while it runs something by which it is to show that it is well again.
 	tries bool
 }
@@ -125,6 +131,9 @@ func newSurvey(in Input) *survey {
 		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.cards)
 	}
 	slices.SortFunc(s.machines, func(a, b *machine) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	for i, m := range s.machines {
+		m.place = i
+	}
 	s.addRuns()
 	s.faults = Faults(v, s.now)
 	for _, f := range s.faults {
@@ -217,7 +226,7 @@ func (m *machine) addCards(h Health) {
 		if at >= 0 {
 			c.measure(&h.GPUs[at])
 		}
-		cards[i] = c
+		cards[i], m.hasInstances = c, m.hasInstances || c.instance()
 	}
 	slices.SortStableFunc(cards, func(a, b *card) int { return cmp.Compare(a.Index, b.Index) })
 	m.cards = cards
