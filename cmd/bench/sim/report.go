@@ -92,25 +92,54 @@ func Play(ctx context.Context, traces []Trace, lab Lab, policies []Policy) ([]Ro
 func (r Row) Mean(figure func(Figures) float64) float64 {
 	sum := 0.0
 	for _, f := range r.Traces {
-		sum += math.Log(max(0.001, figure(f)))
+		sum += math.Log(positive(figure(f)))
 	}
 	return math.Exp(sum / float64(len(r.Traces)))
 }
+
+// RatioError is the standard error of the ratio of a figure's means, from its spread over the traces. It needs two traces at least.
+func (r Row) RatioError(to Row, figure func(Figures) float64) float64 {
+	ratio, n, squares := r.Mean(figure)/to.Mean(figure), float64(len(r.Traces)), 0.0
+	for i, f := range r.Traces {
+		off := math.Log(positive(figure(f)) / positive(figure(to.Traces[i])) / ratio)
+		squares += off * off
+	}
+	return ratio * math.Sqrt(squares/(n-1)/n)
+}
+
+func positive(figure float64) float64 { return max(0.001, figure) }
 
 // Print writes the table of all policies, and that of each person's single runs.
 func Print(to io.Writer, rows []Row) error {
 	var b strings.Builder
 	b.WriteString("policy\tmean wait\tp95 wait\tlongest wait\tbounded slowdown\tGPU use\n")
+	const minutes = "%.0f min (%.2f)"
+	columns := []struct {
+		format string
+		unit   float64
+		figure func(Figures) float64
+	}{
+		{minutes, 60, func(f Figures) float64 { return f.MeanWait }},
+		{minutes, 60, func(f Figures) float64 { return f.P95Wait }},
+		{minutes, 60, func(f Figures) float64 { return f.LongestWait }},
+		{"%.1f (%.2f)", 1, func(f Figures) float64 { return f.Slowdown }},
+		{"%.1f %% (%.3f)", 0.01, func(f Figures) float64 { return f.GPUUse }},
+	}
 	for _, r := range rows {
-		cell := func(format string, unit float64, figure func(Figures) float64) string {
-			return fmt.Sprintf("\t"+format, r.Mean(figure)/unit, r.Mean(figure)/rows[0].Mean(figure))
+		b.WriteString(r.Policy)
+		for _, c := range columns {
+			fmt.Fprintf(&b, "\t"+c.format, r.Mean(c.figure)/c.unit, r.Mean(c.figure)/rows[0].Mean(c.figure))
 		}
-		const minutes = "%.0f min (%.2f)"
-		b.WriteString(r.Policy + cell(minutes, 60, func(f Figures) float64 { return f.MeanWait }) + cell(minutes, 60, func(f Figures) float64 { return f.P95Wait }) +
-			cell(minutes, 60, func(f Figures) float64 { return f.LongestWait }) + cell("%.1f (%.2f)", 1, func(f Figures) float64 { return f.Slowdown }) +
-			cell("%.1f %% (%.3f)", 0.01, func(f Figures) float64 { return f.GPUUse }) + "\n")
+		b.WriteString("\n")
 	}
 	rows = rows[:len(Policies())]
+	if own := rows[len(rows)-1]; len(own.Traces) > 1 {
+		b.WriteString("standard error of " + own.Policy + "'s ratios")
+		for _, c := range columns {
+			fmt.Fprintf(&b, "\t%.3f", own.RatioError(rows[0], c.figure))
+		}
+		b.WriteString("\n")
+	}
 	b.WriteString("\nmean wait of single runs")
 	for _, r := range rows {
 		b.WriteString("\t" + r.Policy)

@@ -134,3 +134,15 @@ func TestPeopleWaitLessThanWithEASY(t *testing.T) {
 		t.Errorf("mean wait %.2f and slowdown %.2f of EASY's", wait, slowdown)
 	}
 }
+
+func TestTheErrorOfARatioComesFromItsSpread(t *testing.T) {
+	wait := func(f Figures) float64 { return f.MeanWait }
+	easy := Row{Traces: []Figures{{MeanWait: 10}, {MeanWait: 100}}}
+	if got := (Row{Traces: []Figures{{MeanWait: 5}, {MeanWait: 50}}}).RatioError(easy, wait); got > 1e-9 {
+		t.Errorf("half in each trace: error %v", got)
+	}
+	// The ratios 1/4 and 1 have the mean 1/2, and each lies ln 2 from it.
+	if got := (Row{Traces: []Figures{{MeanWait: 2.5}, {MeanWait: 100}}}).RatioError(easy, wait); got < 0.346 || got > 0.347 {
+		t.Errorf("a quarter and the same: error %v, want ln 2 / 2", got)
+	}
+}
