@@ -11,9 +11,26 @@ import (
 //
 // Who walks a map must not change it meanwhile: collect first.
 type sorted[K, V any] struct {
-	tree *btree.BTreeG[entry[K, V]]
+	tree tree[entry[K, V]]
 	edit *edit // whose the tree is; others copy what they change
 }
+
+// tree hides the B-tree's type. If View led to it, the compiler would make all of its methods for all tables again in each package that
+// imports fsm, which more than doubles the time of a build.
+type tree[T any] interface {
+	Get(T) (T, bool)
+	Set(T) (T, bool)
+	Delete(T) (T, bool)
+	Min() (T, bool)
+	Scan(func(T) bool)
+	Ascend(T, func(T) bool)
+	Descend(T, func(T) bool)
+	clone() tree[T]
+}
+
+type bTree[T any] struct{ *btree.BTreeG[T] }
+
+func (t bTree[T]) clone() tree[T] { return bTree[T]{t.Copy()} }
 
 type entry[K, V any] struct {
 	key   K
@@ -25,7 +42,7 @@ type edit struct{ _ byte } // not empty: each has an address of its own
 
 func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
 	less := func(a, b entry[K, V]) bool { return order(a.key, b.key) < 0 }
-	return sorted[K, V]{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: pageDegree})}
+	return sorted[K, V]{tree: bTree[entry[K, V]]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: pageDegree})}}
 }
 
 // pageDegree is half of how many entries a page of the tree has room for.
@@ -52,7 +69,7 @@ func (m *sorted[K, V]) remove(e *edit, k K) {
 // own makes the tree the edit's. Readers of the old one go on with it.
 func (m *sorted[K, V]) own(e *edit) {
 	if m.edit != e {
-		m.tree, m.edit = m.tree.Copy(), e
+		m.tree, m.edit = m.tree.clone(), e
 	}
 }
 
