@@ -39,9 +39,11 @@ import (
 //	   the state keeps recent usage, run times and progress for fair share and forecasts, and a move overrules the computed order;
 //	   machines are reserved and promised, and attempts are preempted;
 //	   small attempts share a GPU, and one that runs out of GPU memory gets more
+//	8  views and reports are saved for the lab;
+//	   a search proposes its trials one after another, and stops those that fall behind
 const (
 	Oldest = 1
-	Newest = 7 + testVersions
+	Newest = 8 + testVersions
 )
 
 const (

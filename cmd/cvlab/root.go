@@ -82,6 +82,11 @@ func (p *program) root() *cobra.Command {
 	add("queue", p.shellCommand(), p.forwardCommand())
 	add("queue", p.actionCommands()...)
 	add("queue", p.deleteCommand())
+	add("queue", p.sweepCommandList()...)
+	add("queue", p.searchCommandList()...)
+	add("queue", p.mediaCommandList()...)
+	add("queue", p.reportCommandList()...)
+	add("queue", p.submitCommandList()...)
 	add("cluster", p.devicesCommand(), p.topCommand(), p.timelineCommand(), p.reserveCommand(), p.unreserveCommand(), p.clusterCommand(), p.upgradeCommand(), p.doctorCommand(), p.drainCommand(), p.resumeCommand(), p.removeCommand(), p.killOrphanCommand(), p.tokenCommand(), p.userCommand(), p.limitCommand(), p.shareCommand(), p.schedulingCommand(), p.secretCommand(), p.notifyCommand(), p.mcpCommand(), p.loginCommand(), p.certificateCommand(), p.openCommand(), p.backupCommand())
 	root.AddCommand(p.versionCommand(), p.openapiCommand())
 	for _, c := range root.Commands() {

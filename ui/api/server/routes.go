@@ -41,7 +41,7 @@ type route struct {
 // routes is the table. Of a Server without anything it gives what the description needs.
 func (s *Server) routes() []route {
 	list := []string{"status", "project", "user", "node", "sweep", "text", "since", "until", "zone", "sort", "limit", "cursor"}
-	return []route{
+	return slices.Concat(s.sweepRoutes(), s.searchRoutes(), s.mediaRoutes(), s.reportRoutes(), s.submitRoutes(), []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.add, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.preview, summary: "What a submission would make; nothing is stored", in: api.AddRequest{}, out: api.Preview{}},
 		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: s.bulk, summary: "Do one thing to many experiments", in: api.BulkRequest{}, out: api.Changed{}},
@@ -153,7 +153,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/login/callback", role: signin.Anyone, handle: s.signin.FromProvider, summary: "Where the identity provider sends browsers back to", query: []string{"state", "code", "error", "error_description"}},
 		{method: "POST", path: "/login", role: signin.Anyone, handle: s.signin.Login, summary: "Exchange a one-time code or a token for a cookie"},
 		{method: "POST", path: "/logout", role: signin.Anyone, handle: s.signin.Logout, summary: "End the browser's session"},
-	}
+	})
 }
 
 func (s *Server) newRouter(table []route) *mux.Router {

@@ -10,6 +10,11 @@ import { settings as enSettings } from "./en/settings";
 import { usage as enUsage } from "./en/usage";
 import { files as enFiles } from "./en/files";
 import { scheduling as enScheduling } from "./en/scheduling";
+import { home as enHome } from "./en/home";
+import { media as enMedia } from "./en/media";
+import { reports as enReports } from "./en/reports";
+import { sweeps as enSweeps } from "./en/sweeps";
+import { search as enSearch } from "./en/search";
 import { shell as koShell } from "./ko/shell";
 import { cluster as koCluster } from "./ko/cluster";
 import { queue as koQueue } from "./ko/queue";
@@ -21,14 +26,21 @@ import { settings as koSettings } from "./ko/settings";
 import { usage as koUsage } from "./ko/usage";
 import { files as koFiles } from "./ko/files";
 import { scheduling as koScheduling } from "./ko/scheduling";
+import { home as koHome } from "./ko/home";
+import { media as koMedia } from "./ko/media";
+import { reports as koReports } from "./ko/reports";
+import { sweeps as koSweeps } from "./ko/sweeps";
+import { search as koSearch } from "./ko/search";
 import type { Codes } from "../api.gen";
 import table from "../../../fsm/message/help.json";
 import { hangul, plain, render, type Piece, type Templates } from "./message";
 
 // Each area of the pages has a file of its own in en/ and ko/. English is the type: a Korean text that is missing does not compile.
 const texts = {
-  en: { ...enShell, ...enCluster, ...enQueue, ...enExecute, ...enRun, ...enCharts, ...enProjects, ...enSettings, ...enUsage, ...enFiles, ...enScheduling },
-  ko: { ...koShell, ...koCluster, ...koQueue, ...koExecute, ...koRun, ...koCharts, ...koProjects, ...koSettings, ...koUsage, ...koFiles, ...koScheduling },
+  en: { ...enShell, ...enCluster, ...enQueue, ...enExecute, ...enRun, ...enCharts, ...enProjects, ...enSettings, ...enUsage, ...enFiles, ...enScheduling,
+    ...enHome, ...enMedia, ...enReports, ...enSweeps, ...enSearch },
+  ko: { ...koShell, ...koCluster, ...koQueue, ...koExecute, ...koRun, ...koCharts, ...koProjects, ...koSettings, ...koUsage, ...koFiles, ...koScheduling,
+    ...koHome, ...koMedia, ...koReports, ...koSweeps, ...koSearch },
 };
 
 const places: Readonly<Record<string, string>> = table;

@@ -1,0 +1,7 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func (p *program) mediaCommandList() []*cobra.Command {
+	return nil
+}

@@ -1,0 +1,5 @@
+package server
+
+func (s *Server) searchRoutes() []route {
+	return []route{}
+}

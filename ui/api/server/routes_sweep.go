@@ -1,0 +1,5 @@
+package server
+
+func (s *Server) sweepRoutes() []route {
+	return []route{}
+}
