@@ -20,17 +20,30 @@ func TestFirstLoad(t *testing.T) {
 	x := l.open("/")
 	x.read("gpu-1 leads · 1/1", ".pill")
 	files := eval[[]string](x, `performance.getEntriesByType("resource").filter((e) => !new URL(e.name).pathname.startsWith("/api/") && !e.name.endsWith("/healthz")).map((e) => e.name)`)
-	if len(files) > 5 { // and the document itself
+	if len(files) > 6 { // and the document itself
 		t.Errorf("%d files for the first page: %v", len(files), files)
 	}
 	for _, f := range files {
-		if !strings.HasPrefix(f, l.url) && !strings.HasPrefix(f, "data:") || strings.Contains(f, "editor") {
+		if !strings.HasPrefix(f, l.url) && !strings.HasPrefix(f, "data:") || strings.Contains(f, "editor") || strings.Contains(f, "korean") {
 			t.Errorf("the first page loads %s", f)
 		}
 	}
 	x.goTo("/")
 	if again := eval[[]string](x, `performance.getEntriesByType("resource").filter((e) => /\.(js|css)$/.test(e.name) && e.responseStatus !== 304 && e.transferSize > 1000).map((e) => e.name)`); len(again) > 0 {
 		t.Errorf("loaded a second time in full: %v", again)
+	}
+}
+
+// A Korean reader loads no English texts, and so never sees them for a moment.
+func TestKoreanFromTheStart(t *testing.T) {
+	l := furnished(t)
+	x := l.open("/queue")
+	x.click(".rail button", "한국어")
+	x.read("대기열", "h1")
+	x.goTo("/queue")
+	x.read("필요", ".why")
+	if eval[bool](x, `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/english.js"))`) {
+		t.Error("the English texts were loaded")
 	}
 }
 

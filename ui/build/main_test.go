@@ -64,15 +64,20 @@ func TestPagesAreSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := map[string]bool{}
-	size := 0
-	for _, name := range []string{"index.html", "app.css", "app.js", "cluster.js", "worker.js"} {
-		size += packed(t, files, name, seen)
+	var seen map[string]bool
+	for _, page := range []string{"cluster.js"} {
+		for _, texts := range []string{"english.js", "korean.js"} {
+			seen = map[string]bool{}
+			size := 0
+			for _, name := range []string{"index.html", "app.css", "app.js", page, texts, "worker.js"} {
+				size += packed(t, files, name, seen)
+			}
+			if t.Logf("first load of %s with %s: %d bytes in %d files", page, texts, size, len(seen)); size > 80_000 || len(seen) > 7 {
+				t.Errorf("the first load has %d bytes in %d files, want 80,000 in 7 at most: %v", size, len(seen), seen)
+			}
+		}
 	}
-	if t.Logf("first load: %d bytes in %d files", size, len(seen)); size > 80_000 || len(seen) > 6 {
-		t.Errorf("the first load has %d bytes in %d files, want 80,000 in 6 at most: %v", size, len(seen), seen)
-	}
-	size = packed(t, files, "editor.js", seen) // what the first load does not have yet
+	size := packed(t, files, "editor.js", seen) // what the first load does not have yet
 	if t.Logf("editor: %d bytes", size); size > 140_000 {
 		t.Errorf("the editor has %d bytes, want 140,000 at most", size)
 	}

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Frame, Head } from "./app/frame";
 import { listenKeys } from "./lib/keys";
 import { dress } from "./app/look";
-import { t } from "./i18n/i18n";
+import { loadLanguage, t } from "./i18n/i18n";
 import { tick } from "./lib/format";
 import { listen, place } from "./lib/router";
 import { connect } from "./live/live";
@@ -42,4 +42,8 @@ listen();
 listenKeys();
 tell();
 connect();
-render(<App />, document.getElementById("app")!);
+pages.find((p) => p.path.test(location.pathname))?.load().catch(() => {}); // beside the texts, not after them; App tells of a failure
+const root = document.getElementById("app")!;
+loadLanguage().then(() => render(<App />, root), () => {
+  root.textContent = "The page could not be loaded. Reload it. · 페이지를 불러오지 못했습니다. 새로 고침하세요.";
+});

@@ -1,0 +1,22 @@
+import { shell } from "./en/shell";
+import { cluster } from "./en/cluster";
+import { queue } from "./en/queue";
+import { execute } from "./en/execute";
+import { run } from "./en/run";
+import { charts } from "./en/charts";
+import { projects } from "./en/projects";
+import { settings } from "./en/settings";
+import { usage } from "./en/usage";
+import { files } from "./en/files";
+import { scheduling } from "./en/scheduling";
+import { home } from "./en/home";
+import { media } from "./en/media";
+import { reports } from "./en/reports";
+import { sweeps } from "./en/sweeps";
+import { search } from "./en/search";
+
+/** All texts of the pages. Each area has a file of its own in en/ and in ko/. */
+export const texts = {
+  ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
+  ...home, ...media, ...reports, ...sweeps, ...search,
+};

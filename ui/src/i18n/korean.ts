@@ -1,0 +1,23 @@
+import type { texts as english } from "./english";
+import { shell } from "./ko/shell";
+import { cluster } from "./ko/cluster";
+import { queue } from "./ko/queue";
+import { execute } from "./ko/execute";
+import { run } from "./ko/run";
+import { charts } from "./ko/charts";
+import { projects } from "./ko/projects";
+import { settings } from "./ko/settings";
+import { usage } from "./ko/usage";
+import { files } from "./ko/files";
+import { scheduling } from "./ko/scheduling";
+import { home } from "./ko/home";
+import { media } from "./ko/media";
+import { reports } from "./ko/reports";
+import { sweeps } from "./ko/sweeps";
+import { search } from "./ko/search";
+
+/** English is the type: a Korean text that is missing does not compile. */
+export const texts = {
+  ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
+  ...home, ...media, ...reports, ...sweeps, ...search,
+} satisfies Record<keyof typeof english, string>;
