@@ -180,8 +180,16 @@ type Project struct {
 	// Metric is what its experiments are compared by, with Goal min or max; both are empty until somebody chose.
 	Metric string `json:"metric"`
 	Goal   string `json:"goal"`
-	// Best is the experiment that is best by that; null when none has such a value.
+	// Ranking is that choice, or else a guess from the names of the metrics; null when no name tells a goal.
+	Ranking *Ranking `json:"ranking"`
+	// Best is the experiment that is best by Ranking; null when none has such a value.
 	Best *Best `json:"best"`
+	// Records are the experiments that were better than all submitted before them, oldest first; of more than 50 the first and the newest.
+	Records []Record `json:"records"`
+	// Latest is the experiment that completed or failed last; null when none has.
+	Latest *Latest `json:"latest"`
+	// Sweep is the newest sweep that has not ended; null for none.
+	Sweep *Sweep `json:"sweep"`
 	// DiskBytes is how much the files of its runs take, without copies on other machines.
 	DiskBytes uint64 `json:"disk_bytes"`
 	// Keep is how long files are kept after the end of a run, such as 90d, or forever; empty means KeepDefault, that of the cluster.
@@ -217,6 +225,23 @@ type Best struct {
 	Experiment uint64  `json:"experiment"`
 	Name       string  `json:"name"`
 	Value      float64 `json:"value"`
+}
+
+// Record is a step in the curve of a project's best value so far.
+type Record struct {
+	Experiment uint64 `json:"experiment"`
+	// Earlier is how many experiments of the project were submitted before it.
+	Earlier int     `json:"earlier"`
+	Value   float64 `json:"value"`
+}
+
+// Latest is the newest result of a project.
+type Latest struct {
+	Experiment uint64     `json:"experiment"`
+	Name       string     `json:"name"`
+	Status     fsm.Status `json:"status"`
+	Value      Number     `json:"value"` // by the project's ranking; null for none
+	EndedAt    time.Time  `json:"ended_at"`
 }
 
 // ProjectPatch changes what people say of a project; nil means unchanged.

@@ -32,6 +32,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		statuses = append(statuses, string(s))
 	}
 	return map[string]parameter{
+		"active":                                 {kind: "boolean", about: "true: only what has not ended; false: only what has"},
 		"all":                                    {kind: "boolean", about: "everybody's, for an administrator"},
 		"as_dict":                                {kind: "boolean", about: "series instead of rows"},
 		"attempt":                                {kind: "integer", about: "number of the attempt; the newest without it"},

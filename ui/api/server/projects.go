@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/analysis"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/present"
 )
@@ -82,9 +83,10 @@ const activeDays = 30
 // summary is a project that is being summed up.
 type summary struct {
 	api.Project
-	users, metrics map[string]bool
-	presenter      *present.Presenter
-	expiries       *fsm.Expiries
+	users       map[string]bool
+	experiments []*fsm.Experiment
+	presenter   *present.Presenter
+	expiries    *fsm.Expiries
 }
 
 // projects sums up the experiments by project, the one with the newest experiment first; only one of them when named.
@@ -104,7 +106,8 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 	}
 	out := make([]api.Project, 0, len(by))
 	for _, p := range by {
-		p.Users, p.Metrics = api.NonNil(slices.Sorted(maps.Keys(p.users))), api.NonNil(slices.Sorted(maps.Keys(p.metrics)))
+		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
+		p.rank(now)
 		out = append(out, p.Project)
 	}
 	slices.SortFunc(out, func(a, b api.Project) int { return cmp.Or(b.LastAt.Compare(a.LastAt), strings.Compare(a.Name, b.Name)) })
@@ -112,7 +115,7 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 }
 
 func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
-	p := &summary{presenter: presenter, users: map[string]bool{}, metrics: map[string]bool{}}
+	p := &summary{presenter: presenter, users: map[string]bool{}}
 	p.Name, p.Counts, p.FirstAt, p.Tags, p.Activity = first.Project, map[fsm.Status]int{}, first.CreatedAt, []string{}, make([]int, activeDays)
 	p.Readers = []string{}
 	p.KeepDefault = present.KeepWords(presenter.View.DefaultKeep())
@@ -125,6 +128,7 @@ func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
 
 func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	p.Experiments++
+	p.experiments = append(p.experiments, e)
 	p.Counts[e.Status]++
 	p.LastAt = e.CreatedAt
 	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
@@ -142,18 +146,44 @@ func (p *summary) add(e *fsm.Experiment, now time.Time) {
 			p.Expiring.At = at
 		}
 	}
-	if e.Results == nil {
-		return
+}
+
+// maxRecords is the length of Project.Records.
+const maxRecords = 50
+
+// rank fills in what depends on the metric that the project is compared by.
+func (p *summary) rank(now time.Time) {
+	reported := analysis.Reported(p.experiments)
+	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.Record{}
+	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
+	var latest *fsm.Experiment
+	var open *fsm.Batch
+	best := math.NaN()
+	for i, e := range p.experiments {
+		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
+			best = v
+			p.Records = append(p.Records, api.Record{Experiment: e.ID, Earlier: i, Value: v})
+		}
+		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && (latest == nil || !e.EndedAt.Before(latest.EndedAt)) {
+			latest = e
+		}
+		if !e.Status.Ended() && (open == nil || open.ID != e.Batch) {
+			if b := p.presenter.View.Batch(e.Batch); isSweep(b) {
+				open = b
+			}
+		}
 	}
-	for i := range e.Results.Metrics {
-		p.metrics[e.Results.Metrics[i].Name] = true
+	if n := len(p.Records); n > 0 {
+		e := p.presenter.View.Experiment(p.Records[n-1].Experiment)
+		p.Best = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best}
+		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
 	}
-	if p.Metric == "" {
-		return
+	if latest != nil {
+		p.Latest = &api.Latest{
+			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(analysis.Value(latest, p.Ranking)), EndedAt: latest.EndedAt,
+		}
 	}
-	v := e.Results.Figure(p.Goal, p.Metric) // the goals are named as the extremes are
-	if math.IsNaN(v) || p.Best != nil && (p.Goal == string(fsm.Min)) != (v < p.Best.Value) || p.Best != nil && v == p.Best.Value {
-		return
+	if open != nil {
+		p.Sweep = new(sweepOf(p.presenter, open, p.Ranking, now))
 	}
-	p.Best = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: v}
 }

@@ -1,0 +1,95 @@
+package analysis
+
+import (
+	"math"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Reported counts for each metric how many of the experiments have reported it.
+func Reported(experiments []*fsm.Experiment) map[string]int {
+	counts := map[string]int{}
+	for _, e := range experiments {
+		if e.Results != nil {
+			for i := range e.Results.Metrics {
+				counts[e.Results.Metrics[i].Name]++
+			}
+		}
+	}
+	return counts
+}
+
+// RankingOf gives what people chose for a project, which may be nil, or else a guess from the reported metrics. It is nil when no name tells a goal.
+func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
+	if p != nil && p.Metric != "" {
+		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
+	}
+	most := 0
+	for name, n := range reported {
+		if fsm.GuessGoal(name) != "" {
+			most = max(most, n)
+		}
+	}
+	// A metric that only a few experiments have would leave all the others without a rank.
+	var common []string
+	for name, n := range reported {
+		if 4*n >= most {
+			common = append(common, name)
+		}
+	}
+	metric, goal := fsm.GuessMetric(common)
+	if metric == "" {
+		return nil
+	}
+	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: true}
+}
+
+// RankingFor gives the ranking for a part of a project: that of the project, unless these experiments report other metrics only.
+func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
+	for _, e := range experiments {
+		if ofProject != nil && len(e.Results.Named(ofProject.Metric)) > 0 {
+			return ofProject
+		}
+	}
+	if guess := RankingOf(nil, Reported(experiments)); guess != nil {
+		return guess
+	}
+	return ofProject
+}
+
+// Value is the best value that an experiment has reached; NaN if it has none or has diverged, and without a ranking.
+func Value(e *fsm.Experiment, r *api.Ranking) float64 {
+	if r == nil {
+		return math.NaN()
+	}
+	v := e.Results.Figure(r.Goal, r.Metric) // the goals are named as the extremes are
+	if math.IsInf(v, 0) {
+		return math.NaN()
+	}
+	return v
+}
+
+// Better says whether a is better than b. Any value is better than NaN.
+func Better(r *api.Ranking, a, b float64) bool {
+	switch {
+	case math.IsNaN(a):
+		return false
+	case math.IsNaN(b):
+		return true
+	case r.Goal == string(fsm.Min):
+		return a < b
+	}
+	return a > b
+}
+
+// Best gives the experiment with the best value, the first of equals; nil if none has a value.
+func Best(experiments []*fsm.Experiment, r *api.Ranking) (best *fsm.Experiment, value float64) {
+	value = math.NaN()
+	for _, e := range experiments {
+		if v := Value(e, r); Better(r, v, value) {
+			best, value = e, v
+		}
+	}
+	return best, value
+}
