@@ -121,6 +121,7 @@ func (t *tx) redate(r redating) {
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)
 	t.redateScheduling(r, old)
+	t.redateAuthored(r, old)
 }
 
 func (t *tx) redateMachines(r redating, old tables) {

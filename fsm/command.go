@@ -176,6 +176,14 @@ func newCommand(kind string) Command {
 		return new(ReportIdle)
 	case "load":
 		return new(ReportLoad)
+	case "save-report":
+		return new(SaveReport)
+	case "delete-report":
+		return new(DeleteReport)
+	case "save-view":
+		return new(SaveView)
+	case "delete-view":
+		return new(DeleteView)
 	}
 	return nil
 }

@@ -67,7 +67,9 @@ func (d draws) attempt() (fsm.Token, string) {
 }
 
 func (d draws) command() fsm.Command {
-	switch d.pick("kind", 31) {
+	switch d.pick("kind", 33) {
+	case 31, 32:
+		return d.authored()
 	case 28, 29, 30:
 		return d.scheduling()
 	case 27:

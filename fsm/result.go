@@ -33,6 +33,8 @@ type Result struct {
 	Behind    int      `json:"behind,omitempty"`
 	// Reservation is the number that Reserve has given out.
 	Reservation uint64 `json:"reservation,omitempty"`
+	// Saved is the number of the report or view that was saved.
+	Saved uint64 `json:"saved,omitempty"`
 }
 
 // Refused says whether the command changed nothing.

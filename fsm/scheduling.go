@@ -126,5 +126,5 @@ func (t *tx) schedulingDeed(c Command, r Result) message.Message {
 	case *Unreserve:
 		return message.New("state.audit_unreserve", "reservation", c.ID)
 	}
-	return t.notificationDeed(c, r)
+	return t.authoredDeed(c, r)
 }

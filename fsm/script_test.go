@@ -85,6 +85,11 @@ func (l *lab) perform(t *testing.T, line string) string {
 		return queue(l.state.View())
 	case "audit":
 		return audit(l.state.View())
+	case "saved":
+		if user := a.named["for"]; user != "" {
+			return authored(l.state.View().For(user))
+		}
+		return authored(l.state.View())
 	case "usage":
 		return usage(l.state.View(), l.now)
 	case "restart":
@@ -116,6 +121,9 @@ func answer(r fsm.Result) string {
 	}
 	if r.Node != "" {
 		s += " " + r.Node
+	}
+	if r.Saved > 0 {
+		s += fmt.Sprintf(" %d", r.Saved)
 	}
 	if r.Behind > 0 {
 		s += fmt.Sprintf(" past %v, %d in all", r.Overtaken, r.Behind)

@@ -147,7 +147,7 @@ func memberCommand(t *testing.T, l *lab, verb string, a args) fsm.Command {
 		}
 		return &fsm.Expire{Token: token, Node: a.named["node"], LeaderEpoch: reign, Silent: a.duration("silent")}
 	}
-	return nil
+	return authoredCommand(verb, a)
 }
 
 func submission(t *testing.T, a args) fsm.Command {

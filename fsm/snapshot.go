@@ -67,6 +67,10 @@ func newRecord(table string) any {
 		return new(history)
 	case tableReservations:
 		return new(Reservation)
+	case tableReports:
+		return new(Report)
+	case tableSavedViews:
+		return new(SavedView)
 	}
 	return nil
 }

@@ -30,6 +30,8 @@ const (
 	tableShares        = "shares"
 	tableHistories     = "histories"
 	tableReservations  = "reservations"
+	tableReports       = "reports"
+	tableSavedViews    = "views"
 )
 
 // tables are the whole state at one moment. A copy costs nothing, and what is changed in it is not seen here. Every record is a pointer to
@@ -56,6 +58,8 @@ type tables struct {
 	shares        sorted[Subject, *shareRow]
 	histories     sorted[family, *history]
 	reservations  sorted[uint64, *Reservation]
+	reports       sorted[uint64, *Report]
+	savedViews    sorted[uint64, *SavedView]
 
 	// These follow from the log of late and are in no snapshot.
 	changes  sorted[uint64, *change]
@@ -84,6 +88,7 @@ func newTables() *tables {
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, *Experiment](text),
 		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text), keyOrder: newSorted[uint64, *key](number),
 		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
+		reports: newSorted[uint64, *Report](number), savedViews: newSorted[uint64, *SavedView](number),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
 		subscriptions: newSorted[string, *Subscription](text), notifications: newSorted[uint64, *Notification](number), collecting: newSorted[string, *Notification](text),
 	}
@@ -121,6 +126,9 @@ type meta struct {
 	Keeping
 	KeepIndex uint64 `json:"keep_index,omitempty"`
 	schedulingState
+	// Reports and SavedViews are the numbers given out so far.
+	Reports    uint64 `json:"reports,omitempty"`
+	SavedViews uint64 `json:"views,omitempty"`
 }
 
 // key remembers the answer to an entry that carried an idempotency key.
@@ -210,6 +218,10 @@ func (f *tables) put(e *edit, record any) {
 		f.histories.set(e, r.family, r)
 	case *Reservation:
 		f.reservations.set(e, r.ID, r)
+	case *Report:
+		f.reports.set(e, r.ID, r)
+	case *SavedView:
+		f.savedViews.set(e, r.ID, r)
 	case *Subscription:
 		f.subscriptions.set(e, r.ID, r)
 	case *Notification:
@@ -294,6 +306,10 @@ func (f *tables) drop(e *edit, record any) {
 		f.usage.remove(e, r.UsageKey)
 	case *Reservation:
 		f.reservations.remove(e, r.ID)
+	case *Report:
+		f.reports.remove(e, r.ID)
+	case *SavedView:
+		f.savedViews.remove(e, r.ID)
 	case *Subscription:
 		f.subscriptions.remove(e, r.ID)
 	case *Notification:
@@ -317,7 +333,8 @@ func (f *tables) each(yield func(table string, record any) bool) {
 		rows(tableSubscriptions, f.subscriptions, yield) && rows(tableNotifications, f.notifications, yield) &&
 		rows(tableLimits, f.limits, yield) &&
 		rows(tableUsage, f.usage, yield) &&
-		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield)
+		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
+		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield)
 }
 
 func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {
