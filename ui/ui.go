@@ -75,7 +75,7 @@ func document(w http.ResponseWriter, r *http.Request, index page) {
 	h.Set("Content-Type", index.kind)
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; connect-src 'self'; img-src 'self' blob: data:; "+
-		"worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types cvlab")
+		"media-src 'self'; frame-src 'self'; worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types cvlab")
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(bytes.ReplaceAll(index.plain, []byte("{{nonce}}"), []byte(nonce))))
 }
 

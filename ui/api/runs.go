@@ -44,7 +44,9 @@ type RunFile struct {
 	ModifiedAt time.Time `json:"modified_at"`
 	Attempt    int       `json:"attempt"`
 	// Kind is checkpoint, metrics, config, log or other, as far as its name tells.
-	Kind   string `json:"kind"`
+	Kind string `json:"kind"`
+	// View is image, video, audio, html or table for a file that can be shown as such; else empty.
+	View   string `json:"view"`
 	Node   string `json:"node"` // that the run wrote it on
 	NodeID string `json:"node_id"`
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/media"
 )
 
 // Limits of one question about files.
@@ -117,7 +118,7 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		out.Files = append(out.Files, api.RunFile{
-			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), Node: name, NodeID: id,
+			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
 		})
 	}
 	return handler.Answer(w, http.StatusOK, out)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -18,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/curves"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/media"
 )
 
 // Sizes of reading output.
@@ -40,6 +42,11 @@ type Handlers struct {
 
 	Secrets Secrets // nil where none are stored
 	masks   masks
+
+	listings   listings
+	thumbnails media.Thumbnails
+	tickets    tickets
+	longTables sync.Mutex
 }
 
 // logQuery is what a request asks for.

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
+	"github.com/deveronica/cvlab/ui/api/output"
 	"github.com/deveronica/cvlab/ui/api/signin"
 )
 
@@ -122,7 +123,7 @@ func (s *Server) logged(next http.Handler) http.Handler {
 			level = slog.LevelDebug
 		}
 		s.Log.LogAttrs(r.Context(), level, "request",
-			slog.String("method", r.Method), slog.String("path", message.Clip(r.URL.Path, 200)), slog.String("query", maskQuery(r.URL)),
+			slog.String("method", r.Method), slog.String("path", message.Clip(output.WithoutTicket(r.URL.Path), 200)), slog.String("query", maskQuery(r.URL)),
 			slog.Int("status", seen.status), slog.String("user", handler.CallerOf(r).User), slog.String("from", signin.AddressOf(r)),
 			slog.Duration("took", time.Since(began)))
 	})

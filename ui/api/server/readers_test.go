@@ -100,6 +100,7 @@ func privatePaths(t *testing.T, row route) []string {
 	for place, values := range map[string][]string{
 		"{id}": runs, "{uid}": runs[:3], "{other}": runs, "{run}": runs, "{name}": {privateProject, "(private%201)"}, "{path}": {"a/b.pt"}, "{digest}": {"code1"},
 		"{node}": {"gpu1"}, "{port}": {"8888"}, "{subscription}": {"sub"}, "{session}": {"none"}, "{token}": {"none"},
+		"{ticket}": {"none"},
 	} {
 		var filled []string
 		for _, path := range paths {

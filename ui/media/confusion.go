@@ -1,0 +1,161 @@
+package media
+
+import (
+	"cmp"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// charts finds out what a table is: a list of predictions, a ready curve, a ready matrix, or none of them.
+func (t *table) charts(out *api.Table) {
+	var curves []api.PRCurve
+	if p := t.predictions(); p != nil {
+		out.Confusion, curves = p.confusion(), p.curves()
+	} else if curves = t.readyCurves(); curves == nil {
+		out.Confusion = t.readyMatrix()
+	}
+	if out.Confusion == nil && curves == nil && len(t.notes) == 0 && len(t.rows) > 0 && t.namedConfusion() {
+		t.note(0, message.New("media.not_a_matrix", "file", t.file))
+	}
+	if len(curves) > 0 {
+		sum := 0.0
+		for _, c := range curves {
+			sum += c.AP
+		}
+		out.Curves, out.MeanAP = curves[:min(len(curves), maxCurves)], new(sum/float64(len(curves)))
+	}
+}
+
+// namedConfusion says whether the file's path calls it a confusion matrix.
+func (t *table) namedConfusion() bool {
+	name := letters(t.file)
+	words := strings.FieldsFunc(strings.ToLower(path.Base(t.file)), func(r rune) bool { return r < 'a' || r > 'z' })
+	return strings.Contains(name, "confusion") || strings.Contains(name, "confmat") || strings.Contains(name, "혼동") || slices.Contains(words, "cm")
+}
+
+// class gives one spelling to the classes that are numbers: 1, 1.0 and tensor(1) are the same. It is false for a fraction.
+func (t *table) class(cell string) (string, bool) {
+	v, is := t.number(cell)
+	if !is || strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false") {
+		if is {
+			return strings.ToLower(cell), true
+		}
+		return cell, true
+	}
+	return strconv.FormatFloat(v, 'f', -1, 64), v == math.Trunc(v)
+}
+
+// readyMatrix reads a square of counts as pandas, numpy and spreadsheets write it: rows are the actual classes.
+func (t *table) readyMatrix() *api.Confusion {
+	header, rows := t.header, slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
+		return isTotal(r.cells[0]) || strings.HasPrefix(r.cells[0], "#") && len(r.cells) == 1
+	})
+	if len(rows) > 0 && header == nil && len(rows) == len(rows[0].cells)+1 { // the classes are numbers
+		header, rows = rows[0].cells, rows[1:]
+	}
+	if len(rows) < 2 {
+		return nil
+	}
+	width := len(rows[0].cells)
+	if len(header) > 0 && isTotal(header[len(header)-1]) {
+		header, width = header[:len(header)-1], width-1
+	}
+	if len(header) == width-1 { // R leaves out the corner
+		header = append([]string{""}, header...)
+	}
+	if width < 2 || header != nil && len(header) != width || slices.ContainsFunc(rows, func(r row) bool { return len(r.cells) != len(rows[0].cells) }) {
+		return nil
+	}
+	columns, actual, start := t.matrixNames(header, rows, width)
+	if columns == nil {
+		return nil
+	}
+	m := &api.Confusion{Classes: slices.Clone(actual), Cells: []api.ConfusionCell{}}
+	predicted := make([]int, len(columns))
+	for j, name := range columns {
+		if predicted[j] = slices.Index(m.Classes, name); predicted[j] < 0 { // never the actual class
+			predicted[j], m.Classes = len(m.Classes), append(m.Classes, name)
+		}
+	}
+	ones := true // on the diagonal, as in a matrix of correlations
+	for i, r := range rows {
+		for j, cell := range r.cells[start:width] {
+			v, is := t.number(cmp.Or(cell, "0"))
+			if !is || v < 0 {
+				if t.namedConfusion() {
+					t.note(r.line, message.New("media.bad_cell", "file", t.file, "line", r.line, "column", message.Clip(columns[j], 40), "text", message.Clip(cell, 40)))
+				}
+				return nil
+			}
+			ones = ones && (predicted[j] != i || v == 1)
+			if v > 0 {
+				m.Cells = append(m.Cells, api.ConfusionCell{Actual: i, Predicted: predicted[j], Count: v})
+			}
+		}
+	}
+	if ones && !t.namedConfusion() {
+		return nil
+	}
+	return withAccuracy(m)
+}
+
+// matrixNames gives the classes of the columns and of the rows, and the first column of counts; nil when the table is no matrix.
+func (t *table) matrixNames(header []string, rows []row, width int) (columns, actual []string, start int) {
+	if len(rows) > maxClasses || width > maxClasses {
+		return nil, nil, 0
+	}
+	name := func(cell string) string { text, _ := t.class(cell); return text }
+	for _, r := range rows {
+		actual = append(actual, name(r.cells[0]))
+	}
+	for j := range width {
+		if header == nil {
+			columns = append(columns, strconv.Itoa(j))
+		} else {
+			columns = append(columns, name(header[j]))
+		}
+	}
+	shared := 0
+	for _, c := range columns[1:] {
+		if slices.Contains(actual, c) {
+			shared++
+		}
+	}
+	named, distinct := t.namedConfusion(), len(slices.Compact(slices.Sorted(slices.Values(actual)))) == len(actual)
+	_, numeric := t.number(rows[0].cells[0])
+	switch {
+	case header != nil && distinct && shared >= 2 && (shared == len(rows) && shared == width-1 || named && (!numeric || len(rows) != width || slices.Equal(actual[:shared], columns[1:shared+1]) || header[0] == "")):
+		return columns[1:], actual, 1
+	case named && len(rows) == width && numeric:
+		return columns, columns, 0
+	case named && len(rows) == width-1 && distinct: // true_cat against pred_cat
+		return actual, actual, 1
+	}
+	return nil, nil, 0
+}
+
+func isTotal(name string) bool {
+	return slices.Contains([]string{"all", "total", "sum", "합계"}, letters(name))
+}
+
+func withAccuracy(m *api.Confusion) *api.Confusion {
+	right, all := 0.0, 0.0
+	for _, c := range m.Cells {
+		if c.Count != math.Trunc(c.Count) {
+			return m
+		}
+		if all += c.Count; c.Actual == c.Predicted {
+			right += c.Count
+		}
+	}
+	if all > 0 {
+		m.Accuracy = new(right / all)
+	}
+	return m
+}

@@ -1,0 +1,100 @@
+package media
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// Limits of what is drawn.
+const (
+	maxCurves = 100
+	maxPoints = 200
+)
+
+// guess is one row as a class sees it.
+type guess struct {
+	score, weight float64
+	right         bool
+}
+
+type point struct{ recall, precision float64 }
+
+// curveOf lowers the threshold from the highest score to the lowest. Equal scores pass it together.
+func curveOf(class string, guesses []guess, positives float64) api.PRCurve {
+	slices.SortFunc(guesses, func(a, b guess) int { return cmp.Compare(b.score, a.score) })
+	var points []point
+	right, all := 0.0, 0.0
+	for i, g := range guesses {
+		if all += g.weight; g.right {
+			right += g.weight
+		}
+		if i+1 == len(guesses) || guesses[i+1].score != g.score {
+			points = append(points, point{right / positives, right / all})
+		}
+	}
+	return thinned(class, points)
+}
+
+// thinned sums up the average precision of points by ascending recall, and keeps as many of them as a chart can show.
+func thinned(class string, points []point) api.PRCurve {
+	c := api.PRCurve{Class: class, Recall: []float64{}, Precision: []float64{}}
+	before, kept := 0.0, point{-1, -1}
+	for i, p := range points {
+		c.AP += (p.recall - before) * p.precision
+		before = p.recall
+		far := p.recall-kept.recall >= 1.0/maxPoints || len(c.Recall) < 2*maxPoints && max(p.precision-kept.precision, kept.precision-p.precision) >= 0.02
+		if len(points) <= maxPoints || far || i == len(points)-1 {
+			c.Recall, c.Precision, kept = append(c.Recall, p.recall), append(c.Precision, p.precision), p
+		}
+	}
+	return c
+}
+
+// readyCurves reads a table with the columns precision and recall, and perhaps one that names a class; nil for any other. Metrics by epoch
+// and reports with one row for each class have those columns too, and are no curves.
+func (t *table) readyCurves() (curves []api.PRCurve) {
+	precision, recall, class := t.column("precision precisions prec 정밀도"), t.column("recall recalls rec 재현율"), t.column("class classname classid category label name model 클래스")
+	if precision < 0 || recall < 0 || slices.ContainsFunc(t.header, metrics.IsStep) || t.column("support fold seed") >= 0 {
+		return nil
+	}
+	var names []string
+	points, scale := map[string][]point{}, 1.0
+	for _, r := range t.fullRows() {
+		x, okX := t.numberAt(r, recall)
+		y, okY := t.numberAt(r, precision)
+		if !okX || !okY {
+			continue
+		}
+		name := ""
+		if class >= 0 {
+			name = r.cells[class]
+		}
+		if points[name] == nil {
+			names = append(names, name)
+		}
+		if points[name] = append(points[name], point{x, y}); max(x, y) > 1 {
+			scale = 100 // percent
+		}
+	}
+	for _, name := range names {
+		list := points[name]
+		byRecall := func(a, b point) int { return cmp.Compare(a.recall, b.recall) }
+		if list[0].recall > list[len(list)-1].recall {
+			slices.Reverse(list)
+		}
+		if len(list) < 2 || !slices.IsSortedFunc(list, byRecall) && t.column("threshold thresholds thresh thr score conf confidence") < 0 {
+			return nil
+		}
+		slices.SortStableFunc(list, func(a, b point) int { return cmp.Or(byRecall(a, b), cmp.Compare(b.precision, a.precision)) })
+		for i, p := range list {
+			if list[i] = (point{p.recall / scale, p.precision / scale}); min(p.recall, p.precision) < 0 || max(p.recall, p.precision) > scale {
+				return nil
+			}
+		}
+		curves = append(curves, thinned(name, list))
+	}
+	return curves
+}

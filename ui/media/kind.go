@@ -1,0 +1,82 @@
+// Package media shows the files of a run as what they are: it groups them into series, makes thumbnails, and reads tables. See DESIGN.md.
+package media
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// TypeOf gives the media type of a file that a browser can show, or that a page may load; "" for all others. It does not ask the
+// operating system's table, which differs between machines.
+func TypeOf(name string) string {
+	switch ext := strings.ToLower(path.Ext(name)); ext {
+	case ".png", ".apng", ".gif", ".webp", ".avif", ".bmp":
+		return "image/" + ext[1:]
+	case ".jpg", ".jpeg":
+		return "image/jpeg"
+	case ".svg":
+		return "image/svg+xml"
+	case ".mp4", ".m4v", ".mov": // browsers play QuickTime files only under this type
+		return "video/mp4"
+	case ".webm":
+		return "video/webm"
+	case ".ogv":
+		return "video/ogg"
+	case ".wav", ".flac", ".aac":
+		return "audio/" + ext[1:]
+	case ".mp3":
+		return "audio/mpeg"
+	case ".m4a":
+		return "audio/mp4"
+	case ".ogg", ".oga", ".opus":
+		return "audio/ogg"
+	case ".html", ".htm":
+		return "text/html"
+	case ".csv", ".tsv", ".txt":
+		return "text/plain; charset=utf-8"
+	case ".css":
+		return "text/css; charset=utf-8"
+	case ".js", ".mjs":
+		return "text/javascript; charset=utf-8"
+	case ".json", ".wasm":
+		return "application/" + ext[1:]
+	case ".woff", ".woff2", ".ttf", ".otf":
+		return "font/" + ext[1:]
+	case ".glb", ".gltf", ".obj", ".ply": // what viewers of meshes and point clouds load
+		return "application/octet-stream"
+	}
+	return ""
+}
+
+// KindOf says by its name what a file can be shown as; "" for nothing.
+func KindOf(name string) string {
+	if ext := strings.ToLower(path.Ext(name)); ext == ".csv" || ext == ".tsv" {
+		return api.MediaTable
+	}
+	switch top, sub, _ := strings.Cut(TypeOf(name), "/"); {
+	case top == api.MediaImage, top == api.MediaVideo, top == api.MediaAudio:
+		return top
+	case sub == api.MediaHTML:
+		return sub
+	}
+	return ""
+}
+
+// IsResult says whether a file is media that the run has made, and not a part of its code, its data or its libraries.
+func IsResult(f runs.File) bool {
+	if f.Size == 0 || KindOf(f.Path) == "" || f.Modified.Equal(fsm.CodeTime()) || credential.IsFile(f.Path) {
+		return false
+	}
+	for part := range strings.SplitSeq(f.Path, "/") {
+		if strings.HasPrefix(part, ".") || slices.Contains([]string{"data", "resume", "node_modules", "site-packages"}, part) {
+			return false
+		}
+	}
+	return true
+}

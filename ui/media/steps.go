@@ -1,0 +1,179 @@
+package media
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// shape is the files whose paths differ only in numbers. A slot is the place of one number in those paths.
+type shape struct {
+	names  []name
+	labels []label
+	varies []bool
+}
+
+func newShape(names []name) *shape {
+	s := &shape{names: names}
+	for slot := range names[0].numbers {
+		first := names[0].text(slot)
+		s.labels = append(s.labels, labelOf(&names[0], slot))
+		s.varies = append(s.varies, slices.ContainsFunc(names, func(n name) bool { return n.text(slot) != first }))
+	}
+	return s
+}
+
+// stepSlot finds the number that counts the training's time; -1 when there is none.
+func (s *shape) stepSlot() (slot int, axis string) {
+	if slot := s.labelled(func(slot int) bool { return s.varies[slot] }); slot >= 0 {
+		return slot, s.labels[slot].axis
+	}
+	for slot, l := range s.labels {
+		if s.varies[slot] && !l.sample && (s.repeatsInDirectories(slot) || s.looksLikeTime(slot)) {
+			return slot, api.AxisNumber
+		}
+	}
+	if slot := s.labelled(func(slot int) bool { return !s.isSetting(slot) }); slot >= 0 {
+		return slot, s.labels[slot].axis
+	}
+	return -1, ""
+}
+
+// labelled chooses among the numbers that are called epoch or step. The step is finer, unless it begins again in each epoch.
+func (s *shape) labelled(allowed func(slot int) bool) int {
+	epoch, step := -1, -1
+	for slot, l := range s.labels {
+		switch {
+		case !allowed(slot):
+		case l.axis == api.AxisEpoch:
+			epoch = slot
+		case l.axis == api.AxisStep:
+			step = slot
+		}
+	}
+	if step >= 0 && (epoch < 0 || s.determines(step, epoch)) {
+		return step
+	}
+	return epoch
+}
+
+// determines says whether files that agree in one number also agree in the other.
+func (s *shape) determines(slot, other int) bool {
+	seen := map[string]string{}
+	for i := range s.names {
+		n := &s.names[i]
+		if was, found := seen[n.text(slot)]; found && was != n.text(other) {
+			return false
+		}
+		seen[n.text(slot)] = n.text(other)
+	}
+	return true
+}
+
+// isSetting says whether a number that never changes is a hyperparameter in the name of a directory, as in lr0.1_ep50/.
+func (s *shape) isSetting(slot int) bool {
+	n := &s.names[0]
+	if !strings.Contains(n.stem[n.numbers[slot].to:], "/") {
+		return false
+	}
+	for other, l := range s.labels {
+		if l.axis == "" && n.depth(other) == n.depth(slot) {
+			return true
+		}
+	}
+	return s.labels[slot].plural
+}
+
+// depth is the number of directories above a number.
+func (n *name) depth(slot int) int { return strings.Count(n.stem[:n.numbers[slot].from], "/") }
+
+// repeatsInDirectories says whether a number is the whole name of directories that hold the same files: samples/12/cat.png.
+func (s *shape) repeatsInDirectories(slot int) bool {
+	first := &s.names[0]
+	if at := first.numbers[slot]; !strings.HasPrefix(first.stem[at.to:], "/") || at.from > 0 && first.stem[at.from-1] != '/' {
+		return false
+	}
+	below := map[string]bool{}
+	for _, n := range s.names {
+		below[n.stem[n.numbers[slot].to:]] = true
+	}
+	return 3*len(below) <= 2*len(s.names)
+}
+
+// minStepTime tells the steps of a training from a loop that saves one image after another.
+const minStepTime = 2 * time.Second
+
+// looksLikeTime says whether a number without a label goes up in round strides (0, 400, 800), or slowly with the time of writing.
+func (s *shape) looksLikeTime(slot int) bool {
+	written := map[float64]time.Time{}
+	for i := range s.names {
+		n := &s.names[i]
+		if was, found := written[n.value(slot)]; !found || n.file.Modified.Before(was) {
+			written[n.value(slot)] = n.file.Modified
+		}
+	}
+	values := slices.Sorted(maps.Keys(written))
+	if len(values) < 2 || slices.ContainsFunc(values, func(v float64) bool { return v != math.Trunc(v) }) {
+		return false
+	}
+	round, ordered, slow := 0, true, 0
+	for i := 1; i < len(values); i++ {
+		gap := written[values[i]].Sub(written[values[i-1]])
+		ordered = ordered && gap >= 0
+		if gap >= minStepTime {
+			slow++
+		}
+		if stride := values[i] - values[i-1]; stride >= 10 && stride == values[len(values)/2]-values[len(values)/2-1] {
+			round++
+		}
+	}
+	return ordered && 2*slow >= len(values) || round >= 2 && 2*round >= len(values)
+}
+
+// place gives the directory of the series and the name of the sample for each file.
+func (s *shape) place(step int, each func(n *name, dir, sample string)) {
+	depth := strings.Count(s.names[0].stem, "/")
+	timely := make([]bool, len(s.labels)) // numbers that change with the step, such as a loss in the name
+	for slot := range s.labels {
+		if slot == step || s.varies[slot] {
+			depth = min(depth, s.names[0].depth(slot))
+		}
+		timely[slot] = step >= 0 && (s.varies[slot] || s.labels[slot].axis != "") && s.determines(step, slot)
+	}
+	for i := range s.names {
+		n := &s.names[i]
+		at := 0
+		for range depth {
+			at += strings.IndexByte(n.stem[at:], '/') + 1
+		}
+		dir := cmp.Or(strings.TrimSuffix(n.stem[:at], "/"), ".")
+		sample := ""
+		for slot, number := range n.numbers {
+			if l := s.labels[slot]; number.from >= at && timely[slot] {
+				if slot != step && l.axis == "" {
+					sample, at = join(sample, n.stem[at:number.from]+"*"), number.to
+					continue
+				}
+				sample = join(sample, n.stem[at:max(at, number.from-l.before)])
+				at = number.to + l.after
+			}
+		}
+		each(n, dir, strings.Trim(join(sample, n.stem[at:]), joiners+"/"))
+	}
+}
+
+// join puts together what stood before and after a number, without doubling what separated them from it.
+func join(before, after string) string {
+	if strings.HasSuffix(before, "/") {
+		return before + strings.TrimLeft(after, joiners+"/")
+	}
+	if after != "" && strings.ContainsRune(joiners+"/", rune(after[0])) {
+		return strings.TrimRight(before, joiners) + after
+	}
+	return before + after
+}

@@ -1,0 +1,140 @@
+import type { ComponentChildren } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { MediaComparison, MediaFile, MediaSeries } from "../api.gen";
+import { t } from "../i18n/i18n";
+import { number } from "../lib/format";
+import { place, setQuery } from "../lib/router";
+import { Said } from "../parts/said";
+import { seriesName, stepName, useFiles, useGrowing } from "./data";
+import { placeOf, StepSlider, type Steps } from "./slider";
+import { Tile } from "./tile";
+import { Pager, Viewer } from "./viewer";
+
+interface Run { id: number; name: string }
+
+/** Experiments side by side on one page. */
+const perPage = 8;
+
+/** The same sample of several experiments side by side, with one slider for the step. Without pictures it renders nothing. */
+export function SampleComparison({ runs }: { runs: readonly Run[] }) {
+  return runs.length > 0 ? <Comparison runs={runs} /> : null;
+}
+
+/** The series of another experiment that means the same. Directories often begin with the experiment's name or time, so their ends count. */
+export function counterpart(of: MediaSeries, among: readonly MediaSeries[]): MediaSeries | undefined {
+  const alike = among.filter((s) => s.kind === of.kind && s.axis === of.axis);
+  const mine = of.dir.split("/").reverse();
+  const score = (s: MediaSeries) => {
+    const differs = s.dir.split("/").reverse().findIndex((part, i) => part !== mine[i]);
+    return s.dir === of.dir ? 1000 : differs < 0 ? s.dir.split("/").length : differs;
+  };
+  const best = alike.toSorted((a, b) => score(b) - score(a))[0];
+  return best && (score(best) > 0 || (alike.length === 1 && !!best.samples?.some((name) => of.samples?.includes(name)))) ? best : undefined;
+}
+
+function Comparison({ runs: all }: { runs: readonly Run[] }) {
+  const [turned, turn] = useState(0);
+  const pages = Math.ceil(all.length / perPage);
+  const page = Math.min(turned, pages - 1);
+  const runs = all.slice(page * perPage, (page + 1) * perPage);
+  const ids = runs.map((r) => r.id);
+  const { answer } = useGrowing<MediaComparison>(`/api/media?id=${ids.join()}`, ids, (c) => !!c.runs?.some((r) => r.listing));
+  const [found, keep] = useState(answer); // stays while other experiments are asked for, so that the page does not jump
+  useEffect(() => void (answer && keep(answer)), [answer]);
+  const query = place.value.searchParams;
+  const [step, choose] = useState<number | null>(query.get("at") && !isNaN(Number(query.get("at"))) ? Number(query.get("at")) : null);
+  const [open, show] = useState<number | null>(null);
+
+  const mediaOf = (run: Run) => found?.runs?.find((r) => r.experiment === run.id);
+  const choices: MediaSeries[] = [];
+  for (const r of found?.runs ?? []) {
+    const known = choices.map((c) => counterpart(c, r.series ?? []));
+    choices.push(...(r.series ?? []).filter((s) => s.kind !== "html" && !known.includes(s)));
+  }
+  const first = choices.find((s) => s.kind !== "table");
+  if (!first && page === 0) return null;
+  const series = choices.find((s) => s.id === query.get("media")) ?? first;
+  const each = runs.map((r) => series && counterpart(series, mediaOf(r)?.series ?? []));
+  // An experiment with a single sample shows it under any name: the name may hold its seed.
+  const single = each.every((s) => !s || s.sample_count === 1);
+  const samples = single ? [] : [...new Set(each.flatMap((s) => s?.samples ?? []))];
+  const at = Math.max(0, samples.indexOf(query.get("sample") ?? ""));
+  const steps: Steps = {
+    axis: series?.axis ?? "", steps: [...new Set(each.flatMap((s) => s?.steps ?? []))].sort((a, b) => a - b), step, choose,
+    done: (chosen) => setQuery({ at: chosen === null ? null : String(chosen) }),
+  };
+  const having = runs.filter((_, i) => each[i]);
+  return (
+    <section class="series samples" aria-label={t("media.compare")}>
+      <header class="row">
+        <h2>{t("media.compare")}</h2>
+        {choices.length > 1 && (
+          <select aria-label={t("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
+            {choices.map((s) => <option key={s.id} value={s.id}>{seriesName(s)} · {t(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${t(`media.by.${s.axis as "step"}`)}`}</option>)}
+          </select>
+        )}
+        {samples.length > 1 && (
+          <>
+            <select aria-label={t("media.sample")} value={samples[at]} onChange={(e) => setQuery({ sample: e.currentTarget.value })}>
+              {samples.map((name) => <option key={name} value={name}>{name || "–"}</option>)}
+            </select>
+            <Pager of="sample" at={at} count={samples.length} move={(by) => setQuery({ sample: samples[(at + by + samples.length) % samples.length]! })} />
+          </>
+        )}
+        <StepSlider {...steps} />
+      </header>
+      <div class={`tiles few is-${series?.kind}`}>
+        {runs.map((run, i) => {
+          const [own, media] = [each[i], mediaOf(run)];
+          if (!own) return <Missing key={run.id} run={run}>{media?.note ? <Said of={media} field="note" /> : media && t("media.missing")}</Missing>;
+          return (
+            <Sample key={`${run.id} ${own.id}`} run={run} series={own} sample={single ? own.newest.sample : samples[at]!} steps={steps} open={() => show(run.id)}
+              viewer={open === run.id ? { at: having.indexOf(run), count: having.length, go: (to) => show(having[to]!.id), close: () => show(null) } : undefined} />
+          );
+        })}
+      </div>
+      {pages > 1 && (
+        <p class="row muted">
+          {t("media.experiments", { from: number(page * perPage + 1), to: number(page * perPage + runs.length), count: number(all.length) })}
+          <Pager of="page" at={page} count={pages} move={(by) => turn((page + by + pages) % pages)} />
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Name({ run }: { run: Run }) {
+  return <a class="clip" href={`/runs/${run.id}?tab=media`} title={run.name}>#{run.id} {run.name}</a>;
+}
+
+function Missing({ run, children }: { run: Run; children: ComponentChildren }) {
+  return <figure class="tile is-image"><div class="frame"><span class="picture none muted small">{children}</span></div><figcaption><Name run={run} /></figcaption></figure>;
+}
+
+interface SampleProps {
+  run: Run;
+  series: MediaSeries;
+  sample: string;
+  steps: Steps;
+  open: () => void;
+  viewer: { at: number; count: number; go: (to: number) => void; close: () => void } | undefined;
+}
+
+/** The sample of one experiment at the chosen step, or at the last step before it; the caption then says so. */
+function Sample({ run, series, sample, steps, open, viewer }: SampleProps) {
+  const from = { id: run.id };
+  const { answer, error } = useFiles(from, series, { sample, limit: 10_000 });
+  const wanted = steps.steps[placeOf(steps)] ?? 0;
+  const file: MediaFile | undefined = answer?.files?.findLast((f) => f.step <= wanted);
+  useEffect(() => void (answer && !file && viewer?.close()));
+  if (!file) return <Missing run={run}>{error ? t("media.away") : answer && t(answer.total ? "media.notyet" : "media.missing")}</Missing>;
+  return (
+    <>
+      <Tile from={from} file={file} kind={series.kind} size={768} open={open}>
+        <Name run={run} />
+        {series.axis && <span class={file.step === wanted ? "muted" : "warn"}>{stepName(series.axis, file.step)}</span>}
+      </Tile>
+      {viewer && <Viewer {...viewer} from={from} file={file} kind={series.kind} title={`#${run.id} ${run.name} · ${file.path}`} steps={steps.steps.length > 1 ? steps : undefined} />}
+    </>
+  );
+}

@@ -1,0 +1,99 @@
+import { useState } from "preact/hooks";
+import type { MediaSeries } from "../api.gen";
+import { t } from "../i18n/i18n";
+import { number } from "../lib/format";
+import { Empty } from "../parts/empty";
+import { Refusal, Said } from "../parts/said";
+import { baseName, seriesName, stepName, useFiles, useMedia, type Source } from "./data";
+import { Picture } from "./file";
+import { placeOf, StepSlider, type Steps } from "./slider";
+import { Tile } from "./tile";
+import { Pager, Viewer } from "./viewer";
+
+/** Series that are shown at first, and with each click on "more". */
+const atOnce = 8;
+
+/** All that an experiment has written to be looked at. */
+export function Gallery({ from }: { from: Source }) {
+  const { answer, error } = useMedia(from);
+  const [shown, show] = useState(atOnce);
+  const all = answer?.series ?? [];
+  if (!error && (!answer || (answer.listing && all.length === 0))) return <div class="pane" aria-busy="true" />;
+  if (all.length === 0) {
+    return (
+      <Empty title={error ? <Refusal error={error} silent={t("media.away")} /> : answer?.note ? <Said of={answer} field="note" /> : t("media.none")}>
+        {!error && <p class="muted">{t("media.how")} <code>samples/epoch_012.png</code></p>}
+      </Empty>
+    );
+  }
+  return (
+    <div class="pane gallery">
+      {answer!.note && <p class="warn"><Said of={answer!} field="note" /></p>}
+      {all.slice(0, shown).map((s) => <Series key={s.id} from={from} series={s} />)}
+      {all.length > shown && <p><button type="button" onClick={() => show(shown + atOnce)}>{t("media.more.series", { n: number(all.length - shown) })}</button></p>}
+      {answer!.listing && <p class="muted" role="status">{t("media.listing")}</p>}
+      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("media.away")} /></p>}
+    </div>
+  );
+}
+
+/** Tiles on one page; players and tables cost more than thumbnails. */
+const pageOf = (kind: string) => ({ image: 48, video: 6, table: 4 })[kind] ?? 12;
+
+/** The samples of a series at one step, and the chosen sample over all steps. */
+function Series({ from, series }: { from: Source; series: MediaSeries }) {
+  const [step, choose] = useState<number | null>(null);
+  const [chosen, go] = useState(0);
+  const [open, setOpen] = useState(false);
+  const steps: Steps = { axis: series.axis, steps: series.steps ?? [], step, choose };
+  const perPage = pageOf(series.kind);
+  const page = Math.floor(chosen / perPage);
+  const { answer, error } = useFiles(from, series, { step: steps.steps[placeOf(steps)], offset: page * perPage, limit: perPage });
+  const files = answer?.files ?? [];
+  const pages = Math.ceil((answer?.total ?? 0) / perPage);
+  if (page > 0 && page >= pages) go(0); // this step has fewer samples
+  const at = Math.min(chosen % perPage, files.length - 1);
+  const few = series.sample_count <= 4;
+  return (
+    <section class="series" data-series={series.id}>
+      <header class="row">
+        <h2>{seriesName(series)}</h2>
+        <span class="muted">{t(`media.count.${series.kind as "image"}`, { n: number(series.files) })}</span>
+        <StepSlider {...steps} />
+        {pages > 1 && <Pager of="page" at={page} count={pages} move={(by) => go(((page + by + pages) % pages) * perPage)} />}
+      </header>
+      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("media.away")} /></p>}
+      <div class={`tiles is-${series.kind} ${few ? "few" : ""}`}>
+        {!answer && Array.from({ length: Math.min(perPage, Math.ceil(series.files / Math.max(1, steps.steps.length))) }, () => <div class={`tile is-${series.kind}`}><div class="frame" /><div class="caption" /></div>)}
+        {files.map((f, i) => (
+          <Tile key={i} from={from} file={f} kind={series.kind} size={few ? 768 : 320} open={() => (go(page * perPage + i), setOpen(true))}>
+            <span class="clip">{f.sample || baseName(f.path)}</span>
+          </Tile>
+        ))}
+      </div>
+      {series.kind === "image" && steps.steps.length > 1 && <Strip from={from} series={series} sample={files[at]?.sample ?? series.newest.sample} steps={steps} />}
+      {open && files[at] && (
+        <Viewer from={from} file={files[at]} kind={series.kind} at={page * perPage + at} count={answer!.total} go={go} steps={steps.steps.length > 1 ? steps : undefined} close={() => setOpen(false)} />
+      )}
+    </section>
+  );
+}
+
+const inStrip = 10;
+
+/** One sample from the first step to the last, at even distances. */
+function Strip({ from, series, sample, steps }: { from: Source; series: MediaSeries; sample: string; steps: Steps }) {
+  const all = useFiles(from, series, { sample, limit: 10_000 }).answer?.files ?? [];
+  const some = all.length <= inStrip ? all : Array.from({ length: inStrip }, (_, i) => all[Math.round(i * (all.length - 1) / (inStrip - 1))]!);
+  const now = steps.steps[placeOf(steps)];
+  return (
+    <div class="strip" role="group" aria-label={t("media.overtime", { name: sample || seriesName(series) })}>
+      {some.map((f, i) => (
+        <button key={i} type="button" aria-pressed={f.step === now} aria-label={stepName(series.axis, f.step)} title={f.path} onClick={() => steps.choose(f.step === steps.steps.at(-1) ? null : f.step)}>
+          <Picture from={from} file={f} size={160} />
+          <span class="clip">{number(f.step, 2)}</span>
+        </button>
+      ))}
+    </div>
+  );
+}
