@@ -107,6 +107,9 @@ func (r *run) epoch(ctx context.Context) error {
 	if err := r.writeMetrics(); err != nil {
 		return err
 	}
+	if err := r.writeSamples(); err != nil {
+		return err
+	}
 	if err := r.save(); err != nil {
 		return err
 	}
