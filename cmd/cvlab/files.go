@@ -59,7 +59,11 @@ func (p *program) listFiles(ctx context.Context, c *client.Client, q client.File
 	}
 	t := newTable(p.stdout, "PATH", "KIND", "SIZE", "CHANGED")
 	for _, f := range all.Files {
-		t.row(f.Path, f.Kind, size(uint64(f.Size)), f.ModifiedAt.Local().Format(time.DateTime))
+		kind := f.Kind
+		if kind == "other" {
+			kind = first(f.View, kind)
+		}
+		t.row(f.Path, kind, size(uint64(f.Size)), f.ModifiedAt.Local().Format(time.DateTime))
 	}
 	if err := t.flush(); err != nil {
 		return err
