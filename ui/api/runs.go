@@ -105,6 +105,8 @@ type LogFound struct {
 	// Count is how many lines were found. Lines are the first 10,000 of them, counted from 0 at From.
 	Count int   `json:"count"`
 	Lines []int `json:"lines"`
+	// Epochs are those that begin at Lines, when epochs were asked for.
+	Epochs []int `json:"epochs,omitempty"`
 }
 
 // MetricNote says what is wrong in a file of a run, or why it gave no curve.

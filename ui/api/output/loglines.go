@@ -71,7 +71,7 @@ var sayError = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^traceback \(most recent call last\)|^\s*([\w.]*(error|exception|interrupt)\b(:|$))|\b(error|fatal|critical|panic)\b ?[:\]|]|\[(error|fatal|critical)|out of memory|segmentation fault|core dumped|command not found|no such file or directory|^killed$`)
 })
 
-// FindInLogs finds lines of an output by a text, or the first error.
+// FindInLogs finds lines of an output by a text or by their kind, or the first error.
 func (s *Handlers) FindInLogs(w http.ResponseWriter, r *http.Request) error {
 	q, _, a, err := s.logPlace(r)
 	if err != nil {
@@ -79,15 +79,19 @@ func (s *Handlers) FindInLogs(w http.ResponseWriter, r *http.Request) error {
 	}
 	from := q.from
 	text, first := r.URL.Query().Get("text"), handler.Flag(r, "errors")
-	if len(text) > api.MaxName || first == (text != "") {
+	out := api.LogFound{From: from, Next: from, Lines: []int{}}
+	ofKind := finderOf(r.URL.Query().Get("only"), &out)
+	if len(text) > api.MaxName || ofKind == nil && first == (text != "") || ofKind != nil && (first || text != "") {
 		return api.NewError(http.StatusBadRequest, message.New("api.log_search_invalid", "limit", api.MaxName))
 	}
-	out := api.LogFound{From: from, Next: from, Lines: []int{}}
 	if a == nil {
 		return handler.Answer(w, http.StatusOK, out)
 	}
 	want := bytes.ToLower([]byte(text))
 	look := lineLook{found: func(line []byte) bool {
+		if ofKind != nil {
+			return ofKind(line)
+		}
 		if first {
 			return sayError().Match(line)
 		}

@@ -58,6 +58,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"node":                                   {kind: "string", about: "name or ID of a machine on which the newest attempt ran"},
 		"off":                                    {kind: "boolean", about: "says that the machine is switched off for good"},
 		"offset":                                 {kind: "integer", about: "leaves out so many"},
+		"only":                                   {kind: "string", about: "finds all errors, all warnings and errors, or the first line of each epoch", enum: []string{"errors", "warnings", "epochs"}},
 		"points":                                 {kind: "integer", about: "at most so many points of a series"},
 		"project":                                {kind: "string", about: "name of a project"},
 		"rank":                                   {kind: "integer", about: "which machine of an attempt on several, from 0"},
