@@ -80,10 +80,15 @@ func best(x api.Project) string {
 	if x.Best == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%s %s (%d)", x.Metric, strconv.FormatFloat(x.Best.Value, 'g', 5, 64), x.Best.Experiment)
+	return fmt.Sprintf("%s %s (%d)", rankingOf(x).Metric, strconv.FormatFloat(x.Best.Value, 'g', 5, 64), x.Best.Experiment)
 }
 
-// project tells of one project, and lists its experiments from the best one down where somebody has said what is good.
+// rankingOf is empty for a project without one. An older node tells only what people chose.
+func rankingOf(x api.Project) api.Ranking {
+	return *cmp.Or(x.Ranking, &api.Ranking{Metric: x.Metric, Goal: x.Goal})
+}
+
+// project tells of one project, and lists its experiments from the best one down where it is known what is good.
 func (p *program) project(cmd *cobra.Command, name string, patch api.ProjectPatch) error {
 	c, err := p.connect()
 	if err != nil {
@@ -112,24 +117,29 @@ func (p *program) project(cmd *cobra.Command, name string, patch api.ProjectPatc
 		}
 	}
 	q := api.QueueQuery{Project: name, Limit: 10}
-	if x.Metric != "" {
-		q.Sort = map[string]string{"min": "min.", "max": "-max."}[x.Goal] + x.Metric
+	by := rankingOf(x)
+	if by.Metric != "" {
+		q.Sort = map[string]string{"min": "min.", "max": "-max."}[by.Goal] + by.Metric
 	}
 	page, err := c.Queue(cmd.Context(), q)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(p.stdout)
-	t := newTable(p.stdout, "ID", "NAME", "STATUS", cmp.Or(strings.ToUpper(x.Metric), "BEST"), "PARAMS")
+	t := newTable(p.stdout, "ID", "NAME", "STATUS", cmp.Or(strings.ToUpper(by.Metric), "BEST"), "PARAMS")
 	for _, e := range page.Experiments {
 		value := "-"
-		if v, known := e.Metrics[x.Metric]; known {
-			value = strconv.FormatFloat(float64(map[bool]api.Number{true: v.Min, false: v.Max}[x.Goal == "min"]), 'g', 5, 64)
+		if v, known := e.Metrics[by.Metric]; known {
+			value = strconv.FormatFloat(float64(map[bool]api.Number{true: v.Min, false: v.Max}[by.Goal == "min"]), 'g', 5, 64)
 		}
 		t.row(fmt.Sprint(e.ID), e.Name, string(e.Status), value, params(e.Params))
 	}
 	if err := t.flush(); err != nil {
 		return err
+	}
+	if by.Guessed {
+		p.next("%s is a guess; say which is best: cvlab projects %s --metric %s --goal %s", plain(by.Metric), plain(name), plain(by.Metric), by.Goal)
+		return nil
 	}
 	if x.Metric == "" && len(x.Metrics) > 0 {
 		p.next("say which is best: cvlab projects %s --metric %s --goal max", plain(name), plain(x.Metrics[0]))

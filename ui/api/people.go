@@ -185,7 +185,7 @@ type Project struct {
 	// Best is the experiment that is best by Ranking; null when none has such a value.
 	Best *Best `json:"best"`
 	// Records are the experiments that were better than all submitted before them, oldest first; of more than 50 the first and the newest.
-	Records []Record `json:"records"`
+	Records []BestSoFar `json:"records"`
 	// Latest is the experiment that completed or failed last; null when none has.
 	Latest *Latest `json:"latest"`
 	// Sweep is the newest sweep that has not ended; null for none.
@@ -227,8 +227,8 @@ type Best struct {
 	Value      float64 `json:"value"`
 }
 
-// Record is a step in the curve of a project's best value so far.
-type Record struct {
+// BestSoFar is a step in the curve of a project's best value so far.
+type BestSoFar struct {
 	Experiment uint64 `json:"experiment"`
 	// Earlier is how many experiments of the project were submitted before it.
 	Earlier int     `json:"earlier"`

@@ -34,6 +34,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 	return map[string]parameter{
 		"active":                                 {kind: "boolean", about: "true: only what has not ended; false: only what has"},
 		"all":                                    {kind: "boolean", about: "everybody's, for an administrator"},
+		"analysis":                               {kind: "boolean", about: "adds the means over seeds, which settings matter, and what to try next"},
 		"as_dict":                                {kind: "boolean", about: "series instead of rows"},
 		"attempt":                                {kind: "integer", about: "number of the attempt; the newest without it"},
 		"consistent":                             {kind: "boolean", about: "asks the leader first, so that the answer is the newest"},

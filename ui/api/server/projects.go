@@ -154,7 +154,7 @@ const maxRecords = 50
 // rank fills in what depends on the metric that the project is compared by.
 func (p *summary) rank(now time.Time) {
 	reported := analysis.Reported(p.experiments)
-	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.Record{}
+	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
 	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
 	var latest *fsm.Experiment
 	var open *fsm.Batch
@@ -162,7 +162,7 @@ func (p *summary) rank(now time.Time) {
 	for i, e := range p.experiments {
 		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
 			best = v
-			p.Records = append(p.Records, api.Record{Experiment: e.ID, Earlier: i, Value: v})
+			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: i, Value: v})
 		}
 		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && (latest == nil || !e.EndedAt.Before(latest.EndedAt)) {
 			latest = e

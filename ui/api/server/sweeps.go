@@ -88,7 +88,7 @@ func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 	first := members[0]
 	x := api.Sweep{
 		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: []string{},
-		Ranking: analysis.RankingFor(members, ofProject), CreatedAt: first.CreatedAt,
+		Ranking: sweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt,
 	}
 	for _, p := range b.Spec.Params(0) {
 		x.Keys = append(x.Keys, p.Key)
@@ -109,6 +109,10 @@ func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 		x.Left = new(left.Round(time.Second).Seconds())
 	}
 	return x
+}
+
+func sweepRanking(_ fsm.View, _ *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
+	return analysis.RankingFor(members, ofProject)
 }
 
 // sweepName leaves the swept values out of the name of its experiments: "resnet_{{lr}}_{{seed}}" gives "resnet".

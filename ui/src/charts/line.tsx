@@ -16,6 +16,8 @@ import { placeName } from "./ticks";
 
 interface Props {
   title: string;
+  /** Stands in place of the title, such as the title with the signs of its lines. */
+  heading?: ComponentChildren;
   lines: readonly Line[];
   view: View;
   /** Called with the part of the x axis that somebody marked, and with null when all is wanted again. */
@@ -93,7 +95,7 @@ export function LineChart(p: Props) {
   return (
     <figure class="chart" aria-label={sentence(p.title, traces, say)}>
       <header>
-        <h2 class="clip" title={p.title}>{p.title}</h2>
+        <h2 class="clip" title={p.title}>{p.heading || p.title}</h2>
         {p.extra}
         <span class="space" />
         <Readout traces={traces} lit={lit} say={say} axis={axis} />
@@ -155,7 +157,9 @@ function guide(u: uPlot, own: object, lit: Signal<Line["id"] | null>, newest: { 
   u.hooks.setData = [tell];
 
   const point = (left: number, top: number | null) => {
-    crosshair.value = { x: u.posToVal(left, "x"), by: own, left, top };
+    const xs = newest.current.traces.map((l) => l.xs[nearest(l.xs, u.posToVal(left, "x"))]!).sort((a, b) => a - b);
+    // The values that are told are those of points, so the place is that of the nearest point and not one between two steps.
+    crosshair.value = { x: xs[nearest(xs, u.posToVal(left, "x"))] ?? u.posToVal(left, "x"), by: own, left, top };
     if (top !== null) lit.value = newest.current.traces.length > 1 ? lineNear(u, newest.current.traces, left, top) : null;
   };
   over.addEventListener("pointermove", (e) => {

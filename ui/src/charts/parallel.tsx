@@ -46,6 +46,14 @@ interface Scale {
   /** The height of a value, 0 at the bottom to 1. */
   at: (v: number | string | null) => number | null;
   marks: { at: number; text: string }[];
+  log?: boolean;
+}
+
+/** Whether numbers such as learning rates would crowd at the bottom of an even axis. */
+function spansDecades(numbers: readonly number[]): boolean {
+  const distinct = [...new Set(numbers)].sort((a, b) => a - b);
+  const [min = 0, max = 0] = [distinct[0], distinct.at(-1)];
+  return min > 0 && distinct.length > 2 && max >= 9.9 * min && distinct[(distinct.length - 1) >> 1]! < min + (max - min) / 3;
 }
 
 /** The scale of an axis: even or logarithmic for numbers, one place for each word else. */
@@ -53,14 +61,14 @@ function scaleOf(values: readonly (number | string | null)[], s: Setting): Scale
   const turn = (y: number) => (s.flip ? 1 - y : y);
   const numbers = values.filter((v): v is number => typeof v === "number" && Number.isFinite(v));
   if (numbers.length > 0 && values.every((v) => v === null || typeof v === "number")) {
-    const log = !!s.log && Math.min(...numbers) > 0;
+    const log = (s.log ?? spansDecades(numbers)) && Math.min(...numbers) > 0;
     const f = log ? Math.log10 : (v: number) => v;
     const [min, max] = [f(Math.min(...numbers)), f(Math.max(...numbers))];
     const distinct = [...new Set(numbers)].sort((a, b) => a - b);
     const at = (v: number | string | null) => (typeof v !== "number" || !Number.isFinite(v) ? null : turn(max > min ? (f(v) - min) / (max - min) : 0.5));
     const even = [0, 0.25, 0.5, 0.75, 1].map((y) => min + y * (max - min)).map((v) => (log ? 10 ** v : v));
     const spread = distinct.length <= 6 && distinct.every((v, i) => i === 0 || Math.abs(at(v)! - at(distinct[i - 1]!)!) > 0.07);
-    return { at, marks: (spread ? distinct : even).map((v) => ({ at: at(v)!, text: brief(Number(v.toPrecision(3))) })) };
+    return { at, log, marks: (spread ? distinct : even).map((v) => ({ at: at(v)!, text: brief(Number(v.toPrecision(3))) })) };
   }
   const words = [...new Set(values.filter((v) => v !== null).map(String))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   const at = (v: number | string | null) => (v === null ? null : turn(words.length > 1 ? words.indexOf(String(v)) / (words.length - 1) : 0.5));
@@ -130,14 +138,14 @@ export function Parallel<R>(p: Props<R>) {
             </g>
           ))}
         </svg>
-        {ds.map((d, i) => <AxisPart key={d.id} d={d} at={x(i)} wide={Math.min(96, x(1) - x(0) - 4) + (i > 0 && i < ds.length - 1 ? Math.max(0, Math.min(90, x(1) - x(0) - 100)) : 0)} top={y(1)} long={y(0) - y(1)} s={p.settings[d.id] ?? {}} set={(s) => p.set(d.id, s)} />)}
+        {ds.map((d, i) => <AxisPart key={d.id} d={d} at={x(i)} wide={Math.min(96, x(1) - x(0) - 4) + (i > 0 && i < ds.length - 1 ? Math.max(0, Math.min(90, x(1) - x(0) - 100)) : 0)} top={y(1)} long={y(0) - y(1)} s={p.settings[d.id] ?? {}} log={!!scales[i]!.log} set={(s) => p.set(d.id, s)} />)}
       </div>
     </div>
   );
 }
 
 /** What a person can do with an axis: mark a part of it by pointer, or move its two ends by keys. */
-function AxisPart<R>({ d, at, wide, top, long, s, set }: { d: Dimension<R>; at: number; wide: number; top: number; long: number; s: Setting; set: (s: Setting | null) => void }) {
+function AxisPart<R>({ d, at, wide, top, long, s, log, set }: { d: Dimension<R>; at: number; wide: number; top: number; long: number; s: Setting; log: boolean; set: (s: Setting | null) => void }) {
   const from = useRef<number | null>(null);
   const low = s.low ?? 0;
   const up = s.high ?? 1;
@@ -161,7 +169,7 @@ function AxisPart<R>({ d, at, wide, top, long, s, set }: { d: Dimension<R>; at: 
     <>
       <div class="name" style={{ left: `${at - wide / 2}px`, width: `${wide}px` }}>
         <MenuButton label={t("parallel.menu", { name: d.name })} class="bare" items={() => [
-          { text: t("parallel.log"), on: !!s.log, run: () => set({ ...s, log: !s.log }) },
+          { text: t("parallel.log"), on: log, run: () => set({ ...s, log: !log }) },
           { text: t("parallel.flip"), on: !!s.flip, run: () => set({ ...s, flip: !s.flip }) },
           (s.low !== undefined || s.high !== undefined) && { text: t("parallel.clear"), run: () => mark(0, 1) },
         ]}><span class="clip" title={d.name}>{d.name}</span></MenuButton>

@@ -1,118 +1,150 @@
 import "../../base";
-import { signal } from "@preact/signals";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Detail, Experiment } from "../../api.gen";
+import { signal, type Signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useMemo, useRef, useState } from "preact/hooks";
+import type { ResultRow } from "../../api.gen";
 import { Head } from "../../app/frame";
-import { Charts, type Run } from "../../charts/charts";
+import { Charts, type First, type Run } from "../../charts/charts";
 import { colorName } from "../../charts/colors";
+import { pointsFor } from "../../charts/metric";
 import { Parallel, readSettings, within } from "../../charts/parallel";
 import { Sign } from "../../charts/readout";
+import { view } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
-import { get } from "../../lib/http";
-import { place, setQuery } from "../../lib/router";
-import { experiments, take } from "../../live/live";
-import { Badge } from "../../parts/badge";
+import { go, place, setQuery } from "../../lib/router";
+import { zone } from "../../lib/search";
 import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
-import { drives, keyTraits, metricTraits, order, show, useDifferences, word } from "./values";
+import { MenuButton } from "../../parts/menu";
+import { Refusal } from "../../parts/said";
+import type { Key } from "../../parts/table";
+import { groupingOf, groupName, overSeeds } from "./grouping";
+import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./results";
+import { Marked, Outcome, useColors } from "./split";
+import { goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, show, sortRows, word } from "./values";
 
 /** How many runs are drawn together; the rest is counted. */
 const most = 100;
 
-/** Some runs beside each other: what differs in their configs, what came of them, and their curves. */
-export default function Compare() {
+/** The runs are named by their numbers, or else by a project, a sweep and a search. */
+export default function ComparePage() {
   const query = place.value.searchParams;
-  const asked = useMemo(() => [...new Set((query.get("id") ?? "").split(",").map(Number).filter((n) => Number.isInteger(n) && n > 0))], [query.get("id")]);
-  const ids = useMemo(() => asked.slice(0, most), [asked]);
-  const [away, miss] = useState<readonly number[]>([]);
-  const live = experiments.value;
-  useEffect(() => {
-    void Promise.all(ids.filter((id) => !experiments.peek().has(id)).map((id) => get<Detail>(`/api/queue/${id}`).then((e) => (take([e]), 0), () => id)))
-      .then((gone) => miss(gone.filter(Boolean)));
-  }, [ids]);
-  const all = useMemo(() => ids.flatMap((id) => live.get(id) ?? []), [ids, live]);
-  const differences = useDifferences(ids);
-
-  const hidden = useMemo(() => new Set((query.get("hide") ?? "").split(",").map(Number)), [query.get("hide")]);
-  const lit = useMemo(() => signal<number | string | null>(null), []);
-  const keys = keyTraits(differences);
-  const metrics = useMemo(() => metricTraits(all, (how, x) => (how === "last" ? x : t(`projects.${how}`, { name: x }))).filter((x) => x.id.startsWith("last:") && !drives(x.id)), [all]);
-  const group = keys.find((x) => x.id === query.get("group"));
-  const settings = useMemo(() => readSettings(query.get("axes")), [query.get("axes")]);
-  const axes = [...keys.filter((x) => !/(^|\.)(run_?name|name|command)$/.test(x.id)).slice(0, 7), ...metrics.slice(0, 3)];
-  const taken = new Set(within(all, axes, settings).map((e) => e.id));
-  const groupName = (e: Experiment) => `${group?.name} ${show(group?.of(e) ?? null, false) || "–"}`;
-  const drawn = all.filter((e) => !hidden.has(e.id) && taken.has(e.id));
-  const groups = group ? [...new Set(all.map((e) => groupName(e)))] : [];
-  const color = (e: Experiment) => (group ? groups.indexOf(groupName(e)) : ids.indexOf(e.id));
-  const line = (e: Experiment) => (group ? groupName(e) : e.id);
-  const runs = useMemo(() => drawn.map((e): Run => ({
-    id: e.id, name: label(e, keys.map((k) => show(k.of(e), false))), color: color(e), running: e.status === "running", start: e.started_at, ...(group ? { group: groupName(e) } : {}),
-  })), [drawn.map((e) => `${e.id}${e.status}`).join(), group?.id, differences]);
-  const hide = (id: number) => setQuery({ hide: [...(hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id])].filter(Boolean).join(",") });
-  const [sort, setSort] = useState("");
-  const rows = sortBy(all, sort, [...keys, ...metrics]);
-
-  if (asked.length === 0) {
-    return <><Head title={t("compare")} help="results" /><div class="body"><Empty title={t("compare.empty")}><a class="button main" href="/projects">{t("nav.projects")}</a></Empty></div></>;
+  const ids = [...new Set(query.getAll("id").flatMap((list) => list.split(",")).map(Number).filter((n) => Number.isInteger(n) && n > 0))];
+  const scope = ids.length > 0 ? `id=${ids.join(",")}` : ["project", "sweep", "text"].filter((k) => query.get(k)).map((k) => `${k}=${encodeURIComponent(query.get(k)!)}`).join("&");
+  if (!scope) {
+    return <><Head title={t("compare")} help="sweeps" /><div class="body"><Empty title={t("compare.empty")}><a class="button main" href="/projects">{t("nav.projects")}</a></Empty></div></>;
   }
-  const head = (id: string, name: string) => (
-    <th key={id} scope="col" aria-sort={sort === id ? "ascending" : sort === `-${id}` ? "descending" : undefined}>
-      <button type="button" class="bare" onClick={() => setSort(sort === id ? `-${id}` : id)}>{name}{sort.replace("-", "") === id && <Icon name={sort === id ? "up" : "down"} size={10} />}</button>
+  return <Compare key={scope} scope={scope} ids={ids} />;
+}
+
+/** Some runs beside each other: their curves, what differs in their configs, and what came of them. One request brings all that is seen first. */
+function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
+  const query = place.value.searchParams;
+  const [smoothing] = useState(view.peek().smoothing);
+  const lastChange = useLastChange((e) => (ids.length > 0 ? ids.includes(e.id) : query.has("sweep") ? e.sweep === Number(query.get("sweep")) : e.project === query.get("project")), scope);
+  const { results, error } = useResults(`${scope}&limit=${most}${zone}`, lastChange, `&points=${pointsFor(Math.min(ids.length || most, most))}&smoothing=${smoothing}`);
+  const first = useRef<First | undefined>(undefined);
+  if (results?.curves?.length) first.current ??= { runs: results.curves, smoothing };
+
+  const all = results?.runs ?? [];
+  const ranking = results?.ranking;
+  const goal = goalOf(ranking);
+  const keys = useMemo(() => keyTraits(results).filter((k) => new Set(all.map(k.of)).size > 1), [results]);
+  const traits = metricTraits(results);
+  const ranked = traits.filter((x) => x.id === goal);
+  const others = otherResults(traits, ranking).slice(0, 8);
+  const columns = [...ranked, ...keys.filter((x) => x.role !== "label"), ...others];
+  const named = mainKeys(results, keys, 7);
+  const axes = [...named, ...ranked, ...others].slice(0, named.length + 3);
+  const settings = useMemo(() => readSettings(query.get("axes")), [query.get("axes")]);
+  const taken = new Set(within(all, axes, settings).map((e) => e.id));
+  const hidden = new Set((query.get("hide") ?? "").split(",").map(Number));
+  const hide = (id: number) => setQuery({ hide: [...(hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id])].filter(Boolean).join(",") });
+
+  const grouping = groupingOf(query.get("group"), keyTraits(results));
+  const line = (e: ResultRow): Key => (grouping ? groupName(e, grouping) : e.id);
+  const asked = all.toSorted((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id));
+  const colors = useColors([...new Set(asked.map(line))]);
+  const color = (e: ResultRow) => colors.get(line(e))!;
+  const drawn = asked.filter((e) => !hidden.has(e.id) && taken.has(e.id));
+  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: color(e), running: e.outcome === "open", start: e.started_at, ...(grouping && { group: groupName(e, grouping) }) }));
+  const runs = useMemo(() => lines, [JSON.stringify(lines)]);
+  const lit = useMemo(() => signal<Key | null>(null), []);
+  const [pointed, point] = useState(false);
+  const sort = query.get("sort") ?? (ranking ? `${ranking.goal === "max" ? "-" : ""}${goal}` : "id");
+  const rows = useSteady(useMemo(() => sortRows(all, columns, sort), [results, sort]), (e) => e.id, pointed, sort);
+  const best = all[0]?.value != null ? all[0].id : 0;
+
+  const head = (id: string, name: string, end = false) => (
+    <th key={id} scope="col" class={end ? "end" : ""} aria-sort={sort === id ? "ascending" : sort === `-${id}` ? "descending" : undefined}>
+      <button type="button" class="bare" onClick={() => setQuery({ sort: nextSort(sort, id, ranking) })}>{name}{sort.replace(/^-/, "") === id && <Icon name={sort === id ? "up" : "down"} size={10} />}</button>
     </th>
   );
+  const same = Object.entries(results?.same ?? {});
   return (
     <>
-      <Head title={t("compare.of", { n: asked.length })} help="results" sum={[...new Set(all.map((e) => e.project))].join(", ")}>
-        <label class="small muted">{t("compare.group")} <select value={group?.id ?? ""} onChange={(e) => setQuery({ group: e.currentTarget.value })}>
-          <option value="">{t("projects.nogroup")}</option>
-          {keys.map((x) => <option key={x.id} value={x.id}>{x.name}</option>)}
-        </select></label>
-      </Head>
-      <div class="body compare">
-        {asked.length > most && <p class="warn" role="status">{t("compare.some", { shown: most, all: number(asked.length) })}</p>}
-        {away.length > 0 && <p class="warn">{t("compare.away", { ids: away.map((id) => `#${id}`).join(", ") })}</p>}
-        <section class="runs" aria-label={t("compare.runs")} tabIndex={0}>
-          <table>
-            <thead><tr><th><span class="unseen">{t("compare.shown")}</span></th>{head("id", "#")}<th scope="col">{t("state")}</th>{keys.map((k) => head(k.id, k.name))}{metrics.map((m) => head(m.id, m.name))}</tr></thead>
-            <tbody>
-              {rows.map((e) => (
-                <tr key={e.id} data-run={e.id} class={`${lit.value === line(e) ? "lit" : ""} ${hidden.has(e.id) || !taken.has(e.id) ? "off" : ""}`} onPointerEnter={() => (lit.value = line(e))} onPointerLeave={() => (lit.value = null)}>
-                  <td><button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button></td>
-                  <td><a href={`/runs/${e.id}`} title={e.name} onFocus={() => (lit.value = line(e))} onBlur={() => (lit.value = null)}>#{e.id}</a></td>
-                  <td><Badge status={e.status} /></td>
-                  {keys.map((k) => <td key={k.id} title={show(k.of(e), false)}>{show(k.of(e), false)}</td>)}
-                  {metrics.map((m) => <td key={m.id} class="end">{show(m.of(e), true)}</td>)}
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </section>
-        {differences && differences.keys!.length === 0 && <p class="muted">{t("compare.same")}</p>}
-        {differences && Object.keys(differences.same).length > 0 && (
-          <details class="same">
-            <summary>{t("compare.alike", { n: Object.keys(differences.same).length })}</summary>
-            <dl>{Object.entries(differences.same).map(([k, v]) => <div key={k}><dt>{k}</dt><dd><code>{word(v)}</code></dd></div>)}</dl>
-          </details>
-        )}
-        {axes.length > 2 && all.length > 2 && (
-          <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
-            set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />
-        )}
-        {runs.length > 0 ? <Charts runs={runs} grouped={!!group} lit={lit} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.wait")}</p>}
-      </div>
+      <Head title={results ? t("compare.of", { n: all.length }) : t("compare")} help="sweeps" sum={[...new Set(all.map((e) => e.project))].map((p, i) => <span key={p}>{i > 0 && ", "}<a href={projectPath(p)}>{p}</a></span>)} />
+      {!results ? <div key="waits" class="body" aria-busy={!error}>{!!error && <Empty title={<Refusal error={error} silent={t("charts.silent")} />} />}</div> : (
+        <div class="body workspace compare">
+          <div class="sieve">
+            <label>{t("compare.group")}
+              <select value={grouping?.id ?? ""} onChange={(e) => setQuery({ group: e.currentTarget.value })}>
+                <option value="">{t("projects.nogroup")}</option>
+                {keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting") && <option value={overSeeds}>{t("projects.butseeds")}</option>}
+                {keyTraits(results).map((x) => <option key={x.id} value={x.id}>{x.name}</option>)}
+              </select>
+            </label>
+            {results.total > all.length && <span class="warn" role="status">{t(best ? "compare.some" : "compare.newest", { shown: all.length, all: number(results.total), metric: ranking?.metric ?? "" })} {grouping && t("compare.biased")}</span>}
+            {!!results.missing?.length && <span class="warn">{t("compare.away", { ids: results.missing.slice(0, 20).map((id) => `#${id}`).join(", ") })}</span>}
+            <span class="space" />
+            {drawn.length > 0 && <a class="button" href={`/reports/new?runs=${drawn.map((e) => e.id).join(",")}`}>{t("projects.report")}</a>}
+          </div>
+          <div class="split">
+            <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
+              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
+              {axes.length > 2 && all.length > 2 && (
+                <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
+                  set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />
+              )}
+            </section>
+            <section class="runs" aria-label={t("compare.runs")} tabIndex={0} onPointerEnter={(e) => point(e.pointerType === "mouse")} onPointerLeave={() => point(false)}>
+              <table>
+                <thead><tr>{head("id", "#")}{columns.map((x) => head(x.id, x.name, x.metric))}<th scope="col">{t("projects.run")}</th><th><span class="unseen">{t("table.menu")}</span></th></tr></thead>
+                <tbody>
+                  {rows.map((e) => (
+                    <Row key={e.id} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(e.id)}>
+                      <td>
+                        <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button>
+                        <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare />
+                      </td>
+                      {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""} title={String(x.of(e) ?? "")}><Marked best={x.id === goal && e.id === best}>{show(x.of(e), x.metric)}</Marked></td>)}
+                      <td title={e.name}>{e.name}</td>
+                      <td><MenuButton label={t("table.actions", { row: String(e.id) })} items={() => [
+                        { text: t("projects.clone"), run: () => go(clonePath(e.id)) },
+                        e.sweep !== null && { text: t("sweeps.open"), run: () => go(projectPath(e.project, e.sweep)) },
+                      ]} /></td>
+                    </Row>
+                  ))}
+                </tbody>
+              </table>
+              {all.length > 1 && keys.length === 0 && <p class="same muted">{t("compare.same")}</p>}
+              {same.length > 0 && (
+                <details class="same">
+                  <summary>{t("compare.alike", { n: same.length })}</summary>
+                  <dl>{same.map(([k, v]) => <div key={k}><dt>{k}</dt><dd><code>{word(v)}</code></dd></div>)}</dl>
+                </details>
+              )}
+            </section>
+          </div>
+        </div>
+      )}
     </>
   );
 }
 
-/** What a run is called in a chart: its number and what it has of its own. */
-function label(e: Experiment, values: readonly string[]): string {
-  return [`#${e.id}`, ...values.filter((v) => v && v.length < 24).slice(0, 3)].join(" ");
-}
-
-function sortBy(rows: readonly Experiment[], sort: string, traits: ReturnType<typeof keyTraits>): readonly Experiment[] {
-  const id = sort.replace(/^-/, "");
-  const of = id === "id" ? (e: Experiment) => e.id : traits.find((x) => x.id === id)?.of;
-  return of ? [...rows].sort((a, b) => order(of(a), of(b), sort.startsWith("-"))) : rows;
+/** A row that stands out with its line. It reads the signal itself, so that the page is not drawn again with each move of the pointer. */
+function Row({ id, line, lit, off, children }: { id: number; line: Key; lit: Signal<Key | null>; off: boolean; children: ComponentChildren }) {
+  const [on, out] = [() => (lit.value = line), () => (lit.value = null)];
+  return <tr data-run={id} class={`${lit.value === line ? "lit" : ""} ${off ? "off" : ""}`} onPointerEnter={on} onPointerLeave={out} onFocusIn={on} onFocusOut={out}>{children}</tr>;
 }

@@ -1,66 +1,95 @@
 import "../../base";
-import { useEffect, useState } from "preact/hooks";
+import { signal } from "@preact/signals";
 import type { Project, ProjectsAnswer } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
-import { age, number, value } from "../../lib/format";
-import { get } from "../../lib/http";
+import { age, duration, number, value } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
-import { anew, experiments } from "../../live/live";
+import { anew, newest } from "../../live/live";
+import { useRead } from "../../live/read";
+import { Badge, Counts } from "../../parts/badge";
 import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
 import { Spark } from "../../parts/spark";
 import { Table, type Column } from "../../parts/table";
-import { Counts } from "../../parts/badge";
+import { Progress } from "./progress";
+import { projectPath, useThrottled } from "./results";
 
-/** The address of a project's page. */
-export function projectPath(name: string): string {
-  return `/projects/${encodeURIComponent(name)}`;
-}
+const wideWindow = matchMedia("(min-width: 1280px)");
+const roomy = signal(wideWindow.matches);
+wideWindow.addEventListener("change", () => (roomy.value = wideWindow.matches));
 
-/** All projects: how much runs, what came out best, and when somebody was last at work. */
+/** All projects: what came out best and how it got there, the sweep in progress, and the last result. */
 export default function Projects() {
-  const [list, set] = useState<readonly Project[] | null>(null);
-  const [error, fail] = useState<unknown>(null);
-  // Counts change with every experiment; once a second is soon enough.
-  const heard = experiments.value;
-  const stale = anew.value;
-  useEffect(() => {
-    const stop = new AbortController();
-    const soon = setTimeout(() => get<ProjectsAnswer>("/api/projects", stop.signal).then((a) => {
-      set(a.projects ?? []);
-      fail(null);
-    }, (e) => stop.signal.aborted || fail(e)), list ? 1000 : 0);
-    return () => {
-      clearTimeout(soon);
-      stop.abort();
-    };
-  }, [heard, stale]);
-
+  const { answer, error } = useRead<ProjectsAnswer>("/api/projects", 30_000, [useThrottled(newest.value, 1000), anew.value]);
+  const list = answer && (answer.projects ?? []);
   const word = place.value.searchParams.get("text") ?? "";
   const rows = (list ?? []).filter((p) => [p.name, ...(p.tags ?? []), ...(p.users ?? [])].some((x) => x.toLowerCase().includes(word.toLowerCase())));
   const columns: Column<Project>[] = [
-    { id: "name", name: t("queue.project"), width: "24%", cell: (p) => <><a href={projectPath(p.name)}><b>{p.name}</b></a> {p.private && <span class="tag">{t("readers.private")}</span>} {(p.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</> },
-    { id: "counts", name: t("projects.counts"), width: "22%", cell: (p) => <Counts counts={p.counts} /> },
-    { id: "best", name: t("projects.best"), cell: (p) => p.best && <><b>{value(p.best.value)}</b> <span class="muted">{p.metric}</span> <a href={`/runs/${p.best.experiment}`}>#{p.best.experiment}</a></> },
-    { id: "active", name: t("projects.activity"), width: "130px", cell: (p) => <Spark values={p.activity ?? []} most={Math.max(1, ...(p.activity ?? []))} points={30} label={t("projects.activity.of", { name: p.name })} /> },
-    { id: "users", name: t("people"), width: "14%", cell: (p) => <span class="muted">{(p.users ?? []).join(", ")}</span> },
-    { id: "last", name: t("last"), width: "90px", end: true, cell: (p) => <span class="muted">{age(p.last_at)}</span> },
+    { id: "name", name: t("queue.project"), cell: (p) => (
+      <div class="twoline">
+        <span class="clip"><a href={projectPath(p.name)}><b>{p.name}</b></a> {p.private && <span class="tag">{t("readers.private")}</span>} {(p.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span>
+        <span class="small clip"><Counts counts={p.counts} /> <span class="muted">· {(p.users ?? []).join(", ")}</span></span>
+      </div>
+    ) },
+    { id: "best", name: t("projects.best"), width: "16%", cell: (p) => p.best && (
+      <div class="twoline"><span><b>{value(p.best.value)}</b> <a href={`/runs/${p.best.experiment}`} title={p.best.name}>#{p.best.experiment}</a></span><span class="small muted clip">{goal(p)}</span></div>
+    ) },
+    { id: "records", name: t("projects.records"), width: "132px", cell: (p) => <Records of={p} /> },
+    { id: "sweep", name: t("projects.sweep"), width: "184px", cell: (p) => p.sweep && (
+      <div class="twoline">
+        <a href={projectPath(p.name, p.sweep.id)}><Progress sweep={p.sweep} /></a>
+        <span class="small muted clip">{p.sweep.left_s !== null ? t("sweeps.left", { time: duration(p.sweep.left_s) }) : (p.sweep.keys ?? []).join(", ")}</span>
+      </div>
+    ) },
+    { id: "latest", name: t("projects.latest"), width: "18%", cell: (p) => p.latest && (
+      <div class="twoline">
+        <span class="row"><Badge status={p.latest.status} bare={p.latest.value !== null} />{p.latest.value !== null && value(p.latest.value)}<a href={`/runs/${p.latest.experiment}`} title={p.latest.name}>#{p.latest.experiment}</a></span>
+        <span class="small muted clip">{t("projects.ago", { time: age(p.latest.ended_at) })}</span>
+      </div>
+    ) },
+    ...(roomy.value ? [{ id: "active", name: t("projects.activity"), width: "100px", cell: (p: Project) => <Spark values={p.activity ?? []} most={Math.max(1, ...(p.activity ?? []))} points={30} label={t("projects.activity.of", { name: p.name })} /> }] : []),
   ];
   return (
     <>
-      <Head title={t("nav.projects")} help="results" sum={list && t("projects.sum", { n: number(list.length), runs: number(list.reduce((sum, p) => sum + p.experiments, 0)) })}>
+      <Head title={t("nav.projects")} help="sweeps" sum={list && t("projects.sum", { n: number(list.length), runs: number(list.reduce((sum, p) => sum + p.experiments, 0)) })}>
         <a class="button" href="/usage">{t("usage")}</a>
         {(list?.length ?? 0) > 8 && <input type="search" placeholder={t("projects.find")} aria-label={t("projects.find")} value={word} onInput={(e) => setQuery({ text: e.currentTarget.value })} />}
       </Head>
-      <div class="body whole">
+      <div class="body whole projects">
         {list === null && !error ? <div aria-busy="true" /> : (
-          <Table label={t("nav.projects")} columns={columns} rows={rows} id={(p) => p.name} open={(p) => go(projectPath(p.name))} high={38}
-            phone={{ high: 72, cell: (p) => <div class="twoline"><span class="row"><b>{p.name}</b><span class="space" /><span class="muted">{age(p.last_at)}</span></span><span class="row"><Counts counts={p.counts} /><span class="space" />{p.best && <span>{p.metric} <b>{value(p.best.value)}</b></span>}</span></div> }}
+          <Table label={t("nav.projects")} columns={columns} rows={rows} id={(p) => p.name} open={(p) => go(projectPath(p.name))} high={56}
+            phone={{ high: 72, cell: (p) => (
+              <div class="twoline">
+                <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.best && <span class="badge"><span class="muted clip goal">{p.ranking?.metric}</span> <b>{value(p.best.value)}</b></span>}</span>
+                <span class="row"><Counts counts={p.counts} /><span class="space" />{p.sweep ? <Progress sweep={p.sweep} /> : <span class="muted">{age(p.latest?.ended_at ?? p.last_at)}</span>}</span>
+              </div>
+            ) }}
             empty={error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <Empty title={word ? t("projects.nomatch", { word }) : t("projects.empty")}><p class="muted">{t("projects.how")}</p><Command text="cvlab run config.yaml" /></Empty>} />
         )}
       </div>
     </>
+  );
+}
+
+const goal = (p: Project) => (p.ranking ? t(p.ranking.goal === "min" ? "projects.min" : "projects.max", { name: p.ranking.metric }) : "");
+
+/** The best value so far over the experiments of a project, in the order of their submission. A long flat end says that it has stopped improving. */
+function Records({ of: p }: { of: Project }) {
+  const records = p.records ?? [];
+  if (records.length === 0) return null;
+  const values = records.map((r) => r.value);
+  const [min, max] = [Math.min(...values), Math.max(...values)];
+  const x = (earlier: number) => (3 + (108 * earlier) / Math.max(1, p.experiments - 1)).toFixed(1);
+  const y = (v: number) => (max > min ? 28 - (24 * (v - min)) / (max - min) : 16).toFixed(1);
+  const last = records.at(-1)!;
+  const text = t("projects.records.of", { from: value(values[0]), to: value(last.value), n: number(p.experiments) });
+  return (
+    <svg class="records" width="114" height="32" role="img" aria-label={text}>
+      <title>{text}</title>
+      <path d={`${records.map((r, i) => (i === 0 ? `M${x(r.earlier)} ${y(r.value)}` : `H${x(r.earlier)}V${y(r.value)}`)).join("")}H111`} />
+      <circle cx={x(last.earlier)} cy={y(last.value)} r="2.5" />
+    </svg>
   );
 }

@@ -1,7 +1,7 @@
-import { useEffect, useState } from "preact/hooks";
-import type { Differences, Experiment } from "../../api.gen";
+import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
+import { driven } from "../../charts/order";
+import { t } from "../../i18n/i18n";
 import { value } from "../../lib/format";
-import { get } from "../../lib/http";
 
 /** A value of a config, or of a metric. */
 export type Cell = number | string | null;
@@ -11,13 +11,10 @@ export interface Trait {
   /** "lr" for a key, "last:val_acc", "min:loss" or "max:val_acc" for a metric. */
   id: string;
   name: string;
-  of: (e: Experiment) => Cell;
+  of: (e: ResultRow) => Cell;
   metric: boolean;
-}
-
-/** Metrics that say how a run was driven, not what came of it; they are not what runs are told apart by. */
-export function drives(metric: string): boolean {
-  return /^(.*[/:._-])?(lr|learning_rate|epoch|step|time|momentum)$/i.test(metric);
+  /** Of a key: setting, seed or label. */
+  role?: string;
 }
 
 /** A value of a config as people wrote it. */
@@ -25,51 +22,90 @@ export function word(v: unknown): string {
   return typeof v === "string" ? v : JSON.stringify(v) ?? "";
 }
 
-/** A cell for people: what was measured with a few digits, what was chosen as it was written. */
-export function show(c: Cell, measured: boolean): string {
-  return c === null ? "" : typeof c === "number" && measured ? value(c) : String(c);
+/** A value of a config for people. One that a search has drawn has more digits than anybody wants to read. */
+export function setting(v: unknown): string {
+  if (typeof v !== "number" || Number.isInteger(v)) return word(v);
+  const short = Number(v.toPrecision(6)) === v ? v : Number(v.toPrecision(3));
+  return Math.abs(short) < 1e-4 ? short.toExponential() : String(short);
 }
 
-/** In what the configs of these experiments differ; null until it is known. */
-export function useDifferences(ids: readonly number[]): Differences | null {
-  const [found, set] = useState<Differences | null>(null);
-  const query = ids.slice(0, 1000).join(",");
-  useEffect(() => {
-    if (!query) return;
-    const stop = new AbortController();
-    get<Differences>(`/api/differences?id=${query}`, stop.signal).then(set, () => {}); // the page stands without
-    return () => stop.abort();
-  }, [query]);
-  return found;
+/** A cell for people: what was measured with a few digits, what was chosen as it was written. */
+export function show(c: Cell, measured: boolean): string {
+  return c === null ? "" : typeof c === "number" && measured ? value(c) : setting(c);
 }
 
 /** The keys in which runs differ, as traits. */
-export function keyTraits(d: Differences | null): Trait[] {
-  const by = new Map((d?.runs ?? []).map((r) => [r.experiment, r.values as Record<string, unknown>]));
-  return (d?.keys ?? []).map((key) => ({
+export function keyTraits(results: ResultTable | null): Trait[] {
+  return (results?.keys ?? []).map(({ key, role }) => ({
     id: key,
     name: key,
     metric: false,
+    role,
     of: (e) => {
-      const v = (by.get(e.id) ?? e.params)[key];
+      const v = Object.hasOwn(e.settings, key) ? (e.settings as Record<string, unknown>)[key] : null;
       return v === undefined || v === null ? null : typeof v === "number" ? v : word(v);
     },
   }));
 }
 
+/** The id of the trait by which runs are ranked; empty without a ranking. */
+export const goalOf = (r: Ranking | null | undefined) => (r ? `${r.goal}:${r.metric}` : "");
+
 const extremes = ["last", "min", "max"] as const;
 
-/** The metrics that lists know of these runs, as traits; say names them. */
-export function metricTraits(rows: readonly Experiment[], say: (how: (typeof extremes)[number], name: string) => string): Trait[] {
-  const names = new Set(rows.flatMap((e) => Object.keys(e.metrics ?? {})));
-  return [...names].sort().flatMap((name) => extremes.map((how): Trait => ({ id: `${how}:${name}`, name: say(how, name), metric: true, of: (e) => e.metrics?.[name]?.[how] ?? null })));
+/** The metrics that lists know of these runs, as traits. */
+export function metricTraits(results: ResultTable | null): Trait[] {
+  const names = new Set(results?.ranking ? [results.ranking.metric] : []);
+  for (const e of results?.runs ?? []) for (const name in e.metrics) names.add(name);
+  return [...names].sort().flatMap((name) => extremes.map((how): Trait => ({
+    id: `${how}:${name}`,
+    name: how === "last" ? name : t(`projects.${how}`, { name }),
+    metric: true,
+    of: `${how}:${name}` === goalOf(results?.ranking) ? (e) => e.value : (e) => e.metrics?.[name]?.[how] ?? null,
+  })));
 }
+
+/** The last values of the metrics that are results, without the one that ranks. */
+export function otherResults(traits: readonly Trait[], r: Ranking | null | undefined): Trait[] {
+  return traits.filter((x) => x.id.startsWith("last:") && !driven(x.id) && x.id !== `last:${r?.metric}`);
+}
+
+/** The keys worth a column: at most so many, and of more those that matter most. */
+export function mainKeys(results: ResultTable | null, keys: readonly Trait[], most: number): Trait[] {
+  const effects = (results?.analysis?.effects ?? []).map((e) => e.key);
+  const place = (x: Trait) => (effects.includes(x.id) ? effects.indexOf(x.id) : effects.length);
+  const chosen = keys.filter((x) => x.role !== "label").sort((a, b) => place(a) - place(b)).slice(0, most);
+  return keys.filter((x) => chosen.includes(x));
+}
+
+/** What a run is called in a chart: its number and what it has of its own. */
+export function label(e: ResultRow, keys: readonly Trait[]): string {
+  const own = keys.map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
+  return [`#${e.id}`, ...(own.length > 0 ? own.map(([k, v]) => `${k}=${v}`) : [e.name])].join(" ");
+}
+
+const collator = new Intl.Collator("en", { numeric: true });
 
 /** Orders cells: numbers by size, words by letters, what is missing last either way. */
 export function order(a: Cell, b: Cell, down: boolean): number {
   if (a === null || b === null) return Number(a === null) - Number(b === null);
-  const n = typeof a === "number" && typeof b === "number" ? a - b : String(a).localeCompare(String(b), "en", { numeric: true });
+  const n = typeof a === "number" && typeof b === "number" ? a - b : collator.compare(String(a), String(b));
   return down ? -n : n;
+}
+
+/** Sorts by a trait or a fixed column, with "-" in front for downwards. Equal rows stay in the order in which they came: the best first. */
+export function sortRows(rows: readonly ResultRow[], traits: readonly Trait[], sort: string): ResultRow[] {
+  const id = sort.replace(/^-/, "");
+  const of = traits.find((x) => x.id === id)?.of ?? ((e: ResultRow): Cell => (id === "name" ? e.name : id === "status" ? e.status : e.id));
+  return rows.map((e) => ({ e, by: of(e) })).sort((a, b) => order(a.by, b.by, sort.startsWith("-"))).map(({ e }) => e);
+}
+
+/** The order after a click on the head of a column: first the best or the newest on top, and then the other way round. */
+export function nextSort(now: string, id: string, r: Ranking | null | undefined): string {
+  if (now.replace(/^-/, "") === id) return now === id ? `-${id}` : id;
+  const [how, name = ""] = id.split(/:(.*)/);
+  const lowIsGood = name === r?.metric ? r.goal === "min" : /loss|err|mse|mae|ppl|perplexity|fid|wer|cer/i.test(name);
+  return id === "id" || id === "created" || how === "max" || (how === "last" && !lowIsGood) ? `-${id}` : id;
 }
 
 /** Mean and standard deviation of what is a number, with how many those are. */
@@ -77,4 +113,13 @@ export function spread(cells: readonly Cell[]): { n: number; mean: number; devia
   const all = cells.filter((c): c is number => typeof c === "number" && Number.isFinite(c));
   const mean = all.reduce((sum, v) => sum + v, 0) / all.length;
   return { n: all.length, mean, deviation: all.length > 1 ? Math.sqrt(all.reduce((sum, v) => sum + (v - mean) ** 2, 0) / (all.length - 1)) : 0 };
+}
+
+/** A standard deviation as it stands behind a mean. */
+export const plusMinus = (deviation: number) => `± ${value(Number(deviation.toPrecision(2)))}`;
+
+/** The width in pixels of a column with these texts, so that no number is cut. */
+export function widthOf(head: string, cells: readonly string[], most = 190): number {
+  const long = (text: string) => [...text].reduce((sum, c) => sum + (c > "\u1100" ? 13 : 7.6), 0);
+  return Math.ceil(Math.min(most, Math.max(long(head) + 32, ...cells.map((c) => long(c) + 20))));
 }

@@ -1,0 +1,92 @@
+package analysis
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// maxGroups is the length of api.Analysis.Groups.
+const maxGroups = 20
+
+// group is the trials that differ only in seeds and labels.
+type group struct {
+	api.SeedGroup
+	members []int
+	best    int // the index of SeedGroup.Best
+}
+
+// groups gives those with a completed trial, the best first.
+func (t *Table) groups(r *api.Ranking) []*group {
+	settings := t.withRole(roleSetting)
+	byValues := map[string]*group{}
+	var all []*group
+	var id []byte
+	for i := range t.trials {
+		id = id[:0]
+		for _, c := range settings {
+			id = binary.AppendVarint(id, int64(c.at[i]))
+		}
+		g := byValues[string(id)]
+		if g == nil {
+			g = &group{best: absent}
+			byValues[string(id)], all = g, append(all, g)
+		}
+		g.members = append(g.members, i)
+		if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.Value, t.trials[g.best].Value)) {
+			g.best, g.Best = i, x.ID
+		}
+	}
+	all = slices.DeleteFunc(all, func(g *group) bool { return g.best == absent })
+	for _, g := range all {
+		g.Spread = spreadOf(t.trials, g.members)
+	}
+	slices.SortStableFunc(all, func(a, b *group) int {
+		switch {
+		case doubt(a.Outcomes) != doubt(b.Outcomes):
+			return doubt(a.Outcomes) - doubt(b.Outcomes)
+		case Better(r, float64(a.Mean), float64(b.Mean)):
+			return -1
+		case Better(r, float64(b.Mean), float64(a.Mean)):
+			return 1
+		}
+		return 0
+	})
+	return all
+}
+
+// doubt puts a group behind the others when its mean flatters it: more than one seed in eleven diverged, or most of them were stopped for falling behind.
+func doubt(o api.Outcomes) int {
+	switch {
+	case 10*o.Diverged > o.Completed:
+		return 2
+	case o.Stopped > o.Completed:
+		return 1
+	}
+	return 0
+}
+
+// tied is Welch's test. It is false when a group has no spread to judge by.
+func tied(a, b api.Spread) bool {
+	na, nb := float64(a.Outcomes.Completed), float64(b.Outcomes.Completed)
+	if na < 2 || nb < 2 || doubt(a.Outcomes) != doubt(b.Outcomes) {
+		return false
+	}
+	va, vb := float64(a.Deviation*a.Deviation)/na, float64(b.Deviation*b.Deviation)/nb
+	if va+vb == 0 {
+		return a.Mean == b.Mean
+	}
+	freedom := (va + vb) * (va + vb) / (va*va/(na-1) + vb*vb/(nb-1))
+	return math.Abs(float64(a.Mean-b.Mean)) < studentT(freedom)*math.Sqrt(va+vb)
+}
+
+// studentT is the two-sided 95 % quantile of Student's distribution, a little too large between the degrees of freedom in its table.
+func studentT(freedom float64) float64 {
+	table := [...]float64{12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23}
+	if whole := int(freedom + 1e-9); whole <= len(table) {
+		return table[max(whole, 1)-1]
+	}
+	return 1.96 + 2.6/freedom
+}

@@ -1,0 +1,201 @@
+package analysis
+
+import (
+	"cmp"
+	"encoding/json"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// The roles of api.SettingKey.
+const (
+	roleSetting = "setting"
+	roleSeed    = "seed"
+	roleLabel   = "label"
+)
+
+var (
+	seedKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(^|[._-])(seeds?|random[_-]?state|fold|replicate)$|^(repeat|rep|trial|run)$|^seed[_-]`)
+	})
+	labelKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(name|project|description|comment|notes?|tags?|out|output)$|(^|\.)((run|exp|experiment|job)[._-]?(name|id)|(out|output|save|log|work|ckpt|checkpoint|result)s?[_-]?(dir|path))$`)
+	})
+)
+
+func roleOf(key string) string {
+	switch {
+	case seedKey().MatchString(key):
+		return roleSeed
+	case labelKey().MatchString(key):
+		return roleLabel
+	}
+	return roleSetting
+}
+
+// value is one value of a setting. Number is NaN for what is none.
+type value struct {
+	json   json.RawMessage
+	number float64
+}
+
+// valueOf writes numbers in one way, since 1e-3, "1e-3" and 0.001 are the same learning rate.
+func valueOf(raw json.RawMessage) value {
+	text := strings.Trim(string(raw), `"`)
+	n, err := strconv.ParseFloat(text, 64)
+	// A float cannot hold the last digits of a large seed, and 007 is a name.
+	padded := len(text) > 1 && text[0] == '0' && text[1] != '.' && text[1] != 'e'
+	if err != nil || math.IsNaN(n) || math.Abs(n) >= 1<<53 || padded {
+		return value{json: raw, number: math.NaN()}
+	}
+	format := byte('f')
+	if n != 0 && math.Abs(n) < 1e-4 {
+		format = 'e'
+	}
+	return value{json: strconv.AppendFloat(nil, n, format, -1, 64), number: n}
+}
+
+// absent is the place of a trial that does not have a setting.
+const absent = -1
+
+// column is one key over all trials.
+type column struct {
+	key, role string
+	values    []value // each once: numbers by size, then texts
+	at        []int   // for each trial its index in values, or absent
+}
+
+// Table holds the settings of some trials by key.
+type Table struct {
+	trials  []Trial
+	columns []*column // those that differ
+	same    api.Params
+}
+
+// NewTable separates the settings that differ from those that all trials share.
+func NewTable(trials []Trial) *Table {
+	type cell struct{ trial, value int }
+	type collected struct {
+		column
+		index map[string]int // by JSON as it came, and as valueOf writes it
+		cells []cell
+	}
+	byKey := map[string]*collected{}
+	var all []*collected
+	for i := range trials {
+		for _, p := range trials[i].Settings {
+			c := byKey[p.Key]
+			if c == nil {
+				c = &collected{column: column{key: p.Key, role: roleOf(p.Key)}, index: map[string]int{}}
+				byKey[p.Key], all = c, append(all, c)
+			}
+			at, known := c.index[string(p.Value)]
+			if !known {
+				v := valueOf(p.Value)
+				if at, known = c.index[string(v.json)]; !known {
+					at, c.values = len(c.values), append(c.values, v)
+				}
+				c.index[string(p.Value)], c.index[string(v.json)] = at, at
+			}
+			c.cells = append(c.cells, cell{i, at})
+		}
+	}
+	t := &Table{trials: trials, same: api.Params{}}
+	for _, c := range all {
+		if len(c.values) == 1 && len(c.cells) == len(trials) {
+			t.same = append(t.same, fsm.Param{Key: c.key, Value: c.values[0].json})
+			continue
+		}
+		slices.SortFunc(c.values, compareValues)
+		moved := make([]int, len(c.values))
+		for to, v := range c.values {
+			moved[c.index[string(v.json)]] = to
+		}
+		c.at = slices.Repeat([]int{absent}, len(trials))
+		for _, x := range c.cells {
+			c.at[x.trial] = moved[x.value]
+		}
+		t.columns = append(t.columns, &c.column)
+	}
+	return t
+}
+
+func compareValues(a, b value) int {
+	switch aText, bText := math.IsNaN(a.number), math.IsNaN(b.number); {
+	case aText && bText:
+		return strings.Compare(string(a.json), string(b.json))
+	case aText:
+		return 1
+	case bText:
+		return -1
+	}
+	return cmp.Compare(a.number, b.number)
+}
+
+// Keys gives the settings that differ, in the order in which the trials have them.
+func (t *Table) Keys() []api.SettingKey {
+	keys := make([]api.SettingKey, len(t.columns))
+	for i, c := range t.columns {
+		keys[i] = api.SettingKey{Key: c.key, Role: c.role}
+	}
+	return keys
+}
+
+// Same gives the settings that all trials share.
+func (t *Table) Same() api.Params { return t.same }
+
+// Settings gives the values of the trial with this index under Keys.
+func (t *Table) Settings(trial int) api.Params { return settingsIn(t.columns, trial) }
+
+func settingsIn(columns []*column, trial int) api.Params {
+	out := api.Params{}
+	for _, c := range columns {
+		if at := c.at[trial]; at != absent {
+			out = append(out, fsm.Param{Key: c.key, Value: c.values[at].json})
+		}
+	}
+	return out
+}
+
+func (t *Table) withRole(role string) []*column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return c.role != role })
+}
+
+// numbers gives the values of a column in ascending order; nil if any of them is no number.
+func (c *column) numbers() []float64 {
+	out := make([]float64, len(c.values))
+	for i, v := range c.values {
+		if out[i] = v.number; math.IsNaN(v.number) {
+			return nil
+		}
+	}
+	return out
+}
+
+// Analyze says what the trials have found.
+func (t *Table) Analyze(r *api.Ranking) api.Analysis {
+	all := make([]int, len(t.trials))
+	for i := range all {
+		all[i] = i
+	}
+	a := api.Analysis{Outcomes: spreadOf(t.trials, all).Outcomes, Seeds: []string{}, Groups: []api.SeedGroup{}}
+	for _, c := range t.withRole(roleSeed) {
+		a.Seeds = append(a.Seeds, c.key)
+	}
+	groups := t.groups(r)
+	for _, g := range groups[:min(len(groups), maxGroups)] {
+		g.Settings = settingsIn(t.withRole(roleSetting), g.members[0])
+		a.Groups = append(a.Groups, g.SeedGroup)
+	}
+	a.Tied = len(groups) > 1 && tied(groups[0].Spread, groups[1].Spread)
+	a.Effects, a.Unexplained = t.effects(r)
+	a.Next = t.next(groups, a.Effects)
+	return a
+}

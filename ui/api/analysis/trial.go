@@ -1,0 +1,90 @@
+package analysis
+
+import (
+	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Outcome is how an experiment counts; see api.Outcomes.
+type Outcome string
+
+// The outcomes.
+const (
+	Completed Outcome = "completed"
+	Diverged  Outcome = "diverged"
+	Stopped   Outcome = "stopped"
+	Open      Outcome = "open"
+	LeftOut   Outcome = "left_out"
+)
+
+// Trial is what an analysis knows of an experiment.
+type Trial struct {
+	ID       uint64
+	Settings []fsm.Param
+	// Options are the keys among Settings that stand in its command, where a rerun cannot change them.
+	Options []string
+	Outcome Outcome
+	Value   float64
+}
+
+// OutcomeOf says how an experiment counts, given its Value.
+func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
+	diverged := func(m fsm.Metric) bool { return m.Diverged != nil }
+	switch {
+	case !e.Status.Ended():
+		return Open
+	case r == nil || e.Results == nil:
+		return LeftOut
+	case e.Status == fsm.Completed && !math.IsNaN(value):
+		return Completed
+	// Many programs exit with an error when the loss is NaN. An unrelated metric that is NaN says nothing of one that completed.
+	case slices.ContainsFunc(e.Results.Named(r.Metric), func(m *fsm.Metric) bool { return diverged(*m) }),
+		e.Status != fsm.Completed && slices.ContainsFunc(e.Results.Metrics, func(m fsm.Metric) bool { return diverged(m) && fsm.GuessGoal(m.Name) == fsm.Min }):
+		return Diverged
+	case e.Message.Code() == "search.stopped" && !math.IsNaN(value):
+		return Stopped
+	}
+	return LeftOut
+}
+
+// ranked says whether the trial tells anything about its settings.
+func (t *Trial) ranked() bool {
+	return t.Outcome == Completed || t.Outcome == Stopped || t.Outcome == Diverged
+}
+
+// spreadOf sums up the trials with these indexes.
+func spreadOf(trials []Trial, members []int) api.Spread {
+	s := api.Spread{Mean: api.Number(math.NaN()), Deviation: api.Number(math.NaN())}
+	var sum, squares float64
+	for _, i := range members {
+		switch trials[i].Outcome {
+		case Completed:
+			s.Outcomes.Completed++
+			sum += trials[i].Value
+		case Diverged:
+			s.Outcomes.Diverged++
+		case Stopped:
+			s.Outcomes.Stopped++
+		case Open:
+			s.Outcomes.Open++
+		case LeftOut:
+			s.Outcomes.LeftOut++
+		}
+	}
+	n := float64(s.Outcomes.Completed)
+	if n > 0 {
+		s.Mean = api.Number(sum / n)
+	}
+	if n > 1 {
+		for _, i := range members {
+			if d := trials[i].Value - sum/n; trials[i].Outcome == Completed {
+				squares += d * d
+			}
+		}
+		s.Deviation = api.Number(math.Sqrt(squares / (n - 1)))
+	}
+	return s
+}

@@ -1,0 +1,64 @@
+package output
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/ui/api/present"
+)
+
+// FirstCurves lists the series of up to 100 experiments, with points for one of them. That is all that a page needs for its first chart.
+// The caller has checked that they may be read. One whose machine does not answer costs only itself.
+func (s *Handlers) FirstCurves(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, key string, q curves.MetricsRequest) []api.Metrics {
+	out := make([]api.Metrics, min(len(experiments), maxCompared))
+	var g sync.WaitGroup
+	slots := make(chan struct{}, comparedAtOnce)
+	for i := range out {
+		m := &out[i]
+		*m = api.Metrics{Experiment: experiments[i].ID, Series: []api.MetricSeries{}}
+		a := presenter.View.Attempt(experiments[i].Token)
+		if a == nil {
+			continue
+		}
+		m.Attempt = a.Number
+		node := presenter.NodeName(a.Node)
+		one := q
+		one.Attempt, one.Keys = a, []string{key}
+		g.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			if err := s.listAndDraw(ctx, presenter.View, m, one); err != nil {
+				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", node))
+				s.Log.DebugContext(ctx, "metrics of a comparison", "experiment", m.Experiment, "error", err)
+			}
+		})
+	}
+	g.Wait()
+	return out
+}
+
+func (s *Handlers) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
+	listed, err := s.curves(ctx, v, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}, true)
+	if err != nil {
+		return err
+	}
+	m.Series, m.Notes = api.NonNil(listed.Series), listed.Notes
+	at := slices.IndexFunc(m.Series, func(x api.MetricSeries) bool { return x.Key == q.Keys[0] })
+	if at < 0 {
+		return nil
+	}
+	drawn, err := s.curves(ctx, v, m, q, true)
+	if err == nil && len(drawn.Series) == 1 {
+		m.Series[at] = drawn.Series[0]
+	}
+	return err
+}
+
+// ParseMetrics reads the points, range and smoothing that a query asks for.
+func ParseMetrics(v map[string][]string) (curves.MetricsRequest, error) { return parseMetrics(v) }

@@ -1,0 +1,83 @@
+import type { Analysis, Effect, NextSweep, Ranking, ResultRow } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { number, percent, value } from "../../lib/format";
+import { useKeys } from "../../lib/keys";
+import { go, place, setQuery } from "../../lib/router";
+import { clonePath } from "./results";
+import { Scatter } from "./scatter";
+import { plusMinus, setting, type Trait } from "./values";
+
+interface Props {
+  analysis: Analysis;
+  ranking: Ranking;
+  rows: readonly ResultRow[];
+  keys: readonly Trait[];
+}
+
+/** What the node has worked out of the runs: the best settings, which of them matter, and what to try next. */
+export function Findings({ analysis: a, ranking, rows, keys }: Props) {
+  const best = a.groups![0]!;
+  const effects = a.effects ?? [];
+  const effect = effects.find((e) => e.key === place.value.searchParams.get("by")) ?? effects[0];
+  const by = keys.find((x) => x.id === effect?.key);
+  const rank = (key: string) => (effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
+  const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
+  const n = best.outcomes.completed;
+  const counted = (["diverged", "stopped", "open", "left_out"] as const).filter((k) => a.outcomes[k] > 0).map((k) => t(`sweeps.count.${k}`, { n: number(a.outcomes[k]) }));
+  return (
+    <div class="insights">
+      <section class="winner" aria-labelledby="winner" tabIndex={0}>
+        <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+        <p class="chips">
+          {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
+          {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
+        </p>
+        <p>
+          {ranking.metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
+          <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <a href={`/runs/${best.best}`}>#{best.best}</a>
+          {a.tied && <span class="muted"> · {t("sweeps.tied")}</span>}
+        </p>
+        {a.next ? <Next next={a.next} /> : <p class="next"><a class="button" href={clonePath(best.best)}>{t("projects.clone.best")}</a></p>}
+      </section>
+      {effect && (
+        <section class="effects" aria-labelledby="effects">
+          <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
+          <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
+          <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")} <a href="/help/sweeps#which-settings-matter">{t("sweeps.how")}</a></p>
+        </section>
+      )}
+      {effect && by && (
+        <section class="response" aria-labelledby="response">
+          <h2 id="response" class="clip">{t("sweeps.response", { metric: ranking.metric, key: effect.key })}</h2>
+          <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
+        </section>
+      )}
+    </div>
+  );
+}
+
+function Next({ next }: { next: NextSweep }) {
+  const path = clonePath(next.experiment, next.set ?? []);
+  useKeys([{ keys: "n", text: "sweeps.next.key", run: () => go(path) }]);
+  const steps = (next.keys ?? []).map((k) => t(k.edge === "low" ? "sweeps.next.low" : k.edge === "high" ? "sweeps.next.high" : "sweeps.next.refine", { key: k.key, value: setting(k.around) }));
+  return (
+    <div class="next">
+      <p><b>{t("sweeps.next", { what: next.kind === "repeat" ? t("sweeps.next.repeat") : steps.join(", ") })}</b> {next.kind !== "refine" && <span class="muted">{t(next.kind === "repeat" ? "sweeps.next.noise" : "sweeps.next.edge")}</span>}</p>
+      <a class="button main" href={path} title={next.set?.join("\n")}>{t("sweeps.next.open", { n: next.count })}</a>
+    </div>
+  );
+}
+
+/** How much of the differences a setting explains, with its interval. A click shows the results over its values. */
+function EffectRow({ e, on }: { e: Effect; on: boolean }) {
+  const name = [e.key, ...(e.with ?? [])].join(" + ");
+  const verdict = e.verdict as "matters" | "little" | "unclear" | "unknown";
+  return (
+    <button type="button" class={`bare ${verdict}`} aria-pressed={on} title={e.with?.length ? t("sweeps.together", { keys: name }) : name} onClick={() => setQuery({ by: e.key })}>
+      <span class="clip">{name}</span>
+      <span class="share" aria-hidden="true"><i style={{ width: `${e.share * 100}%` }} />{verdict !== "unknown" && <u style={{ left: `${e.low * 100}%`, width: `${(e.high - e.low) * 100}%` }} />}</span>
+      <span class="small">{verdict !== "unknown" && <><b>{percent(e.share)}</b> <span class="muted">({Math.round(e.low * 100)}–{Math.round(e.high * 100)})</span></>}</span>
+      <span class="small muted">{t(`sweeps.verdict.${verdict}`)}</span>
+    </button>
+  );
+}

@@ -1,0 +1,43 @@
+import type { Ranking, ResultRow } from "../../api.gen";
+import { order, show, spread, type Trait } from "./values";
+
+/** What `group` is in an address for groups of runs that differ only in their seeds. */
+export const overSeeds = "*";
+
+/** The keys whose values the runs of a group share. */
+export interface Grouping {
+  id: string;
+  keys: readonly Trait[];
+}
+
+export interface Group {
+  /** Names it, and tells it from the others. */
+  name: string;
+  rows: ResultRow[];
+  /** Those that are in its means, the best first. */
+  completed: ResultRow[];
+  diverged: number;
+  stopped: number;
+  open: number;
+}
+
+export function groupingOf(id: string | null, keys: readonly Trait[]): Grouping | null {
+  const shared = keys.filter((x) => (id === overSeeds ? x.role === "setting" : x.id === id));
+  return id && shared.length > 0 ? { id, keys: shared } : null;
+}
+
+export function groupName(e: ResultRow, by: Grouping): string {
+  return by.keys.filter((k) => by.keys.length === 1 || k.of(e) !== null).map((k) => `${k.name} ${(typeof k.of(e) === "number" ? k.of(e) : show(k.of(e), false)) ?? ""}`.replace(/ $/, " –")).join(", ") || "–";
+}
+
+/** Puts rows that come with the best first into groups, in the order of ui/api/analysis/groups.go. */
+export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Ranking | null | undefined): Group[] {
+  const all = [...Map.groupBy(rows, (e) => groupName(e, by))].map(([name, list]) => {
+    const count = (outcome: string) => list.filter((e) => e.outcome === outcome).length;
+    const completed = list.filter((e) => (ranking ? e.outcome === "completed" : e.status === "completed"));
+    const g: Group = { name, rows: list, completed, diverged: count("diverged"), stopped: count("stopped"), open: count("open") };
+    const s = spread(completed.map((e) => e.value));
+    return { g, mean: s.n > 0 ? s.mean : null, doubt: s.n === 0 ? 3 : 10 * g.diverged > s.n ? 2 : Number(g.stopped > s.n) };
+  });
+  return all.sort((a, b) => a.doubt - b.doubt || order(a.mean, b.mean, ranking?.goal === "max") || order(a.g.name, b.g.name, false)).map(({ g }) => g);
+}

@@ -1,0 +1,74 @@
+import { useMemo, useState } from "preact/hooks";
+import type { Detail, ResultRow } from "../../api.gen";
+import type { Run } from "../../charts/charts";
+import { Sign } from "../../charts/readout";
+import { t } from "../../i18n/i18n";
+import { age, number } from "../../lib/format";
+import { get } from "../../lib/http";
+import { go, setQuery } from "../../lib/router";
+import { Table, type Column } from "../../parts/table";
+import type { Noted } from "./menus";
+import { clonePath, useSteady } from "./results";
+import { drawnAtFirst, Marked, Outcome, Split, useColors, type Shared } from "./split";
+import { goalOf, label, nextSort, show, widthOf, type Trait } from "./values";
+
+interface Props extends Shared {
+  project: string;
+  traits: readonly Trait[];
+  sort: string;
+  best: number | undefined;
+  note: (of: Noted) => void;
+}
+
+/** The runs of a project one by one. */
+export function Runs(p: Props) {
+  const [pointed, point] = useState(false);
+  const rows = useSteady(p.rows, (e) => e.id, pointed, `${p.view} ${p.sort}`);
+  const started = rows.filter((e) => e.attempt > 0);
+  const marked = started.filter((e) => p.selected.value.has(e.id));
+  const drawn = (p.selected.value.size > 0 ? marked.slice(0, 100) : started.slice(0, drawnAtFirst)).toSorted((a, b) => a.id - b.id);
+  const colors = useColors(p.curves ? rows.filter((e) => drawn.includes(e)).map((e) => e.id) : []);
+  const named = p.shown.filter((x) => !x.metric);
+  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
+  const runs = useMemo(() => lines, [JSON.stringify(lines)]);
+
+  const goal = goalOf(p.ranking);
+  const widths = useMemo(() => {
+    const some = p.rows.filter((_, i) => i % Math.ceil(p.rows.length / 200) === 0);
+    return { name: widthOf("", some.map((e) => e.name), p.curves ? 150 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => `${x.id === goal ? "★" : ""}${show(x.of(e), x.metric)}`))) };
+  }, [p.rows, p.shown, p.curves]);
+  const cell = (x: Trait, e: ResultRow) => <Marked best={x.id === goal && e.id === p.best}>{x.id === goal && e.outcome === "diverged" && e.value === null ? "NaN" : show(x.of(e), x.metric)}</Marked>;
+  const columns: Column<ResultRow>[] = [
+    { id: "id", name: "#", width: p.curves ? "86px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
+    { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{p.curves && <><Outcome of={e} bare /> </>}{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> },
+    ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "124px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
+    ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => <span title={String(x.of(e) ?? "")}>{cell(x, e)}</span> })),
+    ...(p.curves ? [] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
+  ];
+  const caption = p.selected.value.size === 0 ? t("projects.drawn.first", { n: drawn.length })
+    : marked.length > drawn.length ? t("projects.drawn.some", { shown: drawn.length, all: number(marked.length) }) : t(drawn.length > 0 ? "projects.drawn.marked" : "projects.drawn.none", { n: drawn.length });
+  return (
+    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name + 20, 110)}`), 74)}>
+      <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={(e) => e.id} selected={p.selected} empty={p.empty}
+        sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.ranking) })}
+        open={(e) => go(`/runs/${e.id}`)} menu={(e) => [
+          { text: t("open"), run: () => go(`/runs/${e.id}`) },
+          { text: t("projects.clone"), run: () => go(clonePath(e.id)) },
+          { text: t("tagsandnotes"), run: () => void get<Detail>(`/api/queue/${e.id}`).then((was) => p.note({ title: `#${e.id} ${e.name}`, at: `/api/queue/${e.id}`, was })) },
+          { text: t("sweeps.open"), run: () => setQuery({ sweep: String(e.sweep) }, false), off: e.sweep === null ? t("projects.alone") : "" },
+          { text: t("projects.same"), run: () => p.compare(rows.filter((x) => x.sweep !== null && x.sweep === e.sweep)), off: e.sweep === null ? t("projects.alone") : "" },
+        ]}
+        phone={{ high: 72, cell: (e) => (
+          <div class="twoline">
+            <span class="row">{colors.has(e.id) && <Sign color={colors.get(e.id)!} />}<b class="clip">#{e.id} {e.name}</b><span class="space" /><Outcome of={e} bare /></span>
+            <span class="muted clip2">{p.shown.map((x, i) => <span key={x.id}>{i > 0 && " · "}{x.name} {cell(x, e)}</span>)}</span>
+          </div>
+        ) }} />
+    </Split>
+  );
+}
+
+/** The number of a run. It alone is drawn again when another line stands out. */
+function Lit({ of, id }: { of: Shared; id: number }) {
+  return <span class={of.lit.value === id ? "lit" : ""}>#{id}</span>;
+}

@@ -1,0 +1,89 @@
+import type { Signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
+import type { Ranking, ResultRow } from "../../api.gen";
+import { Charts, type Run } from "../../charts/charts";
+import { t } from "../../i18n/i18n";
+import { Badge } from "../../parts/badge";
+import { Icon } from "../../parts/icon";
+import type { Key } from "../../parts/table";
+import type { Trait } from "./values";
+
+/** What the table of runs and that of groups both get from the project's page. */
+export interface Shared {
+  rows: readonly ResultRow[];
+  keys: readonly Trait[];
+  shown: readonly Trait[];
+  ranking: Ranking | null | undefined;
+  /** The rows with a tick, which are also those that are drawn. */
+  selected: Signal<ReadonlySet<Key>>;
+  lit: Signal<Key | null>;
+  curves: boolean;
+  empty: ComponentChildren;
+  compare: (list: readonly ResultRow[]) => void;
+  /** Changes when somebody has asked for other rows. */
+  view: string;
+}
+
+/** How many rows are drawn while none is selected: one for each colour. */
+export const drawnAtFirst = 8;
+
+/** Gives each drawn line a colour that it keeps for as long as it is drawn. */
+export function useColors(ids: readonly Key[]): ReadonlyMap<Key, number> {
+  const given = useRef(new Map<Key, number>());
+  const next = new Map([...given.current].filter(([id]) => ids.includes(id)));
+  const used = new Set(next.values());
+  let free = 0;
+  for (const id of ids) {
+    if (next.has(id)) continue;
+    while (used.has(free)) free++;
+    next.set(id, free++);
+  }
+  return (given.current = next);
+}
+
+interface Props {
+  of: Shared;
+  /** The line of the table's row with this index. */
+  line: (index: number) => Key | undefined;
+  /** The width of the table's columns in pixels; with less room it scrolls. */
+  wide: number;
+  runs: readonly Run[];
+  grouped?: boolean;
+  /** Says which runs are drawn. */
+  caption: string;
+  onPointer: (inside: boolean) => void;
+  children: ComponentChildren;
+}
+
+/** A table beside the curves of its rows. The row under the pointer or with the focus makes its line stand out. */
+export function Split(p: Props) {
+  const light = (e: Event) => {
+    const line = p.line(Number((e.target as Element).closest("tr")?.ariaRowIndex) - 2);
+    p.of.lit.value = p.runs.some((r) => (p.grouped ? r.group : r.id) === line) ? line! : null;
+  };
+  const leave = () => (p.of.lit.value = null);
+  return (
+    <div class="split">
+      <div class="list" style={{ "--wide": `${p.wide}px` }} onPointerOver={light} onFocusIn={light} onFocusOut={leave} onPointerEnter={(e) => p.onPointer(e.pointerType === "mouse")} onPointerLeave={() => (leave(), p.onPointer(false))}>{p.children}</div>
+      {p.of.curves && (
+        <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
+          <p class="muted small">{p.caption}</p>
+          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} />}
+        </section>
+      )}
+    </div>
+  );
+}
+
+/** The state of a run, with the two ends that a status does not show. */
+export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
+  if (of.outcome !== "diverged" && of.outcome !== "stopped") return <span title={t(`status.${of.status}`)}><Badge status={of.status} bare={!!bare} /></span>;
+  const text = t(`sweeps.${of.outcome}`);
+  return <span class={`badge ${of.outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={of.outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
+}
+
+/** A value that is marked when it is the best. */
+export function Marked({ best, children }: { best: boolean; children: ComponentChildren }) {
+  return best ? <span class="best"><span role="img" aria-label={t("projects.best")} title={t("projects.best")}>★</span> {children}</span> : <>{children}</>;
+}

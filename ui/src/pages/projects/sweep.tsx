@@ -1,0 +1,43 @@
+import { cancel, hold, priorities, prioritize, reserved, retry } from "../../actions/experiments";
+import type { Sweep } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { duration, number, value, when } from "../../lib/format";
+import { health } from "../../live/health";
+import { Counts } from "../../parts/badge";
+import { MenuButton, type Item } from "../../parts/menu";
+import { withExperiments } from "./menus";
+import { Progress } from "./progress";
+
+/** How far a sweep is, and what can be done to all of it. */
+export function SweepBar({ sweep: s }: { sweep: Sweep }) {
+  return (
+    <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>
+      <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name} <span class="muted">{s.user}</span></h2>
+      <Progress sweep={s} />
+      <Counts counts={s.counts} />
+      {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}</a>}
+      <span class="muted">{s.ended_at ? t("sweeps.ended", { when: when(s.ended_at) }) : s.left_s !== null ? t("sweeps.left", { time: duration(s.left_s) }) : t(s.counts.running ? "sweeps.left.unknown" : "sweeps.waits")}</span>
+      <span class="space" />
+      <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
+      <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
+    </section>
+  );
+}
+
+function sweepMenu(s: Sweep): Item[] {
+  const item = (text: (n: string) => string, states: readonly string[], act: Parameters<typeof withExperiments>[2], why = "", bad = false): Item => {
+    const n = states.reduce((sum, state) => sum + (s.counts[state] ?? 0), 0);
+    return { text: text(number(n)), bad, off: health.value.closed || why || (n === 0 ? t("sweeps.none") : ""), run: () => withExperiments(`sweep=${s.id}`, states, act) };
+  };
+  const open = ["pending", "held", "running"];
+  return [
+    item((n) => t("sweeps.hold", { n }), ["pending"], (list) => hold(list, true)),
+    item((n) => t("sweeps.release", { n }), ["held"], (list) => hold(list, false)),
+    item((n) => t("sweeps.retry", { n }), ["failed"], retry),
+    "-",
+    ...priorities.map((p) => item(() => `${t("queue.priority")}: ${t(`queue.priority.${p}`)}`, open, (list) => prioritize(list, p), reserved(p))),
+    "-",
+    item((n) => t("sweeps.cancel.waiting", { n }), ["pending", "held"], cancel, "", true),
+    item((n) => t("sweeps.cancel", { n }), open, cancel, "", true),
+  ];
+}
