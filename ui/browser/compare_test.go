@@ -57,11 +57,11 @@ func (x *tab) mouse(what input.DispatchMouseEventType, left, top float64) {
 func TestCompareTwelveRuns(t *testing.T) {
 	l := study(t)
 	x := l.open("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32")
-	x.read("Compare 12 runs", "h1")
+	x.read("Compare 12 experiments", "h1")
 	x.until(`document.querySelectorAll(".runs tbody tr").length === 12`)
 	// Only what differs is a column; what is the same is folded away.
-	x.until(`[...document.querySelectorAll(".runs th")].map((e) => e.innerText.trim()).join("|").includes("lr|wd|seed|")`)
-	if head := eval[string](x, `document.querySelector(".runs thead").innerText`); strings.Contains(head, "image") || strings.Contains(head, "epochs") {
+	x.until(`[...document.querySelectorAll(".runs th")].map((e) => e.innerText.trim()).join("|").includes("val_acc, highest|lr|wd|seed|")`)
+	if head := eval[string](x, `document.querySelector(".runs thead").innerText`); strings.Contains(head, "image") || strings.Contains(head, "epochs") || strings.Contains(head, "command") {
 		t.Errorf("columns %q: what all have alike tells nothing", head)
 	}
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "12"`)
@@ -72,7 +72,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.until(`document.querySelector("tr.lit").dataset.run === "26"`)
 	x.until(paint + `.every((n, i) => i === 7 ? n > 30 : n === 0)`)
 	x.hover(".plot .u-over", 0.6, 0.9)
-	x.read("Step", ".tip")
+	x.until(`/^Step [\d,]+\n.*#\d+ lr=[\d.]+ wd=/s.test(document.querySelector(".tip")?.innerText)`)
 	x.until(`document.querySelector(".tip .lit span").innerText.startsWith("#" + document.querySelector("tr.lit").dataset.run + " ")`)
 	x.until(`[...document.querySelectorAll(".plot .u-cursor-x")].length >= 2`)
 
@@ -117,8 +117,8 @@ func TestChartSettingsSurvive(t *testing.T) {
 	}
 	// More of a run that goes on changes the lines and nothing else.
 	token := l.state.View().Experiment(32).Token
-	l.measure(token, 6000, time.Now().Add(-6*time.Hour), []string{"train_loss"}, func(_, step int) float64 { return 1 + math.Sin(float64(step)/50) })
-	x.until(`[...document.querySelectorAll("output, .chart")].length && performance.getEntriesByType("resource").filter((r) => r.name.includes("key=train_loss")).length >= 3`)
+	l.measure(token, 6000, time.Now().Add(-6*time.Hour), []string{"val_acc"}, func(_, step int) float64 { return 1 + math.Sin(float64(step)/50) })
+	x.until(`[...document.querySelectorAll("output, .chart")].length && performance.getEntriesByType("resource").filter((r) => r.name.includes("key=val_acc")).length >= 2`)
 	x.until(same + `=== ` + quoted(zoom))
 	x.click("button", "Show all")
 	x.until(`document.querySelector(".plot .u-over").dataset.to === "6000"`)
@@ -160,7 +160,7 @@ func TestManyRunsAreCounted(t *testing.T) {
 	x := l.open("/projects/wide")
 	x.until(`document.querySelector(".sieve button.main, .sieve")`)
 	x.click(".sieve button", "Compare 100")
-	x.read(fmt.Sprintf("Showing 100 of %d runs", len(ids)))
+	x.read(fmt.Sprintf("Showing the newest 100 of %d", len(ids)))
 }
 
 func joined(n int) string {
@@ -177,7 +177,7 @@ func TestProjects(t *testing.T) {
 	x.read("0.91", "tr")
 	x.click("a", "vit-small")
 	x.read("best val_acc", ".sum")
-	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length >= 20`)
+	x.until(`document.querySelector(".table table")?.ariaRowCount === "25"`)
 	x.picture("project-all")
 
 	// A search narrows the list, and everything chosen is in the address.
@@ -193,7 +193,7 @@ func TestProjects(t *testing.T) {
 	x.steps(chromedp.Focus(`[aria-label="lr, upper limit"]`))
 	x.press("ArrowDown")
 	x.until(`document.querySelectorAll(".parallel .run.out").length === 8`)
-	x.read("Showing 16 of 24 runs")
+	x.read("Showing 16 of 24 experiments")
 
 	x.goTo("/projects/vit-small?group=lr")
 	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length === 3`)

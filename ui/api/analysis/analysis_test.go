@@ -218,7 +218,7 @@ func TestUncertaintyIsHonest(t *testing.T) {
 		}
 	}
 	t.Logf("of %d sweeps: %d false alarms, %d found, %d intervals hold the true share %.2f", tries, alarms, found, covered, truth)
-	if alarms > tries/10 || covered < tries*8/10 || found < tries*3/4 {
+	if alarms > tries/10 || covered < tries*85/100 || found < tries*3/4 {
 		t.Error("the uncertainty is not what it claims to be")
 	}
 }
@@ -256,7 +256,7 @@ func TestOptionsOfACommand(t *testing.T) {
 	settings, options := WithCommand([]fsm.Param{number("wd", 0)}, strings.Fields("torchrun --standalone train.py --lr 0.1 --bias -1 --wd {wd} model.depth=50 --amp --name=실험 -v"))
 	got, _ := json.Marshal(api.Params(settings))
 	want := `{"wd":0,"standalone":true,"lr":"0.1","bias":"-1","model.depth":"50","amp":true,"name":"실험","command":"torchrun train.py --wd {wd} -v"}`
-	if string(got) != want || len(options) != 6 {
+	if string(got) != want || len(options) != 7 {
 		t.Errorf("settings %s, options %v", got, options)
 	}
 	trials := grid(func(p point) float64 { return peak(p["lr"], 0.003) }, rates())

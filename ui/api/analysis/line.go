@@ -141,6 +141,9 @@ func (l line) beyond(last, inner float64) (values []float64) {
 		case fraction && v >= 1-1e-9:
 			v = (before + 1) / 2
 		}
+		if math.Abs(v) > 1e100 {
+			break
+		}
 		if l.integer && l.tried[0] > 0 {
 			v = max(v, 1)
 		}

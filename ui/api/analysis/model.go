@@ -98,7 +98,8 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 		// Resamples begin with effects that have noise in them already, so only their spread is taken and not their middle.
 		middle := again[j][n/2]
 		s := interval{share: clamp(found[j]), significant: 20*(byChance[j]+1) <= n+1}
-		s.low, s.high = clamp(found[j]+again[j][n/20]-middle), clamp(s.share+again[j][n-1-n/20]-middle)
+		// The bootstrap is too narrow for ranks: in simulated sweeps its 95 % interval is the one that holds the truth nine times in ten.
+		s.low, s.high = clamp(found[j]+again[j][n/40]-middle), clamp(s.share+again[j][n-1-n/40]-middle)
 		if !s.significant {
 			s.low = 0
 		}

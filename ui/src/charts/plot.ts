@@ -89,7 +89,7 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
         width: what === "line" ? 1.5 : 1,
         alpha: strength({ trace, what }, traces().length),
         dash: what === "raw" && smoothed ? [] : dash(trace.line.color),
-        points: { show: false },
+        points: { show: () => what === "line" && traces().find((x) => x.line.id === trace.line.id)?.xs.length === 1, size: 6, fill: paint[i]! }, // one point makes no line
         spanGaps: false,
       };
     })],

@@ -1,4 +1,5 @@
 export const projects = {
+  "projects.counts": "Experiments",
   "projects.best": "Best",
   "projects.activity": "30 days",
   "projects.activity.of": "Experiments of {name} on each of the last 30 days",

@@ -1,6 +1,7 @@
 import type { projects as en } from "../en/projects";
 
 export const projects = {
+  "projects.counts": "실험",
   "projects.best": "최고 기록",
   "projects.activity": "30일",
   "projects.activity.of": "{name}: 최근 30일의 날짜별 실험 수",

@@ -1,0 +1,236 @@
+package browser
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// sweepOf300 is a grid whose best learning rate is 0.003, with small batches that diverge at 0.03. Nobody has chosen a goal. Its newest hundred
+// have only the two highest rates; eight of them run, and ten wait.
+func sweepOf300(t *testing.T) *lab {
+	began := time.Now().Add(-7 * time.Hour)
+	l := labSince(t, began, machine("gpu-1", "NVIDIA GeForce RTX 4090", 8, 24*gib))
+	l.submit("minji", "project: cifar\nrun_name: resnet_{{lr}}_{{seed}}\nlr: [0.0003, 0.001, 0.003, 0.01, 0.03]\nbatch: [16, 32, 64, 128, 256]\nwd: [0, 0.0001, 0.001, 0.01]\nseed: [1, 2, 3]\n"+
+		"cvlab: {command: python train.py}\n", spec.Request{})
+	random := rand.New(rand.NewPCG(3, 3))
+	for ended := 0; ended < 282; {
+		tokens := l.plan()
+		l.change(func() { l.now = l.now.Add(11 * time.Minute) })
+		for _, token := range tokens {
+			v := l.state.View()
+			e := v.Experiment(v.Attempt(token).Experiment)
+			lr, _ := strconv.ParseFloat(string(v.Spec(e).Params(e.Ordinal)[0].Value), 64)
+			batch := float64(e.Ordinal / 12 % 5)
+			top := 0.95 - 0.07*math.Pow(math.Log10(lr/0.003), 2) - 0.006*batch + 0.004*random.NormFloat64()
+			l.measure(token, 30, began, []string{"train_loss", "val_loss", "val_acc"}, func(column, step int) float64 {
+				accuracy := top*(1-0.8*math.Exp(-float64(step)*(0.14+0.03*math.Log10(lr/0.0003)))) + 0.002*random.NormFloat64()
+				return []float64{2 * (1 - accuracy), 2.3*(1-accuracy) + 0.05, accuracy}[column]
+			})
+			results := l.results(token)
+			if lr == 0.03 && batch == 0 {
+				for i, m := range results.Metrics {
+					nan := fsm.Real(math.NaN())
+					results.Metrics[i] = fsm.Metric{Name: m.Name, Last: nan, Min: nan, Max: nan, Diverged: new(30.0)}
+				}
+			}
+			l.apply("machinery", &fsm.Measure{Node: v.Attempt(token).Node, Runs: []fsm.Measured{{Token: token, Results: *results}}})
+			if ended < 282 {
+				l.finish(e.ID, fsm.ClassCompleted, 0, "")
+				ended++
+			}
+		}
+	}
+	l.plan()
+	l.change(func() { l.now = time.Time{} })
+	return l
+}
+
+// drawn waits until the first chart has so many lines.
+func (x *tab) drawn(lines int) {
+	x.t.Helper()
+	x.until(fmt.Sprintf(`document.querySelector(".plot .u-over")?.dataset.lines === "%d"`, lines))
+}
+
+const firstRow = `document.querySelector(".table tbody tr:not(.gap)")`
+
+// wantRefinement waits for the editor, and checks that it was given the best run with rates around 0.003.
+func (x *tab) wantRefinement(l *lab) {
+	x.t.Helper()
+	x.until(`location.pathname === "/execute"`)
+	x.read("0.0021", ".cm-content")
+	x.until(`history.back(), true`)
+	x.see(".winner .next a")
+	address, err := url.Parse(eval[string](x, `document.querySelector(".winner .next a").href`))
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	id, _ := strconv.ParseUint(address.Query().Get("from"), 10, 64)
+	v := l.state.View()
+	made, err := spec.Again(v.Spec(v.Experiment(id)), v.Experiment(id).Ordinal, spec.Request{Set: address.Query()["set"]})
+	if err != nil || made.Count != 15 || !slices.ContainsFunc(made.Spec.Params(7), func(p fsm.Param) bool { return p.Key == "lr" && string(p.Value) == "0.003" }) {
+		x.t.Errorf("%s makes %+v, %v", address, made, err)
+	}
+}
+
+func TestFindTheBestLearningRate(t *testing.T) {
+	l := sweepOf300(t)
+	x := l.open("/projects")
+	for _, c := range []struct{ language, left, next, matters, diverged, seeds, best100 string }{
+		{"en", "left", "Next: refine around lr 0.003", "matters", "12 diverged", "Mean over seeds", "Showing the best 100 of 300 by val_acc"},
+		{"ko", "남음", "다음: lr 0.003 근처", "중요", "발산 12개", "시드 평균", "300개 중 상위 100개"},
+	} {
+		x.dress(look{c.language, "light", 1440})
+		found := func() {
+			t.Helper()
+			x.read("lr 0.003", ".winner .chips")
+			x.read(c.next, ".winner")
+			x.read(c.diverged, ".effects")
+			x.until(`/^lr\s.*` + c.matters + `$/s.test(document.querySelector(".effects li").innerText.trim())`)
+			x.until(firstRow + `.innerText.includes("★") && ` + firstRow + `.innerText.includes("resnet_0.003_")`)
+			x.drawn(8)
+			x.read("val_acc", ".chart h2")
+		}
+		// The table's means are worked out in the browser, and the card's by the node.
+		grouped := func() {
+			t.Helper()
+			x.until(firstRow + `.innerText.includes("±") && ` + firstRow + `.querySelector(".best b").innerText === document.querySelector(".winner .best").innerText`)
+			x.until(`document.querySelector(".table table").ariaRowCount === "101"`)
+		}
+
+		// By mouse.
+		x.goTo("/projects")
+		x.read("282/300", ".table")
+		x.picture("projects-" + c.language)
+		x.click(".table a .sweepdone")
+		x.read(c.left, ".sweepbar")
+		found()
+		x.picture("sweep-" + c.language)
+		x.click(".table tbody tr:nth-child(2) input")
+		x.click(".table tbody tr:nth-child(9) input")
+		x.drawn(2)
+		x.click(".sieve button", c.seeds)
+		grouped()
+		x.drawn(8)
+		x.picture("sweep-seeds-" + c.language)
+		x.click(".winner .next a")
+		x.wantRefinement(l)
+
+		// By keyboard.
+		x.goTo("/projects")
+		x.read("cifar", ".table")
+		x.press("j", "Enter")
+		found()
+		x.press("j", "x", "j", "x", "j", "x")
+		x.drawn(3)
+		x.press("m")
+		grouped()
+		x.press("n")
+		x.wantRefinement(l)
+		x.press("m")
+		found()
+		x.press("v")
+		x.read(c.best100)
+		x.drawn(100)
+		x.until(`/★.*\s0\.003\s/s.test(document.querySelector(".runs tbody tr").innerText)`)
+		x.picture("compare-100-" + c.language)
+	}
+}
+
+// The first curve of a hundred runs needs one request, and the page asks for nothing run by run.
+func TestCompareTakesOneRequest(t *testing.T) {
+	x := sweepOf300(t).open("/projects")
+	x.goTo("/compare?id=" + strings.ReplaceAll(joined(100), " ", ""))
+	x.drawn(100)
+	t.Logf("the first curve of 100 runs was drawn after %.0f ms", eval[float64](x, `performance.now()`))
+	asked := eval[[]string](x, `performance.getEntriesByType("resource").map((r) => r.name.replace(location.origin, "").replace(/id=[\d,]+&/, ""))
+		.filter((name) => /^\/api\/(results|metrics|queue\/|differences|sweeps)/.test(name) && !/key=(train|val)_loss/.test(name))`)
+	if len(asked) != 1 {
+		t.Errorf("the table and the chart of val_acc took the requests %v", asked)
+	}
+}
+
+func TestGoalAndActionsOfASweep(t *testing.T) {
+	l := sweepOf300(t)
+	x := l.open("/projects/cifar?sweep=1&sort=id")
+	x.read("Goal: val_acc ↑ (guessed)", ".sieve")
+	x.click(".table th button", "val_acc")
+	x.until(firstRow + `.innerText.includes("★")`)
+	x.accessible()
+	for _, k := range []look{{"en", "dark", 1024}, {"ko", "light", 1024}, {"ko", "dark", 390}} {
+		x.dress(k)
+		x.settle()
+		x.picture("sweep-" + k.String())
+	}
+	x.dress(looks()[0])
+
+	x.goTo("/projects/cifar?sweep=1")
+	x.click(".sieve button", "Goal")
+	x.click(".menu button", "val_acc, lowest")
+	x.read("Goal: val_acc ↓", ".sieve")
+	x.read("try lr above", ".winner")
+	x.click(".sieve button", "Goal")
+	x.click(".menu button", "Guess")
+	x.read("refine around lr 0.003", ".winner")
+
+	x.click(".sweepbar button")
+	x.click(".menu button", "Cancel 10 waiting")
+	x.read("292/300", ".sweepbar")
+	x.read("10 without a result", ".effects")
+	x.click(".toast button")
+	x.read("282/300", ".sweepbar")
+}
+
+// The charts of one run begin with its goal, show training and validation together, and fold the metrics of single classes away.
+func TestOrderOfCharts(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", "project: seg\ncvlab: {command: train}\n", spec.Request{})
+	token := l.plan()[0]
+	names := []string{"lr", "grad_norm", "train/loss", "train/miou", "val/loss", "val/miou"}
+	for _, class := range []string{"bike", "bird", "boat", "bus", "car"} {
+		names = append(names, "per_class/iou_"+class)
+	}
+	l.measure(token, 20, time.Now(), names, func(column, step int) float64 { return float64(column + step) })
+	l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+	x := l.open("/compare?id=1")
+	x.until(`[...document.querySelectorAll(".chart h2")].map((h) => h.title).join() === "val/miou · train/miou,val/loss · train/loss,grad_norm,lr"`)
+	x.drawn(2)
+	x.click(".family summary", "per_class")
+	x.until(`document.querySelectorAll(".family .chart").length === 5`)
+	x.picture("charts-order")
+}
+
+func TestProjectOf5000(t *testing.T) {
+	if os.Getenv("CVLAB_TEST") != "all" {
+		t.Skip("it is for measuring; CVLAB_TEST=all runs it")
+	}
+	l := newLab(t)
+	ids := l.submit("minji", "project: big\nlr: [0.0003, 0.001, 0.003, 0.01, 0.03]\ndepth: ["+joined(10)+"]\nwidth: ["+joined(10)+"]\nseed: ["+joined(10)+"]\ncvlab: {command: train}\n", spec.Request{})
+	gpu := l.state.View().Node(l.leader).GPUs[0].UUID
+	for i, id := range ids {
+		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{gpu}}).Token
+		l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+		v := fsm.Real(0.9 - 0.05*math.Abs(float64(i/1000-2)) + math.Sin(float64(i))/100)
+		results := &fsm.Results{}
+		for _, name := range []string{"val_acc", "val_loss", "train_acc", "train_loss", "lr"} {
+			results.Metrics = append(results.Metrics, fsm.Metric{Name: name, Last: v, Min: v / 2, Max: v})
+		}
+		l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: results})
+	}
+	x := l.open("/projects")
+	x.goTo("/projects/big")
+	x.until(`document.querySelector(".table table")?.ariaRowCount === "5001"`)
+	x.read("lr 0.003", ".winner")
+	t.Logf("the page of 5,000 runs was usable after %.0f ms, of which the node took %.0f ms", eval[float64](x, `performance.now()`),
+		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`))
+}
