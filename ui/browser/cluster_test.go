@@ -80,11 +80,11 @@ func TestFirstStart(t *testing.T) {
 	x.read("Run a first experiment")
 	x.read("No GPUs")
 	x.click(".firsts a", "Open the sample")
-	x.read("Experiments: 6", ".plan")
+	x.read("6 experiments", ".plan")
 	x.click(".submit .main")
-	x.read("Queued: 6", ".toasts")
-	x.click(".toast a", "See them")
-	x.read("Now 6", ".tabs")
+	x.read("6 experiments queued", ".toasts")
+	x.click(".toast a", "Open")
+	x.until(`location.pathname + location.search === "/projects/digits?sweep=1"`)
 	if n := l.count(); n != 6 {
 		t.Errorf("%d experiments", n)
 	}

@@ -13,11 +13,10 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/execute")
 	x.see(".cm-content")
-	x.allow("/api/queue/preview")
 	x.click(".cm-content")
 	seeds := strings.TrimSuffix(strings.Repeat("1, ", 20), ", ")
 	x.write("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n") // nothing says what is to be run
-	x.read("Experiments: 200", ".plan")
+	x.read("200 experiments", ".plan")
 	before := l.count()
 	x.press("Ctrl+Enter")
 	x.read("Queue 200 experiments?", "dialog")
@@ -29,7 +28,7 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	}
 	x.press("Ctrl+Enter")
 	x.click("dialog button", "Add 200")
-	x.read("Queued: 200", ".toasts")
+	x.read("200 experiments queued", ".toasts")
 	if n := l.count() - before; n != 200 {
 		t.Errorf("%d were queued", n)
 	}

@@ -150,6 +150,8 @@ func privateBodies(t *testing.T, row route) (bodies []string) {
 		return []string{`{"ids": [2], "dry_run": true}`}
 	case api.Patch, api.ProjectPatch:
 		return []string{`{"add_tags": ["x"]}`}
+	case api.CloneRequest:
+		return []string{`{"command": ["true"]}`, `{"command": ["true"], "code": "code1", "keep_env": ["A"], "files": {"x": "2/a/b.pt"}}`}
 	case api.MoveRequest:
 		return []string{`{"before": 3}`}
 	case api.ReserveRequest:

@@ -9,7 +9,7 @@ import { Bar } from "../../parts/spark";
 
 /** The words of a device, as a config writes them, in words for people. */
 export function words(device: string): string {
-  return device === "" || device === "any" ? t("execute.device.any") : device === "cpu" ? t("execute.device.cpu") : device;
+  return ["", "any", "auto"].includes(device) ? t("execute.device.any") : device === "cpu" ? t("execute.device.cpu") : device;
 }
 
 /** Lets somebody choose cards of one machine. The result is written as in a config: MACHINE:0 or MACHINE:[0,1]. */

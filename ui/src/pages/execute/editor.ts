@@ -1,3 +1,4 @@
+import { acceptCompletion, autocompletion, closeCompletion, moveCompletionSelection, startCompletion } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, bracketMatching, indentOnInput, indentUnit, syntaxHighlighting } from "@codemirror/language";
@@ -6,10 +7,12 @@ import { EditorState, Prec } from "@codemirror/state";
 import { EditorView, drawSelection, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import type { Problem } from "../../api.gen";
+import { complete, type Words } from "./complete";
 
 // The editor is a file of its own: only who writes an experiment pays for it.
 
 export interface Editor {
+  /** Shows this text, unless it does already. */
   set: (text: string) => void;
   /** Puts text in place of what is selected, and goes on writing behind it. */
   insert: (text: string) => void;
@@ -37,11 +40,14 @@ const look = EditorView.theme({
   ".cm-activeLine": { backgroundColor: "color-mix(in srgb, var(--accent) 6%, transparent)" },
   ".cm-selectionBackground, &.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground": { backgroundColor: "color-mix(in srgb, var(--accent) 24%, transparent)" },
   ".cm-tooltip": { backgroundColor: "var(--surface)", color: "var(--text)", border: "1px solid var(--line)", borderRadius: "6px" },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul": { fontFamily: "var(--mono)", maxHeight: "16em" },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul > li": { padding: "3px 10px", lineHeight: "1.4" },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul > li[aria-selected]": { backgroundColor: "var(--tint)", color: "var(--text)" },
   ".cm-diagnostic": { padding: "4px 10px" },
 });
 
-/** Puts the editor into an element. label names it; changed hears each new text, submit Ctrl+Enter. */
-export function edit(parent: HTMLElement, text: string, label: string, changed: (text: string) => void, submit: () => void): Editor {
+/** Puts the editor into an element. label names it; changed hears each new text, submit Ctrl+Enter; words says what can be completed. */
+export function edit(parent: HTMLElement, text: string, label: string, changed: (text: string) => void, submit: () => void, words: () => Words): Editor {
   const view = new EditorView({
     parent,
     state: EditorState.create({
@@ -50,6 +56,12 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
         EditorView.cspNonce.of(document.querySelector<HTMLMetaElement>('meta[name="csp-nonce"]')!.content),
         // Before the editor's own meaning of these keys; Tab leaves the editor, as everywhere.
         Prec.highest(keymap.of([{ key: "Mod-Enter", run: () => (submit(), true) }])),
+        // Tab takes a completion and Enter never does: people's own keys may begin as the known ones do.
+        autocompletion({ override: [(c) => complete(c, words())], icons: false, defaultKeymap: false, interactionDelay: 0 }),
+        keymap.of([
+          { key: "Ctrl-Space", run: startCompletion }, { key: "Escape", run: closeCompletion }, { key: "Tab", run: acceptCompletion },
+          { key: "ArrowDown", run: moveCompletionSelection(true) }, { key: "ArrowUp", run: moveCompletionSelection(false) },
+        ]),
         lineNumbers(), lintGutter(), history(), drawSelection(), highlightActiveLine(), bracketMatching(), indentOnInput(), indentUnit.of("  "),
         yaml(), syntaxHighlighting(colours), look, keymap.of([...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0", spellcheck: "false", "data-begin": "" }),
@@ -62,7 +74,9 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
     return { from: Math.min(at.from + Math.max(column - 1, 0), at.to), to: at.to };
   };
   return {
-    set: (next) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: next } }),
+    set: (next) => {
+      if (!view.state.toText(next).eq(view.state.doc)) view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: next } });
+    },
     insert: (more) => {
       view.dispatch(view.state.replaceSelection(more));
       view.focus();

@@ -1,54 +1,47 @@
 import "../../base";
-import { useEffect, useRef, useState } from "preact/hooks";
-import type { Added, AddRequest, Detail, Error as Wrong, Experiment, Preview, Problem, Queue } from "../../api.gen";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Added, Checked, ConfigKeys, Error as Wrong, Experiment, Preview, Problem, Queue } from "../../api.gen";
 import { begin, Head } from "../../app/frame";
 import { typing, useKeys } from "../../lib/keys";
 import { said, t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
-import { get } from "../../lib/http";
-import { kept } from "../../lib/keep";
+import { get, Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { textOf } from "./file-text";
 import { bulk, change } from "../../actions/change";
-import { priorities, reserved } from "../../actions/experiments";
+import { priorities } from "../../actions/experiments";
 import { useList } from "../../live/lists";
 import { me, take } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { MenuButton } from "../../parts/menu";
 import { toast } from "../../parts/toast";
-import { DevicePicker, words } from "./device";
-import { Plan } from "./plan";
+import { cloneOf, draft, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
+import { Options } from "./options";
+import { Kept } from "./origin";
+import { Plan, refusals } from "./plan";
 import { templates } from "./templates";
+import type { Words } from "./complete";
 import type { Editor } from "./editor";
 
-interface Draft { config: string; priority: (typeof priorities)[number]; name: string; retries: string; device: string; preemptible?: boolean }
-
-const blank: Draft = { config: "", priority: "normal", name: "", retries: "", device: "any" };
-/** What was written and not yet queued; it survives a reload. */
-const draft = kept<Draft>("draft", blank);
-
-function request(d: Draft): AddRequest {
-  return {
-    config: d.config, priority: d.priority, device: d.device, ...(d.preemptible && { preemptible: true }),
-    ...(d.name.trim() && { name: d.name.trim() }), ...(d.retries !== "" && { retries: Number(d.retries) }),
-  };
-}
-
-/** The plan of a draft, 200 ms after the last change; an answer that was overtaken is dropped. */
-function usePlan(d: Draft): { plan: Preview | null; wrong: Wrong | null; checked: boolean } {
-  const text = JSON.stringify(request(d));
+/** The plan of a request, 200 ms after the last change; an answer that was overtaken is dropped. An empty text has no plan. */
+function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; checked: boolean } {
   const [got, set] = useState<{ plan: Preview | null; wrong: Wrong | null; of: string }>({ plan: null, wrong: null, of: "" });
   useEffect(() => {
-    if (!d.config.trim()) return set({ plan: null, wrong: null, of: text });
+    if (!text) return set({ plan: null, wrong: null, of: text });
     const stop = new AbortController();
-    const timer = setTimeout(async () => {
+    const check = async () => {
       try {
-        const answer = await fetch("/api/queue/preview", { method: "POST", headers: { "Content-Type": "application/json" }, body: text, signal: stop.signal });
-        const body = await answer.json();
-        set(answer.ok ? { plan: body as Preview, wrong: null, of: text } : { plan: null, wrong: body as Wrong, of: text });
+        const answer = await fetch("/api/queue/check", { method: "POST", headers: { "Content-Type": "application/json" }, body: text, signal: stop.signal });
+        const body: unknown = await answer.json();
+        const wrong = answer.ok ? (body as Checked).problem ?? null : (body as Wrong);
+        set({ plan: wrong ? null : (body as Preview), wrong, of: text });
+        if (answer.status < 500) return;
       } catch { /* overtaken, or the node is gone: the head says so */ }
-    }, 200);
+      if (!stop.signal.aborted) timer = setTimeout(check, 2000);
+    };
+    let timer = setTimeout(check, 200);
     return () => {
       clearTimeout(timer);
       stop.abort();
@@ -74,27 +67,73 @@ function useRecent(): Experiment[] {
 /** The editor knows no language. */
 const inWords = (list: readonly Problem[] | null | undefined) => (list ?? []).map((p) => ({ ...p, message: said(p, "message"), hint: said(p, "hint") }));
 
+function wordsOf(known: ConfigKeys | null): Words {
+  const kit = Object.fromEntries(Object.entries(known?.kit ?? {}).map(([key, names]) => [key, names ?? []]));
+  return {
+    keys: [
+      { key: "cvlab", info: t("execute.complete.block") },
+      ...(known?.options ?? []).map((o) => ({ key: o.key, info: [said(o, "meaning"), said(o, "values")].filter(Boolean).join(" · ") })),
+      ...Object.keys(kit).map((key) => ({ key, info: "" })),
+    ],
+    values: { ...kit, "cvlab.priority": priorities },
+  };
+}
+
+async function clone(id: number, sets: string[], whole: boolean): Promise<void> {
+  try {
+    replace(await cloneOf(id, sets, whole));
+  } catch (e) {
+    const why = e instanceof Refused ? [said(e.problem, "detail"), said(e.problem, "hint")].filter(Boolean).join(" · ") : t("act.silent");
+    // A trial of a search has no values before it starts, but its search can be cloned.
+    const link = e instanceof Refused && e.status === 400 && !whole && !sets.length && { text: t("execute.clone.all"), href: `/execute?from=${id}&whole=1` };
+    toast(t("execute.clone.failed", { id, why }), { wrong: true, ...(link && { link }) });
+  }
+}
+
+async function load(file?: File): Promise<void> {
+  if (!file) return;
+  const { text, guess } = await textOf(file);
+  replace({ config: text, edited: false });
+  if (guess) toast(t("execute.decoded", { encoding: guess }));
+}
+
+/** Tells what was queued, with the way there and the way back. */
+function announce(made: readonly Experiment[]): void {
+  const first = made[0]!;
+  toast(made.length > 1 ? t("execute.added", { n: number(made.length) }) : t("execute.added.one", { id: first.id }), {
+    link: { text: t("execute.view"), href: made.length > 1 ? `/projects/${encodeURIComponent(first.project)}?sweep=${first.sweep ?? first.id}` : `/runs/${first.id}` },
+    undo: async () => {
+      const gone = await bulk("cancel", made.map((e) => e.id));
+      if (gone) toast(t("queue.cancelled", { n: gone.length }));
+    },
+  });
+}
+
 export default function Execute() {
   const at = useRef<HTMLDivElement>(null);
   const editor = useRef<Editor | null>(null);
-  const submit = useRef(() => {});
   const [ready, loaded] = useState(false);
-  const [picking, pick] = useState(false);
+  const [last, queued] = useState<Experiment | null>(null);
   const d = draft.value;
-  const revise = (more: Partial<Draft>) => (draft.value = { ...draft.value, ...more });
-  const write = (config: string) => {
-    revise({ config });
-    editor.current?.set(config);
-  };
-  const { plan, wrong, checked } = usePlan(d);
+  const query = place.value.searchParams;
+  const device = query.get("device") ?? "";
+  const cloning = query.has("from");
+  const empty = !d.config.trim();
+  const { plan, wrong, checked } = usePlan(empty || cloning ? "" : JSON.stringify(request(d, device)));
   const recent = useRecent();
+  const known = useRef<ConfigKeys | null>(null);
+  known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
   useList("status=running"); // whose cards are taken, for the choice of GPUs
+  const submit = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
+  const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true });
 
   useEffect(() => {
     let here = true;
     void import("./editor").then((m) => {
       if (!here) return;
-      editor.current = m.edit(at.current!, draft.value.config, t("execute.config"), (config) => config !== draft.value.config && revise({ config }), () => submit.current());
+      const writing = at.current!.contains(document.activeElement);
+      editor.current = m.edit(at.current!, draft.value.config, t("execute.config"), write, submit, () => wordsOf(known.current));
+      if (writing) editor.current.go(Infinity, Infinity);
       loaded(true);
     }, () => {}); // the plain field below stays
     return () => {
@@ -103,6 +142,7 @@ export default function Execute() {
       editor.current = null;
     };
   }, []);
+  useLayoutEffect(() => editor.current?.set(draft.value.config), [d.config]);
   useEffect(() => {
     // Who comes with a config on the clipboard need not look for the place it belongs in.
     const paste = (e: ClipboardEvent) => {
@@ -114,59 +154,40 @@ export default function Execute() {
     document.addEventListener("paste", paste);
     return () => document.removeEventListener("paste", paste);
   }, []);
-  const marks = [inWords(wrong?.errors), inWords(plan?.warnings)] as const;
+  const refused = refusals(plan);
+  const marks = [inWords(wrong?.errors ?? refused), inWords(plan?.warnings?.filter((w) => !refused.includes(w)))] as const;
   useEffect(() => editor.current?.mark(...marks), [wrong, plan, ready, marks[0][0]?.message, marks[1][0]?.message]);
 
-  const query = place.value.searchParams;
   useEffect(() => {
-    const device = query.get("device");
     const template = templates.find((x) => x.id === query.get("template"));
-    const from = query.get("from");
-    if (device) revise({ device });
-    if (template) write(template.config);
-    if (from) void copy(Number(from));
-    if (device || template || from) setQuery({ device: null, template: null, from: null });
+    const here = place.value;
+    const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null }); // so that a reload keeps the edits
+    if (template) replace({ config: template.config, edited: false });
+    if (cloning) void clone(Number(query.get("from")), query.getAll("set"), query.has("whole")).then(done);
+    else if (template) done();
   }, [place.value.search]);
 
-  async function copy(id: number): Promise<void> {
-    const e = await get<Detail>(`/api/queue/${id}`);
-    const whole = await fetch(`/api/queue/${id}/config?copy=1`); // with the options that were given beside the config
-    write(whole.ok ? await whole.text() : e.config);
-    revise({ priority: (priorities.find((p) => p === e.priority) ?? "normal"), name: "" });
-    toast(t("execute.copied", { id }));
-  }
-
-  async function load(file?: File): Promise<void> {
-    if (!file) return;
-    const { text, guess } = await textOf(file);
-    write(text);
-    if (guess) toast(t("execute.decoded", { encoding: guess }));
-  }
-
   const count = checked && plan ? plan.count : 0;
-  const off = !d.config.trim() ? t("execute.empty") : wrong ? [t("execute.wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : checked ? "" : t("execute.checking");
+  const off = cloning || !checked ? t("execute.checking") : empty ? t("execute.empty") : wrong ? [t("execute.wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
   const add = async () => {
     const mistake = plan?.mistake;
     const text = mistake ? [said(mistake, "message"), said(mistake, "hint")].join("; ") : t("execute.sure.text");
-    if ((mistake || count > 50) && !(await ask({ title: t("execute.sure", { n: number(count) }), text, yes: t("execute.add.n", { n: number(count) }), bad: !!mistake }))) return;
-    const added = await change<Added>("POST", "/api/queue/add", request(draft.value));
-    const made = added?.experiments ?? [];
+    const yes = count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add");
+    if ((mistake || count > 50) && !(await ask({ title: count > 1 ? t("execute.sure", { n: number(count) }) : t("execute.sure.one"), text, yes, bad: !!mistake }))) return;
+    const made = (await change<Added>("POST", ...submission(draft.value, device)))?.experiments ?? [];
     if (!made.length) return;
     take(made);
-    toast(t("execute.added", { n: number(made.length) }), {
-      link: { text: t("execute.view"), href: "/queue" },
-      undo: async () => {
-        const gone = await bulk("cancel", made.map((e) => e.id));
-        if (gone) toast(t("queue.cancelled", { n: gone.length }));
-      },
-    });
+    submitted();
+    if (place.value.pathname === "/execute") setQuery({ device: null });
+    queued(made[0]!);
+    announce(made);
   };
-  submit.current = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
   useKeys([
     { keys: "/", text: "execute.keys.write", run: begin },
-    { keys: "Ctrl+Enter", text: "execute.add", run: () => submit.current() },
+    { keys: "Ctrl+Enter", text: "execute.add", run: submit },
   ]);
 
+  const recentItems = () => recent.map((e) => ({ text: `#${e.sweep ?? e.id} ${e.project} · ${e.name}`, run: () => clone(e.id, [], true) }));
   return (
     <>
       <Head title={t("nav.execute")} help="configs" />
@@ -174,39 +195,33 @@ export default function Execute() {
         <div class="desk">
           <div class="write">
             <div class="bar-top">
-              <MenuButton label={t("execute.templates")} items={() => templates.map((x) => ({ text: t(x.text), run: () => write(x.config) }))}>{t("execute.templates")}</MenuButton>
-              <MenuButton label={t("execute.recent")} items={() => (recent.length ? recent.map((e) => ({ text: `#${e.sweep ?? e.id} ${e.project} · ${e.name}`, run: () => copy(e.id) })) : [{ text: t("execute.recent.none"), off: t("execute.recent.none"), run: () => {} }])}>{t("execute.recent")}</MenuButton>
-              <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,text/plain" onChange={(e) => void load(e.currentTarget.files?.[0])} /></label>
+              <MenuButton label={t("execute.templates")} items={() => [
+                ...templates.map((x) => ({ text: t(x.text), run: () => replace({ config: x.config, edited: false }) })),
+                "-", { text: t("execute.template.blank"), run: () => replace({ config: "" }) },
+              ]}>{t("execute.templates")}</MenuButton>
+              <MenuButton label={t("execute.recent")} items={() => (recent.length ? recentItems() : [{ text: t("execute.recent.none"), off: t("execute.recent.none"), run: () => {} }])}>{t("execute.recent")}</MenuButton>
+              <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,text/plain" onChange={(e) => {
+                void load(e.currentTarget.files?.[0]);
+                e.currentTarget.value = ""; // or the same file could not be opened again after it was changed
+              }} /></label>
+              {shelved.value.length > 0 && <MenuButton label={t("execute.drafts")} items={() => shelved.value.map((x) => ({ text: summary(x), run: () => replace(x) }))}>{t("execute.drafts")}</MenuButton>}
             </div>
             <div class="text" ref={at}>
-              {!ready && <textarea data-begin aria-label={t("execute.config")} spellcheck={false} value={d.config} onInput={(e) => revise({ config: e.currentTarget.value })} />}
+              {!ready && <textarea data-begin aria-label={t("execute.config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
             </div>
           </div>
           <div class="plan" role="region" aria-label={t("execute.plan")} aria-live="polite" tabIndex={0}>
-            <Plan plan={plan} wrong={wrong} empty={!d.config.trim()} go={(line, column) => editor.current?.go(line, column)} write={write} />
+            {d.from && !cloning && <Kept from={d.from} />}
+            <Plan plan={plan} wrong={wrong} config={d.config} loading={cloning} go={(line, column) => editor.current?.go(line, column)} write={write} />
           </div>
         </div>
         <div class="submit foot">
-          <label>{t("execute.device")}
-            <MenuButton label={t("execute.device")} items={() => [
-              { text: t("execute.device.any"), on: d.device === "any", run: () => revise({ device: "any" }) },
-              { text: t("execute.device.cpu"), on: d.device === "cpu", run: () => revise({ device: "cpu" }) },
-              { text: t("execute.device.pick"), run: () => pick(true) },
-            ]}>{words(d.device)}</MenuButton>
-          </label>
-          <label>{t("queue.priority")}
-            <select value={d.priority} onChange={(e) => revise({ priority: e.currentTarget.value as Draft["priority"] })}>
-              {priorities.map((p) => <option key={p} value={p} disabled={!!reserved(p)}>{t(`queue.priority.${p}`)}</option>)}
-            </select>
-          </label>
-          <label title={t("preemptible.what")}><input type="checkbox" name="preemptible" checked={!!d.preemptible} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}</label>
-          <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries} placeholder="–" onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
-          <label class="rare">{t("execute.name")}<input type="text" maxLength={200} value={d.name} placeholder={t("execute.name.hint")} onInput={(e) => revise({ name: e.currentTarget.value })} /></label>
+          <Options device={device} spec={plan?.spec} />
           <span class="space" />
+          {last && <a class="rare" href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{t(last.sweep ? "execute.last.sweep" : "execute.last", { id: last.sweep ?? last.id })}</a>}
           <Act class="main" off={off} run={add}>{count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>
       </div>
-      {picking && <DevicePicker device={d.device} take={(device) => revise({ device })} close={() => pick(false)} />}
     </>
   );
 }

@@ -1,4 +1,4 @@
-import type { Error as Wrong, Preview, Problem } from "../../api.gen";
+import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { bytes, duration, number } from "../../lib/format";
 import { Icon } from "../../parts/icon";
@@ -18,9 +18,50 @@ function Places({ list, go }: { list: readonly Problem[]; go: (line: number, col
   );
 }
 
+const codeOf = (p: Problem) => (Object(p.codes?.message) as { code?: string }).code ?? "";
+
+/** The warnings of a plan which say that cvlab-kit will refuse to start. */
+export function refusals(p: Preview | null): Problem[] {
+  return (p?.warnings ?? []).filter((w) => ["config.no_agent", "kit.missing", "kit.unknown"].includes(codeOf(w)));
+}
+
+/** What would let a config start. A node without a checkout of cvlab-kit proposes nothing, but the usual agent is known anyway. */
+function remedy(p: Preview, config: string): Proposal | null {
+  if (p.mistake && JSON.stringify(p.mistake.codes).includes("config.of_another_tool")) return null;
+  if (p.proposal || !refusals(p).some((w) => codeOf(w) === "config.no_agent") || config.trimStart().startsWith("{")) return p.proposal;
+  const line = "agent: supervised";
+  return { config: /^agent:/m.test(config) ? config.replace(/^agent:.*/m, line) : `${config.trimEnd()}\n${line}\n`, changes: [line] };
+}
+
+/** A command as a shell would take it. */
+const shellLine = (words: readonly string[]) => words.map((w) => (/^[\w./:=@%+,-]+$/.test(w) ? w : `'${w.replaceAll("'", "'\\''")}'`)).join(" ");
+
+/** Where the command stands in a config, counted from 1. */
+function commandAt(config: string): [line: number, column: number] {
+  const lines = config.split("\n");
+  const block = Math.max(0, lines.findIndex((line) => line.startsWith("cvlab:")));
+  const at = Math.max(block, lines.findIndex((line, i) => i >= block && /\bcommand:/.test(line)));
+  return [at + 1, lines[at]!.replace(/\]?\s*$/, "").length + 1];
+}
+
+/** Options that the line "Each needs" or the foot of the page shows already. */
+const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search"];
+const valueText = (v: unknown): string => (typeof v === "string" ? v : Array.isArray(v) ? v.map(valueText).join(", ") : JSON.stringify(v));
+
+interface Props {
+  plan: Preview | null;
+  wrong: Wrong | null;
+  config: string;
+  /** Set while the config is still being fetched. */
+  loading: boolean;
+  go: (line: number, column: number) => void;
+  write: (config: string) => void;
+}
+
 /** What a config would make, before anything is queued; or what is wrong with it, place by place. */
-export function Plan({ plan: p, wrong, empty, go, write }: { plan: Preview | null; wrong: Wrong | null; empty: boolean; go: (line: number, column: number) => void; write: (config: string) => void }) {
-  if (empty) return <p class="muted">{t("execute.empty")}</p>;
+export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
+  if (loading) return null;
+  if (!config.trim()) return <><p class="muted">{t("execute.empty")}</p><p class="muted">{t("execute.complete.hint")}</p></>;
   if (wrong) {
     return (
       <section id="execute-wrong">
@@ -35,32 +76,58 @@ export function Plan({ plan: p, wrong, empty, go, write }: { plan: Preview | nul
     p.spec.device === "auto" ? t("execute.device.any") : said(p.spec, "device"), p.spec.gpu_memory > 0 && t("execute.memory", { memory: bytes(p.spec.gpu_memory) }),
     p.spec.time_limit_s > 0 && t("execute.limit", { time: duration(p.spec.time_limit_s) }), t("execute.retries.words", { n: p.spec.retries }),
   ].filter(Boolean).join(" · ");
+  const refused = refusals(p);
+  const reasons = p.mistake && (!refused.length || !remedy(p, config)) ? [p.mistake] : refused;
+  const warnings = (p.warnings ?? []).filter((w) => !refused.includes(w));
+  const fix = remedy(p, config);
+  const fixer = fix && (
+    <div id="execute-fill" class="fix">
+      <button type="button" class={reasons.length ? "main" : ""} onClick={() => (write(fix.config), go(1, 1))}>{t(reasons.length ? "execute.fix" : "execute.fill")}</button>
+      <ul class="muted">{fix.changes?.map((change) => <li key={change}><code>{change}</code></li>)}</ul>
+    </div>
+  );
+  const command = p.experiments?.[0]?.command ?? [];
+  const options = Object.entries(p.spec.options as Record<string, unknown>).filter(([key]) => !shownElsewhere.includes(key));
   return (
     <>
+      {reasons.length > 0 && (
+        <section class="refused">
+          <h2 class="bad badge"><Icon name="warning" />{t("execute.refused")}</h2>
+          <Places list={reasons} go={go} />
+          {fixer}
+        </section>
+      )}
       <section>
-        <p class="big" data-count={p.count}>{t("execute.makes", { n: number(p.count) })}</p>
+        <p class="big" data-count={p.count}>{p.count === 1 ? t("execute.makes.one") : t("execute.makes", { n: number(p.count) })}</p>
         <p class="muted">{[p.project, p.name].filter(Boolean).join(" · ")}</p>
       </section>
-      {p.fits && (
+      {p.fits && !reasons.length && (
         <section>
           <p class={p.fits.now ? "good" : "warn"}>{p.fits.now ? t("execute.fits", { n: number(p.fits.now) }) : t("execute.fits.none")}{!!p.fits.on?.length && <span class="muted"> · {t("execute.fits.on", { places: p.fits.on.map((f) => f.name + (f.gpus?.length ? `:${f.gpus.join(",")}` : "")).join(", ") })}</span>}</p>
           {p.fits.waiting && <p class="muted"><Said of={p.fits} field="waiting" /></p>}
         </section>
       )}
+      {warnings.length > 0 && <section><h2 class="warn">{t("execute.warnings")}</h2><Places list={warnings} go={go} /></section>}
+      {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
+      {command.length > 0 && (
+        <section class="runs">
+          <div class="row"><h2>{t(p.count > 1 ? "execute.command.first" : "execute.command")}</h2><button type="button" class="bare" onClick={() => go(...commandAt(config))}>{t("execute.command.edit")}</button></div>
+          <code class="command">{p.spec.shell && command.length === 3 ? command[2] : shellLine(command)}</code>
+        </section>
+      )}
+      {options.length > 0 && (
+        <section>
+          <h2>{t("execute.options")}</h2>
+          <ul class="params"><li>{options.map(([key, v]) => <span key={key}><i>{key}</i> <code>{valueText(v)}</code></span>)}</li></ul>
+        </section>
+      )}
       {shown.length > 0 && (
         <section>
           <ul class="params">
             {shown.map((x) => <li key={x.ordinal}>{Object.entries(x.params).map(([key, v]) => <span key={key}><i>{key}</i> {typeof v === "string" ? v : JSON.stringify(v)}</span>)}</li>)}
           </ul>
           {p.count > shown.length && <p class="muted">{t("execute.more", { n: number(p.count - shown.length) })}</p>}
-        </section>
-      )}
-      {!!p.warnings?.length && <section><h2 class="warn">{t("execute.warnings")}</h2><Places list={p.warnings} go={go} /></section>}
-      {p.proposal && (
-        <section id="execute-fill">
-          <button type="button" onClick={() => write(p.proposal!.config)}>{t("execute.fill")}</button>
-          <ul class="muted">{p.proposal.changes?.map((change) => <li key={change}><code>{change}</code></li>)}</ul>
         </section>
       )}
     </>

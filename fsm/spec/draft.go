@@ -1,0 +1,197 @@
+package spec
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Draft is a stored submission as text for an editor. With the code and the Private variables of the spec it asks for the same again.
+type Draft struct {
+	// Config has the command and the options too, also those that were given beside the config.
+	Config string
+	// Name is a name that was given beside the config; "" if there was none, or if it is in Config now.
+	Name string
+	// Unknown are the keys of the settings that the config did not have. A program may never read them.
+	Unknown []string
+}
+
+// WholeBatch as the ordinal of DraftOf keeps the lists of a sweep.
+const WholeBatch = -1
+
+// DraftOf writes one experiment of a batch (ordinal from 0) as a draft, changed by settings of the form key=value. What it had to wait for is
+// left out. The error is an *Error.
+func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
+	inText, err := remade(old, old.Config)
+	if err != nil {
+		return Draft{}, err
+	}
+	s := *old
+	if ordinal != WholeBatch {
+		one, err := Again(old, ordinal, Request{})
+		if err != nil {
+			return Draft{}, err
+		}
+		s = one.Spec
+		s.MaxParallel = old.MaxParallel // the settings may make a sweep again
+	}
+	var d Draft
+	var beside []string
+	if old.Project != inText.Spec.Project {
+		beside = append(beside, setting("project", old.Project))
+	}
+	switch {
+	case old.Name == inText.Spec.Name:
+	case strings.Contains(old.Name, "{{") && inText.Spec.Name == "": // only in the config does it follow the values that people change
+		beside = append(beside, setting("run_name", old.Name))
+	default:
+		d.Name = old.Name
+	}
+	if w := wishIn(s.Device); !reflect.DeepEqual(w, wishIn(inText.Spec.Device)) && (w.node != "" || has(s.Config, deviceKey)) {
+		beside = append(beside, setting(deviceKey, w.text()))
+		if has(s.Config, blockKey+".gpus") {
+			beside = append(beside, blockKey+".gpus=null") // Copy writes the number that holds
+		}
+	}
+	hadBlock := has(s.Config, blockKey)
+	if len(s.Command) > 0 && !has(s.Config, blockKey+".command") {
+		beside = append(beside, setting(blockKey+".command", s.Command))
+	}
+	if s.Config, err = withSets(s.Config, beside, s.NeedsKit()); err != nil {
+		return Draft{}, err
+	}
+	if d.Config, err = Copy(&s); err != nil {
+		return Draft{}, err
+	}
+	for _, set := range sets {
+		key, _, _ := strings.Cut(set, "=")
+		key = strings.TrimSpace(key)
+		if !has(d.Config, key) && !slices.ContainsFunc(options(), func(o Option) bool { return o.Config == key }) {
+			d.Unknown = append(d.Unknown, key)
+		}
+	}
+	if d.Config, err = withSets(d.Config, sets, s.NeedsKit()); err != nil {
+		return Draft{}, err
+	}
+	if !hadBlock {
+		d.Config = withBlockLast(d.Config)
+	}
+	return d, nil
+}
+
+// text writes the machine and the GPUs of a wish as a device. A number of GPUs cannot be said there.
+func (w wish) text() string {
+	switch {
+	case w.cpu:
+		return strings.TrimPrefix(w.node+":cpu", ":")
+	case len(w.indexes) > 0:
+		return w.node + ":" + strings.ReplaceAll(fmt.Sprint(w.indexes), " ", ",")
+	}
+	return cmp.Or(w.node, "any")
+}
+
+// setting writes key=value. Plain words get no quotes, as people would write them.
+func setting[T string | []string](key string, value T) string {
+	if word, is := any(value).(string); is && isPlainKey(word) {
+		return key + "=" + word
+	}
+	text, _ := json.Marshal(value) // texts never fail
+	return key + "=" + string(text)
+}
+
+// has says whether a config has a dotted key.
+func has(text, key string) bool {
+	root, err := load(text)
+	if err != nil {
+		return false
+	}
+	_, p, _, err := locate(root, strings.Split(key, "."))
+	return err == nil && p != nil
+}
+
+// withBlockLast moves a cvlab: block that settings have put on one line to the end, with a line for each option. A text in which that is not
+// possible stays as it is.
+func withBlockLast(text string) string {
+	root, err := load(text)
+	if err != nil || root.get(blockKey) == nil {
+		return text
+	}
+	block := root.get(blockKey)
+	edits, done := newSource(text).removePair(root, block)
+	rest, applied := applyEdits(text, edits)
+	if len(root.pairs) == 1 {
+		rest = ""
+	} else if !done || !applied {
+		return text
+	}
+	if rest != "" && !strings.HasSuffix(rest, "\n") {
+		rest += "\n"
+	}
+	lines := []string{rest + blockKey + ":"}
+	for _, p := range block.val.pairs {
+		lines = append(lines, "  "+p.key.Value+": "+inlineText(p.val))
+	}
+	want := *root
+	want.pairs = append(slices.DeleteFunc(slices.Clone(root.pairs), func(p *pair) bool { return p == block }), block)
+	if out := strings.Join(lines, "\n") + "\n"; holds(out, &want) {
+		return out
+	}
+	return text
+}
+
+// plainWord is a text that needs no quotes between brackets, and that no YAML reads as a number.
+var plainWord = pattern(`^(?:--?[A-Za-z]|\.{0,2}/|[A-Za-z_])[A-Za-z0-9_./=+-]*$`)
+
+// inlineText writes a value on one line, with quotes only where they are needed.
+func inlineText(v *value) string {
+	var parts []string
+	switch v.kind {
+	case yaml.SequenceNode:
+		for _, item := range v.items {
+			parts = append(parts, inlineText(item))
+		}
+		return "[" + strings.Join(parts, ", ") + "]"
+	case yaml.MappingNode:
+		for _, p := range v.pairs {
+			parts = append(parts, entryText([]string{p.key.Value}, inlineText(p.val)))
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	}
+	if v.tag != "!!str" {
+		return cmp.Or(v.text, "null")
+	}
+	if strings.Contains(v.text, hiddenValue) && !hasControl(v.text) { // the secret that takes its place may have commas or backslashes
+		return "'" + strings.ReplaceAll(v.text, "'", "''") + "'"
+	}
+	if plainWord().MatchString(v.text) && !pyBool().MatchString(v.text) && !pyNull().MatchString(v.text) {
+		return v.text
+	}
+	return doubleQuoted(v.text)
+}
+
+// KeptEnv gives the values of those named variables that a request gave beside the config of old. A variable that the new config sets anew is
+// left out, since what a person has just written must win.
+func KeptEnv(old *fsm.Spec, config string, names []string) map[string]string {
+	envOf := func(text string) map[string]string {
+		root, err := load(text)
+		if err != nil {
+			return nil
+		}
+		return readBlock(root, &report{}).spec.Env
+	}
+	before, now := envOf(old.Config), envOf(config)
+	kept := map[string]string{}
+	for _, name := range Private(old) {
+		if text, written := now[name]; slices.Contains(names, name) && (!written || text == before[name]) {
+			kept[name] = old.Env[name]
+		}
+	}
+	return kept
+}

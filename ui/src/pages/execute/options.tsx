@@ -1,0 +1,38 @@
+import { useState } from "preact/hooks";
+import type { Spec } from "../../api.gen";
+import { priorities, reserved } from "../../actions/experiments";
+import { said, t } from "../../i18n/i18n";
+import { setQuery } from "../../lib/router";
+import { MenuButton } from "../../parts/menu";
+import { DevicePicker, words } from "./device";
+import { draft, revise } from "./draft";
+
+/** The options beside the config. Each shows what the plan has, which is the config's own value until somebody chooses another here. */
+export function Options({ device, spec }: { device: string; spec: Spec | undefined }) {
+  const [picking, pick] = useState(false);
+  const d = draft.value;
+  const planned = (spec?.options ?? {}) as Record<string, unknown>;
+  const place = (next: string) => setQuery({ device: next === "any" ? null : next });
+  return (
+    <>
+      <label>{t("execute.device")}
+        <MenuButton class={device ? "chosen" : ""} label={t("execute.device")} items={() => [
+          { text: t("execute.device.config"), on: !device, run: () => place("any") },
+          { text: t("execute.device.cpu"), on: device === "cpu", run: () => place("cpu") },
+          { text: t("execute.device.pick"), run: () => pick(true) },
+        ]}>{device || !spec || spec.device === "auto" || spec.device === "cpu" ? words(device || (spec?.device ?? "")) : said(spec, "device")}</MenuButton>
+      </label>
+      <label>{t("queue.priority")}
+        <select value={d.priority ?? priorities.find((p) => p === planned.priority) ?? "normal"} onChange={(e) => revise({ priority: priorities.find((p) => p === e.currentTarget.value)! })}>
+          {priorities.map((p) => <option key={p} value={p} disabled={!!reserved(p)}>{t(`queue.priority.${p}`)}</option>)}
+        </select>
+      </label>
+      <label title={t("preemptible.what")}>
+        <input type="checkbox" name="preemptible" checked={d.preemptible ?? planned.preemptible === true} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}
+      </label>
+      <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries ?? ""} placeholder={`${spec?.retries ?? 0}`} onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
+      <label class={d.name ? "" : "rare"}>{t("execute.name")}<input type="text" maxLength={200} value={d.name ?? ""} placeholder={t("execute.name.hint")} onInput={(e) => revise({ name: e.currentTarget.value })} /></label>
+      {picking && <DevicePicker device={device} take={place} close={() => pick(false)} />}
+    </>
+  );
+}

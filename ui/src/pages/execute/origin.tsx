@@ -1,0 +1,57 @@
+import type { ComponentChildren } from "preact";
+import { t } from "../../i18n/i18n";
+import { number } from "../../lib/format";
+import { Icon } from "../../parts/icon";
+import { Said } from "../../parts/said";
+import { revise, type Origin } from "./draft";
+
+function Drop({ label, run }: { label: string; run: () => void }) {
+  return <button type="button" class="bare" aria-label={label} title={label} onClick={run}><Icon name="close" size={12} /></button>;
+}
+
+function Line({ title, children }: { title: string; children: ComponentChildren }) {
+  return <><dt>{title}</dt><dd>{children}</dd></>;
+}
+
+/** What a clone keeps of its experiment beside the text in the editor. */
+export function Kept({ from }: { from: Origin }) {
+  const env = from.env ?? [];
+  const secrets = (from.secrets ?? []).join(", ");
+  const unknown = (from.unknown ?? []).join(", ");
+  const other = new URLSearchParams([["from", `${from.id}`], ...from.sets.map((s) => ["set", s]), ...(from.whole ? [] : [["whole", "1"]])]);
+  return (
+    <section class="origin" aria-label={t("execute.clone.of", { id: from.id })}>
+      <div class="row">
+        <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? t("execute.clone.sweep", { id: from.sweep }) : t("execute.clone.of", { id: from.id })}</a></h2>
+        <span class="muted space">{t("execute.clone.text")}</span>
+        {from.sweep !== null && <a href={`/execute?${other}`}>{from.whole ? t("execute.clone.one", { id: from.id }) : t("execute.clone.whole", { n: number(from.count) })}</a>}
+      </div>
+      <dl>
+        {from.sets.length > 0 && (
+          <Line title={t("execute.clone.changed")}>
+            {from.sets.map((s) => <code key={s}>{s}</code>)}
+            {unknown && <span class="warn">{t("execute.clone.unknown", { keys: unknown })}</span>}
+          </Line>
+        )}
+        {from.code && (
+          <Line title={t("execute.clone.code")}>
+            {from.code_summary ? <span><Said of={from} field="code_summary" /></span> : <span class="bad">{t("execute.clone.code.gone")}</span>}
+            <Drop label={t("execute.clone.code.drop")} run={() => revise({ from: { ...from, code: "" } })} />
+          </Line>
+        )}
+        {env.length > 0 && (
+          <Line title={t("execute.clone.env")}>
+            {!from.own ? <span class="warn">{t("execute.clone.env.foreign", { names: env.join(", "), user: from.user })}</span> : env.map((name) => (
+              <span key={name} class="badge"><code>{name}</code><Drop label={t("execute.clone.env.drop", { name })} run={() => revise({ from: { ...from, env: env.filter((x) => x !== name) } })} /></span>
+            ))}
+          </Line>
+        )}
+        {secrets && (
+          <Line title={t("execute.clone.secrets")}>
+            <span class={from.own ? "" : "warn"}>{t(from.own ? "execute.clone.secrets.own" : "execute.clone.secrets.foreign", { keys: secrets, user: from.user })}</span>
+          </Line>
+        )}
+      </dl>
+    </section>
+  );
+}
