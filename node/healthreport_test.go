@@ -208,14 +208,14 @@ func TestOutlook(t *testing.T) {
 		{1, 1, 1, "add two more"},
 		{1, 1, 2, "a alone decides"},
 		{1, 0, 2, "only 0 of 1 voters answer (none)"},
-		{3, 3, 3, "any one machine may die"},
-		{3, 2, 3, "if one more dies, nothing can be changed"},
+		{3, 3, 3, "any one machine may fail"},
+		{3, 2, 3, "if one more fails, nothing can be changed"},
 		{3, 1, 3, "only 1 of 3 voters answer (a); nothing can be changed until 2 do"},
-		{5, 5, 7, "any 2 machines may die"},
-		{5, 4, 7, "any one machine may die"},
-		{5, 3, 7, "if one more dies"},
+		{5, 5, 7, "any 2 machines may fail"},
+		{5, 4, 7, "any one machine may fail"},
+		{5, 3, 7, "if one more fails"},
 		{5, 2, 7, "only 2 of 5 voters answer (a, b); nothing can be changed until 3 do"},
-		{7, 7, 9, "any 3 machines may die"},
+		{7, 7, 9, "any 3 machines may fail"},
 	} {
 		if got := outlook(list(c.voters), list(c.alive), c.nodes).String(); !strings.Contains(got, c.want) {
 			t.Errorf("%d of %d voters, %d nodes: %q, want %q", c.alive, c.voters, c.nodes, got, c.want)

@@ -111,7 +111,7 @@ func TestEstimate(t *testing.T) {
 		want string
 	}{
 		{"the first that ends", sched.Explanation{Lack: 1, Blocking: []uint64{1, 2, 3}}, "experiment 2 ends in about 1m30s (median of 5 earlier epochs)"},
-		{"one is ahead", sched.Explanation{Lack: 1, Ahead: 1, Blocking: []uint64{1, 2, 3}}, "experiment 1 ends in about 10m0s (median of 5 earlier epochs), and 1 ahead of it take the places that are free earlier"},
+		{"one is ahead", sched.Explanation{Lack: 1, Ahead: 1, Blocking: []uint64{1, 2, 3}}, "experiment 1 ends in about 10m0s (median of 5 earlier epochs), and 1 ahead of it take the slots that become free earlier"},
 		{"more are ahead than can be told", sched.Explanation{Lack: 1, Ahead: 2, Blocking: []uint64{1, 2, 3}}, ""},
 		{"several at once", sched.Explanation{Lack: 2, Blocking: []uint64{1, 2}}, ""},
 		{"nobody tells", sched.Explanation{Lack: 1, Blocking: []uint64{3}}, ""},

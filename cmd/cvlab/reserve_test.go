@@ -35,7 +35,7 @@ func TestReserveAndScheduling(t *testing.T) {
 		{"reserve m1 --to 25:00", "is not a time", exitUsage},
 		{"reserve m1 --to +2h --maintenance --note driver", "reservation 1: m1 for maintenance until", 0},
 		{"reserve", "driver", 0},
-		{"run --preemptible -- true", "starts anew", 0},
+		{"run --preemptible -- true", "starts over", 0},
 		{"share", "project ", 0},
 		{"unreserve 1", "has ended", 0},
 		{"reserve", "nothing is reserved", 0},

@@ -66,7 +66,7 @@ func TestFits(t *testing.T) {
 	}{
 		{name: "some of a sweep", spec: gpus(1), count: 24, want: "3 on gpu1 [2 3] gpu2 [0]: 21 wait until others have ended"},
 		{name: "all", spec: gpus(2), count: 1, want: "1 on gpu1 [2 3]"},
-		{name: "none", spec: gpus(3), count: 2, want: "0 on: needs 3 GPUs of one node; most free is gpu1 with 2 of 4 (1 held by experiment 1, 1 used by jun outside the queue)"},
+		{name: "none", spec: gpus(3), count: 2, want: "0 on: needs 3 GPUs of one node; gpu1 has the most free, 2 of 4 (1 held by experiment 1, 1 used by jun outside the queue)"},
 		{name: "a limit of its own", spec: fsm.Spec{Device: gpus(1).Device, MaxParallel: 1}, count: 3, want: "1 on gpu1 [2]: 2 wait, since max_parallel is 1"},
 		{name: "behind others", spec: gpus(1), count: 2, first: func(w *world) { w.submit(gpus(1), 2) }, want: "1 on gpu2 [0]: 1 waits until others have ended"},
 		{name: "before others", spec: fsm.Spec{Device: gpus(1).Device, Priority: fsm.High}, count: 2, first: func(w *world) { w.submit(gpus(1), 2) }, want: "2 on gpu1 [2 3]"},

@@ -117,7 +117,7 @@ func TestSignIn(t *testing.T) {
 	x.write("wrong")
 	x.press("Enter")
 	x.steps(chromedp.WaitVisible(`[role="alert"]`))
-	x.read("does not sign in", `[role="alert"]`)
+	x.read("That token or link is not valid", `[role="alert"]`)
 	x.steps(chromedp.Navigate(l.url + l.srv.LoginLink()))
 	x.read("works once")
 	x.picture("signin")

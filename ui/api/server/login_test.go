@@ -194,11 +194,11 @@ func TestSignInPage(t *testing.T) {
 		t.Errorf("the page does not know where it came from, or not the language: %s", body)
 	}
 	w = postForm(l, "token=wrong&next=/runs/3")
-	if w.Code != http.StatusUnauthorized || !strings.HasPrefix(w.Header().Get("Content-Type"), "text/html") || !strings.Contains(w.Body.String(), "does not sign in") || !strings.Contains(w.Body.String(), `value="/runs/3"`) {
+	if w.Code != http.StatusUnauthorized || !strings.HasPrefix(w.Header().Get("Content-Type"), "text/html") || !strings.Contains(w.Body.String(), "is not valid") || !strings.Contains(w.Body.String(), `value="/runs/3"`) {
 		t.Errorf("a wrong token: status %d: %s", w.Code, w.Body)
 	}
 	w = postForm(l, "token=wrong", "Accept-Language: ko")
-	if body := w.Body.String(); w.Code != http.StatusUnauthorized || !strings.Contains(body, "로그인할 수 없습니다") || strings.Contains(body, "does not sign in") {
+	if body := w.Body.String(); w.Code != http.StatusUnauthorized || !strings.Contains(body, "유효하지 않은 토큰") || strings.Contains(body, "is not valid") {
 		t.Errorf("a wrong token, in Korean: status %d: %s", w.Code, body)
 	}
 	for next, want := range map[string]string{

@@ -185,7 +185,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 			t.Errorf("%s: %d, want %q: %s", what, w.Code, want, w.Body)
 		}
 	}
-	refused("another browser's sign-in", "begin again", func(back url.Values) { back.Set("state", "x") })
+	refused("another browser's sign-in", "start again", func(back url.Values) { back.Set("state", "x") })
 	refused("a code that is not known", "invalid_grant", func(back url.Values) { back.Set("code", "x") })
 
 	// ana has a token here already, so the university's ana is her only when an administrator says so.
@@ -200,7 +200,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 
 	// An address that nobody has verified says nothing, root is nobody's name, and who was removed stays out.
 	u.claims = map[string]any{"sub": "19", "preferred_username": "eve", "email": "eve@uni.example"}
-	refused("an address that is not verified", "may not come in", nil)
+	refused("an address that is not verified", "not allowed to sign in", nil)
 	u.claims = map[string]any{"sub": "20", "preferred_username": "root", "email": "root@uni.example", "email_verified": true}
 	refused("root", "cannot be used", nil)
 	if w := l.ask("DELETE", "/api/users/chris", tokenAdmin, ""); w.Code != 200 {
