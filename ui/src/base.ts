@@ -3,8 +3,10 @@
 import "./app/frame";
 import "./actions/experiments";
 import "./lib/media";
+import "./lib/spots";
 import "./live/lists";
 import "./live/read";
+import "./live/sweeps";
 import "./live/tell";
 import "./parts/act";
 import "./parts/badge";
@@ -13,5 +15,7 @@ import "./parts/empty";
 import "./parts/forecast";
 import "./parts/gpus";
 import "./parts/spark";
+import "./parts/sweep";
 import "./parts/table";
 import "./parts/views";
+import "./parts/why";

@@ -1,9 +1,10 @@
-import type { Deleted, Experiment } from "../api.gen";
+import type { Deleted, Experiment, Project } from "../api.gen";
 import { said, t } from "../i18n/i18n";
 import { bytes, number } from "../lib/format";
 import { ask } from "../parts/dialog";
 import type { Item } from "../parts/menu";
 import { toast } from "../parts/toast";
+import { get } from "../lib/http";
 import { go } from "../lib/router";
 import { bulk, change } from "./change";
 import { health } from "../live/health";
@@ -14,20 +15,28 @@ import { foresee, move, named, peers } from "./moves";
 
 const ids = (list: readonly Experiment[]) => list.map((e) => e.id);
 
+/** Those of a list that have one of these numbers. */
+function among(list: readonly Experiment[], numbers: readonly number[]): Experiment[] {
+  const wanted = new Set(numbers);
+  return list.filter((e) => wanted.has(e.id));
+}
+
 /** Ends experiments: those that wait at once, those that run only after a question. */
 export async function cancel(list: readonly Experiment[]): Promise<void> {
+  if (!list.length) return;
   const running = list.filter((e) => e.status === "running");
   if (running.length && !(await ask({ title: t("queue.cancel.sure"), text: t("queue.cancel.text", { n: running.length }), yes: t("queue.cancel.yes"), bad: true }))) return;
   const before = order.value;
   const done = await bulk("cancel", ids(list));
   if (!done?.length) return;
-  const gone = list.filter((e) => done.includes(e.id));
+  const gone = among(list, done);
   const back = ids(gone.filter((e) => e.status === "pending"));
   const held = Map.groupBy(gone.filter((e) => e.status === "held"), (e) => e.reason);
   toast(t("queue.cancelled", { n: done.length }), back.length || held.size ? {
     undo: async () => {
       const made = back.length ? bulk("retry", back) : Promise.resolve([]); // each still has its place in the queue
-      foresee([...before.filter((id) => back.includes(id) || order.value.includes(id)), ...order.value.filter((id) => !before.includes(id))], made);
+      const waiting = new Set([...back, ...order.value]);
+      foresee([...new Set([...before.filter((id) => waiting.has(id)), ...order.value])], made);
       const returned = await Promise.all([made, ...[...held].map(([text, of]) => bulk("retry", ids(of), { hold: true, reason: of[0]!.codes?.reason ?? text }))]);
       const n = returned.reduce((sum, some) => sum + (some?.length ?? 0), 0);
       if (n) toast(t("queue.restored", { n }));
@@ -43,7 +52,7 @@ export const reserved = (p: string) => (p === "urgent" && ownOnly.value ? t("que
 export async function prioritize(list: readonly Experiment[], priority: (typeof priorities)[number]): Promise<void> {
   const done = await bulk("patch", ids(list), { patch: { priority } });
   if (!done?.length) return;
-  const old = Map.groupBy(list.filter((e) => done.includes(e.id)), (e) => e.priority);
+  const old = Map.groupBy(among(list, done), (e) => e.priority);
   toast(t("queue.priority.set", { word: t(`queue.priority.${priority}`), n: done.length }), {
     undo: () => Promise.all([...old].map(([was, of]) => bulk("patch", ids(of), { patch: { priority: was, order: of.map((e) => e.order) } }))),
   });
@@ -57,6 +66,27 @@ export async function hold(list: readonly Experiment[], on: boolean): Promise<vo
 export async function retry(list: readonly Experiment[]): Promise<void> {
   const done = await bulk("retry", ids(list));
   if (done?.length) toast(t("queue.restored", { n: done.length }), { undo: () => bulk("cancel", done) });
+}
+
+/** What sending experiments back to the queue is called: trials that a search stopped go on from their checkpoints. */
+export const retryWord = (list: readonly Experiment[]): string => t(list.every((e) => e.stopped_early) ? "queue.continue" : "queue.retry");
+
+/** How many experiments a comparison takes. */
+const comparable = 100;
+
+/** Opens a comparison. Of too many it takes the best, by the metric of the first one's project. */
+export async function compare(all: readonly Experiment[]): Promise<void> {
+  let list = all.filter((e) => !e.hidden);
+  if (list.length > comparable) {
+    const ranking = (await get<Project>(`/api/projects/${encodeURIComponent(list[0]!.project)}`).catch(() => null))?.ranking;
+    const loss = (e: Experiment) => {
+      const best = ranking && e.metrics[ranking.metric]?.[ranking.goal === "min" ? "min" : "max"];
+      return typeof best !== "number" ? Number.MAX_VALUE : ranking!.goal === "min" ? best : -best;
+    };
+    toast(t(ranking ? "queue.compare.best" : "queue.compare.first", { n: comparable, all: number(list.length), metric: ranking?.metric ?? "" }), { lasts: 8 });
+    list = list.toSorted((a, b) => loss(a) - loss(b)).slice(0, comparable);
+  }
+  go(`/compare?${list.map((e) => `id=${e.id}`).join("&")}`);
 }
 
 /** Says whether an experiment has files that can be deleted. */
@@ -79,38 +109,44 @@ export async function deleteFiles(list: readonly Experiment[]): Promise<void> {
 export function places(list: readonly Experiment[]): Item[] {
   const off = health.value.closed;
   const own = ids(list);
+  const moved = new Set(own);
   const all = peers(own[0]!);
-  const line = own.every((id) => all.includes(id)) ? all : [];
-  const [first, last] = [line.findIndex((id) => own.includes(id)), line.findLastIndex((id) => own.includes(id))];
-  const [above, below] = [line.slice(0, last).filter((id) => !own.includes(id)), line.slice(first + 1).filter((id) => !own.includes(id))];
+  const line = all.filter((id) => moved.has(id)).length === own.length ? all : [];
+  const [first, last] = [line.findIndex((id) => moved.has(id)), line.findLastIndex((id) => moved.has(id))];
+  const [above, below] = [line.slice(0, last).filter((id) => !moved.has(id)), line.slice(first + 1).filter((id) => !moved.has(id))];
   const one = own.length === 1;
   return [
     one && above.length > 0 && { text: t("queue.up", { ids: named(above.slice(-1)) }), keys: "Alt+↑", off, run: () => move(own, above.at(-1)!) },
     one && below.length > 0 && { text: t("queue.down", { ids: named(below.slice(0, 1)) }), keys: "Alt+↓", off, run: () => move(own, below[1] ?? 0) },
-    above.length > Number(one) && { text: t("queue.top", { ids: named(above) }), off, run: () => move(own, line.find((id) => !own.includes(id))!) },
+    above.length > Number(one) && { text: t("queue.top", { ids: named(above) }), off, run: () => move(own, line.find((id) => !moved.has(id))!) },
     below.length > Number(one) && { text: t("queue.bottom", { ids: named(below) }), off, run: () => move(own, 0) },
   ];
 }
 
-/** The menu of one or several experiments; what makes no sense for them is not in it. */
-export function actions(list: readonly Experiment[]): Item[] {
+/** The menu of one or several experiments; what makes no sense for them is not in it. A sweep has its own ways to move and to compare. */
+export function actions(list: readonly Experiment[], sweep = false): Item[] {
   const off = health.value.closed;
   const is = (...states: Experiment["status"][]) => list.filter((e) => states.includes(e.status));
-  const waiting = is("pending");
-  const ended = is("failed", "cancelled");
+  const open = is("pending", "held", "running");
   const one = list.length === 1 ? list[0] : undefined;
-  const moves = places(list);
+  /** A line that acts on some of the list, and says on how many. */
+  const line = (text: string, some: Experiment[], run: (some: Experiment[]) => unknown, more = {}): Item =>
+    some.length > 0 && { text: one ? text : `${text} (${number(some.length)})`, off, run: () => run(some), ...more };
+  const ended = is("failed", "cancelled");
   return [
-    ...moves,
-    moves.some(Boolean) && "-" as const,
-    ...(is("pending", "held", "running").length ? priorities.map((p) => ({ text: `${t("queue.priority")}: ${t(`queue.priority.${p}`)}`, on: list.every((e) => e.priority === p), off: off || reserved(p), run: () => prioritize(list, p) })) : []),
-    is("pending", "held", "running").length > 0 && "-" as const,
-    waiting.length > 0 && { text: t("hold"), off, run: () => hold(waiting, true) },
-    is("held").length > 0 && { text: t("release"), off, run: () => hold(is("held"), false) },
-    ended.length > 0 && { text: t("queue.retry"), off, run: () => retry(ended) },
+    ...(sweep ? [] : places(list)),
+    "-",
+    ...(open.length ? priorities.map((p) => ({ text: `${t("queue.priority")}: ${t(`queue.priority.${p}`)}`, on: open.every((e) => e.priority === p), off: off || reserved(p), run: () => prioritize(open, p) })) : []),
+    "-",
+    line(t("hold"), is("pending"), (some) => hold(some, true)),
+    line(t("release"), is("held"), (some) => hold(some, false)),
+    ...(sweep
+      ? [line(t("queue.retry.failed"), is("failed"), retry), line(t("queue.retry.cancelled"), is("cancelled").filter((e) => !e.stopped_early), retry)]
+      : [line(t("queue.retry"), ended.filter((e) => !e.stopped_early), retry)]),
+    line(t("queue.continue"), ended.filter((e) => e.stopped_early), retry),
     one && !one.hidden && { text: t("queue.clone"), run: () => go(`/execute?from=${one.id}`) },
-    list.length > 1 && { text: t("compare"), run: () => go(`/compare?${list.slice(0, 100).map((e) => `id=${e.id}`).join("&")}`) },
-    list.some(hasFiles) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles(list.filter(hasFiles)) },
-    is("pending", "held", "running").length > 0 && { text: t("cancel"), keys: "c", bad: true, off, run: () => cancel(is("pending", "held", "running")) },
+    !one && !sweep && { text: t("compare"), keys: "v", run: () => compare(list) },
+    line(t("files.delete"), list.filter(hasFiles), deleteFiles, { bad: true }),
+    line(t("cancel"), open, cancel, { keys: "c", bad: true }),
   ];
 }

@@ -15,20 +15,26 @@ export function peers(id: number): number[] {
 
 /** An order after some of one line have gone in front of another one there, or with 0 behind all others. */
 export function placed(list: readonly number[], ids: readonly number[], before: number): readonly number[] {
-  const moved = list.filter((x) => ids.includes(x));
-  const rest = list.filter((x) => !ids.includes(x));
+  const own = new Set(ids);
+  const moved = list.filter((x) => own.has(x));
+  const rest = list.filter((x) => !own.has(x));
   const at = before ? rest.indexOf(before) : rest.findLastIndex((x) => aligned(x, ids[0]!)) + 1 || -1;
   if (at < 0) return list;
-  const next = rest.toSpliced(at, 0, ...moved);
+  const next = rest.slice(0, at).concat(moved, rest.slice(at));
   if (!ownOnly.value) return next;
-  const own = next.filter((x) => aligned(x, ids[0]!)); // they take each other's places, and all others keep theirs
-  return list.map((x) => (aligned(x, ids[0]!) ? own.shift()! : x));
+  const line = next.filter((x) => aligned(x, ids[0]!)).reverse(); // they take each other's places, and all others keep theirs
+  return list.map((x) => (aligned(x, ids[0]!) ? line.pop()! : x));
 }
 
-/** Whom one overtakes, and whom it lets go first, when an order becomes another. */
-export function passed(from: readonly number[], to: readonly number[], id: number): { overtaken: readonly number[]; ahead: readonly number[] } {
-  const [i, j] = [from.indexOf(id), to.indexOf(id)];
-  return { overtaken: from.slice(j, Math.max(i, j)), ahead: from.slice(i + 1, j + 1) };
+/** Whom some experiments overtake, and whom they let go first, when an order becomes another. */
+export function passed(from: readonly number[], to: readonly number[], ids: readonly number[]): { overtaken: readonly number[]; ahead: readonly number[] } {
+  const own = new Set(ids);
+  const inFront = (list: readonly number[]) => { // of each other experiment, how many of the moved ones
+    let n = 0;
+    return new Map(list.map((x) => [x, own.has(x) ? (n++, 0) : n]));
+  };
+  const [before, after] = [inFront(from), inFront(to)];
+  return { overtaken: from.filter((x) => after.get(x)! > before.get(x)!), ahead: from.filter((x) => after.get(x)! < before.get(x)!) };
 }
 
 /** Names experiments with their people, the first few of them. */
@@ -67,8 +73,9 @@ let last: Promise<unknown> = Promise.resolve();
 /** Sends a move after those before it, so that they happen in their order also when they wait for a leader. */
 function send(ids: readonly number[], before: number): Promise<Moved | undefined> {
   const next = placed(order.value, ids, before);
+  const own = new Set(ids);
   // The first may start at any moment, and then nobody could go in front of it.
-  const to = next.find((x) => aligned(x, ids[0]!)) === next.find((x) => ids.includes(x)) ? { to: "top" } : before ? { before } : { to: "bottom" };
+  const to = next.find((x) => aligned(x, ids[0]!)) === next.find((x) => own.has(x)) ? { to: "top" } : before ? { before } : { to: "bottom" };
   const sent = last.then(() => change<Moved>("POST", "/api/queue/bulk", { action: "move", ids, move: to }));
   last = sent;
   foresee(next, sent);
@@ -88,10 +95,17 @@ export async function move(ids: readonly number[], before: number): Promise<void
 /** Puts experiments back to where they stood in an earlier order: each run of neighbours before the one that came after it. */
 async function restore(moved: readonly number[], before: readonly number[]): Promise<void> {
   const groups = new Map<number, number[]>();
-  for (const id of before.filter((x) => moved.includes(x) && order.value.includes(x))) {
-    const next = before.slice(before.indexOf(id) + 1).find((x) => !moved.includes(x) && order.value.includes(x) && aligned(x, id)) ?? 0;
-    groups.set(next, [...(groups.get(next) ?? []), id]);
+  const [own, waiting] = [new Set(moved), new Set(order.value)];
+  const first = moved.find((x) => waiting.has(x)) ?? 0;
+  let group: number[] = [];
+  for (const id of before.filter((x) => waiting.has(x) && aligned(x, first))) {
+    if (own.has(id)) group.push(id);
+    else if (group.length) {
+      groups.set(id, group);
+      group = [];
+    }
   }
+  if (group.length) groups.set(0, group);
   const answers = await Promise.all([...groups].map(([next, group]) => send(group, next)));
   if (answers.every(Boolean)) toast(t("queue.moved.undone"));
 }

@@ -54,7 +54,7 @@ function Banner() {
   const c = cluster.value;
   if (h.state === "refused") return <div class="banner grave" role="alert">{t("health.refused")} <a href="/login" target="_self">{t("health.signin")}</a></div>;
   if (!h.sentence) return c?.no_room ? <div class="banner" role="alert"><Said of={c} field="no_room" how /></div> : null;
-  const others = h.state !== "lost" && h.state !== "cut_off" ? [] : (c?.nodes ?? []).filter((n) => n.http && !n.no_ui && n.id !== c!.answered.id);
+  const others = h.state !== "lost" && h.state !== "cut_off" ? [] : (c?.nodes ?? []).filter((n) => n.http && !n.no_ui && n.id !== c!.answered.id && (h.state === "cut_off" || n.state !== "dead")); // to a node that is cut off, all seem dead
   const here = place.value;
   return (
     <div class={`banner ${h.state === "lost" ? "" : "grave"}`} role="alert">

@@ -5,7 +5,7 @@ import { kept } from "./keep";
 
 /** One shortcut: what is listed in the help is what works, since both come from here. */
 export interface Shortcut {
-  /** Keys as e.key names them; two after one another with a space ("g q"), together with "Ctrl+" or "Alt+" in front. */
+  /** Keys as e.key names them; two after one another with a space ("g q"), together with "Ctrl+", "Alt+" or, for arrows, "Shift+" in front. */
   keys: string;
   text: Text;
   run: (e: KeyboardEvent) => void;
@@ -56,10 +56,12 @@ export function listenKeys(): void {
     if (e.isComposing || e.keyCode === 229 || e.defaultPrevented || ["Shift", "Control", "Alt", "Meta"].includes(e.key)) return;
     const held = e.ctrlKey || e.metaKey ? "Ctrl+" : e.altKey ? "Alt+" : "";
     const key = held + keyOf(e);
-    if (typing(e) && key !== "Ctrl+Enter") return; // fields have their own Ctrl+Z
-    if (!held && (!singleKeys.value || document.querySelector("dialog[open], .menu:popover-open"))) return;
+    if (typing(e) && key !== "Ctrl+Enter" && key !== "Ctrl+k") return; // fields have their own Ctrl+Z
+    if (!held && !singleKeys.value && !(e.key.length > 1 && (e.target as Element).closest(".table"))) return; // arrows and Enter are no letters
+    if ((!held || key === "Ctrl+a") && document.querySelector("dialog[open], .menu:popover-open")) return;
     const all = shortcuts();
-    const found = (first && e.timeStamp < until && all.find((s) => s.keys === `${first} ${key}`)) || all.find((s) => s.keys === key);
+    const named = (keys: string) => all.find((s) => s.keys === keys);
+    const found = (first && e.timeStamp < until && named(`${first} ${key}`)) || (e.shiftKey && named(`Shift+${key}`)) || named(key);
     first = all.some((s) => s.keys.startsWith(`${key} `)) ? key : "";
     until = e.timeStamp + 1500;
     // Enter and Space belong to the button or link that has the focus.

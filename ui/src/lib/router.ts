@@ -3,11 +3,19 @@ import { signal } from "@preact/signals";
 /** Where the browser is. The URL is the state: what a reload or a colleague should see again stands in it. */
 export const place = signal(new URL(location.href));
 
+const fresh = () => Math.random().toString(36).slice(2);
+
+/** Names the entry of the browser's history that is shown. It stays the same when Back or a reload leads to it again. */
+export function entry(): string {
+  if (typeof history.state !== "string") history.replaceState(fresh(), "");
+  return history.state as string;
+}
+
 /** Goes to a path of these pages; replace keeps the history as it is, for filters that change with each key. */
 export function go(to: string, replace = false): void {
   const next = new URL(to, location.href);
-  if (replace) history.replaceState(null, "", next);
-  else history.pushState(null, "", next);
+  if (replace) history.replaceState(entry(), "", next);
+  else history.pushState(fresh(), "", next);
   place.value = next;
 }
 

@@ -11,7 +11,7 @@ export const most = 20_000;
  * first page is there at once; an empty query asks for nothing. Gives the counts of all states, and whether everything has come.
  */
 export function useList(query: string): { counts: Record<string, number> | null; whole: boolean } {
-  const [got, set] = useState<{ counts: Record<string, number> | null; whole: boolean }>({ counts: null, whole: false });
+  const [got, set] = useState<{ query: string; counts: Record<string, number> | null; whole: boolean }>({ query, counts: null, whole: false });
   const round = anew.value;
   useEffect(() => {
     if (!query) return;
@@ -21,11 +21,11 @@ export function useList(query: string): { counts: Record<string, number> | null;
       let seen = 0;
       for (let pause = 500; ;) {
         try {
-          const page = await get<Queue>(`/api/queue?limit=${seen ? 1000 : 200}&${query}${next && `&cursor=${encodeURIComponent(next)}`}`, stop.signal);
+          const page = await get<Queue>(`/api/queue?limit=${seen ? 2500 : 200}&${query}${next && `&cursor=${encodeURIComponent(next)}`}`, stop.signal);
           take(page.experiments);
           seen += page.experiments?.length ?? 0;
           next = page.next;
-          set({ counts: page.counts, whole: !next });
+          set({ query, counts: page.counts, whole: !next });
           if (!next || seen >= most) return;
         } catch (e) {
           if (stop.signal.aborted || (e instanceof Refused && e.status === 400)) return; // such as half a date
@@ -36,5 +36,5 @@ export function useList(query: string): { counts: Record<string, number> | null;
     void load();
     return () => stop.abort();
   }, [query, round]);
-  return got;
+  return got.query === query ? got : { counts: null, whole: false };
 }

@@ -5,12 +5,17 @@ import { Icon, type IconName } from "./icon";
 
 export type Status = Experiment["status"];
 
-const looks: Record<Status | "frozen", string> = {
-  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn",
+/** A state as people see it: the cluster counts a frozen experiment as running, and a trial that was stopped early as cancelled. */
+export type Shown = Status | "frozen" | "stopped";
+
+export const shownStatus = (e: Experiment): Shown => (e.frozen_since ? "frozen" : e.stopped_early ? "stopped" : e.status);
+
+const looks: Record<Shown, string> = {
+  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn", stopped: "muted",
 };
 
 /** The state of an experiment: a sign, a word and a colour say the same. */
-export function Badge({ status, bare }: { status: Status | "frozen"; bare?: boolean }) {
+export function Badge({ status, bare }: { status: Shown; bare?: boolean }) {
   return (
     <span class={`badge ${looks[status]}`}>
       <Icon name={status as IconName} size={14} />

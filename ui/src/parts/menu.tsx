@@ -8,9 +8,15 @@ export type Item = { text: string; run: () => unknown; keys?: string; bad?: bool
 
 const open = signal<{ at: DOMRect; items: Item[]; back: Element | null } | null>(null);
 
+/** Leaves out what is falsy, and lines that have no group on one of their sides. */
+function tidy(items: Item[]): Item[] {
+  const all = items.filter(Boolean);
+  return all.filter((item, i) => item !== "-" || (i > 0 && all[i - 1] !== "-" && all.slice(i).some((x) => x !== "-")));
+}
+
 /** Opens a menu beside an element. */
 export function showMenu(beside: Element, items: Item[]): void {
-  open.value = { at: beside.getBoundingClientRect(), items, back: document.activeElement };
+  open.value = { at: beside.getBoundingClientRect(), items: tidy(items), back: document.activeElement };
 }
 
 /** Where menus appear; the frame has it once. */

@@ -43,9 +43,15 @@ export function Toasts() {
     const el = at.current!;
     if (el.matches(":popover-open")) el.hidePopover(); // to the top again
     if (!list.length) return;
-    const foot = document.querySelector(".foot"); // what a page has at its bottom is to be used meanwhile
-    el.style.bottom = foot ? `${innerHeight - foot.getBoundingClientRect().top + 10}px` : "";
+    el.style.bottom = "";
+    const makeRoom = () => { // for what a page has at its bottom, also when that appears later
+      const foot = document.querySelector(".foot");
+      if (foot) el.style.bottom = `${innerHeight - foot.getBoundingClientRect().top + 10}px`;
+    };
+    makeRoom();
     el.showPopover();
+    const timer = setInterval(makeRoom, 100);
+    return () => clearInterval(timer);
   }, [list]);
   const undo = (x: Toast) => {
     toasts.value = toasts.value.filter((y) => y !== x);

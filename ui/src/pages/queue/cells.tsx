@@ -2,7 +2,7 @@ import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { age, duration, latest, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
-import { Badge } from "../../parts/badge";
+import { Badge, shownStatus } from "../../parts/badge";
 import { places } from "../../parts/gpus";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
@@ -14,15 +14,23 @@ export function headline(e: Experiment): [string, string] | undefined {
   return name === undefined ? undefined : [name, latest(e.metrics[name]!)];
 }
 
+const arrows = { urgent: "⇈", high: "↑", low: "↓" };
+
+/** The priority of an experiment that has not ended, unless it is the usual one. */
+export function Priority({ experiment: { priority, ended_at } }: { experiment: Experiment }) {
+  if (priority === "normal" || ended_at) return null;
+  return <span class="priority" data-priority={priority} title={t("queue.priority")}><span aria-hidden="true">{arrows[priority]}</span>{t(`queue.priority.${priority}`)}</span>;
+}
+
 /** Its state; fresh marks a failure that nobody here has seen before. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
   return (
     <span class="state">
-      <Badge status={e.frozen_since ? "frozen" : e.status} />
+      <Badge status={shownStatus(e)} bare={e.status === "running" && !e.frozen_since && !!e.progress && e.priority !== "normal"} />
       {e.status === "running" && e.progress && e.progress.epochs === 0 && e.progress.epoch > 0 && <span>{t("run.epochalone", { epoch: e.progress.epoch })}</span>}
       {e.status === "running" && e.progress && (e.progress.epochs > 0 || e.progress.epoch === 0) && <><Bar share={e.progress.fraction} high={2} /><span>{percent(e.progress.fraction)}</span></>}
+      <Priority experiment={e} />
       {fresh && <span class="tag">{t("queue.new.row")}</span>}
-      {e.attempt > 1 && <span class="muted small">{t("queue.attempts", { n: e.attempt })}</span>}
     </span>
   );
 }
@@ -31,7 +39,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = headline(e);
-  const shown = metric && <span class="muted"> · {metric[0]} {metric[1]}</span>;
+  const shown = <span class="muted">{metric && ` · ${metric[0]} ${metric[1]}`}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
   switch (e.status) {
     case "running":
       return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;
@@ -40,7 +48,7 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
     case "failed":
       return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
   }
-  return <span class="muted clip2">{e.node || <Said of={e} field="message" />}{shown}</span>;
+  return <span class="muted clip2">{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 
 /** How long it waits or runs, or how long ago it ended. */

@@ -1,12 +1,12 @@
-import type { Experiment, Explanation } from "../../api.gen";
-import { said, t } from "../../i18n/i18n";
-import { duration } from "../../lib/format";
-import { useRead } from "../../live/read";
-import { Headline, keptFor, Points } from "../../parts/forecast";
-import { Dialog } from "../../parts/dialog";
-import { model } from "../../parts/gpus";
-import { experiments } from "../../live/live";
-import { Said } from "../../parts/said";
+import type { Experiment, Explanation } from "../api.gen";
+import { said, t } from "../i18n/i18n";
+import { duration } from "../lib/format";
+import { useRead } from "../live/read";
+import { Headline, keptFor, Points } from "./forecast";
+import { Dialog } from "./dialog";
+import { model } from "./gpus";
+import { experiments } from "../live/live";
+import { Said } from "./said";
 
 /** How often an open explanation is asked for again, in milliseconds: estimates and cards change where the reason does not. */
 const pace = 5000;
@@ -27,8 +27,8 @@ export function Why({ experiment: e, close }: { experiment: Experiment; close: (
       {x && <Points of={x} field="waited" />}
       {x && !x.waited?.length && (
         <>
-          {x.start && <section><h2>{t("queue.why.start")}</h2><p><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
           <p class="muted">{x.estimate ? `${t("queue.why.estimate", { time: duration(x.estimate.seconds) })} (${said(x.estimate, "basis")})` : t(x.line ? "forecast.none.why" : "queue.why.none")} <a href="/timeline">{t("timeline")}</a></p>
+          {x.start && <section><h2>{t("queue.why.start")}</h2><p><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
           {!!x.blocking?.length && <p>{t("queue.why.behind")} {x.blocking.slice(0, 20).map((id) => <><a key={id} href={`/runs/${id}`}>#{id}</a> </>)}</p>}
           {x.gpus?.length ? (
             <section><h2>{t("queue.why.gpus")}</h2><ul class="reasons">{x.gpus.map((g) => <li key={g.gpu}><b title={model(g.model)}>{g.name}:{g.index}</b><span>{g.kept ? <span class="warn">{keptFor(g.kept)}</span> : <Said of={g} field="sentence" />}{!g.kept && g.experiment !== null && <Holder id={g.experiment} />}</span></li>)}</ul></section>

@@ -1,0 +1,78 @@
+import { t } from "../../i18n/i18n";
+import type { Experiment } from "../../api.gen";
+import { value } from "../../lib/format";
+import { medium } from "../../lib/media";
+import { valuesOf } from "../../lib/search";
+import type { Column } from "../../parts/table";
+import { Age, State, took, Where } from "./cells";
+import { Grip } from "./lift";
+import type { Row } from "./rows";
+import { SweepName, SweepState, SweepWhere, type Known } from "./sweep";
+
+/** What the cells of a row need from the page. */
+export interface Context {
+  /** The columns that somebody has chosen, and the names of settings and metrics that can be columns. */
+  chosen: readonly string[];
+  extra: readonly string[];
+  /** The place of each waiting experiment in the queue. */
+  positions: ReadonlyMap<number, number>;
+  /** Whether the list shows waiting experiments, and whether they stand in their order, so that they can be moved. */
+  waiting: boolean;
+  inOrder: boolean;
+  fresh: (e: Experiment) => boolean;
+  explain: (id: number) => void;
+  sweep: (row: Row) => Known;
+  unfolded: readonly number[];
+  toggle: (row: Row) => void;
+}
+
+const name = (r: Row, c: Context) => (r.members
+  ? <SweepName of={c.sweep(r)} unfolded={c.unfolded.includes(r.e.sweep!)} toggle={() => c.toggle(r)} />
+  : <a class="clip" href={`/runs/${r.e.id}`} title={r.e.name}><span class="muted">#{r.e.id}</span> {r.e.name}</a>);
+const state = (r: Row, c: Context) => (r.members ? <SweepState of={c.sweep(r)} /> : <State experiment={r.e} fresh={c.fresh(r.e)} />);
+const where = (r: Row, c: Context) => (r.members ? <SweepWhere of={c.sweep(r)} listed={r.members} why={c.explain} /> : <Where experiment={r.e} why={() => c.explain(r.e.id)} />);
+const grip = (r: Row, c: Context) => c.inOrder && c.positions.has(r.e.id) && <Grip experiment={r.e} />;
+
+function setting(e: Experiment, key: string): string {
+  const v = valuesOf(e, key.toLowerCase())[0];
+  return typeof v === "number" ? value(v) : v === undefined ? "–" : typeof v === "string" ? v : JSON.stringify(v);
+}
+
+/** The columns of the queue. In a narrow window project and owner stand below the name, to leave room for the reasons. */
+export function columnsOf(c: Context): Column<Row>[] {
+  const below = (e: Experiment) => [c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project].filter(Boolean).join(" · ");
+  const optional: (Column<Row> | false)[] = [
+    !medium.value && { id: "project", name: t("queue.project"), width: "10%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
+    !medium.value && { id: "owner", name: t("queue.owner"), width: "76px", sorts: true, cell: ({ e }) => e.user },
+    { id: "priority", name: t("queue.priority"), width: "80px", sorts: true, cell: ({ e }) => t(`queue.priority.${e.priority}`) },
+    { id: "duration", name: t("queue.duration"), width: "84px", end: true, cell: (r) => !r.members && took(r.e) },
+  ];
+  const position: Column<Row> = {
+    id: "position", name: t("queue.position"), width: `${Math.max(2, String(c.positions.size).length) * 9 + 40}px`, end: true,
+    cell: (r) => r.e.status === "pending" && <span class="muted place">{grip(r, c)}{c.positions.get(r.e.id)}</span>,
+  };
+  return [
+    ...(c.waiting ? [position] : []),
+    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "22%", sorts: true, cell: (r) => (
+      <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{medium.value && !r.nested && <span class="muted clip">{below(r.e)}</span>}</span>
+    ) },
+    ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),
+    { id: "state", name: t("state"), width: "204px", cell: (r) => state(r, c) },
+    { id: "where", name: t("queue.where"), cell: (r) => where(r, c) },
+    ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: n, width: "96px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
+    { id: "age", name: t("age"), width: "76px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },
+  ];
+}
+
+/** A row on a phone. */
+export function pocket(r: Row, c: Context) {
+  return (
+    <div class={`pocket ${r.nested ? "nested" : ""}`}>
+      {grip(r, c)}
+      <div class="two">
+        <div>{name(r, c)}<span class="space" />{state(r, c)}</div>
+        <div class="small"><span class="clip">{where(r, c)}</span><span class="space" /><Age experiment={r.e} /></div>
+      </div>
+    </div>
+  );
+}

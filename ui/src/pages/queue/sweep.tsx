@@ -1,0 +1,106 @@
+import type { Experiment, Queue, Sweep } from "../../api.gen";
+import { actions, cancel, places } from "../../actions/experiments";
+import { t } from "../../i18n/i18n";
+import { duration, number } from "../../lib/format";
+import { get } from "../../lib/http";
+import { go } from "../../lib/router";
+import { health } from "../../live/health";
+import { experiments, take } from "../../live/live";
+import { sweepPage, useSweep } from "../../live/sweeps";
+import { Icon } from "../../parts/icon";
+import { MenuButton, type Item } from "../../parts/menu";
+import { Ended, Said } from "../../parts/said";
+import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
+import { Priority } from "./cells";
+import { waitingIn } from "./lift";
+import type { Row } from "./rows";
+
+/** A sweep as far as this page knows it: all of its experiments that were read, whatever their state. */
+export interface Known { id: number; all: readonly Experiment[] }
+
+function useSummary({ id, all }: Known): Sweep | undefined {
+  return useSweep(all[0]?.hidden ? 0 : id, lastChange(all));
+}
+
+/** The name of a sweep, with the button that shows its experiments. */
+export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boolean; toggle: () => void }) {
+  const sweep = useSummary(of);
+  const first = of.all[0]!;
+  const name = <><span class="muted">{t("queue.sweep", { id: of.id })}</span> {sweep?.name ?? (first.hidden ? first.name : "")}</>;
+  return (
+    <span class="sweepname">
+      <button type="button" class="bare fold" aria-expanded={unfolded} aria-label={t("queue.sweep.members", { id: of.id })} onClick={toggle}><Icon name="down" size={14} /></button>
+      {first.hidden ? <span class="clip">{name}</span> : <a class="clip" href={sweepPage(first.project, of.id)} title={t("queue.sweep.results")}>{name}</a>}
+    </span>
+  );
+}
+
+/** How far a sweep is. What this page has heard is newer than the summary, once it has all of the sweep. */
+export function SweepState({ of }: { of: Known }) {
+  const sweep = useSummary(of);
+  const open = of.all.find((e) => !e.ended_at);
+  return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
+}
+
+/** What there is to know of a sweep: its best value, its time left, and why it waits or fails. */
+export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Experiment[]; why?: (id: number) => void }) {
+  const sweep = useSummary(of);
+  const counts = sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all);
+  const next = listed.find((e) => e.status === "pending" || e.status === "held");
+  const failure = listed.every((e) => e.ended_at) ? commonFailure(listed) : undefined;
+  return (
+    <span class="lines">
+      <span class="clip">
+        {sweep?.best && <><SweepBest sweep={sweep} /> · </>}
+        {!!sweep?.left_s && `${t("queue.left", { time: duration(sweep.left_s) })} · `}
+        <span class="muted">{countsText(counts, ["running", "pending", "held", "failed"]) || countsText(counts)}</span>
+      </span>
+      {failure && !failure.hidden && <a class="bad clip" href={`/runs/${failure.id}#error`}><Ended experiment={failure} /></a>}
+      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}>{next.reason ? <Said of={next} field="reason" /> : t("queue.why")}</button>}
+    </span>
+  );
+}
+
+/** All experiments of a sweep. The lists of this page may still be loading, and an action on all must miss none. */
+async function everyMember(id: number): Promise<Experiment[]> {
+  take((await get<Queue>(`/api/queue?sweep=${id}&limit=10000`).catch(() => null))?.experiments ?? null);
+  return [...experiments.value.values()].filter((e) => e.sweep === id);
+}
+
+/** Gives a sweep with all its experiments; whole says that the page has them already. */
+export async function complete(of: Known, whole: boolean): Promise<Known> {
+  return whole ? of : { id: of.id, all: await everyMember(of.id) };
+}
+
+/** What can be done to all experiments of a sweep. */
+export function sweepActions({ id, all }: Known, row?: Row): Item[] {
+  const first = all[0];
+  if (!first) return [];
+  const waiting = all.filter((e) => e.status === "pending" || e.status === "held");
+  const moves = row ? places(waitingIn(row)) : [];
+  return [
+    !first.hidden && { text: t("queue.sweep.results"), keys: "v", run: () => go(sweepPage(first.project, id)) },
+    row && { text: t("queue.sweep.only"), run: () => go(`/queue?sweep=${id}`) },
+    "-",
+    ...moves,
+    moves.some(Boolean) && "-",
+    ...actions(all, true),
+    waiting.length > 0 && all.some((e) => e.status === "running") && { text: t("queue.sweep.cancel", { n: number(waiting.length) }), bad: true, off: health.value.closed, run: () => cancel(waiting) },
+  ];
+}
+
+/** Above the list of one sweep's experiments: which sweep that is, how far it is, and the way back to the whole queue. */
+export function SweepHead({ of, whole, leave }: { of: Known; whole: boolean; leave: string }) {
+  const sweep = useSweep(of.all.length && !of.all[0]!.hidden ? of.id : 0, lastChange(of.all));
+  return (
+    <div class="bar-top sweephead">
+      <h2 class="clip"><span class="muted">{t("queue.sweep", { id: of.id })}</span> {sweep?.name}</h2>
+      {of.all.length > 0 && <><SweepState of={of} /><SweepWhere of={of} listed={of.all.filter((e) => !e.ended_at)} /></>}
+      <span class="space" />
+      <span class="row">
+        {whole && of.all.length > 0 && <MenuButton label={t("queue.sweep.all")} items={() => sweepActions(of)}>{t("queue.sweep.all")}</MenuButton>}
+        <a class="button" href={leave}>{t("queue.sweep.leave")}</a>
+      </span>
+    </div>
+  );
+}

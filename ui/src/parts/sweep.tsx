@@ -1,0 +1,46 @@
+import type { Experiment, Sweep } from "../api.gen";
+import { t } from "../i18n/i18n";
+import { number, value } from "../lib/format";
+import type { Status } from "./badge";
+
+type Counts = Partial<Record<Status, number>>;
+
+const inOrder: Status[] = ["completed", "failed", "cancelled", "running", "held", "pending"];
+
+/** How many experiments are in each state. */
+export function countsOf(list: Iterable<Experiment>): Counts {
+  const counts: Counts = {};
+  for (const e of list) counts[e.status] = (counts[e.status] ?? 0) + 1;
+  return counts;
+}
+
+/** Counts in words, such as "12 completed · 2 failed"; states without experiments are left out. */
+export function countsText(counts: Counts, states: readonly Status[] = inOrder): string {
+  return states.filter((s) => counts[s]).map((s) => t(`count.${s}`, { n: number(counts[s]!) })).join(" · ");
+}
+
+/** A bar with a part for each state, and how many have ended of all. */
+export function StateBar({ counts }: { counts: Counts }) {
+  const sum = (states: readonly Status[]) => states.reduce((n, s) => n + (counts[s] ?? 0), 0);
+  const text = countsText(counts);
+  return (
+    <span class="statebar" title={text}>
+      <span role="img" aria-label={text}>{inOrder.map((s) => !!counts[s] && <i key={s} data-state={s} style={{ flexGrow: counts[s] }} />)}</span>
+      {number(sum(inOrder.slice(0, 3)))}/{number(sum(inOrder))}
+    </span>
+  );
+}
+
+/** The best value of a sweep so far, with a link to the experiment that has it. */
+export function SweepBest({ sweep: { best, ranking } }: { sweep: Sweep }) {
+  return best && ranking && <a class="best" href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b></a>;
+}
+
+/** The failure that most experiments of a list share; the newest of them. */
+export function commonFailure(list: readonly Experiment[]): Experiment | undefined {
+  const alike = Map.groupBy(list.filter((e) => e.status === "failed"), (e) => e.message.replace(/\d+/g, ""));
+  return [...alike.values()].sort((a, b) => b.length - a.length)[0]?.reduce((a, b) => (b.index > a.index ? b : a));
+}
+
+/** The place in the log of the newest change to any of these experiments. */
+export const lastChange = (list: readonly Experiment[]): number => list.reduce((n, e) => Math.max(n, e.index), 0);
