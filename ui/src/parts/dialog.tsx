@@ -5,7 +5,7 @@ import { language, t } from "../i18n/i18n";
 import { Icon } from "./icon";
 
 /** A dialog that is open while it is rendered. The browser keeps the focus inside and gives it back afterwards. */
-export function Dialog({ title, kind = "", close, children }: { title: ComponentChildren; kind?: "" | "wide" | "side"; close: () => void; children: ComponentChildren }) {
+export function Dialog({ title, kind = "", close, children }: { title: ComponentChildren; kind?: "" | "wide" | "side" | "finder"; close: () => void; children: ComponentChildren }) {
   const at = useRef<HTMLDialogElement>(null);
   const name = useId();
   useLayoutEffect(() => {

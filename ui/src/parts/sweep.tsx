@@ -33,7 +33,7 @@ export function StateBar({ counts }: { counts: Counts }) {
 
 /** The best value of a sweep so far, with a link to the experiment that has it. */
 export function SweepBest({ sweep: { best, ranking } }: { sweep: Sweep }) {
-  return best && ranking && <a class="best" href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b></a>;
+  return best && ranking && <a href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b></a>;
 }
 
 /** The failure that most experiments of a list share; the newest of them. */

@@ -53,7 +53,7 @@ export function columnsOf(c: Context): Column<Row>[] {
   };
   return [
     ...(c.waiting ? [position] : []),
-    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "22%", sorts: true, cell: (r) => (
+    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "20%", sorts: true, cell: (r) => (
       <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{medium.value && !r.nested && <span class="muted clip">{below(r.e)}</span>}</span>
     ) },
     ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),

@@ -26,6 +26,7 @@ import { useNewFailures } from "./failures";
 import { drag, lifted, Lifted, lineup, release, step } from "./lift";
 import { Picked } from "./picked";
 import { flat, folded, since, sorted, usual, type Row } from "./rows";
+import { Starts } from "./starts";
 import { complete, sweepActions, SweepHead, type Known } from "./sweep";
 
 const now: Status[] = ["running", "pending", "held"];
@@ -142,15 +143,16 @@ export default function Queue() {
               </a>
             ))}
           </nav>
-          <span class="space" />
-          <input type="search" aria-label={t("queue.find")} placeholder={t("queue.find")} value={find} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
-          <button type="button" aria-pressed={mine} onClick={onlyMine}>{t("queue.mine")}</button>
-          <MenuButton class="wide-only" label={t("columns")} items={() => [
-            ...(["project", "owner", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
-            extra.length > 0 && "-" as const,
-            ...extra.map((id) => ({ text: id, on: chosen.includes(id), run: () => toggle(id) })),
-          ]}>{t("columns")}</MenuButton>
-          <Views of="queue" query={view(chosen)} />
+          <div class="tools">
+            <input type="search" aria-label={t("queue.find")} placeholder={t("queue.find")} value={find} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
+            <button type="button" aria-pressed={mine} onClick={onlyMine}>{t("queue.mine")}</button>
+            <MenuButton class="wide-only" label={t("columns")} items={() => [
+              ...(["project", "owner", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
+              extra.length > 0 && "-" as const,
+              ...extra.map((id) => ({ text: id, on: chosen.includes(id), run: () => toggle(id) })),
+            ]}>{t("columns")}</MenuButton>
+            <Views of="queue" query={view(chosen)} />
+          </div>
         </div>
         {sweep > 0 && <SweepHead of={sweepOf(sweep)} whole={whole || (asked.whole && !find && !mine)} leave={address({ sweep: null })} />}
         {!whole && listed.length >= most && <p class="bar-top muted">{t("queue.older", { n: number(most) })}</p>}
@@ -170,6 +172,7 @@ export default function Queue() {
           drag={{ over: (r, at) => drag(r, rows, at), end: release }} lifted={lifted.value}
           phone={{ high: 62, cell: (r) => pocket(r, context) }}
           empty={open.counts === null || (filter && !whole && !asked.counts) ? <Empty title={t("queue.loading")} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
+        {positions.size > 0 && context.waiting && <Starts />}
         <Lifted />
         {picked.length > 0 && lifted.value === undefined && <Picked list={picked} close={() => (selected.value = new Set())} />}
       </div>
