@@ -133,14 +133,20 @@ func (l *lab) openAs(user string, role fsm.Role, path string) *tab {
 		s.leave(l.url)
 		x.quiet()
 	})
-	cookie := l.session(user, role)
-	x.do(func(ctx context.Context) error {
-		_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{Name: cookie.Name, Value: cookie.Value, URL: l.url})
-		return err
-	})
+	x.become(user, role)
 	x.size(1280, 900)
 	x.goTo(path)
 	return x
+}
+
+// become signs somebody in at this browser.
+func (x *tab) become(user string, role fsm.Role) {
+	x.t.Helper()
+	cookie := x.lab.session(user, role)
+	x.do(func(ctx context.Context) error {
+		_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{Name: cookie.Name, Value: cookie.Value, URL: x.lab.url})
+		return err
+	})
 }
 
 func (x *tab) must(err error) {
@@ -210,6 +216,13 @@ func (x *tab) goTo(path string) {
 	x.see("header.top h1")
 }
 
+// reload loads the page again, and keeps its entry in the history.
+func (x *tab) reload() {
+	x.t.Helper()
+	x.steps(chromedp.Reload())
+	x.see("header.top h1")
+}
+
 // goToPlain opens a page that is not one of these, such as the sign-in.
 func (x *tab) goToPlain(path string) {
 	x.t.Helper()
@@ -254,7 +267,7 @@ func (x *tab) until(condition string) {
 		look();
 	})`, (patience - 2*time.Second).Milliseconds(), condition)
 	if !eval[bool](x, script) {
-		x.t.Fatalf("never became true: %s\nthe page says: %s", condition, clip(eval[string](x, `document.body.innerText.slice(0, 900)`)))
+		x.t.Fatalf("never became true: %s\nthe page says: %s", condition, clip(eval[string](x, `(document.querySelector("dialog[open]") ?? document.querySelector("main") ?? document.body).innerText.replace(/\s+/g, " ")`)))
 	}
 }
 
@@ -304,7 +317,7 @@ func (x *tab) click(selector string, text ...string) {
 // press presses keys one after another, such as "j", "Enter" or "Alt+ArrowUp".
 func (x *tab) press(keys ...string) {
 	x.t.Helper()
-	names := map[string]string{"Enter": kb.Enter, "Escape": kb.Escape, "Tab": kb.Tab, "ArrowDown": kb.ArrowDown, "ArrowUp": kb.ArrowUp, "End": kb.End, "Home": kb.Home, "Delete": kb.Delete, "Space": " "}
+	names := map[string]string{"Enter": kb.Enter, "Escape": kb.Escape, "Tab": kb.Tab, "ArrowDown": kb.ArrowDown, "ArrowUp": kb.ArrowUp, "ArrowLeft": kb.ArrowLeft, "ArrowRight": kb.ArrowRight, "End": kb.End, "Home": kb.Home, "Delete": kb.Delete, "Space": " "}
 	for _, key := range keys {
 		var options []chromedp.KeyOption
 		for prefix, m := range map[string]chromedp.Modifier{"Ctrl+": kb.ModifierCtrl, "Alt+": kb.ModifierAlt, "Shift+": kb.ModifierShift} {
@@ -468,6 +481,20 @@ func (x *tab) picture(name string) {
 	if err != nil {
 		x.t.Log("picture:", err)
 	}
+}
+
+// pictures keeps what is seen at the widths of a desktop, a small laptop and a phone, in both themes and both languages.
+func (x *tab) pictures(name string) {
+	x.t.Helper()
+	if os.Getenv("CVLAB_PICTURES") == "" {
+		return
+	}
+	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}, {"ko", "light", 390}} {
+		x.dress(k)
+		x.settle()
+		x.picture(name + "-" + k.String())
+	}
+	x.dress(looks()[0])
 }
 
 func quoted(s string) string {

@@ -137,7 +137,7 @@ func TestQueueIsOrdered(t *testing.T) {
 				t.Errorf("%d changes were sent before Alt was let go", n)
 			}
 		}, "ArrowUp", "ArrowUp", "ArrowUp")
-		x.read("Moved: #5 (jun). Overtaken: 3", ".toasts")
+		x.read("#5 (jun) moved ahead of 3", ".toasts")
 		x.stand(6, 1, 5, 2, 3, 4)
 		if n := l.changes() - sent; n != 1 {
 			t.Errorf("one move was sent as %d changes", n)

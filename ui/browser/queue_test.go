@@ -1,15 +1,11 @@
 package browser
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -138,8 +134,12 @@ func TestQueueOfTenThousand(t *testing.T) {
 	for _, user := range []string{"minji", "jun"} {
 		l.submit(user, "project: many\ndevice: cpu\nseed: ["+strings.Join(values, ", ")+"]\ncvlab: {command: \"true\"}\n", spec.Request{Name: "run {{seed}}"})
 	}
-	x := l.open("/queue")
-	x.until(`document.querySelector(".table table").getAttribute("aria-rowcount") === "10001"`)
+	x := l.open("/help")
+	x.goTo("/queue?unfolded=1,5001")
+	x.see(".table tbody .grip")
+	usable := eval[float64](x, `performance.now()`)
+	x.until(`document.querySelector(".table table").getAttribute("aria-rowcount") === "10003"`)
+	t.Logf("10,000 waiting: usable after %.0f ms, all read after %.0f ms", usable, eval[float64](x, `performance.now()`))
 	took := eval[[]float64](x, `(async () => {
 		const input = document.querySelector(".bar-top input");
 		const frame = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
@@ -208,11 +208,7 @@ func TestQueueRemembersViews(t *testing.T) {
 		x.read("all cifar", ".bar-top button")
 	})
 	t.Run("another person at the same browser has their own", func(t *testing.T) {
-		cookie := l.session("jun", fsm.Member)
-		x.do(func(ctx context.Context) error {
-			_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{Name: cookie.Name, Value: cookie.Value, URL: l.url})
-			return err
-		})
+		x.become("jun", fsm.Member)
 		x.goTo("/queue")
 		x.click(".bar-top button", "Views")
 		x.read("Save this view", ".menu")

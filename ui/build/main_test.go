@@ -65,7 +65,7 @@ func TestPagesAreSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen map[string]bool
-	for _, page := range []string{"cluster.js"} {
+	for _, page := range []string{"cluster.js", "home.js"} {
 		for _, texts := range []string{"english.js", "korean.js"} {
 			seen = map[string]bool{}
 			size := 0

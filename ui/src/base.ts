@@ -2,6 +2,7 @@
 // each combination of pages.
 import "./app/frame";
 import "./actions/experiments";
+import "./actions/telling";
 import "./lib/media";
 import "./lib/spots";
 import "./live/lists";

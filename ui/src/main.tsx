@@ -1,6 +1,7 @@
 import "./base";
 import { render, type ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import type { FinderProps } from "./app/finder";
 import { Frame, Head } from "./app/frame";
 import { listenKeys } from "./lib/keys";
 import { dress } from "./app/look";
@@ -16,6 +17,8 @@ import { pages } from "./pages";
 function Missing() {
   return <><Head title={t("page.missing")} /><Empty title={t("page.missing")}><a href="/">{t("page.start")}</a></Empty></>;
 }
+
+const finder = () => import("./pages/finder/results").then(({ default: Results }) => (props: FinderProps) => <Results {...props} pages={pages} />);
 
 /** Shows the page of the address. The one before stays until the next is there, so nothing is ever blank. */
 function App() {
@@ -33,7 +36,7 @@ function App() {
     void load();
     return () => void (current = false);
   }, [path]);
-  return <Frame pages={pages}>{shown && <shown.Page key={shown.path} args={shown.args} />}</Frame>;
+  return <Frame pages={pages} finder={finder}>{shown && <shown.Page key={shown.path} args={shown.args} />}</Frame>;
 }
 
 dress();

@@ -102,7 +102,7 @@ func (s *Handlers) FromProvider(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'; base-uri 'none'")
 	w.WriteHeader(http.StatusOK)
-	_ = arrived().Execute(w, ownPath(t.Next)) // the reader is gone; nobody is left to be told
+	_ = arrived().Execute(w, s.destination(t.Next, user)) // the reader is gone; nobody is left to be told
 	return nil
 }
 

@@ -130,7 +130,7 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 	if wantsJSON {
 		return handler.Answer(w, http.StatusOK, api.Me{User: user, Role: role, Token: access.ID, Expires: api.TimeOrNull(access.ExpiresAt)})
 	}
-	w.Header().Set("Location", ownPath(got.Next))
+	w.Header().Set("Location", s.destination(got.Next, user))
 	w.WriteHeader(http.StatusSeeOther)
 	return nil
 }

@@ -96,6 +96,19 @@ func ownPath(address string) string {
 	return address
 }
 
+// destination is where a person goes after signing in: the page they came from, else their start page if they have experiments.
+func (s *Handlers) destination(next, user string) string {
+	if path := ownPath(next); path != "/" {
+		return path
+	}
+	for e := range s.Cluster.State().View().Newest() {
+		if e.User == user {
+			return "/home"
+		}
+	}
+	return "/"
+}
+
 // languageOf gives the language that the browser asks for before others.
 func languageOf(r *http.Request) message.Language {
 	if strings.HasPrefix(strings.ToLower(strings.TrimSpace(r.Header.Get("Accept-Language"))), "ko") {
@@ -124,9 +137,9 @@ func signInTemplate() *template.Template {
 <title>{{.Text.title}} · cvlab</title><link rel="icon" href="/icon.svg"><link rel="stylesheet" href="/app.css"></head><body><main class="signin">
 <img src="/icon.svg" width="40" height="40" alt="">
 <h1>cvlab</h1><p class="muted">{{.Text.on}} {{.Node}}</p>
-{{if .Failed}}<p class="bad" role="alert">{{.Failed}}{{if .Hint}} · {{.Hint}}{{end}}</p>{{end}}
 {{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>{{end}}
 <form method="post" action="/login">
+{{if .Failed}}<p class="bad" role="alert">{{.Failed}}{{if .Hint}} · {{.Hint}}{{end}}</p>{{end}}
 <input type="hidden" name="next" value="{{.Next}}">
 {{if .Code}}<p>{{.Text.link}}</p><input type="hidden" name="code" value="{{.Code}}">
 <button class="main" autofocus>{{.Text.in}}</button>

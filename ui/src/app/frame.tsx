@@ -5,13 +5,15 @@ import { language, said, setLanguage, t, type Text } from "../i18n/i18n";
 import { now, when } from "../lib/format";
 import { go, place } from "../lib/router";
 import { health } from "../live/health";
-import { cluster, link } from "../live/live";
+import { cluster, link, me } from "../live/live";
+import { missed } from "../live/tell";
 import { Dialog, Questions } from "../parts/dialog";
 import { Icon, type IconName } from "../parts/icon";
 import { Menus, MenuButton } from "../parts/menu";
 import { HowTo, Said } from "../parts/said";
 import { Toasts } from "../parts/toast";
 import { shortcuts, useKeys } from "../lib/keys";
+import { Finder, type FinderProps } from "./finder";
 import { theme, type Theme } from "./look";
 
 /** A page and its address. The table of all is in pages.ts. */
@@ -24,7 +26,15 @@ export interface Page {
   nav?: { href: string; within: RegExp; text: Text; icon: IconName; key: string };
 }
 
-const help = signal(false);
+/** Whether the list of shortcuts is open, and whether the search for everything is. */
+export const showingKeys = signal(false);
+export const finding = signal(false);
+
+const control = /Mac|iPhone|iPad/.test(navigator.platform) ? "⌘" : "Ctrl+";
+const arrows: Record<string, string> = { Down: "↓", Up: "↑", Left: "←", Right: "→" };
+
+/** A key as keyboards label it. */
+const keyName = (key: string) => key.replace(/Arrow(\w+)/, (_, way: string) => arrows[way]!).replace(/^Ctrl\+(.)/, (_, first: string) => control + first.toUpperCase());
 
 /** The state of the cluster, in the head of every page. */
 function Pill() {
@@ -98,31 +108,37 @@ function Sign() {
 
 function Rail({ pages }: { pages: readonly Page[] }) {
   const path = place.value.pathname;
+  const user = me.value?.user;
   return (
     <nav class="rail" aria-label={t("nav")}>
       <div class="lab"><Sign /><span class="clip">{cluster.value?.name || "cvlab"}</span></div>
+      <button type="button" class="find" title={t("find")} aria-label={t("find")} aria-keyshortcuts="Control+K Meta+K" onClick={() => (finding.value = true)}>
+        <Icon name="search" /><span class="word">{t("find")}</span><span class="count" data-keys={keyName("Ctrl+k")} />
+      </button>
       {pages.map((p) => p.nav && (
         <a key={p.nav.href} href={p.nav.href} aria-current={p.nav.within.test(path) ? "page" : undefined} title={t(p.nav.text)}>
           <Icon name={p.nav.icon} /><span class="word">{t(p.nav.text)}</span>
         </a>
       ))}
+      <span class="space" />
+      {user && <a class="you" href="/settings" title={t("you", { user })} aria-label={t("you", { user })}><Icon name="person" /><span class="word clip">{user}</span></a>}
       <div class="feet">
         <MenuButton class="bare" label={t("look.theme")} items={() => themes.map((x) => ({ text: t(`look.${x}`), on: theme.value === x, run: () => (theme.value = x) }))}>
           <Icon name={theme.value} /><span class="unseen">{t("look.theme")}</span>
         </MenuButton>
         <button type="button" class="bare" lang={language.value === "ko" ? "en" : "ko"} onClick={() => setLanguage(language.value === "ko" ? "en" : "ko")}>{language.value === "ko" ? "EN" : "한국어"}</button>
-        <button type="button" class="bare" title={t("keys")} aria-label={t("keys")} onClick={() => (help.value = true)}><Icon name="keyboard" /></button>
+        <button type="button" class="bare" title={t("keys")} aria-label={t("keys")} onClick={() => (showingKeys.value = true)}><Icon name="keyboard" /></button>
       </div>
     </nav>
   );
 }
 
 function Help() {
-  if (!help.value) return null;
+  if (!showingKeys.value) return null;
   return (
-    <Dialog title={t("keys")} close={() => (help.value = false)}>
+    <Dialog title={t("keys")} close={() => (showingKeys.value = false)}>
       <dl class="help">
-        {shortcuts().map((s) => <><dt key={s.keys}>{s.keys.split(" ").map((k) => <kbd key={k}>{k.replace("Arrow", "").replace("Down", "↓").replace("Up", "↑")}</kbd>)}</dt><dd>{t(s.text)}</dd></>)}
+        {shortcuts().map((s) => <><dt key={s.keys}>{s.keys.split(" ").map((k) => <kbd key={k}>{keyName(k)}</kbd>)}</dt><dd>{t(s.text)}</dd></>)}
       </dl>
       <p class="muted small">{t("keys.note")}</p>
     </Dialog>
@@ -146,10 +162,13 @@ function Skip() {
 }
 
 /** What surrounds every page. An error in a page leaves the rest standing. */
-export function Frame({ pages, children }: { pages: readonly Page[]; children: ComponentChildren }) {
+export function Frame({ pages, finder, children }: { pages: readonly Page[]; finder: () => Promise<ComponentType<FinderProps>>; children: ComponentChildren }) {
   const [error, again] = useErrorBoundary((e) => console.error(e));
+  // A hidden tab draws nothing, so its title follows the signal directly.
+  useEffect(() => missed.subscribe((n) => (document.title = (n ? `(${n}) ` : "") + document.title.replace(/^\(\d+\) /, ""))), []);
   useKeys([
-    { keys: "?", text: "keys.help", run: () => (help.value = true) },
+    { keys: "Ctrl+k", text: "find.what", run: () => (finding.value = !finding.value) },
+    { keys: "?", text: "keys.help", run: () => (showingKeys.value = true) },
     ...pages.flatMap((p) => (p.nav ? [{ keys: `g ${p.nav.key}`, text: p.nav.text, run: () => go(p.nav!.href) }] : [])),
   ]);
   const old = link.value.state === "lost" && now.value - link.value.heard > 10_000;
@@ -160,6 +179,7 @@ export function Frame({ pages, children }: { pages: readonly Page[]; children: C
       <main class="page" id="page">
         {error ? <div class="empty"><h2>{t("page.broken")}</h2><code>{String(error)}</code><button type="button" onClick={again}>{t("again")}</button></div> : children}
       </main>
+      {finding.value && <Finder load={finder} close={() => (finding.value = false)} />}
       <Menus /><Questions /><Help /><Toasts />
     </div>
   );

@@ -1,0 +1,62 @@
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+func TestCtrlKFindsEverything(t *testing.T) {
+	l := night(t)
+	x := l.open("/help") // a page that has read no experiments
+	if eval[bool](x, `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/results.js"))`) {
+		t.Error("the search was loaded before anybody asked for it")
+	}
+	find := func(text string) {
+		x.until(`!document.querySelector("dialog")`)
+		x.press("Ctrl+k")
+		x.see("dialog.finder input:focus")
+		x.write(text)
+	}
+	// Enter follows the last letter at once, before any answer is there.
+	for _, c := range [][2]string{
+		{"#7", "/runs/7"}, {"8", "/runs/8"}, {"ablation", "/runs/9"}, {"#7 log", "/runs/7?tab=log"}, {"gpu-3", "/?find=gpu-3"}, {"cifar", "/projects/cifar"},
+		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"timeline", "/timeline"}, {"new exp", "/execute"},
+	} {
+		find(c[0])
+		x.press("Enter")
+		x.until(fmt.Sprintf(`location.pathname + location.search === %q`, c[1]))
+	}
+
+	t.Run("from a field, and an action on an experiment", func(t *testing.T) {
+		x.walk("/queue")
+		x.click(".bar-top input")
+		find("#7 retry")
+		x.press("Enter")
+		x.read("Back in the queue: 1", ".toasts")
+		if status := l.state.View().Experiment(nightFailed).Status; status != fsm.Pending {
+			t.Errorf("it is %s", status)
+		}
+	})
+	t.Run("odd texts find nothing and break nothing", func(t *testing.T) {
+		find(`#99999 "100% <b>고양이`)
+		x.read(`Search all experiments for “#99999 "100% <b>고양이”`, "#found")
+		x.press("Escape")
+	})
+	t.Run("by arrows and by mouse, in Korean", func(t *testing.T) {
+		find("vit")
+		x.read("Search the manual", "#found")
+		x.accessible()
+		x.pictures("finder")
+		x.press("ArrowUp")
+		x.read("Search the manual", "#found [aria-selected='true']")
+		x.press("Escape")
+		x.speak("ko")
+		x.click(".rail .find")
+		x.see("dialog.finder input:focus")
+		x.write("어둡")
+		x.click("#found li", "어둡게")
+		x.until(`document.documentElement.dataset.theme === "dark"`)
+	})
+}

@@ -1,0 +1,60 @@
+package browser
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// mostShift is the layout shift that a page may have on a phone, summed over its whole loading.
+const mostShift = 0.05
+
+// steadyOnPhone loads a page anew in a phone's window, waits until it shows a text, and fails when what was drawn has moved meanwhile.
+func (x *tab) steadyOnPhone(path, text string, within ...string) {
+	x.t.Helper()
+	x.size(390, 800)
+	x.steps(chromedp.Navigate("about:blank"))
+	x.goTo(path)
+	x.read(text, within...)
+	x.see(".pill[data-health='healthy']")
+	shift, moved := x.layoutShift()
+	if x.t.Logf("layout shift of %s: %.3f", path, shift); shift > mostShift {
+		x.t.Errorf("%s: layout shift %.3f, want %.2f at most; moved: %v", path, shift, mostShift, moved)
+	}
+}
+
+// layoutShift sums what the browser has recorded since the document was loaded, once no answer has come for twenty frames.
+func (x *tab) layoutShift() (float64, []string) {
+	x.t.Helper()
+	got := eval[struct {
+		Sum   float64
+		Moved []string
+	}](x, `(async () => {
+		const answers = () => performance.getEntriesByType("resource").length;
+		for (let quiet = 0, seen = answers(); quiet < 20; quiet = seen === answers() ? quiet + 1 : 0, seen = answers()) await new Promise(requestAnimationFrame);
+		const observer = new PerformanceObserver(() => {});
+		observer.observe({ type: "layout-shift", buffered: true });
+		const all = observer.takeRecords();
+		observer.disconnect();
+		return {
+			Sum: all.reduce((sum, e) => sum + e.value, 0),
+			Moved: all.flatMap((e) => e.sources.map((s) => s.node?.nodeName + "." + s.node?.className + " by " + (s.currentRect.y - s.previousRect.y))),
+		};
+	})()`)
+	return got.Sum, got.Moved
+}
+
+func TestPagesAreSteadyOnAPhone(t *testing.T) {
+	l := night(t)
+	x := l.open("/help")
+	x.steadyOnPhone("/", "outside cvlab", ".gpu")
+	x.steadyOnPhone("/queue", "best val_acc", ".table")
+	x.steadyOnPhone("/queue?sweep=1", "best val_acc", ".sweephead")
+	x.steadyOnPhone("/home", "best val_acc", ".running")
+
+	// The measure itself must be able to fail.
+	eval[bool](x, `document.querySelector(".tiles").style.paddingTop = "200px", true`)
+	if shift, _ := x.layoutShift(); shift <= mostShift {
+		t.Errorf("pushing the page down by 200 pixels was measured as %.3f", shift)
+	}
+}

@@ -1,0 +1,75 @@
+import type { Device, GPU, Shares, Timeline } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { hours, number, percent } from "../../lib/format";
+import { experiments } from "../../live/live";
+import { clock, keptFor } from "../../parts/forecast";
+import { free, model, named, open } from "../../parts/gpus";
+
+/** One GPU, and who has it. */
+export interface Card {
+  device: Device;
+  gpu: GPU;
+  kind: "free" | "mine" | "others" | "kept" | "outside" | "away";
+  /** The people who hold it or for whom it is kept. */
+  users: readonly string[];
+  /** When the experiments on it are expected to have ended; null when nobody can tell. */
+  until: number | null;
+}
+
+/** All GPUs of the lab as one person sees them. */
+export function cardsOf(devices: readonly Device[], timeline: Timeline | null, me: string): Card[] {
+  const running = new Map(timeline?.gpus?.map((g) => [g.gpu, (g.spans ?? []).filter((s) => s.running)]));
+  return devices.flatMap((device) => (device.gpus ?? []).map((gpu): Card => {
+    const card = (kind: Card["kind"], users: readonly string[] = [], until: number | null = null) => ({ device, gpu, kind, users: [...new Set(users)], until });
+    if (free(device, gpu)) return card("free");
+    if (gpu.experiment !== null) {
+      const spans = running.get(gpu.uuid) ?? [];
+      const users = gpu.holders?.length ? gpu.holders.map((h) => h.user) : [experiments.value.get(gpu.experiment)?.user ?? spans[0]?.user ?? "?"];
+      const known = spans.some((s) => s.experiment === gpu.experiment) && spans.every((s) => s.to);
+      return card(users.includes(me) ? "mine" : "others", users, known ? Math.max(...spans.map((s) => Date.parse(s.to!))) : null);
+    }
+    if (!open(device)) return card("away");
+    if (gpu.processes?.length) return card("outside", gpu.processes.map((p) => p.user));
+    return gpu.kept ? card("kept", [keptFor(gpu.kept)]) : card("away");
+  }));
+}
+
+/** When the GPUs of one person are expected to be free: the first and the last. */
+function until(cards: readonly Card[]): string {
+  const ends = cards.flatMap((c) => c.until ?? []);
+  if (!ends.length) return t("timeline.open");
+  const [first, last] = [clock(Math.min(...ends), false), clock(Math.max(...ends), false)];
+  return t("home.until", { time: ends.length < cards.length ? t("forecast.later", { time: first }) : first === last ? first : `${first}–${last}` });
+}
+
+/** The lab at a glance: each GPU as a square, which are free, who holds the others, and what this person has used. */
+export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Shares | null; me: string }) {
+  const of = (kind: Card["kind"]) => cards.filter((c) => c.kind === kind);
+  const byUser = (list: readonly Card[]) => [...Map.groupBy(list.flatMap((c) => c.users.map((user) => ({ user, c }))), (x) => x.user)]
+    .map(([user, held]) => [user, held.map((x) => x.c)] as const).sort(([a], [b]) => Number(b === me) - Number(a === me) || a.localeCompare(b));
+  const row = (kind: Card["kind"], who: string, list: readonly Card[], more = "", href = "/") => (
+    <li key={kind + who}><i data-kind={kind} /><a class="clip" href={href} title={who}>{who}</a><b>{number(list.length)}</b><span class="muted clip" title={more}>{more}</span></li>
+  );
+  const share = shares?.people?.find((p) => p.name === me);
+  const filter = (word: string) => `/?find=${encodeURIComponent(word)}`;
+  return (
+    <section class="panel glance" aria-labelledby="home-lab">
+      <header><h2 id="home-lab">{t("home.lab")}</h2><span class="space" /><a href="/timeline">{t("timeline")}</a></header>
+      {cards.length === 0 ? <p class="none">{t("timeline.none")}</p> : (
+        <>
+          <p class="squares" role="img" aria-label={t("home.free.of", { free: number(of("free").length), all: number(cards.length) })}>
+            {[...Map.groupBy(cards, (c) => c.device.id)].map(([id, list]) => <span key={id}>{list.map((c) => <i key={c.gpu.uuid} data-kind={c.kind} title={[named(c.device, c.gpu), ...c.users].join(" · ")} />)}</span>)}
+          </p>
+          <ul class="holders">
+            {[...Map.groupBy(of("free"), (c) => model(c.gpu.name))].map(([name, list]) => row("free", `${t("home.free")} · ${name}`, list, list.map((c) => named(c.device, c.gpu)).join(", "), filter(name)))}
+            {byUser([...of("mine"), ...of("others")]).map(([user, list]) => row(user === me ? "mine" : "others", user === me ? t("home.you", { user }) : user, list, until(list), filter(user)))}
+            {byUser(of("outside")).map(([user, list]) => row("outside", user, list, t("home.outside"), filter(user)))}
+            {byUser(of("kept")).map(([text, list]) => row("kept", t("home.kept"), list, text, "/timeline"))}
+            {of("away").length > 0 && row("away", t("home.away"), of("away"), [...new Set(of("away").map((c) => c.device.name))].join(", "))}
+          </ul>
+        </>
+      )}
+      {shares && <p class="myshare"><a href="/usage#shares">{t("home.share")}</a> <b>{percent(share?.fraction ?? 0)}</b> <span class="muted">{t("home.share.hours", { hours: hours(share?.gpu_seconds ?? 0) })}</span></p>}
+    </section>
+  );
+}

@@ -1,0 +1,115 @@
+import type { ComponentChildren } from "preact";
+import type { Comparison, Experiment, Explanation, Ranking } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { duration, latest, number, percent, value } from "../../lib/format";
+import { devices } from "../../live/live";
+import { useRead } from "../../live/read";
+import { sweepPage, useSweep } from "../../live/sweeps";
+import { Badge, shownStatus, type Shown } from "../../parts/badge";
+import { about, clock } from "../../parts/forecast";
+import { places } from "../../parts/gpus";
+import { Ended, Said } from "../../parts/said";
+import { Bar, Spark } from "../../parts/spark";
+import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
+
+/** One line of a list: an experiment, or several of one sweep. */
+export type Group = readonly [Experiment, ...Experiment[]];
+
+/** Puts the experiments of each sweep together, at the place of its first one. */
+export const grouped = (list: readonly Experiment[]): Group[] => [...Map.groupBy(list, (e) => e.sweep ?? e.id).values()] as unknown as Group[];
+
+/** Every line has the same parts and the same height, so that what arrives later moves nothing. */
+function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: string; name: ComponentChildren; right: ComponentChildren; below: ComponentChildren; figure?: ComponentChildren }) {
+  return (
+    <li class={figure === undefined ? "" : "figured"}>
+      <Badge status={sign} bare />
+      <a class="clip title" data-stop href={href}>{name}</a>
+      <span class="when">{right}</span>
+      <span class="below">{below}</span>
+      {figure !== undefined && <span class="figure">{figure}</span>}
+    </li>
+  );
+}
+
+const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {e.name}</>;
+const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.sweep", { id: e.sweep! })}</span> {name}</>;
+
+/** The metric to show of an experiment: the one by which its project is compared, else a loss, else any. */
+function mainMetric(e: Experiment, ranking: Ranking | null | undefined): string | undefined {
+  const names = Object.keys(e.metrics);
+  return names.find((n) => n === ranking?.metric) ?? names.find((n) => n.includes("loss")) ?? names.find((n) => !/^(epoch|step|lr)$/.test(n));
+}
+
+/** How often curves and forecasts are read again, in milliseconds. */
+const pace = 10_000;
+
+function Curve({ experiment: e, metric }: { experiment: Experiment; metric: string }) {
+  const answer = useRead<Comparison>(`/api/metrics?id=${e.id}&key=${encodeURIComponent(metric)}&points=60`, pace).answer;
+  const values = answer?.runs?.[0]?.series?.find((s) => s.key === metric)?.values ?? [];
+  const known = values.filter((v) => v !== null);
+  const [least, most] = [Math.min(...known), Math.max(...known)];
+  const text = `${metric} ${latest(e.metrics[metric]!)}`;
+  return (
+    <>
+      {known.length > 0 && <Spark values={values.map((v) => (v === null ? null : v - least))} most={most - least} points={Math.max(values.length, 2)} label={t("home.curve", { metric, id: e.id })} />}
+      <span class="clip" title={text}>{metric} <b>{latest(e.metrics[metric]!)}</b></span>
+    </>
+  );
+}
+
+const left = (seconds: number | null | undefined) => (seconds ? <span title={t("forecast.ends", { time: clock(Date.now() + seconds * 1000) })}>{t("queue.left", { time: duration(seconds) })}</span> : "");
+
+/** What runs, with its curve and its time left. The curve of a sweep is that of its running experiment that is best so far. */
+export function Running({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
+  const sweep = useSweep(group[0].sweep ?? 0, lastChange(group));
+  const by = sweep?.ranking ?? ranking;
+  const loss = (x: Experiment) => (by?.goal === "min" ? x.metrics[by.metric]?.min ?? Infinity : -(x.metrics[by?.metric ?? ""]?.max ?? -Infinity));
+  const e = group.reduce((a, b) => (loss(b) < loss(a) ? b : a));
+  const metric = mainMetric(e, by);
+  const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
+  if (e.sweep !== null) {
+    return <Line sign="running" href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={left(sweep?.left_s)} figure={figure}
+      below={sweep && <><StateBar counts={sweep.counts} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a href={`/queue?sweep=${e.sweep}`}>{countsText(sweep.counts, ["running", "pending", "failed"])}</a></span></>} />;
+  }
+  const p = e.progress;
+  const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
+  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={left(p?.left_s)} figure={figure}
+    below={<>{p && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
+}
+
+/** What has ended: its best value, or the line that says why it failed. */
+export function Result({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
+  const e = group[0];
+  const sweep = useSweep(e.sweep ?? 0, lastChange(group));
+  const failure = commonFailure(group);
+  const error = failure && <a class="bad clip" href={`/runs/${failure.id}#error`} title={failure.message}><Ended experiment={failure} /></a>;
+  const right = <span class="muted">{clock(e.ended_at!, false)}</span>;
+  if (e.sweep !== null) {
+    const counts = countsOf(group);
+    return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}
+      below={<span class="stacked"><span class="clip"><a href={`/queue?sweep=${e.sweep}`}>{countsText(counts)}</a>{sweep?.best && <> · <SweepBest sweep={sweep} /></>}{sweep && !sweep.ended_at && ` · ${t("home.goeson")}`}</span>{error}</span>} />;
+  }
+  const metric = mainMetric(e, ranking);
+  const v = e.metrics[metric ?? ""];
+  const best = v && ranking && metric === ranking.metric ? v[ranking.goal === "min" ? "min" : "max"] : null;
+  const took = e.started_at && t("home.took", { time: duration((Date.parse(e.ended_at!) - Date.parse(e.started_at)) / 1000) });
+  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={right} below={error ?? (e.status === "cancelled"
+    ? <span class="clip"><Said of={e} field="message" /></span>
+    : <span class="clip">{v && <>{best === null ? metric : t("sweep.row.best", { metric: metric! })} <b>{best === null ? latest(v) : value(best)}</b> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
+}
+
+/** What waits: its place in the queue, when it is expected to start, and why not now. */
+export function Waiting({ group, explain }: { group: Group; explain: (id: number) => void }) {
+  const e = group[0];
+  const sweep = useSweep(e.sweep ?? 0, lastChange(group));
+  const x = useRead<Explanation>(`/api/queue/${e.id}/why`, pace, [e.reason, e.status]).answer;
+  const start = x?.estimate ? about(x.estimate) : x && e.status === "pending" ? t("home.noforecast") : "";
+  return <Line sign={e.status} href={e.sweep === null ? `/runs/${e.id}` : `/queue?sweep=${e.sweep}`} name={e.sweep === null ? nameOf(e) : sweepName(e, sweep?.name)}
+    right={<span class={x?.estimate ? "" : "muted"} title={start}>{x?.estimate ? start.replace(/ \(.*/, "") : start}</span>}
+    below={(
+      <button type="button" class="clip" title={t("queue.why")} onClick={() => explain(e.id)}>
+        {[e.status === "pending" && t("home.place", { n: number(x?.line || e.position) }), e.sweep !== null && countsText(countsOf(group))].filter(Boolean).map((s) => `${s} · `)}
+        {x ? <Said of={x} field={x.summary ? "summary" : "sentence"} /> : t("queue.why")}
+      </button>
+    )} />;
+}
