@@ -21,7 +21,7 @@ func TestCtrlKFindsEverything(t *testing.T) {
 	}
 	// Enter follows the last letter at once, before any answer is there.
 	for _, c := range [][2]string{
-		{"#7", "/runs/7"}, {"8", "/runs/8"}, {"ablation", "/runs/9"}, {"#7 log", "/runs/7?tab=log"}, {"gpu-3", "/?find=gpu-3"}, {"cifar", "/projects/cifar"},
+		{"#7", "/runs/7"}, {"8", "/runs/8"}, {"ablation", "/runs/9"}, {"#7 log", "/runs/7?tab=log"}, {"gpu-3", "/?machine=gpu-3"}, {"cifar", "/projects/cifar"},
 		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"timeline", "/timeline"}, {"new exp", "/execute"},
 	} {
 		find(c[0])

@@ -28,7 +28,7 @@ func TestJourneyByKeyboard(t *testing.T) {
 	x.press("Enter", "ArrowDown", "Enter")
 	x.read("실험 1개", ".plan")
 	x.press("Ctrl+Enter")
-	x.read("1개 추가됨", ".toasts")
+	x.read("#1 추가됨", ".toasts")
 
 	token := l.plan()[0]
 	l.change(func() { l.output[token] = []byte("Epoch [1/100]\n  train_loss: 2.305\n") })

@@ -84,7 +84,7 @@ func TestElection(t *testing.T) {
 	l := three(t)
 	x := l.open("/execute?template=sample")
 	x.allow("503")
-	x.read("Experiments: 6", ".plan")
+	x.read("6 experiments", ".plan")
 	old := l.leader
 	l.change(func() { l.leader = "" })
 	x.read("Choosing a leader…", ".pill")
@@ -96,7 +96,7 @@ func TestElection(t *testing.T) {
 	x.see(".cm-content")
 	l.change(func() { l.leader, l.term = l.state.View().FindNode("gpu-2").ID, 8 })
 	x.read("gpu-2 leads · 3/3", ".pill")
-	x.read("Queued: 6", ".toasts")
+	x.read("6 experiments queued", ".toasts")
 	if n := l.count(); n != 6 {
 		t.Errorf("one click made %d experiments, want 6", n)
 	}

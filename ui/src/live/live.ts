@@ -82,6 +82,7 @@ export const heard = new Set<(e: Experiment) => void>();
 
 let changed = new Map<number, Experiment>();
 let greeted = false;
+const byName = new Intl.Collator("en", { numeric: true });
 
 function hear(news: News): void {
   if (news.kind === "link") {
@@ -111,7 +112,7 @@ function hear(news: News): void {
       const d = news.data as Device;
       const at = d.last_heard_s === null ? 0 : Date.now() - d.last_heard_s * 1000;
       later(`device ${d.id}`, () => {
-        devices.value = [...(devices.value ?? []).filter((x) => x.id !== d.id), d].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+        devices.value = [...(devices.value ?? []).filter((x) => x.id !== d.id), d].sort((a, b) => byName.compare(a.name, b.name));
         if (at) heardAt.value = new Map(heardAt.value).set(d.id, at);
         sample(d);
       });

@@ -4,6 +4,7 @@ const paths = {
   queue: "M2.5 4h11M2.5 8h11M2.5 12h7",
   execute: "M4.5 3v10l8-5z",
   projects: "M2.5 13.5v-11M2.5 13.5h11M5 10l3-3.5 2 2L13.5 4",
+  report: "M3.5 2h9v12h-9zM6 5h4M6 11.5v-2M8 11.5v-3.5M10 11.5v-2.5",
   settings: "M2.5 5h6M11.5 5h2M2.5 11h2M7.5 11h6M8.5 3.2h3v3.6h-3zM4.5 9.2h3v3.6h-3z",
   running: "M5 3.5v9l7-4.5z",
   pending: "M8 2.75a5.25 5.25 0 1 0 0 10.5a5.25 5.25 0 1 0 0-10.5M8 5.5V8l1.75 1.25",

@@ -30,4 +30,5 @@ export const home = {
   "home.share.hours": "of recent use · {hours} GPU hours",
   "home.notify": "Notify me",
   "home.notify.what": "Show a notification in this browser when one of my experiments ends",
+  "home.news.first": "Ended since",
 };

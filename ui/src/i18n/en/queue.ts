@@ -82,4 +82,5 @@ export const queue = {
   "queue.compare.how": "Select two or more experiments with x to compare them",
   "queue.compare.best": "Comparing the best {n} of {all} by {metric}",
   "queue.compare.first": "Comparing the first {n} of {all}",
+  "queue.sort": "Sort by: {name}",
 };

@@ -32,4 +32,5 @@ export const home = {
   "home.share.hours": "최근 GPU {hours}시간",
   "home.notify": "알림 받기",
   "home.notify.what": "내 실험이 끝나면 이 브라우저에 알림을 표시합니다",
+  "home.news.first": "최근에 끝난 실험",
 } satisfies Record<keyof typeof en, string>;

@@ -84,4 +84,5 @@ export const queue = {
   "queue.compare.how": "비교할 실험을 x로 둘 이상 선택하세요",
   "queue.compare.best": "{all}개 중 {metric} 상위 {n}개를 비교합니다",
   "queue.compare.first": "{all}개 중 처음 {n}개를 비교합니다",
+  "queue.sort": "정렬: {name}",
 } satisfies Record<keyof typeof en, string>;

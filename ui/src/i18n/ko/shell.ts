@@ -106,7 +106,7 @@ export const shell = {
   "count.failed": "실패 {n}",
   "count.cancelled": "취소 {n}",
   "count.held": "보류 {n}",
-  "sweep.row.best": "최고 {metric}",
+  "sweep.row.best": "최적 {metric}",
   "nav.home": "홈",
   "you": "{user} 계정으로 로그인됨",
   "find": "검색",

@@ -120,7 +120,7 @@ export function useFound(typed: string, pages: readonly Page[]): { found: Found[
     best((devices.value ?? []).map((d) => {
       const gpus = d.gpus ?? [];
       const models = [...new Set(gpus.map((g) => model(g.name)))].join(", ");
-      return link("machine", `/?find=${encodeURIComponent(d.name)}`, d.name, { also: models, detail: gpus.length ? `${models} · ${t("home.free.of", { free: gpus.filter((g) => free(d, g)).length, all: gpus.length })}` : "" });
+      return link("machine", `/?machine=${encodeURIComponent(d.name)}`, d.name, { also: models, detail: gpus.length ? `${models} · ${t("home.free.of", { free: gpus.filter((g) => free(d, g)).length, all: gpus.length })}` : "" });
     })),
     best((projects.answer?.projects ?? []).map((p) => link("project", `/projects/${encodeURIComponent(p.name)}`, p.name, { also: p.tags?.join(" ") ?? "", detail: t("find.count", { n: number(p.experiments) }) }))),
     best((sweeps.answer?.sweeps ?? []).map((s) => link("sweep", sweepPage(s.project, s.id), `${t("queue.sweep", { id: s.id })} ${s.name}`, { also: `sweep ${s.project} ${s.user}`, detail: `${s.user} · ${countsText(s.counts)}` }))),

@@ -125,7 +125,7 @@ function Mine({ user }: { user: string }) {
       </nav>
       <div class="panels">
         <div>
-          <Panel id="news" title={<>{t("home.news")} <span class="muted">{clock(since.at, false)}</span></>} groups={failedFirst} most={8} none={t("home.news.none")}
+          <Panel id="news" title={<>{t(since.at === since.upTo ? "home.news.first" : "home.news")} <span class="muted">{clock(since.at, false)}</span></>} groups={failedFirst} most={8} none={t("home.news.none")}
             more={lists.news.length > 0 && <button type="button" class="bare" onClick={() => toast(t("home.read"), { undo: markRead() })}>{t("home.markread")}</button>}
             line={(g) => <Result key={key(g)} group={g} ranking={ranking(g)} />} />
           <Panel id="running" title={t("status.running")} groups={grouped(lists.running)} most={12} line={(g) => <Running key={key(g)} group={g} ranking={ranking(g)} />}

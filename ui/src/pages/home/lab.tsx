@@ -48,7 +48,7 @@ export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Sha
   const byUser = (list: readonly Card[]) => [...Map.groupBy(list.flatMap((c) => c.users.map((user) => ({ user, c }))), (x) => x.user)]
     .map(([user, held]) => [user, held.map((x) => x.c)] as const).sort(([a], [b]) => Number(b === me) - Number(a === me) || a.localeCompare(b));
   const row = (kind: Card["kind"], who: string, list: readonly Card[], more = "", href = "/") => (
-    <li key={kind + who}><i data-kind={kind} /><a class="clip" href={href} title={who}>{who}</a><b>{number(list.length)}</b><span class="muted clip" title={more}>{more}</span></li>
+    <li key={`${kind} ${who} ${list[0]!.gpu.uuid}`}><i data-kind={kind} /><a class="clip" href={href} title={who}>{who}</a><b>{number(list.length)}</b><span class="muted clip" title={more}>{more}</span></li>
   );
   const share = shares?.people?.find((p) => p.name === me);
   const filter = (word: string) => `/?find=${encodeURIComponent(word)}`;
@@ -61,7 +61,7 @@ export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Sha
             {[...Map.groupBy(cards, (c) => c.device.id)].map(([id, list]) => <span key={id}>{list.map((c) => <i key={c.gpu.uuid} data-kind={c.kind} title={[named(c.device, c.gpu), ...c.users].join(" · ")} />)}</span>)}
           </p>
           <ul class="holders">
-            {[...Map.groupBy(of("free"), (c) => model(c.gpu.name))].map(([name, list]) => row("free", `${t("home.free")} · ${name}`, list, list.map((c) => named(c.device, c.gpu)).join(", "), filter(name)))}
+            {[...Map.groupBy(of("free"), (c) => model(c.gpu.name))].map(([name, list]) => row("free", t("home.free"), list, `${name} · ${list.map((c) => named(c.device, c.gpu)).join(", ")}`, filter(name)))}
             {byUser([...of("mine"), ...of("others")]).map(([user, list]) => row(user === me ? "mine" : "others", user === me ? t("home.you", { user }) : user, list, until(list), filter(user)))}
             {byUser(of("outside")).map(([user, list]) => row("outside", user, list, t("home.outside"), filter(user)))}
             {byUser(of("kept")).map(([text, list]) => row("kept", t("home.kept"), list, text, "/timeline"))}

@@ -82,7 +82,7 @@ export function Result({ group, ranking }: { group: Group; ranking: Ranking | nu
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const failure = commonFailure(group);
-  const error = failure && <a class="bad clip" href={`/runs/${failure.id}#error`} title={failure.message}><Ended experiment={failure} /></a>;
+  const error = failure && <a class="bad error" href={`/runs/${failure.id}#error`} title={failure.message}><span class="clip2"><Ended experiment={failure} /></span></a>;
   const right = <span class="muted">{clock(e.ended_at!, false)}</span>;
   if (e.sweep !== null) {
     const counts = countsOf(group);

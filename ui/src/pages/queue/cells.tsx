@@ -40,7 +40,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = headline(e);
-  const shown = <span class="muted">{metric && ` · ${metric[0]} ${metric[1]}`}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
+  const shown = <span class="muted">{metric && ` · ${metric[0]}\u00a0${metric[1]}`}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
   switch (e.status) {
     case "running":
       return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;

@@ -57,7 +57,7 @@ export function columnsOf(c: Context): Column<Row>[] {
       <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{medium.value && !r.nested && <span class="muted clip">{below(r.e)}</span>}</span>
     ) },
     ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),
-    { id: "state", name: t("state"), width: "204px", cell: (r) => state(r, c) },
+    { id: "state", name: t("state"), width: "188px", cell: (r) => state(r, c) },
     { id: "where", name: t("queue.where"), cell: (r) => where(r, c) },
     ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: n, width: "96px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
     { id: "age", name: t("age"), width: "76px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },

@@ -7,6 +7,7 @@ import { useKeys } from "../../lib/keys";
 import { t, type Text } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { kept } from "../../lib/keep";
+import { medium } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
 import { matches, parse, prepare, zone } from "../../lib/search";
 import { actions, cancel, compare } from "../../actions/experiments";
@@ -148,7 +149,10 @@ export default function Queue() {
             <button type="button" aria-pressed={mine} onClick={onlyMine}>{t("queue.mine")}</button>
             <MenuButton class="wide-only" label={t("columns")} items={() => [
               ...(["project", "owner", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
-              extra.length > 0 && "-" as const,
+              "-",
+              // In a narrow window these two have no head to click on.
+              ...(medium.value ? (["project", "owner"] as const) : []).map((id) => ({ text: t("queue.sort", { name: t(`queue.${id}`) }), on: sort === id, run: () => setQuery({ sort: sort === id ? null : id }) })),
+              "-",
               ...extra.map((id) => ({ text: id, on: chosen.includes(id), run: () => toggle(id) })),
             ]}>{t("columns")}</MenuButton>
             <Views of="queue" query={view(chosen)} />
