@@ -134,7 +134,7 @@ func (t *table) matrixNames(header []string, rows []row, width int) (columns, ac
 		return columns[1:], actual, 1
 	case named && len(rows) == width && numeric:
 		return columns, columns, 0
-	case named && len(rows) == width-1 && distinct: // true_cat against pred_cat
+	case named && len(rows) == width-1 && distinct && (!numeric || header != nil): // true_cat against pred_cat
 		return actual, actual, 1
 	}
 	return nil, nil, 0
