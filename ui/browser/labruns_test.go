@@ -97,11 +97,8 @@ func (f runsOf) Follow(ctx context.Context, run runs.Ref, _ string, q runs.Part)
 	for until := time.Now().Add(5 * time.Second); ; {
 		open := f.l.state.View().Attempt(run.Token).Open()
 		f.l.mu.Lock()
-		out, found := f.l.output[run.Token]
+		out := f.l.output[run.Token]
 		f.l.mu.Unlock()
-		if !found && !open {
-			return runs.Chunk{}, fmt.Errorf("open the output: %w", fs.ErrNotExist)
-		}
 		size := int64(len(out))
 		from := q.From
 		if from < 0 {

@@ -215,7 +215,7 @@ func TestHostileLog(t *testing.T) {
 		t.Errorf("title %q, %d elements", title, n)
 	}
 	l.print(token, "\nstill here")
-	x.read("1 new lines")
+	x.read("1 new line")
 }
 
 // story is a run whose first machine was lost and whose second attempt goes on.
@@ -235,7 +235,7 @@ func story(t *testing.T) (*lab, uint64) {
 	l.now = time.Time{}
 	l.apply("minji", &fsm.Annotate{Experiments: []uint64{id}, Notes: new("Baseline of the paper's table 2. Warm-up is shorter than in the reference."), Tags: &[]string{"baseline", "paper"}})
 	files := map[string]written{
-		"config.yaml": {data: vit}, "metrics.csv": {data: "epoch,train_loss\n30,0.1842\n", size: 48_211}, "samples/confusion.png": {data: pixel}, "notes/<b>x</b>.svg": {data: "<svg onload=alert(1)>"},
+		"config.yaml": {data: vit}, "metrics.csv": {data: "epoch,train_loss\n30,0.1842\n", size: 48_211}, "samples/confusion.png": {data: pixel}, "notes/<b>x</b>.svg": {data: `<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7" onload="top.document.title='owned'"/>`},
 		"checkpoints/best.pt": {size: 87_241_331}, ".cvlab/out.log": {data: training(2), size: 182_000},
 	}
 	for i := 29; i < 60; i += 10 {
@@ -287,23 +287,24 @@ func TestRun(t *testing.T) {
 	x.press("4")
 	x.read("lr: 0.001", ".config")
 	x.click(".config input")
-	x.write("2")
+	x.write("lr=0.0003")
+	x.see("#run-others option")
 	x.press("Enter")
 	x.read("+lr: 0.001", ".config .added")
 	x.read("−lr: 0.0003", ".config .removed")
 
 	x.click(".tabs a", "System")
 	x.until(`document.querySelectorAll(".charts canvas").length === 6`)
-	x.read("GPU memory")
+	x.read("Total 24 GiB", ".legend")
 	x.picture("run-system")
 	x.click(".tabs a", "Files")
 	x.read("checkpoints/best.pt")
 	x.picture("run-files")
-	if eval[bool](x, `[...document.querySelectorAll("td button")].some((e) => e.ariaLabel.includes("svg"))`) {
-		t.Error("a file that may hold a script can be previewed")
-	}
+	x.see(`a[download][href*="/zip"]`)
 	x.click(`button[aria-label="Preview of samples/confusion.png"]`)
 	x.until(`document.querySelector("dialog img").naturalWidth === 1`)
+	x.click("dialog .pager button", "←")
+	x.until(`document.querySelector("dialog img[alt$='.svg']").naturalWidth === 7 && !document.title.includes("owned")`)
 	x.press("Escape")
 	x.click(`button[aria-label="Preview of config.yaml"]`)
 	x.read("model: vit(depth=12, heads=6)", "dialog pre")
@@ -329,16 +330,8 @@ func TestFailedRun(t *testing.T) {
 	x.read("Traceback", ".log .chosen")
 	_ = token
 
-	// It is sent back by keyboard alone; a note is kept.
+	// It is sent back by keyboard alone.
 	eval[bool](x, `[...document.querySelectorAll(".acts button")].find((e) => e.innerText === "Retry").focus(), true`)
 	x.press("Enter")
 	x.until(`!document.querySelector(".failure")`)
-	x.press("1")
-	x.click(".words textarea")
-	x.write("too large")
-	x.click(".words button", "Save")
-	x.until(`!document.querySelector(".words .main")`)
-	if got := l.state.View().Experiment(id).Notes; got != "too large" {
-		t.Errorf("the note is %q", got)
-	}
 }

@@ -147,13 +147,15 @@ export class Source {
 /** The lines in which a text stands; it goes on as the output grows. */
 export class Search {
   lines: number[] = [];
+  /** The epochs that begin at those lines, when epochs are sought. */
+  epochs: number[] = [];
   count = 0;
   done = false;
   #from = 0;
   #newlines = 0;
   #stop = new AbortController();
 
-  constructor(readonly source: Source, readonly text: string) {}
+  constructor(readonly source: Source, readonly text: string, readonly only = "") {}
 
   close(): void {
     this.#stop.abort();
@@ -161,18 +163,19 @@ export class Search {
 
   /** Looks through what was not looked at yet; told is called whenever there is more. */
   async go(told: () => void): Promise<void> {
-    const query: Record<string, string> = this.text ? { text: this.text } : { errors: "1" };
+    const query: Record<string, string> = this.only ? { only: this.only } : this.text ? { text: this.text } : { errors: "1" };
     do {
       const found = await get<LogFound>(this.source.url("/find", { ...query, from: this.#from }), this.#stop.signal);
       const fresh = (found.lines ?? []).map((n) => n + this.#newlines);
-      // The unfinished last line is looked at again each time.
-      const again = this.lines.length > 0 && fresh[0] === this.lines[this.lines.length - 1] ? 1 : 0;
+      // The unfinished last line is looked at again each time, and an epoch goes on from one answer to the next.
+      const again = this.lines.length > 0 && (fresh[0] === this.lines.at(-1) || (!!found.epochs && found.epochs[0] === this.epochs.at(-1))) ? 1 : 0;
+      this.epochs = [...this.epochs, ...(found.epochs ?? []).slice(again)];
       this.count += found.count - again;
       this.lines = [...this.lines, ...fresh.slice(again)].slice(0, 100_000);
       this.#newlines += found.newlines;
       this.done = found.next >= found.size;
       this.#from = found.next;
       told();
-    } while (!this.done && (this.text || !this.lines.length));
+    } while (!this.done && (this.text || this.only || !this.lines.length));
   }
 }

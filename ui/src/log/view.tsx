@@ -12,6 +12,7 @@ import { Refusal } from "../parts/said";
 import { toast } from "../parts/toast";
 import { Found, useSearch } from "./find";
 import { spans } from "./line";
+import { useRows, type Mode } from "./rows";
 import { anchored, placeOf, rowHeight, tall, windowOf } from "./scroll";
 import { Source } from "./source";
 
@@ -46,27 +47,38 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
   const seen = useRef(0); // lines when following was paused
   const last = useRef(0);
   const search = useSearch(source);
+  const [mode, setMode] = useState<Mode>("");
+  const wanted = useRef<number | null>(null); // a line to show once it has a row
 
   void source.changed.value;
   const lines = source.blocks.lines;
   const opened = source.state.value !== "opening";
-  const high = tall(lines);
-  const part = windowOf(lines, at.top, at.room);
+  const { rows: layout, found, flip } = useRows(source, mode);
+  const filtered = mode === "warnings" || mode === "errors";
+  const high = tall(layout.count);
+  const part = windowOf(layout.count, at.top, at.room);
   const chosen = named();
 
   const missing = new Set<number>();
   const shown: ComponentChildren[] = [];
-  for (let n = part.first; n < part.last; n++) {
+  for (let row = part.first; row < part.last; row++) {
+    const { line: n, fold } = layout.at(row);
     const line = source.blocks.line(n);
     if ("missing" in line) for (const i of line.missing) missing.add(i);
     const look = [chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
     shown.push(
-      <div key={n} class={`logline ${look}`} data-line={n + 1}>
+      <div key={fold ? `fold ${fold.from}` : n} class={`logline ${look}`} data-line={n + 1}>
         <a href={`#L${n + 1}`} tabIndex={-1} onClick={(e) => {
+          if (filtered) show(n);
           if (!e.shiftKey || !chosen) return;
           e.preventDefault();
           go(`#L${Math.min(chosen[0], n + 1)}-L${Math.max(chosen[0], n + 1)}`, true);
         }}>{n + 1}</a>
+        {fold && (
+          <button type="button" class="fold" aria-expanded={fold.open} onClick={() => (pause(), flip(fold))}>
+            <Icon name="down" size={12} />{t("log.fold", { epoch: fold.epoch, count: number(fold.to - fold.from) })}
+          </button>
+        )}
         <span>
           {"text" in line && spans(line.text).map((s) => (s.look ? <span class={s.look}>{s.text}</span> : s.text))}
           {"text" in line && line.cut > 0 && <em>{t("log.cut", { size: bytes(line.cut) })}</em>}
@@ -76,13 +88,24 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
   }
   useEffect(() => source.want(missing));
 
-  /** Shows a line, and follows no more. */
-  const show = (n: number) => {
-    const el = box.current!;
+  const pause = () => {
     follow.value = false;
     seen.current = source.blocks.lines;
-    el.scrollTop = placeOf(n, source.blocks.lines, el.clientHeight, wrap.value);
   };
+  /** Shows a line among its neighbours, and follows no more. */
+  const show = (n: number) => {
+    const el = box.current!;
+    const row = layout.rowOf(n);
+    const fold = row < 0 && layout.foldOf(n);
+    pause();
+    wanted.current = filtered || fold ? n : null;
+    if (filtered) setMode("");
+    else if (fold) flip(fold);
+    else el.scrollTop = placeOf(row < 0 ? layout.count - 1 : row, layout.count, el.clientHeight, wrap.value);
+  };
+  useLayoutEffect(() => {
+    if (wanted.current !== null) show(wanted.current);
+  }, [layout]);
 
   useLayoutEffect(() => {
     const el = box.current!;
@@ -99,7 +122,7 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
       last.current = el.scrollTop;
       if (el.scrollTop !== at.top) scrolled({ top: el.scrollTop, room: el.clientHeight });
     }
-    if (rows.current) rows.current.style.top = `${wrap.value ? anchored(rows.current, part.first, lines, at.top, el.clientHeight) : part.y}px`;
+    if (rows.current) rows.current.style.top = `${wrap.value ? anchored(rows.current, part.first, layout.count, at.top, el.clientHeight) : part.y}px`;
   });
 
   // A link to a line works in a new tab, and when somebody changes the address.
@@ -142,9 +165,12 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
           {state === "opening" ? t("log.opening", { share: percent(source.counted.value) })
             : state === "away" ? <Refusal error={source.error.value} silent={t("log.away")} />
             : state === "live" ? <><i class="live" /> {t("log.live")}{source.written.value > 0 && ` · ${t("log.written", { age: age(new Date(source.written.value).toISOString()) })}`}</>
-            : t("log.lines", { count: number(lines) })}
+            : t(lines === 1 ? "log.lines.one" : "log.lines", { count: number(lines) })}
         </span>
         {chosen && chosen[1] > chosen[0] && <button type="button" onClick={() => void copyLines(source, chosen)}>{t("log.copy", { count: number(chosen[1] - chosen[0] + 1) })}</button>}
+        <select aria-label={t("log.mode")} value={mode} onChange={(e) => (setMode(e.currentTarget.value as Mode), (follow.value = true))}>
+          {(["", "epochs", "warnings", "errors"] as const).map((m) => <option key={m} value={m}>{t(`log.mode.${m || "all"}`)}</option>)}
+        </select>
         <button type="button" class="bare" onClick={() => void error()}>{t("log.error")}</button>
         <button type="button" class="bare" aria-pressed={wrap.value} onClick={() => (wrap.value = !wrap.value)}>{t("log.wrap")}</button>
         <a class="button bare" href={source.url()} download={`run-${id}-attempt-${attempt}${rank ? `-rank-${rank}` : ""}.log`}>{t("log.download")}</a>
@@ -163,11 +189,13 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
         <div class="all" style={{ height: `${high}px` }}>
           <div ref={rows} class="rows" style={{ "--digits": String(lines).length }}>{shown}</div>
         </div>
+        {filtered && lines > 0 && layout.count === 0 && <p class="muted none">{t(found?.done ? "log.nolines" : "log.seeking")}</p>}
         {opened && lines === 0 && <p class="muted none">{state === "away" ? "" : t(state === "live" ? "log.quiet" : "log.empty")}</p>}
       </div>
+      {filtered && found && found.count > found.lines.length && <p class="muted small some">{t("log.some", { shown: number(found.lines.length), count: number(found.count) })}</p>}
       {!follow.value && (
         <button type="button" class="main more" onClick={() => (follow.value = true)}>
-          <Icon name="down" size={14} /> <span aria-live="polite">{fresh > 0 && state === "live" ? t("log.fresh", { count: number(fresh) }) : t("log.end")}</span>
+          <Icon name="down" size={14} /> <span aria-live="polite">{fresh > 0 && state === "live" ? t(fresh === 1 ? "log.fresh.one" : "log.fresh", { count: number(fresh) }) : t("log.end")}</span>
         </button>
       )}
     </section>

@@ -65,7 +65,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
   };
   const having = runs.filter((_, i) => each[i]);
   return (
-    <section class="series samples" aria-label={t("media.compare")}>
+    <section class="series side-by-side" aria-label={t("media.compare")}>
       <header class="row">
         <h2>{t("media.compare")}</h2>
         {choices.length > 1 && (
@@ -108,7 +108,7 @@ function Name({ run }: { run: Run }) {
 }
 
 function Missing({ run, children }: { run: Run; children: ComponentChildren }) {
-  return <figure class="tile is-image"><div class="frame"><span class="picture none muted small">{children}</span></div><figcaption><Name run={run} /></figcaption></figure>;
+  return <figure class="tile is-image"><div class="well"><span class="picture none muted small">{children}</span></div><figcaption><Name run={run} /></figcaption></figure>;
 }
 
 interface SampleProps {

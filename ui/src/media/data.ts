@@ -49,8 +49,6 @@ export function useFiles(from: Source, series: MediaSeries, query: Query): { ans
   return { answer: last.current, error };
 }
 
-export const isPicture = (s: MediaSeries): boolean => s.kind === "image" || s.kind === "video";
-
 /** "epoch 12", in the word that the names of the files use. */
 export function stepName(axis: string, step: number): string {
   return t(`media.at.${axis as "epoch" | "step" | "number"}`, { n: number(step, 2) });

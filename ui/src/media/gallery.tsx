@@ -64,7 +64,7 @@ function Series({ from, series }: { from: Source; series: MediaSeries }) {
       </header>
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("media.away")} /></p>}
       <div class={`tiles is-${series.kind} ${few ? "few" : ""}`}>
-        {!answer && Array.from({ length: Math.min(perPage, Math.ceil(series.files / Math.max(1, steps.steps.length))) }, () => <div class={`tile is-${series.kind}`}><div class="frame" /><div class="caption" /></div>)}
+        {!answer && Array.from({ length: Math.min(perPage, Math.ceil(series.files / Math.max(1, steps.steps.length))) }, () => <div class={`tile is-${series.kind}`}><div class="well" /><div class="caption" /></div>)}
         {files.map((f, i) => (
           <Tile key={i} from={from} file={f} kind={series.kind} size={few ? 768 : 320} open={() => (go(page * perPage + i), setOpen(true))}>
             <span class="clip">{f.sample || baseName(f.path)}</span>

@@ -19,8 +19,8 @@ export function Tile({ from, file, kind, size, open, children }: Props) {
   const label = t("run.preview.of", { name: file.path });
   return (
     <figure class={`tile is-${kind}`}>
-      {kind === "image" ? <button type="button" class="frame" aria-label={label} title={file.path} onClick={open}><Picture from={from} file={file} size={size} /></button>
-        : kind !== "html" && <div class="frame"><FileView kind={kind} from={from} file={file} size={size} /></div>}
+      {kind === "image" ? <button type="button" class="well" aria-label={label} title={file.path} onClick={open}><Picture from={from} file={file} size={size} /></button>
+        : kind !== "html" && <div class="well"><FileView kind={kind} from={from} file={file} size={size} /></div>}
       <figcaption>
         {children}
         {kind !== "image" && <><span class="space" /><button type="button" aria-label={`${t("open")}: ${file.path}`} onClick={open}>{t("open")}</button></>}

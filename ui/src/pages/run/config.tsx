@@ -1,8 +1,9 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Detail } from "../../api.gen";
+import type { Detail, Queue } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
+import { useRead } from "../../live/read";
 import { Copy } from "../../parts/copy";
 import { Refusal } from "../../parts/said";
 import { diff, type Edit } from "./diff";
@@ -37,7 +38,7 @@ export function Config({ run }: { run: Detail }) {
   return (
     <div class="config">
       <div class="tools">
-        <label>{t("run.with")} <input type="number" min={1} value={other || ""} placeholder={String(run.id > 1 ? run.id - 1 : 2)} onChange={(e) => setQuery({ with: e.currentTarget.value || null })} /></label>
+        <Other run={run} chosen={other} />
         {!!error && <span class="bad" role="alert"><Refusal error={error} silent={t("charts.silent")} /></span>}
         {same && <span class="muted" role="status">{t("run.same", { id: other })}</span>}
         <span class="space" />
@@ -51,9 +52,36 @@ export function Config({ run }: { run: Detail }) {
             <Yaml line={e.text} />
           </div>
         ))}
-        {mine !== null && !mine.trim() && <span class="muted">{t("run.noconfig")}</span>}
+        {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}
       </pre>
     </div>
+  );
+}
+
+/** Chooses the experiment to compare with, by name or by number. It offers those of the same project, and any that the typed text finds. */
+function Other({ run, chosen }: { run: Detail; chosen: number }) {
+  const [typed, type] = useState<string | null>(null);
+  const numbered = /^\s*(?:#(\d+)\b|(\d+)\s*$)/;
+  const words = typed === null || numbered.test(typed) ? "" : typed.replaceAll('"', " ").trim();
+  const found = useRead<Queue>(`/api/queue?limit=100&sort=-id&${words ? `text=${encodeURIComponent(`"${words}"`)}` : `project=${encodeURIComponent(run.project)}`}`, 0).answer;
+  const others = (found?.experiments ?? []).filter((e) => e.id !== run.id && !e.hidden);
+  const label = (e: { id: number; name: string }) => `#${e.id} ${e.name}`;
+  const choose = (text: string) => {
+    const number = numbered.exec(text);
+    const id = number ? Number(number[1] ?? number[2]) : text.trim() ? (others.find((e) => e.name === text.trim()) ?? (words ? others[0] : undefined))?.id : 0;
+    if (id === undefined) return;
+    setQuery({ with: id ? String(id) : null });
+    type(null);
+  };
+  return (
+    <label>
+      {t("run.with")}
+      <input list="run-others" placeholder={t("run.with.how")} value={typed ?? (chosen ? label(others.find((e) => e.id === chosen) ?? { id: chosen, name: "" }) : "")}
+        onInput={({ currentTarget: { value } }) => (others.some((e) => label(e) === value) ? choose(value) : type(value))}
+        onKeyDown={(e) => e.key === "Enter" && !e.isComposing && choose(e.currentTarget.value)} onBlur={(e) => typed !== null && choose(e.currentTarget.value)} />
+      <datalist id="run-others">{others.map((e) => <option key={e.id} value={label(e)} />)}</datalist>
+      {words && found && others.length === 0 && <span class="muted" role="status">{t("log.nomatch")}</span>}
+    </label>
   );
 }
 

@@ -1,6 +1,6 @@
 import "../../base";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Changed, Detail } from "../../api.gen";
+import type { Changed, Detail, Sweep } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
@@ -12,7 +12,9 @@ import { deleteFiles, hasFiles } from "../../actions/experiments";
 import { change } from "../../actions/change";
 import { reserved } from "../../actions/experiments";
 import { anew, devices, experiments, me, take } from "../../live/live";
+import { useRead } from "../../live/read";
 import { LogView } from "../../log/view";
+import { Gallery } from "../../media/gallery";
 import { Act } from "../../parts/act";
 import { Badge } from "../../parts/badge";
 import { copy } from "../../parts/copy";
@@ -25,11 +27,14 @@ import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
 import { Config } from "./config";
 import { Files } from "./files";
+import { mainCharts } from "./order";
 import { Overview } from "./overview";
 import { System } from "./system";
-import { where } from "./words";
+import { sweepAddress, where } from "./words";
 
-const tabs = ["overview", "log", "charts", "config", "files", "system"] as const;
+const tabs = ["overview", "log", "charts", "config", "files", "system", "media"] as const;
+/** As they stand on the page; their keys are in the order above. */
+const tabsShown = ["overview", "log", "charts", "media", "config", "files", "system"] as const;
 type Tab = (typeof tabs)[number];
 
 /** How often a run that goes on is asked how far it is, in milliseconds; changes of its state come by themselves. */
@@ -76,13 +81,15 @@ function useRun(id: number): { run: Detail | null; error: number } {
 export default function Run({ args }: { args: string[] }) {
   const id = Number(args[0]);
   const { run, error } = useRun(id);
+  const sweep = useRead<Sweep>(`/api/sweeps/${id}`, 0, [Object.keys(run?.metrics ?? {}).length]); // a single experiment is a sweep of one
+  const goal = sweep.answer || sweep.error ? sweep.answer?.ranking?.metric ?? "" : null;
   useKeys([
     { keys: "[", text: "run.previous", run: () => id > 1 && go(`/runs/${id - 1}${place.value.search}`) },
     { keys: "]", text: "run.next", run: () => go(`/runs/${id + 1}${place.value.search}`) },
     ...tabs.map((x, i) => ({ keys: String(i + 1), text: `run.${x}` as Text, run: () => open(x) })),
   ]);
   const drawn = useMemo(() => (run ? [{ id, name: run.name, color: 0, running: run.status === "running", start: run.started_at }] : []), [id, run?.name, run?.status, run?.started_at]);
-  if (!run) {
+  if (!run || goal === null) {
     return (
       <>
         <Head title={`#${args[0]}`} />
@@ -94,23 +101,25 @@ export default function Run({ args }: { args: string[] }) {
   const asked = query.get("tab") as Tab;
   const tab = /^#(L\d|error)/.test(place.value.hash) ? "log" : tabs.includes(asked) ? asked : "overview";
   const attempt = Math.min(Number(query.get("attempt")) || run.attempt, run.attempt);
+  const chosen = attempt < run.attempt ? attempt : 0; // else curves and media are those of all attempts together
   const rank = Math.min(Number(query.get("rank")) || 0, Math.max(0, run.spec.nodes - 1));
   const which = `attempt=${attempt}&rank=${rank}`;
   return (
     <>
       <Head title={`#${id} ${run.name}`} help="results"><Actions run={run} /></Head>
-      <div class="body whole run">
-        <About run={run} />
+      <div key="run" class="body whole run">
+        <About run={run} goal={goal} />
         <nav class="tabs" aria-label={t("run.parts")}>
-          {tabs.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
+          {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
           {tab !== "overview" && tab !== "config" && <><span class="space" /><Attempts run={run} now={attempt} /><Ranks run={run} attempt={attempt} now={rank} /></>}
         </nav>
-        {tab === "overview" && <Overview run={run} />}
+        {tab === "overview" && <Overview key={id} run={run} goal={goal} />}
+        {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
           : <LogView key={`${attempt} ${rank}`} id={id} attempt={attempt} rank={rank} wrong={run.error_line} />)}
-        {tab === "charts" && <div class="pane"><Charts runs={drawn} attempt={attempt} /></div>}
-        {tab === "files" && <Files run={run} query={which} />}
+        {tab === "charts" && <div class="pane"><Charts runs={drawn} goal={goal} {...(chosen > 0 && { attempt })} /></div>}
+        {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} />}
         {tab === "system" && <System run={run} query={which} start={run.attempts?.find((a) => a.number === attempt)?.started_at ?? null} />}
         {tab === "config" && <Config run={run} />}
       </div>
@@ -157,7 +166,7 @@ function Ranks({ run, attempt, now: chosen }: { run: Detail; attempt: number; no
 }
 
 /** What people want to know first: how it is, where, whose, how far. */
-function About({ run }: { run: Detail }) {
+function About({ run, goal }: { run: Detail; goal: string }) {
   const p = run.progress;
   const running = run.status === "running";
   const begun = run.started_at ? Date.parse(run.started_at) : 0;
@@ -170,6 +179,7 @@ function About({ run }: { run: Detail }) {
         {run.node && <span><a href="/">{(run.nodes?.length ?? 0) > 1 ? run.nodes!.join(", ") : where(run.node, run.gpus, devices.value)}</a></span>}
         <span>{run.user}</span>
         <a href={`/projects/${encodeURIComponent(run.project)}`}>{run.project}</a>
+        {run.sweep && <a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a>}
         {begun > 0 && run.status !== "pending" && <span title={when(run.started_at!)}>{t(running ? "run.since" : "run.took", { time: duration((ended - begun) / 1000) })}</span>}
         {p && p.epochs > 0 && (
           <span class="far">
@@ -180,9 +190,12 @@ function About({ run }: { run: Detail }) {
           </span>
         )}
         {p && p.epochs === 0 && p.epoch > 0 && <span class="muted">{t("run.epochalone", { epoch: p.epoch })}</span>}
-        {Object.entries(run.metrics ?? {}).slice(0, 4).map(([name, v]) => <span key={name} class="metric"><span class="muted">{name}</span> <b>{latest(v)}</b></span>)}
+        {mainCharts(Object.keys(run.metrics ?? {}), goal).flat().slice(0, 4).map((name) => (
+          <span key={name} class="metric"><span class="muted">{name}</span> <b>{latest(run.metrics[name]!)}</b></span>
+        ))}
       </div>
-      {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <Said of={run} field="reason" /></p>}
+      {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
+      {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
     </section>
   );
@@ -190,13 +203,7 @@ function About({ run }: { run: Detail }) {
 
 /** Why it failed: its last words, and the way to them. */
 function Failure({ run }: { run: Detail }) {
-  const tail = run.tail.trimEnd();
-  return (
-    <div class="failure">
-      <p><Icon name="failed" size={14} /> <b><Ended experiment={run} how /></b> <a href={`?tab=log#error`}>{t("log.see")}</a></p>
-      {tail && place.value.searchParams.get("tab") === null && !place.value.hash && <pre tabIndex={0} aria-label={t("run.tail")}>{tail.split("\n").slice(-8).join("\n")}</pre>}
-    </div>
-  );
+  return <div class="failure"><Icon name="failed" size={14} /><p><b><Ended experiment={run} how /></b> <a href="?tab=log#error">{t("log.see")}</a></p></div>;
 }
 
 function Actions({ run }: { run: Detail }) {
@@ -213,7 +220,7 @@ function Actions({ run }: { run: Detail }) {
   return (
     <div class="acts">
       {!over && <Act class="bad" off={off || (run.cancelling ? t("run.cancelling") : "")} run={cancel}>{t("cancel")}</Act>}
-      {(run.status === "failed" || run.status === "cancelled") && <Act class="main" off={off} run={() => post("retry")}>{t("run.retry")}</Act>}
+      {(run.status === "failed" || run.status === "cancelled") && <Act class="main" off={off} run={() => post("retry")}>{t(run.stopped_early ? "run.continue" : "run.retry")}</Act>}
       <a class="button" href={`/execute?from=${run.id}`}>{t("run.clone")}</a>
       <MenuButton label={t("more")} items={() => [
         { text: t("run.link"), run: () => void copy(location.href).then((ok) => ok && toast(t("copied"))) },

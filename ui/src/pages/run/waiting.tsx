@@ -10,7 +10,7 @@ export function Waiting({ run }: { run: Detail }) {
   const x = useRead<Explanation>(`/api/queue/${run.id}/why`, pace, [run.status, run.attempt, run.started_at, run.reason]).answer;
   if (!x || (x.status !== "pending" && !x.left && !x.waited?.length)) return null;
   return (
-    <section class="part wide" id="run-waiting">
+    <section class="part" id="run-waiting">
       <h2>{t("forecast.waited")}</h2>
       {x.status === "pending" && <Headline of={x} />}
       <Points of={x} field="hints" />

@@ -28,3 +28,8 @@ export function resumed(a: Attempt, d: Detail): string {
   if (epoch) return t("run.resumed.epoch", { epoch, attempt: r.attempt });
   return t("run.resumed", { checkpoint: path?.split("/").pop() ?? r.seq, attempt: r.attempt });
 }
+
+/** The page of the sweep that a run is a part of. */
+export function sweepAddress(run: Detail): string {
+  return `/projects/${encodeURIComponent(run.project)}?sweep=${run.sweep}`;
+}

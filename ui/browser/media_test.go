@@ -1,0 +1,230 @@
+package browser
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// sample is a picture of a disc that gets sharper with the epochs.
+func sample(t *testing.T, epoch, shape int) written {
+	t.Helper()
+	m := image.NewRGBA(image.Rect(0, 0, 96, 72))
+	for y := range 72 {
+		for x := range 96 {
+			inside := 1 / (1 + math.Exp((math.Hypot(float64(x-30-shape*7%36), float64(y-36))-20)*float64(epoch)/14))
+			m.Set(x, y, color.RGBA{uint8(30 + inside*float64(220-shape*37%160)), uint8(50 + y + int(inside*90)), uint8(90 + inside*float64(shape*53%160)), 255})
+		}
+	}
+	var b bytes.Buffer
+	if err := png.Encode(&b, m); err != nil {
+		t.Fatal(err)
+	}
+	return written{data: b.String(), at: time.Now()}
+}
+
+// samples gives some pictures for each epoch below a directory.
+func samples(t *testing.T, dir string, epochs, each, shape int) map[string]written {
+	files := map[string]written{}
+	for i := range epochs * each {
+		files[fmt.Sprintf("%s/epoch%d/img_%02d.png", dir, i/each+1, i%each)] = sample(t, i/each+1, i%each+shape)
+	}
+	return files
+}
+
+func predictions() written {
+	classes, text := []string{"airplane", "bird", "cat", "deer", "dog", "고양이"}, "\ufefflabel;prediction;score\r\n"
+	for i := range 600 {
+		said, score := i%6, 55+i*37%45
+		if i%11 == 0 {
+			said, score = (i+1+i%4)%6, 40+i*13%50
+		}
+		text += fmt.Sprintf("%s;%s;0,%d\r\n", classes[i%6], classes[said], score)
+	}
+	return written{data: text, at: time.Now()}
+}
+
+// silence is a WAV file of one second.
+func silence() written {
+	b := []byte("RIFF\x64\x1f\x00\x00WAVEfmt ")
+	for _, n := range []uint32{16, 1<<16 | 1, 8000, 8000, 8<<16 | 1} {
+		b = binary.LittleEndian.AppendUint32(b, n)
+	}
+	return written{data: string(b) + "data\x40\x1f\x00\x00" + strings.Repeat("\x80", 8000), at: time.Now()}
+}
+
+// pictures waits until the images that a selector names are these files, and have been loaded.
+func (x *tab) pictures(selector string, paths ...string) {
+	x.t.Helper()
+	x.until(fmt.Sprintf(`[...document.querySelectorAll(%s)].map((e) => e.complete && e.naturalWidth > 0 && e.alt).join() === %s`, quoted(selector), quoted(strings.Join(paths, ","))))
+}
+
+// tabUntil presses Tab until what a selector names has the focus.
+func (x *tab) tabUntil(selector string) {
+	x.t.Helper()
+	x.see(selector)
+	for range 150 {
+		if eval[bool](x, "document.activeElement.matches("+quoted(selector)+")") {
+			return
+		}
+		x.press("Tab")
+	}
+	x.t.Fatalf("Tab never reaches %s", selector)
+}
+
+func (x *tab) arrows(keys ...string) {
+	x.t.Helper()
+	for _, key := range keys {
+		x.steps(chromedp.KeyEvent(key))
+	}
+}
+
+// views keeps pictures of a page in three widths, when pictures are wanted.
+func (x *tab) views(name string) {
+	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}} {
+		x.dress(k)
+		x.settle()
+		x.picture(name + "-" + k.String())
+	}
+	x.dress(looks()[0])
+}
+
+func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
+	l := newLab(t)
+	ids := l.submit("minji", vit, spec.Request{})
+	tokens := l.plan()
+	first, second := samples(t, "logs/lr0.001/vis", 5, 3, 0), samples(t, "logs/lr0.0003/vis", 3, 3, 1)
+	l.change(func() { l.files[tokens[0]], l.files[tokens[1]] = first, second })
+	both := func(x *tab, a, b, image int) {
+		t.Helper()
+		eval[bool](x, `document.querySelector(".side-by-side").scrollIntoView({ block: "nearest" }), true`)
+		x.pictures(".side-by-side .tile img", fmt.Sprintf("logs/lr0.001/vis/epoch%d/img_%02d.png", a, image), fmt.Sprintf("logs/lr0.0003/vis/epoch%d/img_%02d.png", b, image))
+	}
+	for _, c := range []struct{ language, next, epoch string }{{"en", "Next sample", "epoch 3"}, {"ko", "다음 샘플", "에폭 3"}} {
+		for _, mouse := range []bool{true, false} {
+			x := l.open(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
+			x.dress(look{c.language, "light", 1280})
+			x.read(c.epoch, ".side-by-side .warn") // the second has not come further
+			both(x, 5, 3, 0)
+			next := fmt.Sprintf(".side-by-side button[aria-label=%q]", c.next)
+			if mouse {
+				x.click(next)
+				x.click(".side-by-side input[type=range]") // in its middle
+			} else {
+				x.tabUntil(next)
+				x.press("Enter", "Tab")
+				x.arrows(kb.ArrowLeft, kb.ArrowLeft)
+			}
+			both(x, 3, 3, 1)
+
+			// Large, the arrows flip between the experiments.
+			if mouse {
+				x.click(".side-by-side button.well")
+				x.click("dialog .pager button", "→")
+			} else {
+				x.press("Tab", "Enter")
+				x.see("dialog[open]")
+				x.arrows(kb.ArrowRight)
+			}
+			x.pictures("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
+			x.press("Escape")
+
+			// A colleague who gets the address sees the same.
+			x.goTo(eval[string](x, "location.pathname + location.search"))
+			x.read(c.epoch, ".side-by-side .stepper")
+			both(x, 3, 3, 1)
+			if mouse && c.language == "en" {
+				x.accessible()
+				x.views("compare-samples")
+			}
+		}
+	}
+}
+
+func TestMediaOfARun(t *testing.T) {
+	l := newLab(t)
+	id, token := running(l, training(3))
+	files := samples(t, "vis", 12, 6, 0)
+	files["eval/preds.csv"], files["eval/voice.wav"] = predictions(), silence()
+	l.change(func() { l.files[token] = files })
+	x := l.open(fmt.Sprintf("/runs/%d?tab=media", id))
+	x.pictures(".tile:first-child img", "vis/epoch12/img_00.png")
+	if high := eval[float64](x, `document.querySelector(".tile img").clientHeight`); high > 300 {
+		t.Errorf("a thumbnail is %v pixels high", high)
+	}
+	x.until(`document.querySelector("audio").duration === 1`)
+	x.read("accuracy 90.8%", ".confusion")
+	x.until(`document.querySelectorAll(".pr .curve").length === 6`)
+	x.accessible()
+	x.views("run-media")
+
+	// The slider follows new epochs only while it is at its end.
+	newer := sample(t, 13, 0)
+	l.change(func() { files["vis/epoch13/img_00.png"] = newer })
+	x.pictures(".tile img", "vis/epoch13/img_00.png")
+	x.click(".strip button", "5")
+	x.click(".tile:nth-child(2) button.well")
+	x.pictures("dialog img", "vis/epoch5/img_01.png")
+	x.arrows(kb.ArrowRight, kb.ArrowDown)
+	x.pictures("dialog img", "vis/epoch4/img_02.png")
+	x.accessible()
+	x.views("run-viewer")
+	x.press("Escape")
+
+	x.click(".tile.is-table figcaption button")
+	x.click("dialog button", "Next page")
+	x.read("Rows 101–200 of 600", "dialog")
+	x.views("run-table")
+}
+
+// A page that a run wrote works with its scripts and pictures, and can do nothing else.
+func TestHTMLRunsInASandbox(t *testing.T) {
+	var reached atomic.Int64
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
+	defer other.Close()
+	l := newLab(t)
+	id, token := running(l, "")
+	page := strings.ReplaceAll(`<img id="own" src="images/a b.png"><img id="far" src="OTHER/a.png"><img id="api" src="/api/queue/1/view/web/images/a b.png"><script>
+		const may = async (f) => { try { return !!(await f()) } catch { return false } };
+		onload = async () => {
+			parent.postMessage(JSON.stringify({
+				picture: own.naturalWidth > 0, data: await may(async () => (await (await fetch("data.json")).json()).n === 7),
+				far: far.naturalWidth > 0, asViewer: api.naturalWidth > 0, parent: await may(() => parent.document), storage: await may(() => localStorage),
+				read: await may(async () => (await fetch("/api/me", { credentials: "include" })).ok), popup: await may(() => open("OTHER")), send: await may(() => fetch("OTHER", { mode: "no-cors" })),
+				cancel: await may(async () => (await fetch("/api/queue/1/cancel", { method: "POST", mode: "no-cors", credentials: "include" })).ok),
+			}), "*");
+			location = "OTHER/away";
+		}</script>`, "OTHER", other.URL)
+	l.change(func() {
+		l.files[token] = map[string]written{"web/index.html": {data: page}, "web/images/a b.png": {data: pixel}, "web/data.json": {data: `{"n": 7}`}}
+	})
+	x := l.open(fmt.Sprintf("/runs/%d?tab=media", id))
+	x.allow("Content Security Policy", "CORS", "sandbox", "401", "403", "net::ERR")
+	eval[bool](x, `addEventListener("message", (e) => (window.told = e.data)), addEventListener("securitypolicyviolation", () => (window.stopped = true)), true`)
+	x.click(".tile.is-html button")
+	x.until("window.told")
+	const want = `{"picture":true,"data":true,"far":false,"asViewer":false,"parent":false,"storage":false,"read":false,"popup":false,"send":false,"cancel":false}`
+	if got := eval[string](x, "told"); got != want {
+		t.Errorf("the page could do %s", got)
+	}
+	x.until("window.stopped") // from going to the other server
+	if e := l.state.View().Experiment(id); reached.Load() > 0 || e.Cancelling || e.Status != fsm.Running {
+		t.Errorf("the other server got %d requests, and the experiment is %s", reached.Load(), e.Status)
+	}
+}

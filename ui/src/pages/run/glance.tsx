@@ -1,0 +1,90 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Detail, MediaSeries, Metrics } from "../../api.gen";
+import type { Line } from "../../charts/data";
+import type { View } from "../../charts/settings";
+import { t } from "../../i18n/i18n";
+import { useRead } from "../../live/read";
+import { LastLines } from "../../log/last";
+import { baseName, stepName, useMedia } from "../../media/data";
+import { FileView } from "../../media/file";
+import { newestSeries } from "../../media/newest";
+import { mainCharts } from "./order";
+import { LegendChart, systemCharts, useHistory } from "./system";
+
+/** How often the curves of a running experiment are asked for, in milliseconds. */
+const pace = 4000;
+/** How long the page waits for all its parts, so that it can appear in one piece. */
+const patience = 1500;
+const high = 190;
+
+/** How it is going: the main curves, the newest picture, the last lines and the use of the GPUs. ready is called once they are laid out. */
+export function Glance({ run, goal, ready }: { run: Detail; goal: string; ready: () => void }) {
+  const running = run.status === "running";
+  const known = useRead<Metrics>(`/api/queue/${run.id}/metrics?points=0`, running ? pace : 0, [run.status, run.attempt]);
+  const media = useMedia({ id: run.id });
+  const system = useHistory(run, "points=200");
+  const settled = [known, media, system].every((x) => x.answer || x.error);
+  useEffect(() => {
+    const timer = setTimeout(ready, settled ? 0 : patience);
+    return () => clearTimeout(timer);
+  }, [settled]);
+
+  const series = known.answer?.series ?? [];
+  const picture = newestSeries(media.answer?.series, ["image", "video"]);
+  const charts = mainCharts(series.map((s) => s.key), goal).slice(0, picture ? 2 : 3);
+  const start = run.attempts?.at(-1)?.started_at ?? null;
+  const use = useMemo(() => system.answer && systemCharts(system.answer, start).find((c) => c.id === "gpu" || c.id === "cpu"), [system.answer, start, t("run.sys.gpu")]);
+  const [zoom, mark] = useState<View["zoom"]>(null);
+  const tail = !running && run.tail.trim() ? run.tail : null; // a failed experiment keeps its last lines, also when its files are gone
+  const lines = tail !== null || (!!run.started_at && !run.files_deleted);
+  return (
+    <>
+      {(charts.length > 0 || picture) && (
+        <div class="glances">
+          {charts.map((names) => <Curves key={names.join()} id={run.id} names={names} count={series.reduce((sum, s) => sum + (names.includes(s.key) ? s.count : 0), 0)} />)}
+          {picture && <Newest id={run.id} series={picture} />}
+        </div>
+      )}
+      {(lines || use) && (
+        <div class="glances below">
+          {lines && (
+            <section class="part output">
+              <header><h2>{t("run.tail")}</h2><a href="?tab=log">{t("run.wholelog")}</a></header>
+              <LastLines id={run.id} attempt={run.attempt} ended={tail} />
+            </section>
+          )}
+          {use && <LegendChart {...use} high={high} view={{ ...plain, axis: "relative", zoom }} onZoom={mark} />}
+        </div>
+      )}
+    </>
+  );
+}
+
+const plain: View = { axis: "step", logX: false, logY: false, smoothing: 0, calm: false, zoom: null };
+
+/** Some metrics in one chart. It asks again whenever count, the number of their values, has grown. */
+function Curves({ id, names, count }: { id: number; names: readonly string[]; count: number }) {
+  const { answer } = useRead<Metrics>(`/api/queue/${id}/metrics?points=300&${names.map((n) => `key=${encodeURIComponent(n)}`).join("&")}`, 0, [count]);
+  const [zoom, mark] = useState<View["zoom"]>(null);
+  const lines = useMemo(() => names.flatMap((name, color): Line[] => {
+    const points = answer?.series?.find((s) => s.key === name);
+    return points ? [{ id: name, name, color, points }] : [];
+  }), [answer]);
+  if (!answer) return <div class="legended waits" aria-busy="true" />;
+  return <LegendChart title={names.join(" · ")} lines={lines} high={high} view={{ ...plain, zoom }} onZoom={mark} />;
+}
+
+function Newest({ id, series }: { id: number; series: MediaSeries }) {
+  const file = series.newest;
+  const view = <FileView kind={series.kind} from={{ id }} file={file} size={768} />;
+  return (
+    <section class="part latest">
+      <header>
+        <h2 class="clip" title={file.path}>{t("media.newest")}</h2>
+        <span class="muted clip">{series.axis ? stepName(series.axis, file.step) : baseName(file.path)}</span>
+        <a href="?tab=media">{t("media.all")}</a>
+      </header>
+      {series.kind === "image" ? <a class="newest" href="?tab=media" tabIndex={-1}>{view}</a> : <div class="newest">{view}</div>}
+    </section>
+  );
+}

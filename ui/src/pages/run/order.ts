@@ -1,0 +1,15 @@
+import { arrange, driven } from "../../charts/order";
+
+/** The metrics in the order of the charts. */
+export function byImportance(names: readonly string[], goal: string): string[] {
+  return arrange(names, goal, [], () => true).flatMap((s) => s.panels.flatMap((p) => p.keys));
+}
+
+/** What a run is known by: the metrics of its main charts, without those that only say how it was driven. The second chart is a loss, if there is one. */
+export function mainCharts(names: readonly string[], goal: string): (readonly string[])[] {
+  const sections = arrange(names, goal, [], () => true).map((s) => s.panels.map((p) => p.keys).filter(([key]) => key === goal || !driven(key!)));
+  const all = sections.find((panels) => panels.length > 0) ?? [];
+  const loss = all.findIndex(([key]) => /loss/i.test(key!));
+  if (loss > 1) all.splice(1, 0, ...all.splice(loss, 1));
+  return all;
+}
