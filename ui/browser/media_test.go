@@ -69,8 +69,8 @@ func silence() written {
 	return written{data: string(b) + "data\x40\x1f\x00\x00" + strings.Repeat("\x80", 8000), at: time.Now()}
 }
 
-// pictures waits until the images that a selector names are these files, and have been loaded.
-func (x *tab) pictures(selector string, paths ...string) {
+// loaded waits until the images that a selector names are these files, and have been loaded.
+func (x *tab) loaded(selector string, paths ...string) {
 	x.t.Helper()
 	x.until(fmt.Sprintf(`[...document.querySelectorAll(%s)].map((e) => e.complete && e.naturalWidth > 0 && e.alt).join() === %s`, quoted(selector), quoted(strings.Join(paths, ","))))
 }
@@ -114,7 +114,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 	both := func(x *tab, a, b, image int) {
 		t.Helper()
 		eval[bool](x, `document.querySelector(".side-by-side").scrollIntoView({ block: "nearest" }), true`)
-		x.pictures(".side-by-side .tile img", fmt.Sprintf("logs/lr0.001/vis/epoch%d/img_%02d.png", a, image), fmt.Sprintf("logs/lr0.0003/vis/epoch%d/img_%02d.png", b, image))
+		x.loaded(".side-by-side .tile img", fmt.Sprintf("logs/lr0.001/vis/epoch%d/img_%02d.png", a, image), fmt.Sprintf("logs/lr0.0003/vis/epoch%d/img_%02d.png", b, image))
 	}
 	for _, c := range []struct{ language, next, epoch string }{{"en", "Next sample", "epoch 3"}, {"ko", "다음 샘플", "에폭 3"}} {
 		for _, mouse := range []bool{true, false} {
@@ -142,7 +142,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 				x.see("dialog[open]")
 				x.arrows(kb.ArrowRight)
 			}
-			x.pictures("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
+			x.loaded("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
 			x.press("Escape")
 
 			// A colleague who gets the address sees the same.
@@ -164,7 +164,7 @@ func TestMediaOfARun(t *testing.T) {
 	files["eval/preds.csv"], files["eval/voice.wav"] = predictions(), silence()
 	l.change(func() { l.files[token] = files })
 	x := l.open(fmt.Sprintf("/runs/%d?tab=media", id))
-	x.pictures(".tile:first-child img", "vis/epoch12/img_00.png")
+	x.loaded(".tile:first-child img", "vis/epoch12/img_00.png")
 	if high := eval[float64](x, `document.querySelector(".tile img").clientHeight`); high > 300 {
 		t.Errorf("a thumbnail is %v pixels high", high)
 	}
@@ -177,12 +177,12 @@ func TestMediaOfARun(t *testing.T) {
 	// The slider follows new epochs only while it is at its end.
 	newer := sample(t, 13, 0)
 	l.change(func() { files["vis/epoch13/img_00.png"] = newer })
-	x.pictures(".tile img", "vis/epoch13/img_00.png")
+	x.loaded(".tile img", "vis/epoch13/img_00.png")
 	x.click(".strip button", "5")
 	x.click(".tile:nth-child(2) button.well")
-	x.pictures("dialog img", "vis/epoch5/img_01.png")
+	x.loaded("dialog img", "vis/epoch5/img_01.png")
 	x.arrows(kb.ArrowRight, kb.ArrowDown)
-	x.pictures("dialog img", "vis/epoch4/img_02.png")
+	x.loaded("dialog img", "vis/epoch4/img_02.png")
 	x.accessible()
 	x.views("run-viewer")
 	x.press("Escape")

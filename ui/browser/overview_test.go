@@ -23,7 +23,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	x := l.open(fmt.Sprintf("/runs/%d", id))
 	x.until(`[...document.querySelectorAll(".about .metric .muted")].map((e) => e.innerText).join() === "val_acc,val_loss,train_loss"`)
 	x.until(`[...document.querySelectorAll(".glances .legend")].map((e) => [...e.querySelectorAll(".clip")].map((n) => n.innerText)).join("|") === "val_acc|val_loss,train_loss|GPU 1"`)
-	x.pictures(".latest img", "vis/epoch3/img_00.png")
+	x.loaded(".latest img", "vis/epoch3/img_00.png")
 	x.read("epoch 61 train_loss", ".log.last")
 	if bottom := eval[float64](x, `document.querySelector(".log.last").getBoundingClientRect().bottom`); bottom > 900 {
 		t.Errorf("the last lines end at %v, below the window", bottom)
@@ -34,7 +34,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	l.change(func() { l.files[token]["vis/epoch4/img_00.png"] = newer })
 	l.print(token, "a new line\n")
 	x.read("a new line", ".log.last")
-	x.pictures(".latest img", "vis/epoch4/img_00.png")
+	x.loaded(".latest img", "vis/epoch4/img_00.png")
 
 	x.size(390, 800)
 	x.goTo(fmt.Sprintf("/runs/%d", id))
