@@ -4,6 +4,7 @@ import { useRef } from "preact/hooks";
 import type { Ranking, ResultRow } from "../../api.gen";
 import { Charts, type Run } from "../../charts/charts";
 import { t } from "../../i18n/i18n";
+import { SampleComparison } from "../../media/compare";
 import { Badge } from "../../parts/badge";
 import { Icon } from "../../parts/icon";
 import type { Key } from "../../parts/table";
@@ -70,6 +71,7 @@ export function Split(p: Props) {
         <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
           <p class="muted small">{p.caption}</p>
           {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} />}
+          {p.runs.length > 0 && !p.grouped && <SampleComparison runs={p.runs} />}
         </section>
       )}
     </div>
