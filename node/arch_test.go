@@ -29,7 +29,7 @@ var layers = map[string]int{
 	"ui/media": 3, "node/leader": 3, "node/notify": 3, "node/worker": 3, "ui/api/curves": 3, "ui/api/handler": 3,
 	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/membership/gossiptest": 2, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
 	"ui/api": 1, "ui/api/analysis": 2,
-	"fsm":    0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
+	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
 	"fsm/channel": -1, "fsm/message": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1,
 }

@@ -158,8 +158,7 @@ func TestManyRunsAreCounted(t *testing.T) {
 	l := newLab(t)
 	ids := l.submit("minji", "project: wide\nseed: ["+joined(340)+"]\ncvlab: {command: train}\n", spec.Request{})
 	x := l.open("/projects/wide")
-	x.until(`document.querySelector(".sieve button.main, .sieve")`)
-	x.click(".sieve button", "Compare 100")
+	x.click("footer button", "Compare 100")
 	x.read(fmt.Sprintf("Showing the newest 100 of %d", len(ids)))
 }
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -68,17 +70,17 @@ const firstRow = `document.querySelector(".table tbody tr:not(.gap)")`
 func (x *tab) wantRefinement(l *lab) {
 	x.t.Helper()
 	x.until(`location.pathname === "/execute"`)
-	x.read("0.0021", ".cm-content")
+	x.read("0.0017", ".cm-content")
 	x.until(`history.back(), true`)
-	x.see(".winner .next a")
-	address, err := url.Parse(eval[string](x, `document.querySelector(".winner .next a").href`))
+	x.see(".nextsweep a")
+	address, err := url.Parse(eval[string](x, `document.querySelector(".nextsweep a").href`))
 	if err != nil {
 		x.t.Fatal(err)
 	}
 	id, _ := strconv.ParseUint(address.Query().Get("from"), 10, 64)
 	v := l.state.View()
 	made, err := spec.Again(v.Spec(v.Experiment(id)), v.Experiment(id).Ordinal, spec.Request{Set: address.Query()["set"]})
-	if err != nil || made.Count != 15 || !slices.ContainsFunc(made.Spec.Params(7), func(p fsm.Param) bool { return p.Key == "lr" && string(p.Value) == "0.003" }) {
+	if err != nil || made.Count != 27 || !slices.ContainsFunc(made.Spec.Params(13), func(p fsm.Param) bool { return p.Key == "lr" && string(p.Value) == "0.003" }) {
 		x.t.Errorf("%s makes %+v, %v", address, made, err)
 	}
 }
@@ -94,8 +96,8 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		found := func() {
 			t.Helper()
 			x.read("lr 0.003", ".winner .chips")
-			x.read(c.next, ".winner")
-			x.read(c.diverged, ".effects")
+			x.read(c.next, ".nextsweep")
+			x.read(c.diverged, ".winner")
 			x.until(`/^lr\s.*` + c.matters + `$/s.test(document.querySelector(".effects li").innerText.trim())`)
 			x.until(firstRow + `.innerText.includes("★") && ` + firstRow + `.innerText.includes("resnet_0.003_")`)
 			x.drawn(8)
@@ -112,18 +114,20 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		x.goTo("/projects")
 		x.read("282/300", ".table")
 		x.picture("projects-" + c.language)
-		x.click(".table a .sweepdone")
+		x.click(".table a .statebar")
 		x.read(c.left, ".sweepbar")
 		found()
 		x.picture("sweep-" + c.language)
 		x.click(".table tbody tr:nth-child(2) input")
 		x.click(".table tbody tr:nth-child(9) input")
 		x.drawn(2)
+		x.steps(chromedp.Reload())
+		x.drawn(2)
 		x.click(".sieve button", c.seeds)
 		grouped()
 		x.drawn(8)
 		x.picture("sweep-seeds-" + c.language)
-		x.click(".winner .next a")
+		x.click(".nextsweep a")
 		x.wantRefinement(l)
 
 		// By keyboard.
@@ -137,7 +141,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		grouped()
 		x.press("n")
 		x.wantRefinement(l)
-		x.press("m")
+		x.goTo("/projects/cifar")
 		found()
 		x.press("v")
 		x.read(c.best100)
@@ -178,15 +182,15 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 	x.click(".sieve button", "Goal")
 	x.click(".menu button", "val_acc, lowest")
 	x.read("Goal: val_acc ↓", ".sieve")
-	x.read("try lr above", ".winner")
+	x.read("try lr below", ".nextsweep")
 	x.click(".sieve button", "Goal")
 	x.click(".menu button", "Guess")
-	x.read("refine around lr 0.003", ".winner")
+	x.read("refine around lr 0.003", ".nextsweep")
 
 	x.click(".sweepbar button")
 	x.click(".menu button", "Cancel 10 waiting")
 	x.read("292/300", ".sweepbar")
-	x.read("10 without a result", ".effects")
+	x.read("10 without a result", ".winner")
 	x.click(".toast button")
 	x.read("282/300", ".sweepbar")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func lossOf(v float64) *fsm.Results {
+func validationLoss(v float64) *fsm.Results {
 	return &fsm.Results{Metrics: []fsm.Metric{{Name: "val_loss", Last: fsm.Real(v + 1), Min: fsm.Real(v), Max: 9}, {Name: "lr", Last: 1, Min: 1, Max: 1}}}
 }
 
@@ -24,7 +24,7 @@ func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 		run := func(id uint64, loss float64) {
 			token := l.start(id)
 			time.Sleep(10 * time.Minute)
-			l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCompleted, Results: lossOf(loss)})
+			l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCompleted, Results: validationLoss(loss)})
 		}
 		sweep := func() api.Sweep { return decoded[api.Sweep](t, l.want(200, "GET", "/api/sweeps/3", tokenViewer, "")) }
 		listed := func(query string) int {
@@ -42,7 +42,7 @@ func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 		if got := []int{listed("active=true"), listed("active=false"), listed("user=me"), listed("user=bob"), listed("project=dogs")}; !slices.Equal(got, []int{1, 0, 1, 0, 0}) {
 			t.Errorf("the lists have %v sweeps", got)
 		}
-		l.apply(&fsm.Finish{Token: second, Node: nodeA, Class: fsm.ClassCompleted, Results: lossOf(0.2)})
+		l.apply(&fsm.Finish{Token: second, Node: nodeA, Class: fsm.ClassCompleted, Results: validationLoss(0.2)})
 		p := decoded[api.Project](t, l.want(200, "GET", "/api/projects/cats", tokenViewer, ""))
 		if p.Metric != "" || p.Best.Experiment != 2 || len(p.Records) != 2 || p.Latest.Experiment != 2 || p.Sweep.ID != 1 {
 			t.Errorf("the project is %+v", p)

@@ -3,7 +3,7 @@ export const projects = {
   "projects.best": "Best",
   "projects.activity": "30 days",
   "projects.activity.of": "Experiments of {name} on each of the last 30 days",
-  "projects.sum": "{n} projects · {runs} experiments",
+  "projects.sum": "{runs} experiments in all",
   "projects.find": "Find a project",
   "projects.nomatch": "Nothing matches “{word}”",
   "projects.empty": "No projects yet",

@@ -5,7 +5,7 @@ export const projects = {
   "projects.best": "최고 기록",
   "projects.activity": "30일",
   "projects.activity.of": "{name}: 최근 30일의 날짜별 실험 수",
-  "projects.sum": "프로젝트 {n}개 · 실험 {runs}개",
+  "projects.sum": "실험 모두 {runs}개",
   "projects.find": "프로젝트 찾기",
   "projects.nomatch": "“{word}” 검색 결과가 없습니다",
   "projects.empty": "아직 프로젝트가 없습니다",

@@ -25,34 +25,38 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const n = best.outcomes.completed;
   const counted = (["diverged", "stopped", "open", "left_out"] as const).filter((k) => a.outcomes[k] > 0).map((k) => t(`sweeps.count.${k}`, { n: number(a.outcomes[k]) }));
   return (
-    <div class="insights">
-      <section class="winner" aria-labelledby="winner" tabIndex={0}>
-        <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
-        <p class="chips">
-          {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
-          {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
-        </p>
-        <p>
-          {ranking.metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
-          <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <a href={`/runs/${best.best}`}>#{best.best}</a>
-          {a.tied && <span class="muted"> · {t("sweeps.tied")}</span>}
-        </p>
-        {a.next ? <Next next={a.next} /> : <p class="next"><a class="button" href={clonePath(best.best)}>{t("projects.clone.best")}</a></p>}
-      </section>
-      {effect && (
-        <section class="effects" aria-labelledby="effects">
-          <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
-          <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
-          <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")} <a href="/help/sweeps#which-settings-matter">{t("sweeps.how")}</a></p>
+    <>
+      <div class="insights">
+        <section class="winner" aria-labelledby="winner" tabIndex={0}>
+          <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+          <p class="chips">
+            {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
+            {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
+          </p>
+          <p>
+            {ranking.metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
+            <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <a href={`/runs/${best.best}`}>#{best.best}</a>{" "}
+            <a href={clonePath(best.best)}>{t("projects.clone")}</a>
+          </p>
+          {a.tied && <p class="muted small">{t("sweeps.tied")}</p>}
+          <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")}</p>
         </section>
-      )}
-      {effect && by && (
-        <section class="response" aria-labelledby="response">
-          <h2 id="response" class="clip">{t("sweeps.response", { metric: ranking.metric, key: effect.key })}</h2>
-          <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
-        </section>
-      )}
-    </div>
+        {effect && (
+          <section class="effects" aria-labelledby="effects">
+            <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
+            <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
+            <p class="muted small"><a href="/help/sweeps#which-settings-matter">{t("sweeps.how")}</a></p>
+          </section>
+        )}
+        {effect && by && (
+          <section class="response" aria-labelledby="response">
+            <h2 id="response" class="clip">{t("sweeps.response", { metric: ranking.metric, key: effect.key })}</h2>
+            <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
+          </section>
+        )}
+      </div>
+      {a.next && <Next next={a.next} />}
+    </>
   );
 }
 
@@ -61,9 +65,10 @@ function Next({ next }: { next: NextSweep }) {
   useKeys([{ keys: "n", text: "sweeps.next.key", run: () => go(path) }]);
   const steps = (next.keys ?? []).map((k) => t(k.edge === "low" ? "sweeps.next.low" : k.edge === "high" ? "sweeps.next.high" : "sweeps.next.refine", { key: k.key, value: setting(k.around) }));
   return (
-    <div class="next">
+    <div class="nextsweep">
       <p><b>{t("sweeps.next", { what: next.kind === "repeat" ? t("sweeps.next.repeat") : steps.join(", ") })}</b> {next.kind !== "refine" && <span class="muted">{t(next.kind === "repeat" ? "sweeps.next.noise" : "sweeps.next.edge")}</span>}</p>
-      <a class="button main" href={path} title={next.set?.join("\n")}>{t("sweeps.next.open", { n: next.count })}</a>
+      <code class="clip muted" title={next.set?.join("\n")}>{next.set?.join("  ")}</code>
+      <a class="button main" href={path}>{t("sweeps.next.open", { n: next.count })}</a>
     </div>
   );
 }

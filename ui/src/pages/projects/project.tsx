@@ -25,6 +25,7 @@ import { columnMenu, goalMenu, keepMenu, keepWord, markedMenu, Notes, saveRuns, 
 import { Readers } from "./readers";
 import { useLastChange, useResults, useThrottled } from "./results";
 import { Runs } from "./runs";
+import { useSelection } from "./split";
 import { SweepBar } from "./sweep";
 import { goalOf, keyTraits, mainKeys, metricTraits, otherResults, sortRows, type Trait } from "./values";
 
@@ -75,7 +76,7 @@ function Project({ name }: { name: string }) {
   const groups = useMemo(() => grouping && groupsOf(taken, grouping, ranking), [taken, grouping]);
   const seeds = keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting");
 
-  const selected = useMemo(() => signal<ReadonlySet<Key>>(new Set()), [grouping?.id, sweepID]);
+  const selected = useSelection(grouping?.id);
   const lit = useMemo(() => signal<Key | null>(null), []);
   useEffect(() => void (lit.value = null), [grouping?.id]);
   const marked = groups ? groups.filter((g) => selected.value.has(g.name)).flatMap((g) => g.rows) : sorted.filter((e) => selected.value.has(e.id));
@@ -126,7 +127,7 @@ function Project({ name }: { name: string }) {
               </select>
             </label>
             {seeds && <button type="button" aria-pressed={grouping?.id === overSeeds} onClick={flipSeeds}>{t("projects.seeds")}</button>}
-            {summary && <MenuButton label={t("projects.goal")} items={() => goalMenu(summary, reload)}><span class="clip goal">{ranking ? t(ranking.guessed ? "projects.goal.guessed" : "projects.goal.is", { goal: `${ranking.metric} ${ranking.goal === "min" ? "↓" : "↑"}` }) : t("projects.goal")}</span></MenuButton>}
+            {summary && <MenuButton label={t("projects.goal")} items={() => [!!sweep && goal !== goalOf(summary.ranking) && { text: t("sweeps.own", { metric: ranking?.metric ?? "" }), off: t("sweeps.own.why"), run: () => {} }, ...goalMenu(summary, reload)]}><span class="clip goal">{ranking ? t(ranking.guessed ? "projects.goal.guessed" : "projects.goal.is", { goal: `${ranking.metric} ${ranking.goal === "min" ? "↓" : "↑"}` }) : t("projects.goal")}</span></MenuButton>}
             <MenuButton label={t("columns")} items={() => [
               { text: t("projects.curves"), on: curves, run: () => setQuery({ curves: curves ? "no" : null }) },
               { text: t("projects.parallel"), on: parallel, run: () => setQuery({ view: parallel ? null : "parallel" }) },
@@ -134,9 +135,7 @@ function Project({ name }: { name: string }) {
             ]}>{t("columns")}</MenuButton>
             <Views of={name} query={place.value.search} />
             <span class="space" />
-            <button type="button" class={`comparing ${marked.length > 1 ? "main" : ""}`} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
             <MenuButton label={t("more")} items={() => [
-              { text: t("projects.report"), run: () => go(`/reports/new?${marked.length > 0 ? `runs=${marked.slice(0, 100).map((e) => e.id).join(",")}` : scope}`) },
               { text: t("projects.csv"), run: () => saveRuns(name, sorted, traits) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
@@ -147,9 +146,11 @@ function Project({ name }: { name: string }) {
             : results?.analysis && ranking && !!results.analysis.groups?.length && rows.length > 1 && <Findings analysis={results.analysis} ranking={ranking} rows={rows} keys={keys} />}
           {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} best={best?.id} note={note} />}
           <footer class="row">
-            <span class="muted" role="status">{taken.length < (results?.total ?? 0) ? t("projects.some", { shown: number(taken.length), all: number(results!.total) }) : t("projects.count", { n: number(taken.length) })}</span>
+            <button type="button" class={marked.length > 1 ? "comparing main" : "comparing"} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
+            <a class="button" href={`/reports/new?${marked.length > 0 ? `runs=${marked.slice(0, 100).map((e) => e.id).join(",")}` : scope}`}>{t("projects.report")}</a>
             {marked.length > 0 && <MenuButton label={t("projects.marked", { n: marked.length })} items={() => markedMenu(scope, marked)}>{t("projects.marked", { n: marked.length })}</MenuButton>}
             <span class="space" />
+            <span class="muted" role="status">{taken.length < (results?.total ?? 0) ? t("projects.some", { shown: number(taken.length), all: number(results!.total) }) : t("projects.count", { n: number(taken.length) })}</span>
             {summary && <MenuButton label={t("files.keep")} class="bare" items={() => keepMenu(summary, reload)}>{t("files.keep.is", { size: bytes(summary.disk_bytes), keep: keepWord(summary.keep || summary.keep_default) })}</MenuButton>}
           </footer>
         </div>

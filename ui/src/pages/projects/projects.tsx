@@ -12,8 +12,8 @@ import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
 import { Spark } from "../../parts/spark";
+import { StateBar } from "../../parts/sweep";
 import { Table, type Column } from "../../parts/table";
-import { Progress } from "./progress";
 import { projectPath, useThrottled } from "./results";
 
 const wideWindow = matchMedia("(min-width: 1280px)");
@@ -39,7 +39,7 @@ export default function Projects() {
     { id: "records", name: t("projects.records"), width: "132px", cell: (p) => <Records of={p} /> },
     { id: "sweep", name: t("projects.sweep"), width: "184px", cell: (p) => p.sweep && (
       <div class="twoline">
-        <a href={projectPath(p.name, p.sweep.id)}><Progress sweep={p.sweep} /></a>
+        <a href={projectPath(p.name, p.sweep.id)}><StateBar counts={p.sweep.counts} /></a>
         <span class="small muted clip">{p.sweep.left_s !== null ? t("sweeps.left", { time: duration(p.sweep.left_s) }) : (p.sweep.keys ?? []).join(", ")}</span>
       </div>
     ) },
@@ -53,7 +53,7 @@ export default function Projects() {
   ];
   return (
     <>
-      <Head title={t("nav.projects")} help="sweeps" sum={list && t("projects.sum", { n: number(list.length), runs: number(list.reduce((sum, p) => sum + p.experiments, 0)) })}>
+      <Head title={t("nav.projects")} help="sweeps" sum={list && t("projects.sum", { runs: number(list.reduce((sum, p) => sum + p.experiments, 0)) })}>
         <a class="button" href="/usage">{t("usage")}</a>
         {(list?.length ?? 0) > 8 && <input type="search" placeholder={t("projects.find")} aria-label={t("projects.find")} value={word} onInput={(e) => setQuery({ text: e.currentTarget.value })} />}
       </Head>
@@ -63,7 +63,7 @@ export default function Projects() {
             phone={{ high: 72, cell: (p) => (
               <div class="twoline">
                 <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.best && <span class="badge"><span class="muted clip goal">{p.ranking?.metric}</span> <b>{value(p.best.value)}</b></span>}</span>
-                <span class="row"><Counts counts={p.counts} /><span class="space" />{p.sweep ? <Progress sweep={p.sweep} /> : <span class="muted">{age(p.latest?.ended_at ?? p.last_at)}</span>}</span>
+                <span class="row"><Counts counts={p.counts} /><span class="space" />{p.sweep ? <StateBar counts={p.sweep.counts} /> : <span class="muted">{age(p.latest?.ended_at ?? p.last_at)}</span>}</span>
               </div>
             ) }}
             empty={error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <Empty title={word ? t("projects.nomatch", { word }) : t("projects.empty")}><p class="muted">{t("projects.how")}</p><Command text="cvlab run config.yaml" /></Empty>} />

@@ -25,8 +25,9 @@ export function Runs(p: Props) {
   const [pointed, point] = useState(false);
   const rows = useSteady(p.rows, (e) => e.id, pointed, `${p.view} ${p.sort}`);
   const started = rows.filter((e) => e.attempt > 0);
+  const any = rows.some((e) => p.selected.value.has(e.id));
   const marked = started.filter((e) => p.selected.value.has(e.id));
-  const drawn = (p.selected.value.size > 0 ? marked.slice(0, 100) : started.slice(0, drawnAtFirst)).toSorted((a, b) => a.id - b.id);
+  const drawn = (any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst)).toSorted((a, b) => a.id - b.id);
   const colors = useColors(p.curves ? rows.filter((e) => drawn.includes(e)).map((e) => e.id) : []);
   const named = p.shown.filter((x) => !x.metric);
   const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
@@ -38,17 +39,18 @@ export function Runs(p: Props) {
     return { name: widthOf("", some.map((e) => e.name), p.curves ? 150 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => `${x.id === goal ? "★" : ""}${show(x.of(e), x.metric)}`))) };
   }, [p.rows, p.shown, p.curves]);
   const cell = (x: Trait, e: ResultRow) => <Marked best={x.id === goal && e.id === p.best}>{x.id === goal && e.outcome === "diverged" && e.value === null ? "NaN" : show(x.of(e), x.metric)}</Marked>;
+  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
-    { id: "id", name: "#", width: p.curves ? "86px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
-    { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{p.curves && <><Outcome of={e} bare /> </>}{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> },
+    { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
+    ...(p.curves ? [] : [name]),
     ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "124px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
     ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => <span title={String(x.of(e) ?? "")}>{cell(x, e)}</span> })),
-    ...(p.curves ? [] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
+    ...(p.curves ? [name] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
   ];
-  const caption = p.selected.value.size === 0 ? t("projects.drawn.first", { n: drawn.length })
+  const caption = !any ? t("projects.drawn.first", { n: drawn.length })
     : marked.length > drawn.length ? t("projects.drawn.some", { shown: drawn.length, all: number(marked.length) }) : t(drawn.length > 0 ? "projects.drawn.marked" : "projects.drawn.none", { n: drawn.length });
   return (
-    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name + 20, 110)}`), 74)}>
+    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
       <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={(e) => e.id} selected={p.selected} empty={p.empty}
         sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.ranking) })}
         open={(e) => go(`/runs/${e.id}`)} menu={(e) => [

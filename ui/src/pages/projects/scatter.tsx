@@ -4,7 +4,7 @@ import { t } from "../../i18n/i18n";
 import { value } from "../../lib/format";
 import { plusMinus, setting, word, type Cell, type Trait } from "./values";
 
-const high = 122;
+const high = 108;
 const margin = { left: 46, right: 14, top: 8, bottom: 20 };
 
 /** The result of each run over the values of one setting, with the mean and its spread at each value or range. */

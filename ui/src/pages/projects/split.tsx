@@ -1,9 +1,10 @@
-import type { Signal } from "@preact/signals";
+import { signal, type Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import type { Ranking, ResultRow } from "../../api.gen";
 import { Charts, type Run } from "../../charts/charts";
 import { t } from "../../i18n/i18n";
+import { place, setQuery } from "../../lib/router";
 import { SampleComparison } from "../../media/compare";
 import { Badge } from "../../parts/badge";
 import { Icon } from "../../parts/icon";
@@ -28,6 +29,25 @@ export interface Shared {
 
 /** How many rows are drawn while none is selected: one for each colour. */
 export const drawnAtFirst = 8;
+
+/** The selected rows. Up to 100 runs stand in the address, so that Back, a link and a saved view have the same curves; groups do not. */
+export function useSelection(grouping: string | undefined): Signal<ReadonlySet<Key>> {
+  const asked = grouping ? "" : place.value.searchParams.get("select") ?? "";
+  const read = () => new Set<Key>(asked.split(",").map(Number).filter(Boolean));
+  const selected = useMemo(() => signal<ReadonlySet<Key>>(read()), [grouping]);
+  const text = grouping || selected.value.size > 100 ? "" : [...selected.value].join(",");
+  const written = useRef(asked);
+  useLayoutEffect(() => {
+    if (asked !== written.current) selected.value = read();
+    written.current = asked;
+  }, [asked]);
+  useLayoutEffect(() => {
+    if (grouping || text === written.current) return;
+    written.current = text;
+    setQuery({ select: text });
+  }, [text]);
+  return selected;
+}
 
 /** Gives each drawn line a colour that it keeps for as long as it is drawn. */
 export function useColors(ids: readonly Key[]): ReadonlyMap<Key, number> {

@@ -5,15 +5,15 @@ import { duration, number, value, when } from "../../lib/format";
 import { health } from "../../live/health";
 import { Counts } from "../../parts/badge";
 import { MenuButton, type Item } from "../../parts/menu";
+import { StateBar } from "../../parts/sweep";
 import { withExperiments } from "./menus";
-import { Progress } from "./progress";
 
 /** How far a sweep is, and what can be done to all of it. */
 export function SweepBar({ sweep: s }: { sweep: Sweep }) {
   return (
     <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>
       <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name} <span class="muted">{s.user}</span></h2>
-      <Progress sweep={s} />
+      <StateBar counts={s.counts} />
       <Counts counts={s.counts} />
       {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}</a>}
       <span class="muted">{s.ended_at ? t("sweeps.ended", { when: when(s.ended_at) }) : s.left_s !== null ? t("sweeps.left", { time: duration(s.left_s) }) : t(s.counts.running ? "sweeps.left.unknown" : "sweeps.waits")}</span>
