@@ -26,7 +26,7 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.picture("timeline")
 	x.accessible()
 	x.goTo("/")
-	x.read("free 0")
+	x.read("0 of 5 GPUs free")
 	x.read("kept for maintenance until")
 	x.picture("kept")
 	x.goTo("/runs/2")

@@ -1,20 +1,27 @@
 import "../../base";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Device, Timeline } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { t } from "../../i18n/i18n";
-import { number, percent } from "../../lib/format";
 import { kept } from "../../lib/keep";
 import { place, setQuery } from "../../lib/router";
 import { useList } from "../../live/lists";
 import { cluster, devices, experiments, remember } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
-import { free, model, open, room } from "../../parts/gpus";
+import { model, room } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
 import { Card, CardDetails } from "./gpu";
+import { Grid, type Shown } from "./grid";
 import { Machine } from "./machine";
+import { timeLeft, together, usersOf, type Left } from "./state";
+import { Summary } from "./summary";
 
-const dense = kept("cluster-dense", false);
+/** Whether somebody has chosen the grid; null leaves it to the size of the lab. */
+const dense = kept<boolean | null>("cluster-dense", null);
+/** With more GPUs than this, cards take more than three screens. */
+const mostCards = 64;
 const sizes = [8, 12, 20, 24, 40, 80];
 
 /** What somebody sees who has just installed cvlab. */
@@ -28,68 +35,98 @@ function FirstSteps() {
   );
 }
 
+function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
+  const machine = query.get("machine");
+  if (machine) return all.filter((d) => d.name === machine).map((d) => ({ d, gpus: d.gpus ?? [] }));
+  const words = (query.get("find") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const least = Number(query.get("free") ?? 0);
+  if (!words.length && !least) return all.map((d) => ({ d, gpus: d.gpus ?? [] }));
+  const has = (parts: ReadonlyArray<string | undefined>) => {
+    const text = parts.join(" ").toLowerCase();
+    return words.every((w) => text.includes(w));
+  };
+  return all.map((d) => ({
+    d,
+    gpus: (d.gpus ?? []).filter((g) => {
+      const e = experiments.value.get(g.experiment ?? 0);
+      return has([d.name, model(g.name), e?.project, e?.name, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95); // a card of 24 GiB never has all of it
+    }),
+  })).filter(({ d, gpus }) => gpus.length || (!least && has([d.name])));
+}
+
+/** Machines with a line for each GPU, always in the order of their names: nothing moves under the pointer when one is drained. */
+function Cards({ machines, left, show }: { machines: readonly Shown[]; left: Left; show: (uuid: string) => void }) {
+  const answering = machines.filter(({ d }) => d.state === "active" && d.gpus?.length).map(({ d }) => d.id).join(); // each machine keeps its own history
+  useEffect(() => void remember(answering.split(",").filter(Boolean)), [answering]);
+  return (
+    <div>
+      {machines.map(({ d, gpus }) => (
+        <Machine key={d.id} device={d} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
+          {gpus.map((g, i) => <Card key={g.uuid} device={d} gpu={g} continues={together(gpus[i - 1], g)} first={gpus.find((x) => together(x, g)) ?? g} left={left} show={() => show(g.uuid)} />)}
+        </Machine>
+      ))}
+    </div>
+  );
+}
+
+/** The way back from one machine. It takes the focus, since the tile that had it is gone. */
+function Back() {
+  const at = useRef<HTMLAnchorElement>(null);
+  useLayoutEffect(() => at.current!.focus(), []);
+  return <div class="filters"><a ref={at} class="button" href={place.value.pathname}>← {t("cluster.all")}</a></div>;
+}
+
 /** Which GPU can I take, and who holds the rest? */
 export default function Cluster() {
   const { counts } = useList("status=running");
-  const names = (devices.value ?? []).map((d) => d.id).join();
-  useEffect(() => void remember(names.split(",").filter(Boolean)), [names]);
+  const forecast = useRead<Timeline>("/api/timeline", 20_000).answer;
+  const left = useMemo(() => timeLeft(forecast), [forecast]);
   const [shown, show] = useState("");
   const query = place.value.searchParams;
-  const words = (query.get("find") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
-  const least = Number(query.get("free") ?? 0);
   useKeys([{ keys: "/", text: "keys.filter", run: () => document.querySelector<HTMLInputElement>(".filters input")?.focus() }]);
 
-  const all = devices.value;
-  const holder = (id: number | null) => (id === null ? undefined : experiments.value.get(id));
-  const list = (all ?? []).map((d) => ({
-    d,
-    gpus: (d.gpus ?? []).filter((g) => {
-      const e = holder(g.experiment);
-      const text = [d.name, model(g.name), e?.user, e?.project, e?.name, g.kept?.user, ...[...(g.holders ?? []), ...(g.processes ?? [])].map((p) => p.user)].join(" ").toLowerCase();
-      return words.every((w) => text.includes(w)) && (!least || room(d, g) >= least * 2 ** 30 * 0.95); // a card of 24 GiB never has all of it
-    }),
-  })).filter((x) => x.gpus.length || (!words.length && !least));
-  const cards = (all ?? []).flatMap((d) => (d.gpus ?? []).map((g) => ({ d, g })));
-  const watts = cards.reduce((sum, { g }) => sum + g.power, 0);
-  const heard = cards.filter(({ d }) => d.state === "active");
-  const withheld = heard.filter(({ g }) => g.state === "kept").length;
-  const sum = [
-    t("cluster.sum", { all: cards.length, free: cards.filter(({ d, g }) => free(d, g)).length, busy: percent(heard.reduce((s, { g }) => s + g.utilization, 0) / 100 / (heard.length || 1)) }),
-    withheld > 0 && t("kept.count", { n: withheld }),
-    watts > 0 && t("cluster.watts", { n: number(watts / 1000, 1) }),
-  ].filter(Boolean).join(" · ");
-  const selected = cards.find(({ g }) => g.uuid === shown);
+  // The stream tells of the cluster after all machines. Drawn one by one, they would push each other down.
+  const all = cluster.value && devices.value;
+  const list = filtered(all ?? [], query);
+  const one = query.has("machine");
+  const grid = !one && (dense.value ?? list.reduce((n, x) => n + x.gpus.length, 0) > mostCards);
+  const anyGPU = !!all?.some((d) => d.gpus?.length);
+  const device = all?.find((d) => d.gpus?.some((g) => g.uuid === shown));
   const unused = counts !== null && Object.values(counts).every((n) => n === 0);
+  const toList = (e: KeyboardEvent) => {
+    if (e.isComposing || (e.key !== "Enter" && e.key !== "ArrowDown")) return;
+    e.preventDefault();
+    document.querySelector<HTMLElement>(".machine-grid a, .gpu a, .gpu button")?.focus();
+  };
 
   return (
     <>
-      <Head title={t("nav.cluster")} help="gpus" sum={cards.length > 0 && sum}>
+      <Head title={t("nav.cluster")} help="gpus">
         <a class="button" href="/timeline">{t("timeline")}</a>
         <a class="button" href="/add-machine"><Icon name="add" size={14} />{t("add")}</a>
       </Head>
       <div class="body">
-        {unused && <FirstSteps />}
-        {cards.length > 0 && (
+        {all && anyGPU && <Summary devices={all} left={left} />}
+        {all && one && <Back />}
+        {anyGPU && !one && (
           <div class="filters" role="search">
-            <input type="search" aria-label={t("cluster.find")} placeholder={t("cluster.find")} value={query.get("find") ?? ""} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
-            <select aria-label={t("cluster.room")} value={String(least || "")} onChange={(e) => setQuery({ free: e.currentTarget.value })}>
+            <input type="search" aria-label={t("cluster.find")} placeholder={t("cluster.find")} value={query.get("find") ?? ""} onInput={(e) => setQuery({ find: e.currentTarget.value })} onKeyDown={toList} />
+            <select aria-label={t("cluster.room")} value={query.get("free") ?? ""} onChange={(e) => setQuery({ free: e.currentTarget.value })}>
               <option value="">{t("cluster.room.any")}</option>
               {sizes.map((n) => <option key={n} value={n}>{t("cluster.room.gib", { n })}</option>)}
             </select>
-            <button type="button" aria-pressed={dense.value} onClick={() => (dense.value = !dense.value)}>{t("cluster.dense")}</button>
+            <span class="tabs" role="group" aria-label={t("cluster.view")}>
+              <button type="button" aria-pressed={!grid} onClick={() => (dense.value = false)}>{t("cluster.cards")}</button>
+              <button type="button" aria-pressed={grid} onClick={() => (dense.value = true)}>{t("cluster.dense")}</button>
+            </span>
           </div>
         )}
-        {all === null && <Empty title={t("cluster.waiting")} />}
-        {all !== null && list.length === 0 && <Empty title={t("cluster.none")}><p class="muted">{t("cluster.none.hint")}</p><button type="button" onClick={() => setQuery({ find: null, free: null })}>{t("clear")}</button></Empty>}
-        <div class={dense.value ? "dense" : ""}>
-          {list.sort((a, b) => Number(open(b.d)) - Number(open(a.d))).map(({ d, gpus }) => (
-            <Machine key={d.id} device={d} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
-              {gpus.map((g) => <Card key={g.uuid} device={d} gpu={g} holder={holder(g.experiment)} show={() => show(g.uuid)} />)}
-            </Machine>
-          ))}
-        </div>
+        {!all && <Empty title={t("cluster.waiting")} />}
+        {all && list.length === 0 && <Empty title={t("cluster.none")}><p class="muted">{t("cluster.none.hint")}</p><button type="button" onClick={() => setQuery({ find: null, free: null, machine: null })}>{t("clear")}</button></Empty>}
+        {list.length > 0 && (grid ? <Grid machines={list} /> : <Cards machines={list} left={left} show={show} />)}
+        {all && unused && <FirstSteps />}
       </div>
-      {selected && <CardDetails device={selected.d} gpu={selected.g} holder={holder(selected.g.experiment)} close={() => show("")} />}
+      {device && <CardDetails device={device} gpu={device.gpus!.find((g) => g.uuid === shown)!} left={left} close={() => show("")} />}
     </>
   );
 }

@@ -1,15 +1,16 @@
 import { useEffect, useState } from "preact/hooks";
-import type { Device, Experiment, GPU, History } from "../../api.gen";
+import type { Device, GPU, History, Kept } from "../../api.gen";
 import { t, type Text } from "../../i18n/i18n";
 import { bytes, duration, number, percent } from "../../lib/format";
 import { get } from "../../lib/http";
-import { usage } from "../../live/live";
+import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
 import { free, model, named, open } from "../../parts/gpus";
 import { Bar, Spark } from "../../parts/spark";
+import { usersOf, type Left } from "./state";
 
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
@@ -21,20 +22,32 @@ const memory = (g: GPU) => (g.memory_total ? `${known(g) ? gib(g.memory_used) : 
 const states: Record<string, Text> = { bad: "cluster.bad", lost: "cluster.lost", suspect: "cluster.suspect", divided: "cluster.divided" };
 const state = (g: GPU) => (states[g.state] ? t(states[g.state]!) : g.state);
 
+/** For whom a GPU is kept. Beside the experiment that still holds it there is room only for a name. */
+function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
+  if (!k.experiment) return <span class="warn kept clip" title={keptFor(k)}>{keptFor(k)}</span>;
+  return <a class="warn kept clip" href={`/runs/${k.experiment}`} title={keptFor(k)}>{held ? t("cluster.then", { user: k.user, id: k.experiment }) : keptFor(k)}</a>;
+}
+
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
-function Holder({ device: d, gpu: g, holder: e }: { device: Device; gpu: GPU; holder: Experiment | undefined }) {
-  const kept = g.kept && <span class="warn kept" title={keptFor(g.kept)}>{keptFor(g.kept)}</span>;
+function Holder({ device: d, gpu: g, left }: { device: Device; gpu: GPU; left: Left }) {
+  const kept = g.kept && <KeptFor of={g.kept} held={g.experiment !== null} />;
   if (g.holders && g.holders.length > 1) {
     return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
   }
   if (g.experiment !== null) {
-    const p = e?.progress;
+    const e = experiments.value.get(g.experiment);
+    const seconds = left(g.experiment);
+    const count = e?.gpus?.length ?? 1;
     return (
       <>
-        {e && <span>{e.user}</span>}
-        <a class="clip" href={`/runs/${g.experiment}`}>#{g.experiment} {e?.name}</a>
-        {p && <span class="muted clip">{percent(p.fraction)}{p.left_s !== null && p.left_s !== undefined && ` · ${t("cluster.left", { time: duration(p.left_s) })}`}</span>}
-        {kept}
+        <span class="person clip">{usersOf(g)[0]}</span>
+        <span class="what">
+          <a class="clip" href={`/runs/${g.experiment}`}>#{g.experiment} {e?.name}</a>
+          {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
+          {kept}
+        </span>
+        <span class="far">{e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
+        <span class="time muted">{seconds !== null && t("cluster.left", { time: duration(seconds, seconds < 3600 ? 1 : 2) })}</span>
       </>
     );
   }
@@ -48,20 +61,38 @@ function Holder({ device: d, gpu: g, holder: e }: { device: Device; gpu: GPU; ho
   return <span class="muted">{g.state === "lost" && open(d) ? state(g) : known(g) ? (open(d) ? state(g) : t("cluster.kept")) : t("cluster.na")}</span>;
 }
 
+interface CardProps {
+  device: Device;
+  gpu: GPU;
+  /** The first GPU of the list that the same experiment holds: only that line tells of the experiment. */
+  first: GPU;
+  /** Whether the line above has the same experiment. */
+  continues: boolean;
+  left: Left;
+  show: () => void;
+}
+
 /** One card in one line. */
-export function Card({ device: d, gpu, holder, show }: { device: Device; gpu: GPU; holder: Experiment | undefined; show: () => void }) {
+export function Card({ device: d, gpu, first, continues, left, show }: CardProps) {
   const g = d.state === "active" ? gpu : { ...gpu, state: "away" };
   const isFree = free(d, g);
   const past = usage.value.get(g.uuid) ?? [];
   return (
-    <li class={`gpu ${isFree ? "idle" : ""}`} data-gpu={named(d, g)}>
+    <li class={`gpu ${isFree ? "idle" : ""} ${continues ? "continues" : ""}`} data-gpu={named(d, g)}>
       <span class="index">{g.index}</span>
       <Spark values={past} most={100} points={Math.max(past.length, 20)} label={`${t("cluster.use")} ${used(g)}`} />
       <span class="number use">{used(g)}</span>
       <span class="memory"><Bar share={g.memory_total && known(g) ? g.memory_used / g.memory_total : 0} /><span>{memory(g)}</span></span>
       <span class={`number heat ${g.temperature >= 83 ? "warn" : ""}`}>{heat(g)}</span>
       <span class="number power">{power(g)}</span>
-      <span class="holder">{<Holder device={d} gpu={g} holder={holder} />}</span>
+      <span class="holder">
+        {first === gpu ? <Holder device={d} gpu={g} left={left} /> : (
+          <>
+            <span class={continues ? "unseen" : "muted"}>{t("cluster.same", { index: first.index })}</span>
+            {g.kept && keptFor(g.kept) !== (first.kept && keptFor(first.kept)) && <KeptFor of={g.kept} held />}
+          </>
+        )}
+      </span>
       <span class="acts row">
         {isFree && <a class="button" href={`/execute?device=${encodeURIComponent(named(d, g))}`}>{t("cluster.here")}</a>}
         <button type="button" class="bare" aria-label={t("cluster.details", { gpu: named(d, g) })} title={t("cluster.details", { gpu: named(d, g) })} onClick={show}><Icon name="more" /></button>
@@ -73,10 +104,11 @@ export function Card({ device: d, gpu, holder, show }: { device: Device; gpu: GP
 type Values = Array<number | null> | null;
 
 /** Everything about one card, with its last hour or day. */
-export function CardDetails({ device: d, gpu: g, holder, close }: { device: Device; gpu: GPU; holder: Experiment | undefined; close: () => void }) {
+export function CardDetails({ device: d, gpu: g, left, close }: { device: Device; gpu: GPU; left: Left; close: () => void }) {
   const [hours, choose] = useState(1);
   const [past, set] = useState<History["gpus"]>(null);
   useEffect(() => {
+    if (d.state !== "active") return; // its history is on the machine itself
     const stop = new AbortController();
     const load = () => get<History>(`/api/devices/${encodeURIComponent(d.id)}/history?hours=${hours}`, stop.signal).then((h) => set(h.gpus), () => {});
     void load();
@@ -85,7 +117,7 @@ export function CardDetails({ device: d, gpu: g, holder, close }: { device: Devi
       stop.abort();
       clearInterval(timer);
     };
-  }, [d.id, hours]);
+  }, [d.id, d.state, hours]);
   const mine = past?.find((x) => x.uuid === g.uuid);
   const line = (text: Text, values: Values, most: number, show: (n: number) => string, present: number) => {
     const numbers = (values ?? []).map((v) => (typeof v === "number" ? v : null));
@@ -101,7 +133,7 @@ export function CardDetails({ device: d, gpu: g, holder, close }: { device: Devi
   return (
     <Dialog kind="side" title={`${named(d, g)} · ${model(g.name)}`} close={close}>
       <dl class="traits">
-        <dt>{t("cluster.holder")}</dt><dd class="row"><Holder device={d} gpu={g} holder={holder} /></dd>
+        <dt>{t("cluster.holder")}</dt><dd class="row"><Holder device={d} gpu={g} left={left} /></dd>
         <dt>{t("cluster.uuid")}</dt><dd class="row"><code>{g.uuid}</code><Copy text={g.uuid} /></dd>
       </dl>
       {mine ? (

@@ -37,17 +37,20 @@ export function Machine({ device: d, node, children }: { device: Device; node: C
   return (
     <section class={`machine ${away ? "away" : ""}`} aria-label={d.name}>
       <header>
-        <h2>{d.name}</h2>
-        {models.length > 0 && <span class="muted">{models.join(", ")} ×{d.gpus!.length}</span>}
-        {node?.role === "leader" && <span class="tag">{t("part.leader")}</span>}
-        {node?.version && (cluster.value?.versions?.length ?? 0) > 1 && <span class="muted">{t("cluster.version", { version: node.version })}</span>}
-        {!away && <span class="figure"><b>{t("cluster.cpu")}</b> {d.cpu.cores ? percent(d.cpu.utilization / 100) : t("cluster.na")}</span>}
-        {!away && <span class="figure"><b>{t("cluster.ram")}</b> {d.memory.total ? size(d.memory) : t("cluster.na")}</span>}
-        {!away && <span class="figure disk"><b>{t("cluster.disk")}</b> <Bar share={share(d.disk)} high={0.9} /> {d.disk.total ? percent(share(d.disk)) : t("cluster.na")}</span>}
-        <span class="space" />
-        {d.draining
-          ? <><span class="warn">{t("cluster.draining")}</span><Act off={off} run={() => drain(d, false)}>{t("cluster.resume")}</Act></>
-          : <Act class="bare" off={off} run={() => drain(d, true)}>{t("cluster.drain")}</Act>}
+        <h2 class="clip" title={d.name}>{d.name}</h2>
+        <div class="facts">
+          {d.draining && <span class="warn">{t("cluster.draining")}</span>}
+          {models.length > 0 && <span class="muted clip">{models.join(", ")} ×{d.gpus!.length}</span>}
+          {node?.role === "leader" && <span class="tag">{t("part.leader")}</span>}
+          {node?.version && (cluster.value?.versions?.length ?? 0) > 1 && <span class="muted">{t("cluster.version", { version: node.version })}</span>}
+          {!away && <span class="figure"><b>{t("cluster.cpu")}</b> {d.cpu.cores ? percent(d.cpu.utilization / 100) : t("cluster.na")}</span>}
+          {!away && <span class="figure"><b>{t("cluster.ram")}</b> {d.memory.total ? size(d.memory) : t("cluster.na")}</span>}
+          {!away && <span class="figure disk"><b>{t("cluster.disk")}</b> <Bar share={share(d.disk)} high={0.9} /> {d.disk.total ? percent(share(d.disk)) : t("cluster.na")}</span>}
+        </div>
+        {/* The second click of a double click would meet the opposite action. */}
+        <span onClickCapture={(e) => e.detail > 1 && e.stopPropagation()}>
+          <Act class={d.draining ? "" : "bare"} off={off} run={() => drain(d, !d.draining)}>{t(d.draining ? "cluster.resume" : "cluster.drain")}</Act>
+        </span>
         <MenuButton label={t("table.actions", { row: d.name })} items={() => [
           !d.draining && { text: t("cluster.drain.now"), off, run: () => drain(d, true, true) },
           { text: t("cluster.remove"), off, bad: true, run: () => remove(d) },

@@ -1,0 +1,103 @@
+package browser
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// asked gives what an experiment was submitted with.
+func (l *lab) asked(id uint64) *fsm.Spec {
+	v := l.state.View()
+	return v.Spec(v.Experiment(id))
+}
+
+// add queues what is in the editor, once its plan is there.
+func (x *tab) add(told string) {
+	x.t.Helper()
+	x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`)
+	x.press("Ctrl+Enter")
+	x.read(told, ".toasts")
+}
+
+func TestClone(t *testing.T) {
+	l := newLab(t)
+	two := 2
+	sweep := l.submit("minji", "", spec.Request{
+		Command: []string{"python", "train.py", "{--lr}", "--api-key", "s3cret-of-minji"}, Set: []string{"lr=[0.1, 0.01, 0.001]"}, Env: map[string]string{"MODE": "fast", "DEBUG": "1"},
+		Project: "cats", Name: "lr {{lr}}", Priority: "high", GPUs: &two, Retries: &two, Preemptible: true, Where: map[string]string{"zone": "b"},
+	})
+	x := l.openAs("minji", fsm.Member, "/execute")
+	x.click(".cm-content")
+	x.write("# half an idea")
+
+	t.Run("one experiment of a sweep comes with all that it had, and the draft before is kept", func(t *testing.T) {
+		x.walk(fmt.Sprintf("/execute?from=%d", sweep[1]))
+		x.read("Your previous text is kept", ".toasts")
+		x.read("python train.py --lr 0.01 --api-key hidden_value", ".plan .command")
+		x.read("1 experiment", ".plan")
+		x.until(`document.querySelector(".submit select").value === "high" && document.querySelector("[name=preemptible]").checked`)
+		x.goTo("/execute") // all of it survives a reload
+		x.read("api-key: hidden here", ".origin")
+		x.read("cats · lr 0.01", ".plan")
+		x.accessible()
+		x.picturesOfLooks("clone")
+		x.click("[aria-label='Run without DEBUG']")
+		x.add("#4 queued")
+		got, was := l.asked(4), l.asked(sweep[1])
+		if !slices.Equal(got.Command, was.Command) || got.Device.Count != 2 || got.Priority != fsm.High || got.Retries != 2 || !got.Preemptible || got.Where["zone"] != "b" ||
+			fmt.Sprint(got.Env) != "map[MODE:fast]" || got.Project != "cats" || got.Rerun != sweep[1] {
+			t.Errorf("the clone asks for %+v", got)
+		}
+		x.click("button", "Drafts")
+		x.click(".menu button", "half an idea")
+		x.read("# half an idea", ".cm-content")
+		x.until(`!document.querySelector(".origin")`)
+	})
+	t.Run("a link changes values, and a list makes a sweep", func(t *testing.T) {
+		x.walk("/execute?" + url.Values{"from": {"2"}, "set": {"lr=[0.003, 0.03]", "sed=1"}}.Encode())
+		x.read("2 experiments", ".plan")
+		x.read("The original config has no sed", ".origin")
+		x.click("[name=preemptible]")
+		x.add("2 experiments queued")
+		if got := l.asked(6); got.Preemptible || string(got.Params(1)[0].Value) != "0.03" {
+			t.Errorf("the sweep asks for %+v", got)
+		}
+		x.click(".origin a", "whole sweep")
+		x.read("Clone of sweep #1", ".origin")
+		x.click(".toast a", "Open")
+		x.until(`location.pathname + location.search === "/projects/cats?sweep=5"`)
+	})
+	t.Run("a link that cannot work says why, and leaves the draft", func(t *testing.T) {
+		x.allow("/api/queue/99/draft")
+		x.walk("/execute?from=99")
+		x.read("Could not clone #99: experiment 99 does not exist", ".toasts")
+		x.read("train.py", ".cm-content")
+	})
+	t.Run("another member is told which values to give", func(t *testing.T) {
+		y := l.openAs("jun", fsm.Member, "/execute?from=1")
+		y.read("Not copied, because the values belong to minji: DEBUG, MODE", ".origin")
+		y.read("Replace each hidden_value with your own", ".origin")
+		y.allow("403")
+		y.add("has secrets of minji")
+	})
+}
+
+// picturesOfLooks keeps the page at three widths, light and dark, where pictures are asked for.
+func (x *tab) picturesOfLooks(name string) {
+	x.t.Helper()
+	if os.Getenv("CVLAB_PICTURES") == "" {
+		return
+	}
+	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}, {"ko", "light", 390}} {
+		x.dress(k)
+		x.settle()
+		x.picture(name + "-" + k.String())
+	}
+	x.dress(looks()[0])
+}

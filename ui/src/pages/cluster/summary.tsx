@@ -1,0 +1,56 @@
+import type { Device, Queue } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { duration, number, percent } from "../../lib/format";
+import { place, setQuery } from "../../lib/router";
+import { useRead } from "../../live/read";
+import { open } from "../../parts/gpus";
+import { kindOf, kinds, usersOf, type Left } from "./state";
+
+/** How many people are named; the filter finds the others. */
+const named = 8;
+
+/** The lab in a few large words: how many GPUs are free, when the next one is, and who has the rest. */
+export function Summary({ devices, left }: { devices: readonly Device[]; left: Left }) {
+  const waiting = useRead<Queue>("/api/queue?status=pending&limit=1", 5000).answer?.counts.pending;
+  const counts = { free: 0, busy: 0, kept: 0, outside: 0, off: 0 };
+  const people = new Map<string, number>();
+  let all = 0, use = 0, heard = 0, watts = 0, next = Infinity;
+  for (const d of devices) {
+    for (const g of d.gpus ?? []) {
+      all++;
+      counts[kindOf(d, g)]++;
+      if (d.state !== "active") continue;
+      heard++;
+      use += g.utilization;
+      watts += g.power;
+      for (const user of usersOf(g)) people.set(user, (people.get(user) ?? 0) + 1);
+      // A GPU that is kept, or whose machine is drained, does not become free when its experiments end.
+      if (g.holders?.length && !g.kept && open(d)) next = Math.min(next, Math.max(...g.holders.map((h) => left(h.experiment) ?? Infinity)));
+    }
+  }
+  const find = place.value.searchParams.get("find");
+  // The biggest users are chosen, and then sorted by name so that they keep their places.
+  const most = [...people].sort((a, b) => b[1] - a[1]).slice(0, named).sort((a, b) => a[0].localeCompare(b[0]));
+  return (
+    <section class="gpu-sum" aria-label={t("cluster.summary")}>
+      <div>
+        <p class={`large ${counts.free ? "good" : ""}`}>{t("cluster.sum", { free: number(counts.free), all: number(all) })}</p>
+        <p class="next clip">
+          {waiting !== undefined && next < Infinity && <span>{t(waiting ? "cluster.next.ends" : "cluster.next", { time: duration(Math.max(next, 60), next < 3600 ? 1 : 2) })}</span>}
+          {waiting !== undefined && <a href="/queue">{waiting ? t("cluster.queue", { n: number(waiting) }) : t("cluster.queue.none")}</a>}
+        </p>
+      </div>
+      <div class="by-state">
+        <div class="shares" aria-hidden="true">{kinds.map((k) => counts[k] > 0 && <i key={k} class={`gpu-cell is-${k}`} style={{ flexGrow: counts[k] }} />)}</div>
+        <ul class="key">
+          {kinds.map((k) => <li key={k} class={counts[k] ? "" : "muted"}><i class={`gpu-cell is-${k}`} />{t(`cluster.kind.${k}`)} <b>{number(counts[k])}</b></li>)}
+        </ul>
+        <div class="holders">
+          {most.map(([user, n]) => <button key={user} type="button" aria-pressed={find === user} title={t("cluster.person", { user })} onClick={() => setQuery({ find: find === user ? null : user, machine: null })}>{user} <b>{number(n)}</b></button>)}
+          {people.size > named && <span class="muted">+{people.size - named}</span>}
+          <span class="muted load">{[t("cluster.load", { use: percent(use / 100 / (heard || 1)) }), watts > 0 && t("cluster.watts", { n: number(watts / 1000, 1) })].filter(Boolean).join(" · ")}</span>
+        </div>
+      </div>
+    </section>
+  );
+}
