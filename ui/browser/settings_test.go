@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api/signin"
 )
 
 func TestSettings(t *testing.T) {
@@ -39,8 +42,8 @@ func TestSettings(t *testing.T) {
 	// A machine that is drained says so at once, here and everywhere.
 	x.click(".tabs a", "Machines")
 	x.click(`tr[data-node="gpu-2"] button`)
-	x.click(".menu button", "No new work")
-	x.read("No new work, 0 running", `tr[data-node="gpu-2"]`)
+	x.click(".menu button", "Drain")
+	x.read("Drained, 0 running", `tr[data-node="gpu-2"]`)
 	if !l.state.View().Node(machine("gpu-2", "", 0, 0).ID).Draining {
 		t.Error("gpu-2 was not drained")
 	}
@@ -61,9 +64,16 @@ func TestSettings(t *testing.T) {
 func TestAddMachine(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/add-machine")
+	x.click(".steps input")
+	x.write("ana@gpu4")
+	x.read(`scp "$(command -v cvlab)" ana@gpu4:`, ".command")
 	x.click("button", "Make the command")
 	x.read("CVLAB_JOIN_TOKEN=cvj1_join2_7kq492fd_check cvlab join ", ".command")
 	x.read("Waiting for", ".steps .current")
+	if eval[bool](x, `!!document.querySelector(".steps .done")`) {
+		t.Error("a step is ticked before the machine has joined")
+	}
+	x.picturesOfLooks("add-machine")
 
 	// The machine joins, and the page knows without being touched.
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
@@ -81,6 +91,55 @@ func TestAddMachine(t *testing.T) {
 	if v := l.state.View(); v.Attempt(v.Experiment(1).Token).Node != n.ID {
 		t.Error("the test ran on another machine")
 	}
+	if got := l.asked(1).Priority; got != fsm.Urgent {
+		t.Errorf("the test had the priority %s", got)
+	}
+}
+
+// A long queue takes the GPUs of a new machine at once. Its test starts anyway, and stops nobody.
+func TestAddMachineToABusyLab(t *testing.T) {
+	l := newLab(t)
+	l.submit("sua", "cvlab: {command: train, preemptible: true}\nseed: "+seedList(12), spec.Request{})
+	x := l.open("/add-machine")
+	x.click("button", "Make the command")
+	x.read("Waiting for", ".steps .current")
+	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
+	l.apply("machinery", &fsm.Admit{Node: n, Access: "join2"})
+	l.change(func() { l.devices[n.ID] = felt(n) })
+	l.plan()
+	x.read("runs on a CPU slot", ".trial")
+	x.click("button", "Run a test experiment")
+	x.read("Pending", ".trial")
+	l.plan()
+	x.read("Running", ".trial")
+}
+
+// The lists of Settings name machines by their names, lead to experiments, and leave out late reports of machines.
+func TestSettingsSpeakOfNames(t *testing.T) {
+	l := furnished(t)
+	v := l.state.View()
+	_, access := signin.NewUserToken("root", fsm.Admin, time.Time{})
+	l.apply(v.FindNode("gpu-2").ID, &fsm.Grant{Access: access})
+	ended := v.Attempt(v.Experiment(2).Token)
+	late := &fsm.Measure{Node: ended.Node, Runs: []fsm.Measured{{Token: ended.Token, Results: fsm.Results{Metrics: []fsm.Metric{{Name: "loss"}}}}}}
+	if r, err := l.commit(fsm.Entry{By: ended.Node, Command: late}); err != nil || !r.Refused() {
+		t.Fatal("a late report was taken", err)
+	}
+	high := fsm.High
+	l.apply("minji", &fsm.Annotate{Experiments: []uint64{13}, Priority: &high})
+	x := l.open("/settings/tokens")
+	x.read("· gpu-2", `[data-kind="user"] td`)
+	x.walk("/settings/machines")
+	x.read("gpu-3", ".members")
+	x.picturesOfLooks("settings-machines")
+	x.walk("/settings/people")
+	x.read("priority of experiment 13", ".audit")
+	x.picturesOfLooks("settings-people")
+	if eval[bool](x, `document.querySelector(".audit").innerText.includes("tells results")`) {
+		t.Error("the audit log shows a late report")
+	}
+	x.click(".audit a", "#13")
+	x.until(`location.pathname === "/runs/13"`)
 }
 
 // Signing in needs no script, says what is wrong, and leaves no code in the address bar.

@@ -9,17 +9,19 @@ import { cluster, devices, experiments, me, take } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Badge } from "../../parts/badge";
 import { Command } from "../../parts/copy";
+import { free } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 
 /** After so long without the machine, what usually is in its way is listed. Milliseconds. */
 const patience = 60_000;
 
-/** Adds a machine in three steps: a command for it, waiting until it is there, and an experiment to see that it works. */
+/** Adds a machine in three steps: the program, a command that joins, and an experiment to see that it works. */
 export default function AddMachine() {
   const c = cluster.value;
   const [code, set] = useState<(NewToken & { at: number }) | null>(null);
   const [before, remember] = useState<ReadonlySet<string> | null>(null);
+  const [ssh, name] = useState("");
   const here = c?.nodes?.find((n) => n.id === c.answered.id);
   const [host, port] = useMemo(() => /^(.*?):(\d+)$/.exec(here?.mesh ?? "")?.slice(1) ?? [here?.mesh || location.hostname, "8001"], [here?.mesh]) as [string, string];
   const peer = port === "8001" ? host : `${host}:${port}`;
@@ -35,15 +37,21 @@ export default function AddMachine() {
     if (code && !before && c) remember(new Set((c.nodes ?? []).map((n) => n.id)));
   }, [code, before, c]);
   if (me.value && me.value.role !== "admin") return <><Head title={t("add")} help="cluster#add-a-machine" /><div class="body settings"><p class="muted">{t("settings.admins")}</p></div></>;
-  const step = !code ? 1 : arrived.length === 0 ? 2 : 3;
+  const joined = arrived.length > 0; // the only proof that the first two steps were done
+  const target = /^\w[\w.@-]*$/.test(ssh.trim()) ? ssh.trim() : "NEW-MACHINE";
   return (
     <>
       <Head title={t("add")} help="cluster#add-a-machine" sum={c && t("add.sum", { n: c.nodes?.length ?? 0 })} />
       <div class="body settings">
         <ol class="steps">
-          <li class={step === 1 ? "current" : "done"}>
+          <li class={joined ? "done" : code ? "" : "current"}>
+            <h2>{t("add.copy")}</h2>
+            <p class="muted">{t("add.program", { name: c?.answered.name ?? location.hostname })} <a href="/help/install">{t("add.other")}</a></p>
+            <label>{t("add.host")}<input value={ssh} placeholder="ana@gpu4" autoComplete="off" autoCapitalize="off" spellcheck={false} onInput={(e) => name(e.currentTarget.value)} /></label>
+            <Command text={`scp "$(command -v cvlab)" ${target}:cvlab.new && ssh -t ${target} 'sudo install cvlab.new /usr/local/bin/cvlab && rm cvlab.new'`} />
+          </li>
+          <li class={joined ? "done" : code ? "current" : ""}>
             <h2>{t("add.run")}</h2>
-            <p class="muted">{t("add.program")}</p>
             {!code ? <p><Act class="main" run={begin}>{t("add.make")}</Act></p> : (
               <>
                 <Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} />
@@ -52,11 +60,8 @@ export default function AddMachine() {
                 {/^(127\.|localhost|\[?::1)/.test(host) && <p class="warn">{t("add.loopback", { host })}</p>}
               </>
             )}
-          </li>
-          <li class={step === 2 ? "current" : step > 2 ? "done" : "later"}>
-            <h2>{t("add.wait")}</h2>
-            {step === 2 && <p role="status"><Icon name="pending" /> {t("add.waiting", { time: duration((now.value - code!.at) / 1000) })}</p>}
-            {step === 2 && now.value - code!.at > patience && (
+            {code && !joined && <p role="status"><Icon name="pending" /> {t("add.waiting", { time: duration((now.value - code.at) / 1000) })}</p>}
+            {code && !joined && now.value - code.at > patience && (
               <div class="hints">
                 <p>{t("add.slow")}</p>
                 <ul>
@@ -68,7 +73,7 @@ export default function AddMachine() {
             )}
             {arrived.map((n) => <p key={n.id} class="good"><Icon name="completed" /> {t("add.there", { name: n.name })}</p>)}
           </li>
-          <li class={step === 3 ? "current" : "later"}>
+          <li class={joined ? "current" : "later"}>
             <h2>{t("add.try")}</h2>
             {arrived.map((n) => <Trial key={n.id} name={n.name} device={devices.value?.find((d) => d.id === n.id)} />)}
           </li>
@@ -82,13 +87,12 @@ export default function AddMachine() {
 function Trial({ name, device }: { name: string; device: Device | undefined }) {
   const [id, set] = useState(0);
   const run = experiments.value.get(id);
-  useEffect(() => {
-    if (run) take([run]);
-  }, []);
   const gpus = device?.gpus ?? [];
+  // A queue that waits fills a new machine at once. The test must neither wait for hours nor stop anybody's work, so it then takes a CPU slot.
+  const onGPU = !!device && gpus.some((g) => free(device, g));
   const begin = async () => {
     const made = await change<Added>("POST", "/api/queue/add", {
-      name: `test ${name}`, project: "test", device: gpus.length > 0 ? name : `${name}:cpu`,
+      name: `test ${name}`, project: "test", device: onGPU ? name : `${name}:cpu`, priority: "urgent", time_limit: "1m",
       command: ["sh", "-c", "echo this is $(hostname); nvidia-smi -L 2>/dev/null || echo no NVIDIA driver answers"],
     });
     take(made?.experiments ?? null);
@@ -98,6 +102,7 @@ function Trial({ name, device }: { name: string; device: Device | undefined }) {
     <div class="trial">
       <p>{!device ? t("add.nothing", { name }) : gpus.length === 0 ? t("add.nogpu", { name }) : t("add.has", { name, n: gpus.length, model: gpus[0]!.name, memory: bytes(gpus[0]!.memory_total) })}</p>
       {device?.warnings?.map((w, i) => <p key={w} class="warn"><Said of={device} field={`warnings.${i}`} how /></p>)}
+      {!id && gpus.length > 0 && !onGPU && <p class="muted">{t("add.cpu")}</p>}
       {!id ? <Act class="main" run={begin}>{t("add.test")}</Act> : run && (
         <p class="row" role="status"><a href={`/runs/${id}?tab=log`}>#{id}</a> <Badge status={run.status} /> {run.status === "completed" ? <span class="muted">{t("add.works", { name })}</span> : <span class="muted"><Said of={run} field={run.reason ? "reason" : "message"} /></span>}</p>
       )}

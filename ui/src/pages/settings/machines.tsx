@@ -30,22 +30,22 @@ export function Machines() {
       <section class="box">
         <h2>{t("settings.machines")}</h2>
         <div class="scrolls" tabIndex={0} role="region" aria-label={t("settings.machines")}>
-          <table>
-            <thead><tr><th>{t("machines.name")}</th><th>{t("role")}</th><th>{t("state")}</th><th class="end">GPU</th><th>{t("machines.labels")}</th><th>{t("machines.version")}</th><th class="more">{t("machines.address")}</th><th class="more">{t("machines.joined")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
+          <table class="members">
+            <thead><tr><th>{t("machines.name")}</th><th>{t("role")}</th><th>{t("state")}</th><th class="end">GPU</th><th class="more">{t("machines.labels")}</th><th class="more">{t("machines.version")}</th><th class="more">{t("machines.address")}</th><th class="more">{t("machines.joined")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
             <tbody>
               {(c.nodes ?? []).map((n) => {
                 const d = devices.value?.find((x) => x.id === n.id);
                 const heard = n.last_heard_s ?? d?.last_heard_s;
                 return (
                   <tr key={n.id} data-node={n.name}>
-                    <td><b>{n.name}</b></td>
+                    <td><a href={`/?machine=${encodeURIComponent(n.name)}`}><b>{n.name}</b></a></td>
                     <td>{t(`part.${n.role}` as "part.leader")}{n.no_exec && ` · ${t("machines.noexec")}`}</td>
                     <td class={n.state !== "alive" || n.stuck ? "bad" : n.draining ? "warn" : ""}>
                       {n.state !== "alive" ? t("machines.silent", { age: heard == null ? "" : duration(heard) }) : n.draining ? t("machines.draining", { n: d?.running?.length ?? 0 }) : t("machines.works")}
                     </td>
                     <td class="end">{number(n.gpus)}</td>
-                    <td>{Object.entries(d?.labels ?? {}).map(([k, v]) => <span key={k} class="tag">{k}={v}</span>)}</td>
-                    <td>{n.version}</td>
+                    <td class="more">{Object.entries(d?.labels ?? {}).map(([k, v]) => <span key={k} class="tag">{k}={v}</span>)}</td>
+                    <td class="more">{n.version}</td>
                     <td class="muted more">{n.http}</td>
                     <td class="muted more">{when(n.joined_at)}</td>
                     {admin && <td><MenuButton label={t("table.actions", { row: n.name })} items={() => actions(n)} /></td>}
@@ -72,9 +72,9 @@ function actions(n: ClusterNode): Item[] {
     say(await change("DELETE", `${at}${dead ? "?off=true" : ""}`));
   };
   return [
-    n.draining ? { text: t("machines.resume"), run: async () => say(await change("POST", `${at}/resume`)) } : { text: t("machines.drain"), run: async () => say(await change("POST", `${at}/drain`, {})) },
-    { text: t("machines.drainnow"), run: async () => {
-      if (await ask({ title: t("machines.drainnow"), text: t("machines.drainnow.what", { name: n.name }), yes: t("machines.drainnow") })) say(await change("POST", `${at}/drain`, { now: true }));
+    n.draining ? { text: t("cluster.resume"), run: async () => say(await change("POST", `${at}/resume`)) } : { text: t("cluster.drain"), run: async () => say(await change("POST", `${at}/drain`, {})) },
+    { text: t("cluster.drain.now"), run: async () => {
+      if (await ask({ title: t("cluster.drain.now"), text: t("machines.drainnow.what", { name: n.name }), yes: t("cluster.drain.now") })) say(await change("POST", `${at}/drain`, { now: true }));
     } },
     "-",
     { text: t("machines.remove"), bad: true, run: remove },

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { Audit, User, UsersAnswer } from "../../api.gen";
+import type { Audit, AuditEntry, User, UsersAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { number, when } from "../../lib/format";
 import { get } from "../../lib/http";
@@ -13,6 +13,33 @@ function Account({ of: u }: { of: User }) {
   if (me.value?.role !== "admin") return <>{u.account || u.name}</>;
   const save = (e: { currentTarget: HTMLInputElement }) => void change("PATCH", `/api/users/${encodeURIComponent(u.name)}`, { account: e.currentTarget.value.trim() });
   return <input aria-label={`${t("people.account")}: ${u.name}`} defaultValue={u.account} placeholder={u.name} maxLength={256} autoComplete="off" spellcheck={false} onChange={save} />;
+}
+
+interface Message { code?: string; args?: Record<string, unknown> }
+
+/** The experiments that a line of the audit log names; of a range, its ends. */
+function experimentsIn(e: AuditEntry): number[] {
+  const args = (Object((Object(e.codes?.sentence) as Message).args?.experiments) as Message).args ?? {};
+  return [args.experiment, args.experiments, args.first, args.last].flat().filter((id) => typeof id === "number");
+}
+
+/** A machine's report that came too late or twice is routine, and says nothing about people. */
+const routine = (e: AuditEntry) => e.refused && /results_of_ended_attempt|checkpoint_of_ended_attempt|attempt_ended|attempt_already/.test(JSON.stringify(e.codes ?? {}));
+
+function Entry({ of: e }: { of: AuditEntry }) {
+  return (
+    <li class={e.refused ? "muted" : ""}>
+      <time class="muted">{when(e.at)}</time>
+      <b class="clip">{e.by}</b>
+      <span>
+        <Said of={e} field="sentence" />
+        {!!e.experiment && <> · <a href={`/runs/${e.experiment}`}>{t("people.through", { id: e.experiment })}</a></>}
+        {!!e.assistant && <> · {t("people.assistant", { name: e.assistant })}</>}
+        {e.refused && <> <span class="tag">{t("people.refused")}</span></>}
+        {experimentsIn(e).map((id) => <a key={id} class="named" href={`/runs/${id}`} aria-label={t("people.open", { id })}>#{id}</a>)}
+      </span>
+    </li>
+  );
 }
 
 /** Who works here, and who did what. */
@@ -39,7 +66,7 @@ export function People() {
         <section class="box">
           <h2>{t("people.log")}</h2>
           <ol class="audit">
-            {(log.entries ?? []).map((e) => <li key={e.index} class={e.refused ? "muted" : ""}><time class="muted">{when(e.at)}</time><b>{e.by}</b><span><Said of={e} field="sentence" />{!!e.experiment && <> · <a href={`/runs/${e.experiment}`}>{t("people.through", { id: e.experiment })}</a></>}{!!e.assistant && <> · {t("people.assistant", { name: e.assistant })}</>}{e.refused && <span class="tag">{t("people.refused")}</span>}</span></li>)}
+            {(log.entries ?? []).filter((e) => !routine(e)).map((e) => <Entry key={e.index} of={e} />)}
           </ol>
           {log.next && <button type="button" onClick={more}>{t("charts.show")}</button>}
         </section>

@@ -4,7 +4,7 @@ import { said, t } from "../../i18n/i18n";
 import { when } from "../../lib/format";
 import { get } from "../../lib/http";
 import { change } from "../../actions/change";
-import { me } from "../../live/live";
+import { cluster, me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
 import { Dialog, ask } from "../../parts/dialog";
@@ -50,7 +50,7 @@ export function Tokens() {
                       <tr key={a.id}>
                         {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}</td>}
                         <td>{kind === "join" ? a.uses : t(`role.${a.role}` as "role.admin")}</td>
-                        <td class="muted">{when(a.created_at)}{a.by && a.by !== a.user && ` · ${a.by}`}</td>
+                        <td class="muted">{when(a.created_at)}{a.by && a.by !== a.user && ` · ${cluster.value?.nodes?.find((n) => n.id === a.by)?.name ?? a.by}`}</td>
                         <td class="muted">{a.expires ? when(a.expires) : t("tokens.never")}</td>
                         <td class="end"><Act class="bare bad" run={() => revoke(a)}>{t("tokens.revoke")}</Act></td>
                       </tr>
