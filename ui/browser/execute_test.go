@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // count is how many experiments there are.
@@ -18,15 +19,9 @@ func TestExecute(t *testing.T) {
 	l := furnished(t)
 	x := l.open("/execute")
 	x.see(".cm-content")
-	x.allow("/api/queue/preview") // browsers note each 400, and a config with a mistake is one
 
 	t.Run("what is pasted anywhere lands in the editor", func(t *testing.T) {
-		eval[bool](x, `{
-			const clipboard = new DataTransfer();
-			clipboard.setData("text/plain", "project: pasted\n");
-			document.body.dispatchEvent(new ClipboardEvent("paste", { clipboardData: clipboard, bubbles: true, cancelable: true }));
-			true;
-		}`)
+		x.paste("project: pasted\n")
 		x.read("project: pasted", ".cm-content")
 		x.until(`document.activeElement.matches(".cm-content")`)
 		x.press("Ctrl+a")
@@ -36,11 +31,11 @@ func TestExecute(t *testing.T) {
 		x.click(".cm-content")
 		x.write("project: vit\nlr: [0.1, 0.01\n")
 		x.see(".cm-lint-marker-error")
-		x.read("This cannot run yet", ".plan")
+		x.read("The config has an error", ".plan")
 		x.read("Line", ".plan")
 		before := l.count()
 		x.press("Ctrl+Enter")
-		x.read("This cannot run yet", ".toasts")
+		x.read("The config has an error", ".toasts")
 		if l.count() != before {
 			t.Error("a config with a mistake was queued")
 		}
@@ -48,11 +43,11 @@ func TestExecute(t *testing.T) {
 	t.Run("the plan has as many as are made; Enter while Hangul is composed adds none, Ctrl+Enter does", func(t *testing.T) {
 		x.click("button", "Templates")
 		x.click(".menu button", "Sweep")
-		x.read("Experiments: 6", ".plan")
+		x.read("6 experiments", ".plan")
 		before := l.count()
 		eval[bool](x, `document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ctrlKey: true, isComposing: true, bubbles: true })), true`)
 		x.press("Ctrl+Enter")
-		x.read("Queued: 6", ".toasts")
+		x.read("6 experiments queued", ".toasts")
 		x.until(`document.querySelector(".toast").getBoundingClientRect().bottom < document.querySelector(".submit").getBoundingClientRect().top`)
 		if n := l.count() - before; n != 6 {
 			t.Errorf("%d experiments were made, the plan said 6", n)
@@ -60,13 +55,32 @@ func TestExecute(t *testing.T) {
 		x.click(".toast button", "Undo")
 		x.read("Cancelled: 6", ".toasts")
 	})
-	t.Run("Run here chooses exactly that GPU", func(t *testing.T) {
-		x.goTo("/")
+	t.Run("Run here chooses exactly that GPU, and no option outlives its submission", func(t *testing.T) {
+		x.goTo(clusterPage)
 		x.click(".gpu a.button", "Run here")
 		x.see(".cm-content")
 		device := eval[string](x, `document.querySelector(".submit label button").innerText.trim()`)
 		if device != "gpu-2:3" {
 			t.Errorf("the free GPU is gpu-2:3, chosen is %q", device)
+		}
+		x.click(".submit input[type=number]")
+		x.write("3")
+		x.click(".submit input[type=text]")
+		x.write("once")
+		x.click("[name=preemptible]")
+		eval[bool](x, `((s) => { s.value = "urgent"; return s.dispatchEvent(new Event("change", { bubbles: true })) })(document.querySelector(".submit select"))`)
+		first := uint64(l.count() + 1)
+		x.add("6 experiments queued")
+		if s := l.asked(first); s.Device.Node != "gpu-2" || s.Priority != fsm.Urgent || s.Retries != 3 || s.Name != "once" || !s.Preemptible {
+			t.Errorf("the options were not taken: %+v", s)
+		}
+		x.goTo(clusterPage)
+		x.walk("/execute?device=gpu-2:3") // chosen, and never submitted
+		x.read("gpu-2:3", ".submit")
+		x.goTo("/execute")
+		x.add("6 experiments queued")
+		if s := l.asked(first + 6); s.Device.Node != "" || s.Priority != fsm.Normal || s.Retries != 0 || s.Name == "once" || s.Preemptible {
+			t.Errorf("options have stuck: %+v", s)
 		}
 	})
 	t.Run("a draft survives a reload, and a past submission is two clicks away", func(t *testing.T) {
@@ -79,10 +93,44 @@ func TestExecute(t *testing.T) {
 	})
 }
 
+func TestKeysAreCompleted(t *testing.T) {
+	l := newLab(t)
+	l.kit.Store(&spec.Inventory{Agents: map[string]spec.Agent{"supervised": {}}, Components: map[string][]string{"model": {"resnet18", "vit"}}})
+	x := l.open("/execute")
+	x.click(".cm-content")
+	x.until(`performance.getEntriesByType("resource").some((e) => e.name.endsWith("/api/queue/keys"))`)
+	take := func(typed, offered string) {
+		t.Helper()
+		x.write(typed)
+		x.read(offered, ".cm-tooltip-autocomplete [aria-selected]")
+		x.press("Tab")
+	}
+	take("age", "agent")
+	take("sup", "supervised")
+	x.write("\nmodel: res\n") // Enter takes no suggestion
+	take("cvl", "cvlab")
+	x.write("prio")
+	x.read("which experiments go first", ".cm-completionInfo")
+	x.picture("completion")
+	x.press("Tab")
+	take("hi", "high")
+	x.until(`JSON.parse(localStorage.getItem("draft")).config.replaceAll("\n\n", "\n") === "agent: supervised\nmodel: res\ncvlab:\n  priority: high"`)
+	x.add("#1 queued")
+	if got := l.asked(1).Priority; got != fsm.High {
+		t.Errorf("the config asks for high, and got %s", got)
+	}
+
+	// The browser itself would replace a selection, with styles that the policy refuses.
+	x.click(".cm-content")
+	x.press("Ctrl+a")
+	x.write("lr: [0.1,")
+	x.read("The config has an error", ".plan")
+}
+
 func TestViewerMayLookOnly(t *testing.T) {
 	l := newLab(t)
 	x := l.openAs("vera", fsm.Viewer, "/execute?template=sample")
-	x.read("Experiments: 6", ".plan")
+	x.read("6 experiments", ".plan")
 	x.allow("403")
 	x.click(".submit .main")
 	x.read("your token's role is viewer", ".toasts")

@@ -18,7 +18,7 @@ func TestWhatTheClusterSaysIsKorean(t *testing.T) {
 	l.finish(lost, fsm.ClassNodeLost, 255, "")
 	l.submit("jun", segConfig, spec.Request{Device: "gpu-2:1"})
 	x := l.open("/")
-	x.allow("400", "422") // of what is refused
+	x.allow("/api/tokens") // of what is refused
 	x.dress(look{"ko", "light", 1280})
 	own := []string{"loss is NaN at epoch 3", "CUDA out of memory. Tried to allocate 2.50 GiB", "after Friday's deadline"}
 	for _, at := range []struct {

@@ -30,6 +30,8 @@ export const draft = kept<Draft>("draft", { config: "" });
 /** Drafts with changes that another draft has replaced, the newest first. */
 export const shelved = kept<readonly Draft[]>("drafts", []);
 const mostShelved = 10;
+/** Takes the notice of the last replacement away. */
+let endNotice: (() => void) | undefined;
 
 export function revise(more: Partial<Draft>): void {
   draft.value = { ...draft.value, ...more };
@@ -41,12 +43,14 @@ export function replace(next: Draft): void {
   const saved = old.edited !== false && old.config.trim() !== "" && old.config !== next.config;
   shelved.value = [...(saved ? [old] : []), ...shelved.value.filter((d) => d !== next && !(saved && d.config === old.config))].slice(0, mostShelved);
   draft.value = next;
-  if (saved) toast(t("execute.shelved"), { undo: () => replace(old) });
+  endNotice?.();
+  if (saved) endNotice = toast(t("execute.shelved"), { undo: () => replace(old) });
 }
 
 /** Forgets the options after a submission: they were meant for that one. The text stays, with the code that it needs. */
 export function submitted(): void {
   const { config, from } = draft.value;
+  endNotice?.(); // its Undo would stand beside that of the submission
   draft.value = { config, edited: false, ...(from && { from }) };
 }
 
@@ -74,7 +78,7 @@ export function submission(d: Draft, device: string): [path: string, body: Clone
 
 /** A few words by which somebody knows a draft again. */
 export function summary(d: Draft): string {
-  const lines = d.config.split("\n").map((line) => line.trim()).filter((line) => line && !line.startsWith("#"));
+  const lines = d.config.split("\n").map((line) => line.trim()).filter(Boolean);
   const text = [d.from && t("execute.clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
   return text.length > 90 ? `${text.slice(0, 90)}…` : text;
 }

@@ -62,7 +62,7 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
           { key: "Ctrl-Space", run: startCompletion }, { key: "Escape", run: closeCompletion }, { key: "Tab", run: acceptCompletion },
           { key: "ArrowDown", run: moveCompletionSelection(true) }, { key: "ArrowUp", run: moveCompletionSelection(false) },
         ]),
-        lineNumbers(), lintGutter(), history(), drawSelection(), highlightActiveLine(), bracketMatching(), indentOnInput(), indentUnit.of("  "),
+        lineNumbers(), EditorView.lineWrapping, lintGutter(), history(), drawSelection(), highlightActiveLine(), bracketMatching(), indentOnInput(), indentUnit.of("  "),
         yaml(), syntaxHighlighting(colours), look, keymap.of([...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0", spellcheck: "false", "data-begin": "" }),
         EditorView.updateListener.of((u) => u.docChanged && changed(u.state.doc.toString())),

@@ -205,6 +205,8 @@ export default function Execute() {
                 e.currentTarget.value = ""; // or the same file could not be opened again after it was changed
               }} /></label>
               {shelved.value.length > 0 && <MenuButton label={t("execute.drafts")} items={() => shelved.value.map((x) => ({ text: summary(x), run: () => replace(x) }))}>{t("execute.drafts")}</MenuButton>}
+              <span class="space" />
+              {last && <a href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{t(last.sweep ? "execute.last.sweep" : "execute.last", { id: last.sweep ?? last.id })}</a>}
             </div>
             <div class="text" ref={at}>
               {!ready && <textarea data-begin aria-label={t("execute.config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
@@ -218,7 +220,6 @@ export default function Execute() {
         <div class="submit foot">
           <Options device={device} spec={plan?.spec} />
           <span class="space" />
-          {last && <a class="rare" href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{t(last.sweep ? "execute.last.sweep" : "execute.last", { id: last.sweep ?? last.id })}</a>}
           <Act class="main" off={off} run={add}>{count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>
       </div>

@@ -46,7 +46,11 @@ function commandAt(config: string): [line: number, column: number] {
 
 /** Options that the line "Each needs" or the foot of the page shows already. */
 const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search"];
-const valueText = (v: unknown): string => (typeof v === "string" ? v : Array.isArray(v) ? v.map(valueText).join(", ") : JSON.stringify(v));
+
+function valueText(v: unknown): string {
+  if (Array.isArray(v)) return v.map(valueText).join(", ");
+  return v !== null && typeof v === "object" ? Object.entries(v).map(([key, x]) => `${key}=${valueText(x)}`).join(", ") : String(v);
+}
 
 interface Props {
   plan: Preview | null;
@@ -111,7 +115,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
       {command.length > 0 && (
-        <section class="runs">
+        <section class="plan-command">
           <div class="row"><h2>{t(p.count > 1 ? "execute.command.first" : "execute.command")}</h2><button type="button" class="bare" onClick={() => go(...commandAt(config))}>{t("execute.command.edit")}</button></div>
           <code class="command">{p.spec.shell && command.length === 3 ? command[2] : shellLine(command)}</code>
         </section>
