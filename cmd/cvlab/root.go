@@ -77,7 +77,7 @@ func (p *program) root() *cobra.Command {
 	}
 	add("node", p.nodeCommands()...)
 	add("node", exampleCommand())
-	add("queue", p.runCommand(), p.queueCommand(), p.waitCommand(), p.showCommand(), p.whyCommand(), p.logsCommand(), p.metricsCommand(), p.ckptCommand(),
+	add("queue", p.runCommand(), p.mineCommand(), p.queueCommand(), p.waitCommand(), p.showCommand(), p.whyCommand(), p.logsCommand(), p.metricsCommand(), p.ckptCommand(),
 		p.moveCommand(), p.projectsCommand(), p.readersCommand(), p.usageCommand(), p.importCommand(), p.filesCommand(), p.getCommand(), p.diffCommand(), p.rerunCommand())
 	add("queue", p.shellCommand(), p.forwardCommand())
 	add("queue", p.actionCommands()...)
