@@ -135,11 +135,12 @@ func TestQueueOfTenThousand(t *testing.T) {
 		l.submit(user, "project: many\ndevice: cpu\nseed: ["+strings.Join(values, ", ")+"]\ncvlab: {command: \"true\"}\n", spec.Request{Name: "run {{seed}}"})
 	}
 	x := l.open("/help")
+	busy := x.processorTime()
 	x.goTo("/queue?unfolded=1,5001")
 	x.see(".table tbody .grip")
-	usable := eval[float64](x, `performance.now()`)
+	t.Logf("10,000 waiting: usable after %.0f ms, with %s of the page's processor time", eval[float64](x, `performance.now()`), busy())
 	x.until(`document.querySelector(".table table").getAttribute("aria-rowcount") === "10003"`)
-	t.Logf("10,000 waiting: usable after %.0f ms, all read after %.0f ms", usable, eval[float64](x, `performance.now()`))
+	t.Logf("all read after %.0f ms, with %s more", eval[float64](x, `performance.now()`), busy())
 	took := eval[[]float64](x, `(async () => {
 		const input = document.querySelector(".bar-top input");
 		const frame = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
@@ -154,7 +155,7 @@ func TestQueueOfTenThousand(t *testing.T) {
 		}
 		return all;
 	})()`)
-	t.Logf("10,000 rows: each keystroke took so many ms until it was painted: %v", took)
+	t.Logf("10,000 rows: each keystroke took so many ms until it was painted: %v, with %s for all", took, busy())
 	x.until(`document.querySelector(".tabs [aria-current]").innerText.includes("2")`)
 	if rows := eval[int](x, `document.querySelectorAll(".table tbody tr").length`); rows > 80 {
 		t.Errorf("%d rows exist, want those in view only", rows)

@@ -1,8 +1,12 @@
 package browser
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 )
 
@@ -42,6 +46,30 @@ func (x *tab) layoutShift() (float64, []string) {
 		};
 	})()`)
 	return got.Sum, got.Moved
+}
+
+// processorTime gives a function that says how long the page's thread has computed since it was last called. A busy machine hardly changes that.
+func (x *tab) processorTime() func() time.Duration {
+	x.t.Helper()
+	var before time.Duration
+	x.do(func(ctx context.Context) error {
+		_, err := chromedp.Call(ctx, performance.Enable, performance.EnableParams{})
+		return err
+	})
+	since := func() (used time.Duration) {
+		x.do(func(ctx context.Context) error {
+			got, err := chromedp.Call(ctx, performance.GetMetrics, cdp.Empty{})
+			for _, m := range got.Metrics {
+				if now := time.Duration(m.Value * float64(time.Second)); m.Name == "ThreadTime" {
+					used, before = now-before, now
+				}
+			}
+			return err
+		})
+		return used.Round(time.Millisecond)
+	}
+	since()
+	return since
 }
 
 func TestPagesAreSteadyOnAPhone(t *testing.T) {

@@ -19,7 +19,7 @@ const patience = 10_000;
 
 /** Brings a table back to its scroll place and its row when Back or a reload leads to it again. */
 export function useSpot(label: string, box: RefObject<HTMLElement | null>, rows: Rows): void {
-  const wanted = useRef<{ entry: string; spot: Spot | undefined; until: number }>();
+  const wanted = useRef<{ entry: string; spot: Spot | undefined; until: number } | null>(null);
   if (wanted.current?.entry !== entry()) wanted.current = { entry: entry(), spot: spotOf(label), until: Date.now() + patience };
 
   useLayoutEffect(() => {

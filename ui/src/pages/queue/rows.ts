@@ -26,7 +26,7 @@ export function since(e: Experiment): number {
 export function usual(list: Experiment[], places: ReadonlyMap<number, number>): Experiment[] {
   const group: Record<Experiment["status"], number> = { running: 0, pending: 1, held: 2, completed: 3, failed: 3, cancelled: 3 };
   const key = (e: Experiment) => (e.status === "pending" ? places.get(e.id) ?? 1e9 + e.id : e.status === "held" ? e.id : -since(e));
-  return list.map((e) => [group[e.status], key(e), e] as const).sort((a, b) => a[0] - b[0] || a[1] - b[1]).map((x) => x[2]);
+  return list.map((e) => [group[e.status], key(e), e] as const).sort((a, b) => a[0] - b[0] || a[1] - b[1] || a[2].id - b[2].id).map((x) => x[2]);
 }
 
 /** The order by a column, with "-" in front when downwards. */
