@@ -17,9 +17,9 @@ import (
 )
 
 // released names the data formats that users may have on their disks: 1 is that of c9d313b, 2 that of 1d18724, 3 that of d63c536, 4 that of
-// 81c02aa, 5 that of ce42951, 6 that of ad63c7f. Each folder has the data directory of a stopped node with a past of every kind, a backup of it, and
-// what the API answered then.
-func released() []string { return []string{"1", "2", "3", "4", "5", "6"} }
+// 81c02aa, 5 that of ce42951, 6 that of ad63c7f, 7 that of d4ec04f. Each folder has the data directory of a stopped node with a past of every kind, a backup
+// of it, and what the API answered then.
+func released() []string { return []string{"1", "2", "3", "4", "5", "6", "7"} }
 
 type holds struct {
 	Experiments []map[string]any  `json:"experiments"`
@@ -32,6 +32,8 @@ type holds struct {
 	Answers map[string]map[string]any `json:"answers"`
 	// MailPassword was stored in clear text.
 	MailPassword string `json:"mail_password"`
+	// Records are lines of the backup for which no answer stays the same: reservations pass, and the usage for fair share fades.
+	Records []string `json:"records"`
 }
 
 func TestWhatReleasedVersionsStoredOpens(t *testing.T) {
@@ -97,6 +99,14 @@ func (m *machine) compare(want holds, files bool) {
 	}
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
 	m.holds("users", want.Users, m.ask("/api/users"))
+	if len(want.Records) > 0 {
+		backup := m.must("backup", "-")
+		for _, record := range want.Records {
+			if !strings.Contains(backup, record) {
+				m.lab.t.Errorf("the state has lost %s", record)
+			}
+		}
+	}
 	if !files {
 		return
 	}
