@@ -25,7 +25,7 @@ const module = "github.com/deveronica/cvlab/"
 var layers = map[string]int{
 	"cmd/cvlab": 7, "cmd/bench": 7, "cmd/release": 7, "node/nodetest": 7, "ui/build": 7, "ui/browser": 7, "executor/oldkernel": 7,
 	"node": 6, "cmd/bench/sim": 6, "ui/api/server": 5,
-	"ui/api/output": 4, "ui/api/assistant": 4, "ui/api/signin": 4, "ui/api/kitapi": 4,
+	"ui/api/report": 4, "ui/api/output": 4, "ui/api/assistant": 4, "ui/api/signin": 4, "ui/api/kitapi": 4,
 	"ui/media": 3, "node/leader": 3, "node/notify": 3, "node/worker": 3, "ui/api/curves": 3, "ui/api/handler": 3,
 	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/membership/gossiptest": 2, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
 	"ui/api": 1, "ui/api/analysis": 2,

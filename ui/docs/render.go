@@ -269,9 +269,9 @@ func plain(n ast.Node, source string) string {
 
 func parse(source string) ast.Node { return markdown().Parser().Parse(text.NewReader([]byte(source))) }
 
-func markdown() goldmark.Markdown {
+func markdown(more ...goldmark.Extender) goldmark.Markdown {
 	return goldmark.New(
-		goldmark.WithExtensions(extension.Table),
+		goldmark.WithExtensions(append(more, extension.Table)...),
 		goldmark.WithRendererOptions(html.WithXHTML(), renderer.WithNodeRenderers(util.Prioritized(rawHTML{}, 1))),
 	)
 }

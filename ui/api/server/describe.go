@@ -155,6 +155,10 @@ func (d describer) responses(row route) object {
 	switch row.out.(type) {
 	case api.Added, api.NewToken, api.Reserved:
 		status = "201"
+	case api.Report, api.SavedView:
+		if row.method == http.MethodPost {
+			status = "201"
+		}
 	}
 	good := object{"description": "done"}
 	if len(content) > 0 {

@@ -79,6 +79,8 @@ func privateLab(t *testing.T) *lab {
 	l.apply(&fsm.SetProject{Name: privateProject, Notes: new("canary-about")})
 	l.apply(&fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{Project: privateProject}, GPUs: new(int64(8))}})
 	l.apply(&fsm.Subscribe{Subscription: fsm.Subscription{ID: "sub", User: "ana", Project: privateProject, URL: "https://canary-hook.example/x"}})
+	l.apply(&fsm.SaveReport{Title: new("canary-report"), Text: new("canary-text"), Project: new(privateProject), Shared: new(true)})
+	l.apply(&fsm.SaveView{Name: "canary-view", Page: "/projects/" + privateProject, Project: privateProject})
 	l.want(200, "POST", "/api/secrets", tokenAna, `{"name": "CANARY_API_KEY", "value": "0123456789", "project": "skunkworks"}`)
 	l.want(200, "PATCH", "/api/readers", tokenAna, `{"project": "skunkworks", "add": ["vera"]}`)
 	return l
@@ -152,6 +154,14 @@ func privateBodies(t *testing.T, row route) (bodies []string) {
 		return []string{`{"add_tags": ["x"]}`}
 	case api.CloneRequest:
 		return []string{`{"command": ["true"]}`, `{"command": ["true"], "code": "code1", "keep_env": ["A"], "files": {"x": "2/a/b.pt"}}`}
+	case api.ReportRequest:
+		return []string{`{"title": "x", "text": "~~~table\nruns: 1-4\n~~~"}`, `{"project": "cats", "revision": 1}`}
+	case api.ReportPreviewRequest:
+		return []string{`{"text": "~~~chart\nsweep: 1\n~~~\n~~~table\nsearch: a\ncolumns: x\n~~~\n~~~table\nruns: 1-4\n~~~"}`}
+	case api.ReportMergeRequest:
+		return []string{`{"base": "", "text": "x"}`}
+	case api.SavedViewRequest:
+		return []string{`{"name": "x"}`, `{"name": "x", "address": "/queue"}`}
 	case api.MoveRequest:
 		return []string{`{"before": 3}`}
 	case api.ReserveRequest:
@@ -205,7 +215,7 @@ func TestNoRouteShowsAPrivateProject(t *testing.T) {
 				assistant.WriteString(answer)
 			}
 		})
-		for place := range strings.FieldsSeq("-name -config -param -command -code -output -file -path -curve -checkpoint -error -tail -metric -process -fault -program -tag -note -about -hook _api_key") {
+		for place := range strings.FieldsSeq("-name -config -param -command -code -output -file -path -curve -checkpoint -error -tail -metric -process -fault -program -tag -note -about -hook -report -text -view _api_key") {
 			if !strings.Contains(shown.String(), "canary"+place) {
 				t.Errorf("a reader is never shown canary%s", place)
 			}

@@ -1,0 +1,250 @@
+package report
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/docs"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// Limits of a report's blocks.
+const (
+	maxBlocks  = 100
+	maxListed  = 10_000 // numbers in runs
+	maxMetrics = 12
+	maxColumns = 30
+	// MaxPictureRuns and MaxPictures bound a pictures block: its experiments, and the pictures of each.
+	MaxPictureRuns = 24
+	MaxPictures    = 24
+)
+
+// kind says what a kind of block takes.
+type kind struct {
+	// options are those besides the ones that all blocks have.
+	options []string
+	// top is how many experiments it shows unless it says otherwise, and most how many it can show.
+	top, most int
+}
+
+func kindOf(name string) (kind, bool) {
+	switch name {
+	case api.BlockChart:
+		return kind{options: []string{"metrics", "x", "log", "smoothing"}, top: 8, most: 32}, true
+	case api.BlockTable:
+		return kind{options: []string{"columns"}, top: 20, most: 500}, true
+	case api.BlockPictures:
+		return kind{options: []string{"files", "count"}, top: 4, most: MaxPictureRuns}, true
+	}
+	return kind{}, false
+}
+
+// block is a block as it was written. It is not YAML, in which searches (tag:a) and patterns (*.png) would need quotes.
+type block struct {
+	api.ReportBlock
+	lines map[string]int // of each option
+
+	ids             []uint64
+	sweep           uint64
+	project, search string
+	rank, goal      string
+	top             int
+	metrics         []string
+	columns         []string
+}
+
+func (b *block) fail(line int, key string, m message.Message) {
+	b.Problems = append(b.Problems, problemAt(line, key, m))
+}
+
+func problemAt(line int, key string, m message.Message) api.Problem {
+	p := api.NewProblem(key, m)
+	p.Line, p.Column = line, 1
+	return p
+}
+
+// parseBlock reads the lines "option: value" of a block.
+func parseBlock(source docs.Block) *block {
+	k, _ := kindOf(source.Language)
+	b := &block{lines: map[string]int{}, ReportBlock: api.ReportBlock{Kind: source.Language, Line: source.Line, Problems: []api.Problem{}, Runs: []api.ReportRun{}, Notes: []string{}}}
+	known := append([]string{"title", "runs", "sweep", "project", "search", "rank", "goal", "top"}, k.options...)
+	number := source.Line
+	for line := range strings.Lines(source.Text) {
+		number++
+		if line = strings.TrimSpace(norm.NFC.String(line)); line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		key, value, found := strings.Cut(line, ":")
+		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
+		switch near := spec.Nearest(key, known); {
+		case len(b.Problems) >= 10:
+			return b // probably a block that was not closed
+		case !found:
+			b.fail(number, "", message.New("report.line_invalid", "text", message.Clip(line, 40)))
+		case !slices.Contains(known, key) && near != "":
+			b.fail(number, key, message.New("report.option_meant", "option", message.Clip(key, 40), "meant", near))
+		case !slices.Contains(known, key):
+			b.fail(number, key, message.New("report.option_unknown", "option", message.Clip(key, 40), "kind", b.Kind, "options", known))
+		case b.lines[key] > 0:
+			b.fail(number, key, message.New("report.option_repeated", "option", key))
+		case value != "":
+			b.lines[key] = number
+			if why := b.set(key, value, k); !why.IsZero() {
+				b.fail(number, key, why)
+			}
+		}
+	}
+	if len(b.Problems) == 0 && b.lines["runs"]+b.lines["sweep"]+b.lines["project"]+b.lines["search"] == 0 {
+		b.fail(b.Line, "", message.New("report.selects_nothing"))
+	}
+	if b.top == 0 {
+		b.top = min(max(k.top, len(b.ids)), k.most)
+	}
+	return b
+}
+
+// set takes the value of an option, or says what is wrong with it.
+func (b *block) set(key, value string, k kind) (why message.Message) {
+	switch key {
+	case "title":
+		b.Title = unquoted(value)
+	case "runs":
+		b.ids, why = parseNumbers(value)
+	case "sweep":
+		var err error
+		if b.sweep, err = strconv.ParseUint(strings.TrimPrefix(value, "#"), 10, 64); err != nil || b.sweep == 0 {
+			why = message.New("report.sweep_invalid")
+		}
+	case "project":
+		b.project = unquoted(value)
+	case "search":
+		b.search = value
+	case "rank":
+		b.rank = unquoted(value)
+	case "goal":
+		b.goal, why = oneOf(key, value, string(fsm.Min), string(fsm.Max))
+	case "top":
+		b.top, why = wholeNumber(key, value, k.most)
+	case "metrics":
+		b.metrics, why = parseList(key, value, maxMetrics)
+	case "x":
+		b.X, why = oneOf(key, value, "step", "epoch", "time")
+	case "log":
+		value, why = oneOf(key, value, "x", "y", "xy", "none")
+		b.LogX, b.LogY = strings.Contains(value, "x"), strings.Contains(value, "y")
+	case "smoothing":
+		weight, err := strconv.ParseFloat(strings.Replace(value, ",", ".", 1), 64)
+		if err == nil && weight >= 0 && weight <= metrics.MaxSmoothing {
+			b.Smoothing = weight
+			break
+		}
+		why = message.New("report.smoothing_invalid", "most", metrics.MaxSmoothing)
+	case "columns":
+		b.columns, why = parseList(key, value, maxColumns)
+	case "files":
+		b.Files = unquoted(value)
+		why = CheckPattern(b.Files)
+	case "count":
+		b.Count, why = wholeNumber(key, value, MaxPictures)
+	}
+	return why
+}
+
+// CheckPattern says what is wrong with a pattern of file names, if anything.
+func CheckPattern(pattern string) message.Message {
+	if _, err := path.Match(pattern, ""); err != nil || len(pattern) > 500 {
+		return message.New("report.pattern_invalid", "pattern", message.Clip(pattern, 40))
+	}
+	return message.Message{}
+}
+
+func oneOf(key, value string, choices ...string) (string, message.Message) {
+	if value = strings.ToLower(value); slices.Contains(choices, value) {
+		return value, message.Message{}
+	}
+	return "", message.New("report.choice_invalid", "option", key, "choices", choices)
+}
+
+func wholeNumber(key, value string, most int) (int, message.Message) {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 1 || n > most {
+		return 0, message.New("report.number_invalid", "option", key, "most", most)
+	}
+	return n, message.Message{}
+}
+
+// unquoted takes off the quotes that people know from YAML.
+func unquoted(s string) string {
+	if len(s) >= 2 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0] {
+		return s[1 : len(s)-1]
+	}
+	return s
+}
+
+func unbracketed(s string) string {
+	if strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") {
+		return s[1 : len(s)-1]
+	}
+	return s
+}
+
+// parseList reads names between commas. A name with a comma stands in double quotes.
+func parseList(key, value string, most int) ([]string, message.Message) {
+	value = unbracketed(value) + ","
+	var names []string
+	from, quoted := 0, false
+	for i, r := range value {
+		if r == '"' {
+			quoted = !quoted
+		}
+		if r != ',' || quoted {
+			continue
+		}
+		if name := unquoted(strings.TrimSpace(value[from:i])); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+		if from = i + 1; len(names) > most {
+			return nil, message.New("report.list_too_long", "option", key, "most", most)
+		}
+	}
+	if quoted {
+		return nil, message.New("report.quote_open", "option", key)
+	}
+	return names, message.Message{}
+}
+
+// parseNumbers reads numbers of experiments and ranges of them, such as "12, #14 20-25".
+func parseNumbers(value string) ([]uint64, message.Message) {
+	all, listed := map[uint64]bool{}, uint64(0)
+	value = strings.NewReplacer(" - ", "-", "–", "-", "~", "-", "..", "-", "#", "").Replace(unbracketed(value))
+	for word := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(",; \t", r) }) {
+		from, to, isRange := strings.Cut(word, "-")
+		first, err := strconv.ParseUint(from, 10, 63)
+		last := first
+		if err == nil && isRange {
+			last, err = strconv.ParseUint(to, 10, 63)
+		}
+		if err != nil || last < first {
+			return nil, message.New("report.runs_invalid", "text", message.Clip(word, 40))
+		}
+		if listed += last - first + 1; listed > maxListed {
+			return nil, message.New("report.list_too_long", "option", "runs", "most", maxListed)
+		}
+		for id := first; id <= last; id++ {
+			all[id] = true
+		}
+	}
+	if len(all) == 0 {
+		return nil, message.New("report.runs_invalid", "text", message.Clip(value, 40))
+	}
+	return slices.Sorted(maps.Keys(all)), message.Message{}
+}

@@ -1,0 +1,66 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Pictures gives for each experiment the newest pictures that match a pattern; without a pattern, those of its first series.
+func (r Reader) Pictures(ctx context.Context, runs []*fsm.Experiment, pattern string, count int) []api.ReportPictures {
+	out := make([]api.ReportPictures, len(runs))
+	var g sync.WaitGroup
+	for i, e := range runs {
+		g.Go(func() {
+			series, note := r.Source.Pictures(ctx, e)
+			found := api.ReportPictures{Experiment: e.ID, Pictures: api.NonNil(newestPictures(series, pattern, count))}
+			switch {
+			case len(found.Pictures) > 0 || !note.IsZero():
+			case len(series) > 0:
+				note = message.New("report.no_picture_matches", "pattern", pattern, "example", series[0][len(series[0])-1].Path)
+			default:
+				note = message.New("report.no_pictures")
+			}
+			found.Note = found.Codes.Say("note", note)
+			out[i] = found
+		})
+	}
+	g.Wait()
+	return out
+}
+
+// newestPictures takes the first samples of the last step, then those of the step before, and gives them in the order of their steps.
+func newestPictures(series [][]api.MediaFile, pattern string, count int) []api.MediaFile {
+	if pattern == "" {
+		series = series[:min(len(series), 1)]
+	}
+	files := slices.DeleteFunc(slices.Concat(series...), func(f api.MediaFile) bool { return pattern != "" && !matches(pattern, f.Path) })
+	slices.SortStableFunc(files, func(a, b api.MediaFile) int { return cmp.Compare(b.Step, a.Step) })
+	files = files[:min(len(files), count)]
+	slices.SortStableFunc(files, func(a, b api.MediaFile) int { return cmp.Compare(a.Step, b.Step) })
+	return files
+}
+
+// matches says whether a pattern names a file, a directory above it, or its name in any directory.
+func matches(pattern, file string) bool {
+	pattern, file = strings.Trim(strings.TrimPrefix(pattern, "./"), "/"), norm.NFC.String(file)
+	fits := func(name string) bool {
+		matched, _ := path.Match(pattern, name) // CheckPattern has seen it
+		return matched || name == pattern       // a name may have brackets
+	}
+	for at := file; at != "." && at != "/"; at = path.Dir(at) {
+		if fits(at) {
+			return true
+		}
+	}
+	return fits(path.Base(file))
+}

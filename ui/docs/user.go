@@ -1,0 +1,172 @@
+package docs
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/renderer"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+// Document is Markdown that a user has written. Its links and pictures have the addresses that the user gave, so the caller must check them.
+type Document struct {
+	// Body has the element ["block", {"index": "0"}] in place of each of Blocks. Pictures have the attribute data-line.
+	Body   []Node
+	Blocks []Block
+}
+
+// Block is fenced code that the caller shows in its own way.
+type Block struct {
+	Language string
+	// Line is that of the opening fence, from 1.
+	Line int
+	Text string
+}
+
+// TooComplexError is the line at which a text goes past the limits of ReadUserText.
+type TooComplexError struct{ Line int }
+
+func (e *TooComplexError) Error() string { return fmt.Sprintf("line %d is too complex", e.Line) }
+
+// These limits keep a short text from costing much time or memory.
+const (
+	maxDepth = 40
+	maxCells = 100_000
+	// maxLinkBytes is for all links together: each reference repeats the address that it refers to.
+	maxLinkBytes = 4 << 20
+)
+
+// ReadUserText reads Markdown as GitHub does, but HTML stays text. Fenced code in a language for which isBlock is true becomes a Block.
+func ReadUserText(source string, isBlock func(language string) bool) (Document, error) {
+	if line := costlyLine(source); line > 0 {
+		return Document{}, &TooComplexError{Line: line}
+	}
+	m, data := markdown(extension.Strikethrough, extension.Linkify, extension.TaskList), []byte(source)
+	m.Renderer().AddOptions(renderer.WithNodeRenderers(util.Prioritized(userNodes{}, 1)))
+	root := m.Parser().Parse(text.NewReader(data))
+	u := userText{source: data, isBlock: isBlock, line: 1}
+	if err := u.prepare(root, 0); err != nil {
+		return Document{}, err
+	}
+	for _, h := range headingsOf(root, source) {
+		h.node.SetAttributeString("id", []byte(HeadingPrefix+h.id))
+	}
+	var out bytes.Buffer
+	if err := m.Renderer().Render(&out, data, root); err != nil {
+		return Document{}, fmt.Errorf("render Markdown: %w", err)
+	}
+	d := xml.NewDecoder(io.MultiReader(strings.NewReader("<page>"), bytes.NewReader(bytes.Map(xmlRune, out.Bytes())), strings.NewReader("</page>")))
+	if _, err := d.Token(); err != nil {
+		return Document{}, fmt.Errorf("read rendered Markdown: %w", err)
+	}
+	body, err := elements(d, func(address string) string { return address })
+	if err != nil {
+		return Document{}, fmt.Errorf("read rendered Markdown: %w", err)
+	}
+	return Document{Body: body, Blocks: u.blocks}, nil
+}
+
+// HeadingPrefix begins the IDs of a user's headings, so that none equals an ID of the page around them.
+const HeadingPrefix = "section-"
+
+// xmlRune replaces the characters that XML does not allow.
+func xmlRune(r rune) rune {
+	if r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF {
+		return '\uFFFD'
+	}
+	return r
+}
+
+// costlyLine finds what would already be too much for the parser: very deep lists or quotes, and tables, whose short rows it fills with cells.
+func costlyLine(source string) int {
+	number, columns, cells := 0, 0, 0
+	for line := range strings.Lines(source) {
+		number++
+		rest := strings.TrimLeft(line, " \t>-+*.)0123456789")
+		markers := line[:len(line)-len(rest)]
+		switch {
+		case strings.TrimSpace(line) == "":
+			columns = 0
+		case strings.Trim(line, " \t\r\n>|-:") == "" && strings.Contains(line, "|"):
+			columns = max(columns, strings.Count(line, "|")+1)
+		}
+		depth := strings.Count(markers, ">") + strings.Count(markers, "- ") + strings.Count(markers, "* ") + strings.Count(markers, "+ ") + strings.Count(markers, ". ")
+		if cells += columns; cells > maxCells || depth > 5*maxDepth {
+			return number
+		}
+	}
+	return 0
+}
+
+// userText is the state of one walk over a parsed text.
+type userText struct {
+	source       []byte
+	isBlock      func(string) bool
+	blocks       []Block
+	linkBytes    int
+	offset, line int
+}
+
+// lineOf gives the line of a node. The walk goes forward through the text, so it counts on from the node before.
+func (u *userText) lineOf(n ast.Node) int {
+	if at := min(n.Pos(), len(u.source)); at > u.offset {
+		u.line += bytes.Count(u.source[u.offset:at], []byte("\n"))
+		u.offset = at
+	}
+	return u.line
+}
+
+// prepare checks the limits, takes the blocks out, and gives pictures their lines.
+func (u *userText) prepare(parent ast.Node, depth int) error {
+	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
+		line := u.lineOf(n)
+		switch x := n.(type) {
+		case *ast.Link:
+			u.linkBytes += len(x.Destination) + len(x.Title)
+		case *ast.Image:
+			u.linkBytes += len(x.Destination) + len(x.Title)
+			x.SetAttributeString("data-line", []byte(strconv.Itoa(line)))
+		case *ast.FencedCodeBlock:
+			if language := strings.ToLower(string(x.Language(u.source))); u.isBlock(language) {
+				n = &blockNode{index: len(u.blocks)}
+				parent.ReplaceChild(parent, x, n)
+				u.blocks = append(u.blocks, Block{Language: language, Line: line, Text: string(x.Lines().Value(u.source))})
+			}
+		}
+		if depth > maxDepth || u.linkBytes > maxLinkBytes {
+			return &TooComplexError{Line: line}
+		}
+		if err := u.prepare(n, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blockNode stands in the place of a Block. It is of the kind of a thematic break, because a new kind would need a package variable.
+type blockNode struct {
+	ast.ThematicBreak
+	index int
+}
+
+// userNodes renders what differs from the manual.
+type userNodes struct{}
+
+// RegisterFuncs implements renderer.NodeRenderer.
+func (userNodes) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
+	r.Register(ast.KindThematicBreak, func(w util.BufWriter, _ []byte, n ast.Node, entering bool) (status ast.WalkStatus, err error) {
+		if b, is := n.(*blockNode); is && entering {
+			_, err = fmt.Fprintf(w, `<block index="%d"/>`, b.index)
+		} else if entering {
+			_, err = w.WriteString("<hr/>")
+		}
+		return ast.WalkContinue, err
+	})
+}
