@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func (p *program) savedViewCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "view", Short: "Save the address of a filtered page under a name that the whole lab sees", Args: exactly(0, "list, save or rm"),
+		Example: `  cvlab view save Failed '/queue?state=failed'`,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	list := &cobra.Command{
+		Use: "list", Short: "List the lab's saved views", Args: exactly(0, "no argument"),
+		RunE: asking(p, func(ctx context.Context, c *client.Client, _ []string) (api.SavedViewsAnswer, error) {
+			return c.SavedViews(ctx)
+		}, p.printSavedViews),
+	}
+	save := &cobra.Command{
+		Use: "save NAME ADDRESS", Short: "Save a view for the lab, or replace your own of that name", Args: exactly(2, "a name, and the address of the page in quotes"),
+		RunE: asking(p, func(ctx context.Context, c *client.Client, args []string) (api.SavedView, error) {
+			return c.SaveView(ctx, api.SavedViewRequest{Name: args[0], Address: args[1]})
+		}, func(v api.SavedView) error { return p.done(v, "saved view %d: %s", v.ID, v.Name) }),
+	}
+	c.AddCommand(list, save, numberedCommand(p, "view", "rm ID", "Delete one of the lab's saved views", (*client.Client).DeleteView, p.printMessage))
+	return c
+}
+
+func (p *program) printSavedViews(found api.SavedViewsAnswer) error {
+	if len(found.Views) == 0 {
+		return p.done(found, "no views are saved for the lab; save one in the menu Views of a page, or with: cvlab view save NAME ADDRESS")
+	}
+	t := newTable(p.stdout, "ID", "NAME", "AUTHOR", "ADDRESS")
+	for _, v := range found.Views {
+		t.row(word(v.ID), v.Name, v.Author, v.Address)
+	}
+	return t.flush()
+}
