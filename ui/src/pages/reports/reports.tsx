@@ -1,0 +1,15 @@
+import "../../base";
+import { place } from "../../lib/router";
+import { me } from "../../live/live";
+import { List } from "./list";
+import { Reader } from "./reader";
+import { NewReport, SavedReport } from "./start";
+
+/** /reports, /reports/new, /reports/ID and /reports/ID/edit. */
+export default function Reports({ args: [rest = ""] }: { args: string[] }) {
+  const [, id, edit] = rest.split("/");
+  if (!me.value) return <div aria-busy="true" />; // drafts belong to a person
+  if (!id) return <List />;
+  if (id === "new") return <NewReport query={place.value.searchParams} />;
+  return edit ? <SavedReport id={id} /> : <Reader id={id} />;
+}

@@ -1,0 +1,37 @@
+// Changes of the editor's text that are not typed.
+
+/** Puts a block behind the line of the caret, or behind the fenced code that the caret is in, with an empty line on both sides. */
+export function insertBlock(area: HTMLTextAreaElement, block: string): void {
+  const lines = area.value.split("\n");
+  const fence = (line: string) => /^\s*(```|~~~)/.test(line);
+  let last = caretLine(area) - 1;
+  if (lines.slice(0, last + 1).filter(fence).length % 2 === 1) {
+    const end = lines.findIndex((line, i) => i > last && fence(line));
+    last = end < 0 ? last : end;
+  }
+  const before = lines.slice(0, last + 1).join("\n");
+  const gap = !before.trim() || before.endsWith("\n\n") ? "" : before.endsWith("\n") ? "\n" : "\n\n";
+  const text = gap + block + (last + 1 < lines.length ? "" : "\n");
+  area.focus();
+  area.setSelectionRange(before.length, before.length);
+  // Only this way keeps the browser's undo history.
+  if (!document.execCommand("insertText", false, text)) {
+    area.setRangeText(text, before.length, before.length, "end");
+    area.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+}
+
+/** The line of the caret, from 1. */
+export function caretLine(area: HTMLTextAreaElement): number {
+  return area.value.slice(0, area.selectionEnd).split("\n").length;
+}
+
+/** Selects a line and brings it into view. */
+export function selectLine(area: HTMLTextAreaElement, line: number): void {
+  const lines = area.value.split("\n");
+  const from = lines.slice(0, line - 1).reduce((sum, x) => sum + x.length + 1, 0);
+  area.blur();
+  area.setSelectionRange(from, from); // browsers scroll to a caret when the focus comes, but not to a selection
+  area.focus();
+  area.setSelectionRange(from, from + (lines[line - 1]?.length ?? 0));
+}
