@@ -73,8 +73,8 @@ func TestViewsOfTheLab(t *testing.T) {
 	l := privateLab(t)
 	for address, want := range map[string]string{
 		"https://lab:8000/queue?state=failed#top": "/queue?state=failed ",
-		"/projects/고양이%20%231":                     "/projects/%EA%B3%A0%EC%96%91%EC%9D%B4%20%231 고양이 #1",
-		"/queue?find=lr>1+Project:skunkworks":      "/queue?find=lr>1+Project:skunkworks skunkworks",
+		"/projects/고양이%20%231":                    "/projects/%EA%B3%A0%EC%96%91%EC%9D%B4%20%231 고양이 #1",
+		"/queue?find=lr>1+Project:skunkworks":     "/queue?find=lr>1+Project:skunkworks skunkworks",
 	} {
 		if v := decoded[api.SavedView](t, l.want(201, "POST", "/api/views", tokenAna, fmt.Sprintf(`{"name": "n%d", "address": %q}`, len(address), address))); v.Address+" "+v.Project != want {
 			t.Errorf("%s became %+v", address, v)
