@@ -27,7 +27,7 @@ func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 		switch e := v.Experiment(id); {
 		case e == nil:
 			lost = id
-		case satisfied(e.Status):
+		case satisfied(e.Outcome()):
 		case e.Status.Ended():
 			lost = id
 		case !slices.Contains(open, id):

@@ -20,6 +20,8 @@ type Assign struct {
 	// Backfill and Share become the attempt's.
 	Backfill Backfill `json:"backfill,omitempty" since:"7"`
 	Share    uint64   `json:"share,omitempty" since:"7"`
+	// Point has the values for a trial of a search that has none yet.
+	Point Point `json:"point,omitempty" since:"8"`
 }
 
 // Kind implements Command.
@@ -52,7 +54,7 @@ func (c *Assign) apply(t *tx) Result {
 	}
 	why := message.Message{}
 	spec.parents(func(id uint64, satisfied func(Status) bool) {
-		if parent := t.experiment(id); why.IsZero() && !satisfied(parent.Status) {
+		if parent := t.experiment(id); why.IsZero() && !satisfied(parent.Outcome()) {
 			why = message.New("state.parent_not_completed", "experiment", id, "status", message.Word(parent.Status))
 		}
 	})
@@ -61,6 +63,9 @@ func (c *Assign) apply(t *tx) Result {
 	}
 	if why = t.anyTaken(slots, c.Share); !why.IsZero() {
 		return refuse(Conflict, why)
+	}
+	if why = t.choose(e, c.Point); !why.IsZero() {
+		return refuse(Invalid, why)
 	}
 	a := &Attempt{
 		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: e.Attempts + 1,

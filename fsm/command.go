@@ -112,6 +112,8 @@ func newCommand(kind string) Command {
 		return new(Import)
 	case "measure":
 		return new(Measure)
+	case "score-trial":
+		return new(ScoreTrial)
 	case "move":
 		return new(Move)
 	case "project":

@@ -131,6 +131,8 @@ type Experiment struct {
 	Results *Results `json:"results,omitempty"`
 	// Earlier are the metrics of the attempts before, for one that goes on from them when their files are gone.
 	Earlier *Results `json:"earlier,omitempty"`
+	// Trial is nil unless its search has compared it with the other trials.
+	Trial *Trial `json:"trial,omitempty"`
 
 	// DiskBytes is how much the files of all its attempts take, without copies on other machines; 0 until that is known.
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`

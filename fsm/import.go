@@ -36,7 +36,7 @@ func (c *Import) apply(t *tx) Result {
 		return refuse(Invalid, message.New("state.origin_length", "most", maxOrigin))
 	case !c.Class.Valid() || c.Class.Infrastructure():
 		return refuse(Invalid, message.New("state.import_class_invalid", "class", c.Class))
-	case len(c.Spec.Axes) > 0:
+	case len(c.Spec.Axes) > 0 || c.Spec.Search != nil:
 		return refuse(Invalid, message.New("state.import_is_sweep"))
 	case c.StartedAt.IsZero() || c.EndedAt.Before(c.StartedAt):
 		return refuse(Invalid, message.New("state.import_times_invalid"))

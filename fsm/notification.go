@@ -124,7 +124,7 @@ func (e *Experiment) stopped(was Status) bool {
 
 // event is what a stopped experiment is for people.
 func (e *Experiment) event() Event {
-	if e.Status == Completed {
+	if e.Outcome() == Completed {
 		return EventEnded
 	}
 	return EventFailed

@@ -61,6 +61,8 @@ type Spec struct {
 
 	// Axes are the swept keys in document order; the last one turns fastest. Empty means one experiment.
 	Axes []Axis `json:"axes,omitempty"`
+	// Search is nil for a grid. A search has no axes.
+	Search *Search `json:"search,omitempty" since:"8"`
 }
 
 // EarlierFile is a file, or a directory with all that is in it, that an earlier run has written.
@@ -90,8 +92,11 @@ func CodeTime() time.Time { return time.Unix(1_000_000_000, 0) }
 // NeedsKit says whether the experiment runs by cvlab-kit, so that its node must have it.
 func (s *Spec) NeedsKit() bool { return len(s.Command) == 0 && s.Shell == "" }
 
-// Count is the number of experiments the spec stands for: the product of its axes' lengths.
+// Count is the number of experiments the spec stands for: the product of its axes' lengths, or the trials of its search.
 func (s *Spec) Count() int {
+	if s.Search != nil {
+		return s.Search.Trials
+	}
 	n := 1
 	for _, a := range s.Axes {
 		n *= len(a.Values)
@@ -117,8 +122,11 @@ type Param struct {
 	Value json.RawMessage `json:"value"`
 }
 
-// Params gives the swept values of the experiment with the given ordinal (0-based), in document order.
+// Params gives the swept values of the experiment with the given ordinal (0-based), in document order. A trial has none before it is Chosen.
 func (s *Spec) Params(ordinal int) []Param {
+	if s.Search != nil {
+		return s.Search.params(ordinal)
+	}
 	var params []Param
 	for i, v := range s.Choice(ordinal) {
 		params = append(params, Param{Key: s.Axes[i].Key, Value: s.Axes[i].Values[v]})

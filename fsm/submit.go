@@ -67,6 +67,11 @@ func (c *Submit) count() (int, message.Message) {
 			return 0, message.New("state.sweep_too_large", "most", MaxBatch)
 		}
 	}
+	if s := c.Spec.Search; s != nil {
+		if n = s.Trials; !s.valid() || len(c.Spec.Axes) > 0 {
+			return 0, message.New("search.invalid")
+		}
+	}
 	switch d := c.Spec.Device; d.Kind {
 	case DeviceCPU, DeviceAuto:
 	case DeviceGPU:
@@ -87,7 +92,9 @@ func (c *Submit) count() (int, message.Message) {
 
 // NextBatch is what a submission would become now.
 func (v View) NextBatch(user string, s *Spec, count int) *Batch {
-	return &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program()}
+	b := &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program()}
+	b.Spec.Search = s.Search.seeded(b.ID)
+	return b
 }
 
 func newExperiment(b *Batch, ordinal int, now time.Time) *Experiment {

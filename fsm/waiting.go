@@ -30,7 +30,7 @@ func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
 	since, waits = v.queuedAt(e), true
 	v.Spec(e).parents(func(id uint64, ended func(Status) bool) {
 		p := v.Experiment(id)
-		if p == nil || !ended(p.Status) {
+		if p == nil || !ended(p.Outcome()) {
 			waits = false
 		} else if p.EndedAt.After(since) {
 			since = p.EndedAt

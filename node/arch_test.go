@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/membership/gossiptest": 2, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
 	"ui/api": 1, "ui/api/analysis": 2,
 	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
+	"node/search":       1,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
 	"fsm/channel": -1, "fsm/message": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1,
 }
@@ -52,6 +53,7 @@ var keepers = map[string]struct {
 	"lukechampine.com/blake3":          {[]string{"cluster/archive/store"}, "what names content is said in one place"},
 	"github.com/wneessen/go-mail":      {[]string{"node/notify"}, "all that leaves the lab passes one guard"},
 	"github.com/modelcontextprotocol":  {[]string{"ui/api/assistant", "cmd/cvlab"}, "assistants get what the API gives, and no more; the tests of the program speak as one"},
+	"github.com/c-bata/goptuna":        {[]string{"node/search"}, "values of trials are chosen in one place"},
 	"github.com/spf13/cobra":           {[]string{"cmd/cvlab", "cmd/bench"}, "only programs have flags"},
 }
 

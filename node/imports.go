@@ -243,7 +243,7 @@ func (m *importing) results(ctx context.Context, a *arrival) *fsm.Results {
 	if err != nil {
 		m.logger.InfoContext(ctx, "the curves of an imported run were not summed up", "run", a.name(), "error", err)
 	}
-	return summary(summed(series).Series, reached(series, a.epochs), m.member.State().View().Version())
+	return summary(summed(series).Series, reached(series, a.epochs), m.member.State().View().Version(), "")
 }
 
 func (m *importer) propose(ctx context.Context, r *kitRun, by string, results *fsm.Results) (uint64, error) {

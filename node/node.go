@@ -350,6 +350,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"telemetry", n.charts.telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
 			{"GPU memory", n.memory.Run},
+			{"trials", (&trialWatcher{charts: n.charts, logger: n.o.Logger.With("component", "search")}).Run},
 			{"results", (&reporter{charts: n.charts, logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
 			{"keep times", (&keepTimes{member: n.member, logger: n.o.Logger.With("component", "files")}).Run},

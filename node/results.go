@@ -58,8 +58,12 @@ func summed(all []metrics.Series) curves.Curves {
 // results sums up what is known of an attempt, with the curves of those from which it went on; nil for nothing.
 func (c *charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own curves.Curves, at metrics.Progress) *fsm.Results {
 	all, whole := c.earlier.join(ctx, c, v, a, own)
-	r := summary(all, at, v.Version())
-	if e := v.Experiment(a.Experiment); !whole && r != nil && e != nil && e.Earlier != nil && a.Resumed != nil {
+	e, needed := v.Experiment(a.Experiment), ""
+	if e != nil && v.Spec(e).Search != nil {
+		needed = v.Spec(e).Search.Metric
+	}
+	r := summary(all, at, v.Version(), needed)
+	if !whole && r != nil && e != nil && e.Earlier != nil && a.Resumed != nil {
 		recall(r, e.Earlier)
 	}
 	return r
@@ -128,8 +132,8 @@ func (k *earlierCurves) join(ctx context.Context, c *charts, v fsm.View, a *fsm.
 	return before.Join(own.Series, q), before.Complete
 }
 
-// summary is what lists show of a run; nil for nothing.
-func summary(all []api.MetricSeries, at metrics.Progress, version int) *fsm.Results {
+// summary is what lists show of a run; nil for nothing. The needed metric is in it however many others there are.
+func summary(all []api.MetricSeries, at metrics.Progress, version int, needed string) *fsm.Results {
 	curves.Settle(all)
 	series := map[string]*api.MetricSeries{}
 	for i := range all {
@@ -138,7 +142,11 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int) *fsm.Resu
 		}
 	}
 	r := &fsm.Results{Epoch: at.Epoch, Epochs: at.Epochs, Fraction: min(max(at.Fraction, 0), 1)}
-	for _, key := range metrics.Choose(slices.Collect(maps.Keys(series)), fsm.MaxMetrics) {
+	keys := metrics.Choose(slices.Collect(maps.Keys(series)), fsm.MaxMetrics)
+	if series[needed] != nil && !slices.Contains(keys, needed) {
+		keys = append(keys[:min(len(keys), fsm.MaxMetrics-1)], needed)
+	}
+	for _, key := range keys {
 		s := series[key]
 		m := fsm.Metric{Name: key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
 		if s.Diverged != nil && version >= fsm.VersionOfDiverged {

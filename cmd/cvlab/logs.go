@@ -89,7 +89,7 @@ func (p *program) follow(ctx context.Context, c *client.Client, id uint64, o cli
 
 // outcome gives the experiment's own exit code as ours.
 func outcome(id uint64, f api.FinalStatus) error {
-	if f.Status == fsm.Completed {
+	if f.Status == fsm.Completed || f.Experiment.StoppedEarly {
 		return nil
 	}
 	code := exitFailed

@@ -35,6 +35,13 @@ func (p *program) preview(ctx context.Context, c *client.Client, r api.AddReques
 	if made.Fits != nil {
 		fmt.Fprintln(p.stdout, plain(start(*made.Fits, made.Count)))
 	}
+	if s := made.Search; s != nil {
+		fmt.Fprintln(p.stdout)
+		p.printSearchPlan(s)
+		if s.Seed == nil {
+			fmt.Fprint(p.stdout, "\nthe values are examples, since the search names no seed:")
+		}
+	}
 	if made.Count > 1 {
 		fmt.Fprintln(p.stdout)
 		for _, e := range made.Experiments {

@@ -80,6 +80,9 @@ func (p *program) printDetail(_ uint64, d api.Detail) error {
 	case fsm.Running:
 		p.next("follow it with: cvlab logs -f %d", d.ID)
 	default:
+		if d.StoppedEarly {
+			p.next("continue it to its end: cvlab retry %d", d.ID)
+		}
 		if d.FilesDeleted == nil {
 			p.next("its output: cvlab logs %d", d.ID)
 		}

@@ -30,7 +30,7 @@ func lookHere(r api.AddRequest) submittedCommand {
 	if r.Config == "" {
 		return h
 	}
-	made, err := spec.Make(spec.Request{Config: r.Config, Set: r.Set}, nil)
+	made, err := spec.Make(spec.Request{Config: r.Config, Set: r.Set, Search: r.Search}, nil)
 	if err != nil {
 		return submittedCommand{kit: true}
 	}

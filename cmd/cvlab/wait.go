@@ -201,7 +201,11 @@ func (a *waitedFor) look() error {
 		}
 		ended++
 		if !a.told[id] && !a.p.json {
-			fmt.Fprintln(a.p.stdout, plain(fmt.Sprintf("%d %s %s", id, e.Status, name(e))))
+			line := fmt.Sprintf("%d %s %s", id, e.Status, name(e))
+			if e.StoppedEarly {
+				line += " (stopped early)"
+			}
+			fmt.Fprintln(a.p.stdout, plain(line))
 		}
 		a.told[id] = true
 	}
@@ -222,7 +226,7 @@ func (a *waitedFor) result(late bool) error {
 		switch {
 		case !e.Status.Ended():
 			open = append(open, id)
-		case e.Status == fsm.Completed:
+		case e.Status == fsm.Completed || e.StoppedEarly:
 			completed++
 		default:
 			failed++

@@ -113,7 +113,7 @@ func (p *pass) lostParent(b *batch) message.Message {
 		return message.New("plan.dependency_not_found", "experiment", b.lost)
 	case e.Status == fsm.Failed:
 		return message.New("plan.dependency_failed", "experiment", b.lost)
-	case e.Status == fsm.Completed:
+	case e.Outcome() == fsm.Completed:
 		return message.New("plan.dependency_completed", "experiment", b.lost)
 	}
 	return message.New("plan.dependency_cancelled", "experiment", b.lost)

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Again makes a spec of what one experiment of a batch was asked for (ordinal from 0), to run it again by itself: the config with its own
@@ -23,7 +24,7 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = withSets(text, r.Set, old.NeedsKit()); err != nil {
+	if text, err = withSets(text, r.settings(), old.NeedsKit()); err != nil {
 		return nil, err
 	}
 	made, err := remade(old, text)
@@ -50,16 +51,20 @@ func alone(s *fsm.Spec, ordinal int) (string, error) {
 	if s.Config == "" {
 		return "", nil
 	}
-	root, picks, err := chosen(s, ordinal)
+	if !s.Chosen(ordinal) {
+		return "", refuse(Problem{Message: message.New("search.not_chosen"), Hint: message.New("search.hint_not_chosen")})
+	}
+	r, err := chosen(s, ordinal)
 	if err != nil {
 		return "", fmt.Errorf("read the config of experiment %d of its batch: %w", ordinal, err)
 	}
-	r := renderer{root: root, picks: picks, kit: s.NeedsKit(), whole: true}
-	text, err := r.render(s.Config)
+	r.whole = true
+	text, err := r.render()
 	if err != nil {
 		return "", fmt.Errorf("write the config of experiment %d of its batch: %w", ordinal, err)
 	}
-	if root, err = load(text); err != nil || readBlock(root, &report{}).whole {
+	root, err := load(text)
+	if err != nil || readBlock(root, &report{}).whole {
 		return text, err
 	}
 	axes, err := axesOf(root)
@@ -91,6 +96,7 @@ func merged(old, before, with *fsm.Spec) fsm.Spec {
 	// The text says what runs, and an order of waiting was for then.
 	was := *old
 	was.Config, was.Command, was.Shell, was.Epochs, was.Axes, was.Rerun = s.Config, s.Command, s.Shell, s.Epochs, s.Axes, 0
+	was.Search = s.Search
 	was.After, was.AfterAny, was.AfterFailure, was.MaxParallel = nil, nil, nil, 0
 	to := reflect.ValueOf(&s).Elem()
 	for i := range to.NumField() {

@@ -22,6 +22,8 @@ type block struct {
 	device wish
 	gpus   *wish
 	whole  bool // sweep: false
+	// search is nil for a grid.
+	search *searchBlock
 	// places tell where the values stand.
 	places map[string]*yaml.Node
 }
@@ -62,7 +64,9 @@ func readBlock(root *value, r *report) *block {
 			continue
 		}
 		b.places[option.Key] = e.val.place()
-		if err := option.read(b, e.val); err != nil {
+		if option.Key == searchKey { // it has keys of its own, each with its own place
+			b.search = readSearch(e, r)
+		} else if err := option.read(b, e.val); err != nil {
 			r.add(at(e.val.place(), Problem{Key: key, Message: message.Of(err), Hint: option.Values}))
 		}
 	}

@@ -52,7 +52,7 @@ func Copy(s *fsm.Spec) (string, error) {
 		}
 	}
 	for _, p := range Asked(s) {
-		if p.Key != "env" && !strings.HasPrefix(p.Key, "after") && !bytes.Equal(said[p.Key], p.Value) {
+		if p.Key != "env" && p.Key != searchKey && !strings.HasPrefix(p.Key, "after") && !bytes.Equal(said[p.Key], p.Value) {
 			sets = append(sets, blockKey+"."+p.Key+"="+string(p.Value))
 		}
 	}

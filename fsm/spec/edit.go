@@ -137,7 +137,7 @@ func (s *source) removeFlowPair(m *value, p *pair, from, to int) ([]edit, bool) 
 // data; handed on as lists they would be swept once more.
 func (s *source) pieceOf(v *value, kit bool) (piece, bool) {
 	if v.at == nil {
-		return piece{}, false
+		return piece{text: v.text}, v.from == nil && v.isScalar() && v.plain // a search has made it
 	}
 	from, to := s.start(v.at), s.end(v.at)
 	if v.isNull() && v.text == "" {

@@ -125,7 +125,7 @@ func inConfig(text string) []credential.Found {
 // batch that has the spec, 0 for one that is not stored.
 func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 	h := *s
-	h.Axes = HiddenAxes(s.Axes)
+	h.Axes, h.Search = HiddenAxes(s.Axes), HiddenSearch(s.Search)
 	secrets := Secrets(s)
 	if len(secrets) == 0 {
 		return &h
@@ -231,7 +231,7 @@ func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) 
 	if len(known) == 0 {
 		return nil
 	}
-	r.Command, r.Set, r.Notify = slices.Clone(r.Command), slices.Clone(r.Set), slices.Clone(r.Notify)
+	r.Command, r.Set, r.Search, r.Notify = slices.Clone(r.Command), slices.Clone(r.Set), slices.Clone(r.Search), slices.Clone(r.Notify)
 	for _, text := range requestTexts(r) {
 		*text = standIns().ReplaceAllStringFunc(*text, func(place string) string { return known[place] })
 	}
@@ -258,7 +258,7 @@ func secretAt(stored func(uint64) (*fsm.Spec, bool), submission, at string) (*Se
 
 func requestTexts(r *Request) []*string {
 	all := []*string{&r.Config, &r.Name, &r.Image}
-	for _, list := range [][]string{r.Command, r.Set, r.Notify} {
+	for _, list := range [][]string{r.Command, r.Set, r.Search, r.Notify} {
 		for i := range list {
 			all = append(all, &list[i])
 		}

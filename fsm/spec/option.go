@@ -40,7 +40,8 @@ type Request struct {
 	GPUMemory     string            `json:"gpu_memory,omitempty"`
 	Nodes         int               `json:"nodes,omitempty"`
 	Where         map[string]string `json:"where,omitempty"`
-	Set           []string          `json:"set,omitempty"` // "key=value"
+	Set           []string          `json:"set,omitempty"`    // "key=value"
+	Search        []string          `json:"search,omitempty"` // "key=value" below cvlab.search
 	Env           map[string]string `json:"env,omitempty"`
 	Files         map[string]string `json:"files,omitempty"` // {"init.pt": "17/checkpoints/latest.pt"}
 	After         []uint64          `json:"after,omitempty"`
@@ -111,6 +112,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("notify", func(s *fsm.Spec) *[]string { return &s.Notify }, readNotify, message.New("config.hint_notify")),
 		stored("notify_on", func(s *fsm.Spec) *[]fsm.Event { return &s.NotifyOn }, readNotifyOn, message.New("config.hint_notify_on")),
 		option("sweep", readSweep, nil, message.New("config.hint_sweep")),
+		option(searchKey, nil, askedSearch, message.New("search.hint_block")),
 		elsewhere("", option("set", nil, nil, message.New("config.hint_setting"))),
 		elsewhere("run_name", stored("name", func(s *fsm.Spec) *string { return &s.Name }, readName, message.New("config.hint_name"))),
 		elsewhere("project", stored("project", func(s *fsm.Spec) *string { return &s.Project }, readProject, message.New("config.hint_name"))),
@@ -182,6 +184,15 @@ func Asked(s *fsm.Spec) []fsm.Param {
 		if text, err := json.Marshal(x); err == nil { // texts, numbers, and lists and maps of them never fail
 			all = append(all, fsm.Param{Key: o.Key, Value: text})
 		}
+	}
+	return all
+}
+
+// settings gives all edits of the config that a request asks for.
+func (r *Request) settings() []string {
+	all := slices.Clone(r.Set)
+	for _, set := range r.Search {
+		all = append(all, searchPath+"."+strings.TrimSpace(set))
 	}
 	return all
 }

@@ -69,6 +69,9 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 		t.Errorf("what was asked for (-said +stored):\n%s", diff)
 	}
 	for _, o := range Options() {
+		if o.Key == searchKey { // search_test.go has it
+			continue
+		}
 		if o.Key == "interactive" || o.Key == "idle_limit" { // TestInteractive has them: they do not go together with all others
 			continue
 		}

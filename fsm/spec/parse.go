@@ -38,7 +38,7 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 	var err error
 	if len(r.Command) == 0 {
 		m.spec.Config, m.warnings = tidied(r.Config)
-		if m.spec.Config, m.root, err = withSettings(m.spec.Config, r.Set); err != nil {
+		if m.spec.Config, m.root, err = withSettings(m.spec.Config, r.settings()); err != nil {
 			return nil, err
 		}
 		return m.make()
@@ -46,7 +46,7 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 	if err := checkWords(r.Command); err != nil {
 		return nil, refuse(Problem{Key: "command", Message: message.Of(err)})
 	}
-	if m.spec.Config, err = withSets("", r.Set, false); err != nil {
+	if m.spec.Config, err = withSets("", r.settings(), false); err != nil {
 		return nil, err
 	}
 	m.root = &value{kind: yaml.MappingNode, tag: "!!map"}
@@ -98,7 +98,7 @@ func (m *maker) make() (*Result, error) {
 	}
 	b.spec.Config = m.spec.Config
 	m.spec = b.spec
-	m.names()
+	m.names(b.search)
 	if p := m.root.get(deviceKey); p != nil {
 		if err := readDevice(b, p.val); err != nil {
 			m.add(at(p.val.place(), Problem{Key: deviceKey, Message: message.Of(err), Hint: message.New("config.hint_device")}))
@@ -107,7 +107,9 @@ func (m *maker) make() (*Result, error) {
 	m.slot(b, wish{})
 	m.ask()
 	m.complete(b.places)
-	if !b.whole {
+	if b.search != nil {
+		m.search(b)
+	} else if !b.whole {
 		axes, err := axesOf(m.root)
 		if bad, ok := asProblems(err); ok {
 			m.problems = append(m.problems, bad.Problems...)
@@ -139,13 +141,14 @@ func (m *maker) make() (*Result, error) {
 // tryOut makes what the first and the last experiment are handed, so that a config that cannot be handed on is refused now,
 // while somebody looks, and not on a machine at night.
 func (m *maker) tryOut() error {
+	s := withEnds(m.spec)
 	for i, ordinal := range []int{0, m.spec.Count() - 1} {
 		if ordinal == 0 && i > 0 && m.root.get(deviceKey) == nil {
 			continue // the same text as before
 		}
-		_, err := Render(&m.spec, ordinal, Handed{CPU: i > 0})
+		_, err := Render(&s, ordinal, Handed{CPU: i > 0})
 		if err == nil {
-			_, err = Argv(&m.spec, ordinal, "")
+			_, err = Argv(&s, ordinal, "")
 		}
 		if bad, ok := asProblems(err); ok {
 			return bad
@@ -155,7 +158,7 @@ func (m *maker) tryOut() error {
 }
 
 // names reads project, run_name and epochs.
-func (m *maker) names() {
+func (m *maker) names(search *searchBlock) {
 	m.spec.Project, m.spec.Name = "default", ""
 	if p := m.root.get("project"); p != nil {
 		v := p.val
@@ -169,9 +172,9 @@ func (m *maker) names() {
 	}
 	if p := m.root.get("run_name"); p != nil && p.val.isScalar() {
 		m.name(&m.spec.Name, "run_name", p.val)
-		m.spec.Name = norm.NFC.String(m.filledName(m.spec.Name))
+		m.spec.Name = norm.NFC.String(m.filledName(m.spec.Name, search))
 	}
-	if p := m.root.get("epochs"); p != nil && p.val.isScalar() {
+	if p := m.root.get("epochs"); p != nil && p.val.isScalar() && !search.ranges("epochs") {
 		if n, err := strconv.ParseInt(p.val.text, 10, 32); err == nil && n > 0 {
 			m.spec.Epochs = int(n)
 		}
@@ -180,13 +183,13 @@ func (m *maker) names() {
 
 // filledName puts the config's values into a name for people: run_{{lr}} becomes run_0.1. What is swept differs between the
 // experiments and stays, to be filled by whoever shows one. What cvlab-kit makes of the same text names its files; see DESIGN.md.
-func (m *maker) filledName(name string) string {
+func (m *maker) filledName(name string, search *searchBlock) string {
 	if !strings.Contains(name, "{{") {
 		return name
 	}
 	known := map[string]string{}
 	flatten(m.root, "", func(key string, v *value) {
-		if v.isScalar() && !v.isNull() && !credential.IsValue(key, v.text) && len(credential.Find(v.text)) == 0 {
+		if v.isScalar() && !v.isNull() && !search.ranges(key) && !credential.IsValue(key, v.text) && len(credential.Find(v.text)) == 0 {
 			known[key] = v.text
 		}
 	})

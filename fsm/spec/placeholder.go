@@ -122,13 +122,13 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 	if len(all) == 0 {
 		return nil, nil
 	}
-	root, picks, err := chosen(s, ordinal)
+	r, err := chosen(s, ordinal)
 	if err != nil {
 		return nil, err
 	}
 	known, picked := map[string]*value{}, map[string]bool{}
-	flatten(root, "", func(key string, v *value) { known[key] = v })
-	for _, p := range picks {
+	flatten(r.root, "", func(key string, v *value) { known[key] = v })
+	for _, p := range r.picks {
 		known[p.key], picked[p.key] = p.value, true
 	}
 	filled := map[string][]string{}
@@ -185,6 +185,11 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 		known[key] = v
 		names = append(names, key)
 	})
+	for _, key := range searchedKeys(s) {
+		if known[key] == nil {
+			known[key], names = &value{}, append(names, key)
+		}
+	}
 	warn := func(p Problem) {
 		if block := root.get(blockKey); block != nil {
 			p = at(block.key, p)
@@ -211,11 +216,17 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 	if slices.ContainsFunc(append([]string{s.Shell}, s.Command...), readsConfig().MatchString) {
 		return
 	}
-	for _, axis := range s.Axes {
-		if !used[axis.Key] {
-			r.warn(Problem{Key: axis.Key, Message: message.New("config.swept_unused", "key", message.Clip(axis.Key, 60), "count", len(axis.Values)),
-				Hint: message.New("config.hint_swept_unused", "value", "{"+axis.Key+"}", "option", "{--"+axis.Key+"}", "file", "{"+ConfigFile+"}")})
+	unused := func(key string, count int) {
+		if !used[key] {
+			r.warn(Problem{Key: key, Message: message.New("config.swept_unused", "key", message.Clip(key, 60), "count", count),
+				Hint: message.New("config.hint_swept_unused", "value", "{"+key+"}", "option", "{--"+key+"}", "file", "{"+ConfigFile+"}")})
 		}
+	}
+	for _, axis := range s.Axes {
+		unused(axis.Key, len(axis.Values))
+	}
+	for _, key := range searchedKeys(s) {
+		unused(key, s.Search.Trials)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -39,12 +40,12 @@ func Render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
 }
 
 func render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
-	root, picks, err := chosen(s, ordinal)
+	r, err := chosen(s, ordinal)
 	if err != nil {
 		return "", err
 	}
-	r := renderer{root: root, picks: picks, kit: s.NeedsKit(), cpu: d.CPU}
-	text, err := r.render(s.Config)
+	r.cpu = d.CPU
+	text, err := r.render()
 	return strings.TrimPrefix(withoutTabs(text), byteOrderMark), err
 }
 
@@ -55,7 +56,15 @@ type pick struct {
 }
 
 // chosen reads the config of a spec again and gives its data with the choices of one experiment.
-func chosen(s *fsm.Spec, ordinal int) (*value, []pick, error) {
+func chosen(s *fsm.Spec, ordinal int) (*renderer, error) {
+	if s.Search != nil {
+		return chosenTrial(s, ordinal)
+	}
+	root, picks, err := chosenOfGrid(s, ordinal)
+	return &renderer{text: s.Config, root: root, picks: picks, kit: s.NeedsKit()}, err
+}
+
+func chosenOfGrid(s *fsm.Spec, ordinal int) (*value, []pick, error) {
 	n := 1
 	for _, a := range s.Axes {
 		if len(a.Values) == 0 || n > MaxSweep/len(a.Values) {
@@ -122,21 +131,24 @@ func load(text string) (*value, error) {
 }
 
 type renderer struct {
+	text     string
 	root     *value
 	picks    []pick
 	kit, cpu bool
 	// whole leaves block and device where they are: the text is to be submitted again.
 	whole bool
+	// search is the pair of a trial's cvlab.search, which even a whole text loses; nil for a grid.
+	search *pair
 }
 
 // render edits the text. Where the edit is not safe, or reading the outcome again gives other data than it must, the whole
 // is written anew from the data; what is handed on is always right, and nearly always the user's own text.
-func (r *renderer) render(text string) (string, error) {
+func (r *renderer) render() (string, error) {
 	want, err := r.wanted()
 	if err != nil {
 		return "", err
 	}
-	if out, ok := r.edited(text, want); ok && holds(out, want) {
+	if out, ok := r.edited(r.text, want); ok && holds(out, want) {
 		return out, nil
 	}
 	if out, ok := anew(want); ok {
@@ -182,6 +194,12 @@ func (r *renderer) wanted() (*value, error) {
 	top.pairs = nil
 	for _, p := range want.pairs {
 		switch {
+		case r.whole && r.search != nil && p.key.Value == blockKey:
+			block := *p.val
+			block.pairs = slices.DeleteFunc(slices.Clone(block.pairs), func(e *pair) bool { return e.key.Value == searchKey })
+			if len(block.pairs) > 0 {
+				top.pairs = append(top.pairs, &pair{key: p.key, val: &block})
+			}
 		case r.whole:
 			top.pairs = append(top.pairs, p)
 		case p.key.Value == blockKey, p.key.Value == deviceKey && r.cpu:
@@ -257,7 +275,9 @@ func (r *renderer) edited(text string, want *value) (string, bool) {
 		var more []edit
 		ok := true
 		switch {
-		case r.whole:
+		case r.whole && r.search != nil && p.key.Value == blockKey && len(p.val.pairs) > 1:
+			more, ok = src.removePair(p.val, r.search)
+		case r.whole && (r.search == nil || p.key.Value != blockKey):
 		case p.key.Value == blockKey, p.key.Value == deviceKey && r.cpu:
 			more, ok = src.removePair(r.root, p)
 		case p.key.Value == deviceKey:

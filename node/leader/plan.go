@@ -120,11 +120,14 @@ func (l *Leader) carryOut(ctx context.Context, v fsm.View, p sched.Plan) bool {
 // commands are a plan as changes of the state.
 func (l *Leader) commands(v fsm.View, p sched.Plan) []fsm.Command {
 	var list []fsm.Command
+	trials := samplers{}
 	for _, a := range p.Assignments {
 		if !l.mayStart(v, a.Experiment, time.Now()) {
 			continue // tried again within planAtMost
 		}
-		list = append(list, a.Command(l.lease(v, a.Experiment)))
+		c := a.Command(l.lease(v, a.Experiment))
+		c.Point = trials.point(v, a.Experiment)
+		list = append(list, c)
 	}
 	for _, c := range p.Cancels {
 		list = append(list, &fsm.Cancel{Experiments: []uint64{c.Experiment}, Reason: c.Reason})

@@ -26,6 +26,8 @@ type Experiment struct {
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.
 	Sweep  *uint64 `json:"sweep"`
 	Params Params  `json:"params"`
+	// StoppedEarly says that its search has stopped it because it fell behind. Its Status is cancelled, Message says why, and a retry continues it.
+	StoppedEarly bool `json:"stopped_early"`
 	// Node is the name of the node of its newest attempt while that runs or after the end; NodeID its ID.
 	Node   string `json:"node"`
 	NodeID string `json:"node_id"`
@@ -261,8 +263,9 @@ type Preview struct {
 	Count   int    `json:"count"`
 	Name    string `json:"name"`
 	Project string `json:"project"`
-	// Experiments shows the first ones, without numbers.
+	// Experiments shows the first ones, without numbers. Of a search without a seed, their values are examples.
 	Experiments []PreviewItem `json:"experiments"`
+	Search      *Search       `json:"search"` // null for a grid
 	Spec        Spec          `json:"spec"`
 	Warnings    []Problem     `json:"warnings"`
 	// Mistake says why none of it can ever start; it is there only then.

@@ -29,6 +29,7 @@ var clientPy string
 const usageText = `usage: cvlab example --config FILE [--fast]     train as a config says, with cvlab-kit's own flags
        cvlab example train [flags]             train as flags say; with --config FILE, flags win
        cvlab example config                    print a config that sweeps the example, ready for: cvlab run FILE
+       cvlab example search                    print a config that searches instead, and stops bad trials early
        cvlab example python > cvlab_run.py     print a Python file for your own scripts: checkpoints, resuming, curves
        cvlab example client > cvlab_client.py  print a Python file for notebooks: submit, wait, read results
 
@@ -46,6 +47,9 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		args = args[1:]
 	case len(args) == 1 && args[0] == "config":
 		fmt.Fprint(stdout, withCommand())
+		return 0
+	case len(args) == 1 && args[0] == "search":
+		fmt.Fprint(stdout, searchYAML)
 		return 0
 	case len(args) == 1 && args[0] == "python":
 		fmt.Fprint(stdout, runPy)
@@ -202,6 +206,12 @@ var sweepYAML string
 // SweepConfig is a cvlab-kit style config that sweeps the example: six trainings of some seconds each. It names no command: it is
 // for nodes whose kit command is `cvlab example`.
 func SweepConfig() string { return sweepYAML }
+
+//go:embed search.yaml
+var searchYAML string
+
+// SearchConfig is a config that searches over the example, for any node that has the program cvlab.
+func SearchConfig() string { return searchYAML }
 
 // withCommand is SweepConfig for any node that has the program cvlab.
 func withCommand() string {

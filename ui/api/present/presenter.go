@@ -70,7 +70,7 @@ func (s *Presenter) batch(id uint64) *fsm.Batch {
 		b = &fsm.Batch{ID: id, Count: 1}
 		if stored := s.View.Batch(id); stored != nil {
 			*b = *stored
-			b.Spec.Axes = spec.HiddenAxes(b.Spec.Axes)
+			b.Spec.Axes, b.Spec.Search = spec.HiddenAxes(b.Spec.Axes), spec.HiddenSearch(b.Spec.Search)
 		}
 		s.batches[id] = b
 	}
@@ -89,13 +89,19 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 }
 
 // Name gives the name of an experiment; that of a sweep has its own values in it, so that people can tell the experiments of one apart:
-// run_{{lr}} becomes run_0.1.
+// run_{{lr}} becomes run_0.1, and run_? for a trial that has no values yet.
 func (s *Presenter) Name(e *fsm.Experiment) string {
 	name := e.Name
 	if !strings.Contains(name, "{{") {
 		return name
 	}
-	for _, p := range s.batch(e.Batch).Spec.Params(e.Ordinal) {
+	sp := &s.batch(e.Batch).Spec
+	if !sp.Chosen(e.Ordinal) {
+		for _, r := range sp.Search.Ranges {
+			name = strings.ReplaceAll(name, "{{"+r.Key+"}}", "?")
+		}
+	}
+	for _, p := range sp.Params(e.Ordinal) {
 		name = strings.ReplaceAll(name, "{{"+p.Key+"}}", plainValue(p.Value))
 	}
 	return name
@@ -109,7 +115,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		Params: api.Params(b.Spec.Params(e.Ordinal)), Nodes: []string{}, GPUs: []string{}, Attempt: e.Attempts,
 		ExitCode: e.ExitCode, Class: e.Class, Message: s.text(e.Message), Cancelling: e.Cancelling, Tags: api.NonNil(e.Tags),
 		CreatedAt: e.CreatedAt, StartedAt: api.TimeOrNull(e.StartedAt), EndedAt: api.TimeOrNull(e.EndedAt), Index: e.ModifyIndex,
-		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes, Hidden: e.Hidden,
+		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes, Hidden: e.Hidden, StoppedEarly: e.StoppedEarly(),
 	}
 	x.GPUSeconds, x.IdleGPUSeconds, x.WaitedSeconds = s.used(e)
 	x.Codes.Set("message", e.Message)

@@ -204,10 +204,20 @@ func holds(sign string, order int) bool {
 
 // param gives a swept value by its key, or by the last part of it; nil if the experiment has none.
 func (s *Presenter) param(e *fsm.Experiment, key string) json.RawMessage {
+	named := func(swept string) bool {
+		return strings.EqualFold(swept, key) || strings.EqualFold(swept[strings.LastIndexByte(swept, '.')+1:], key)
+	}
 	spec := &s.batch(e.Batch).Spec
 	for i, axis := range spec.Axes {
-		if strings.EqualFold(axis.Key, key) || strings.EqualFold(axis.Key[strings.LastIndexByte(axis.Key, '.')+1:], key) {
+		if named(axis.Key) {
 			return axis.Values[spec.Choice(e.Ordinal)[i]]
+		}
+	}
+	if spec.Search != nil {
+		for i, x := range spec.Search.Point(e.Ordinal) {
+			if r := &spec.Search.Ranges[i]; named(r.Key) {
+				return r.Value(x)
+			}
 		}
 	}
 	return nil

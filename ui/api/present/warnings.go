@@ -16,7 +16,7 @@ func WarnParents(v fsm.View, s *fsm.Spec) []api.Problem {
 		return nil
 	}
 	hint := message.New("api.retry_parent", "experiment", lost)
-	if e.Status == fsm.Completed {
+	if e.Outcome() == fsm.Completed {
 		hint = message.New("api.completed_parent")
 	}
 	return []api.Problem{api.NewProblem("after", message.New("api.parent_ended", "experiment", lost, "status", message.Word(e.Status)), hint)}

@@ -49,6 +49,9 @@ func (s *Server) add(w http.ResponseWriter, r *http.Request) error {
 // narrows down goes on as it began.
 func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
 	view := s.View(r)
+	if err := maySearch(view, &c.Spec); err != nil {
+		return err
+	}
 	if user := handler.CallerOf(r).User; !view.Answered(user, key) { // a repeat only hears what it has made
 		if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil {
 			return err
@@ -105,10 +108,13 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 	if err := s.earlier(r, made); err != nil {
 		return err
 	}
+	if err := maySearch(s.View(r), &made.Spec); err != nil {
+		return err
+	}
 	limited := slices.Concat(lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
-		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown),
+		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
 		Mistake:  mistaken(s.View(r), made),
 		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
@@ -117,7 +123,8 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 			out.Proposal = &api.Proposal{Config: p.Config, Changes: p.Changes}
 		}
 	}
-	for i := range min(made.Count, previewed) {
+	shown, count := withExamples(s.View(r), shown)
+	for i := range count {
 		item := api.PreviewItem{Ordinal: i, Params: api.Params(shown.Params(i))}
 		if item.Config, err = present.Config(shown, i, made.Spec.Device.Kind == fsm.DeviceCPU); err != nil {
 			return err

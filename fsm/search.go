@@ -1,0 +1,212 @@
+package fsm
+
+import (
+	"encoding/json"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfSearch is from when on a submission may be a search.
+const VersionOfSearch = 8
+
+// Search is a sweep whose values are chosen from ranges. All its trials are made at submission, so they are counted, held and cancelled like
+// those of a grid. Each gets its values with its first Assign.
+type Search struct {
+	Method SearchMethod `json:"method"`
+	Trials int          `json:"trials"`
+	// Seed is nil in a submission that names none; the number of the sweep is stored then.
+	Seed   *uint64 `json:"seed,omitempty"`
+	Ranges []Range `json:"ranges"`
+
+	// Metric and Goal say which trial is better. Where the submission names none, a ScoreTrial sets them, and Guessed.
+	Metric  string `json:"metric,omitempty"`
+	Goal    Goal   `json:"goal,omitempty"`
+	Guessed bool   `json:"guessed,omitempty"`
+
+	// Stop is the rule for stopping trials early, "" for none. Trials are first compared when they have written FirstCheck values of the
+	// metric; where the submission does not say how many, a ScoreTrial does. Halving keeps one in Factor at each check.
+	Stop       StopRule `json:"stop,omitempty"`
+	FirstCheck int      `json:"first_check,omitempty"`
+	Factor     int      `json:"factor,omitempty"`
+
+	// Points are the values of the trials by ordinal; nil for one that has none yet.
+	Points []Point `json:"points,omitempty"`
+}
+
+// SearchMethod is how the values of a trial are chosen.
+type SearchMethod string
+
+// The methods. TPE, the tree-structured Parzen estimator, prefers values near those of the best trials so far.
+const (
+	SearchTPE    SearchMethod = "tpe"
+	SearchRandom SearchMethod = "random"
+)
+
+// StopRule decides which trials are stopped early.
+type StopRule string
+
+// The rules: asynchronous successive halving, and the median rule.
+const (
+	StopHalving StopRule = "halving"
+	StopMedian  StopRule = "median"
+)
+
+// Point has a number for each range of a search: the value itself, or the index of a choice.
+type Point []float64
+
+// Range is the values that a search may give to one key of the config: its choices if it has any, else numbers from Min to Max.
+type Range struct {
+	Key     string            `json:"key"`
+	Choices []json.RawMessage `json:"choices,omitempty"`
+	Min     float64           `json:"min,omitempty"`
+	Max     float64           `json:"max,omitempty"`
+	// Step is the distance between two values, counted from Min; 0 for any number.
+	Step    float64 `json:"step,omitempty"`
+	Log     bool    `json:"log,omitempty"`
+	Integer bool    `json:"integer,omitempty"`
+}
+
+// MaxRangeNumber bounds the ends of a range, so that whole numbers are exact and no sum overflows.
+const MaxRangeNumber = 1e15
+
+// Size is the number of different values, infinite for a range without steps.
+func (r *Range) Size() float64 {
+	switch {
+	case len(r.Choices) > 0:
+		return float64(len(r.Choices))
+	case r.Step > 0:
+		return math.Floor((r.Max-r.Min)/r.Step+1e-9) + 1
+	}
+	return math.Inf(1)
+}
+
+// Has says whether a number of a Point belongs to the range.
+func (r *Range) Has(x float64) bool {
+	if len(r.Choices) > 0 {
+		return x >= 0 && x < r.Size() && x == math.Trunc(x)
+	}
+	return x >= r.Min && x <= r.Max && (!r.Integer || x == math.Trunc(x))
+}
+
+// Value gives the value for a number of a Point. A fraction always has a dot, without which YAML 1.1 reads 1e-05 as text.
+func (r *Range) Value(x float64) json.RawMessage {
+	switch {
+	case len(r.Choices) > 0:
+		return r.Choices[int(x)]
+	case r.Integer:
+		return strconv.AppendInt(nil, int64(x), 10)
+	}
+	format := byte('f')
+	if x != 0 && math.Abs(x) < 1e-4 {
+		format = 'e'
+	}
+	digits, exponent, has := strings.Cut(strconv.FormatFloat(x, format, -1, 64), "e")
+	if !strings.Contains(digits, ".") {
+		digits += ".0"
+	}
+	if has {
+		digits += "e" + exponent
+	}
+	return json.RawMessage(digits)
+}
+
+func (r *Range) valid() bool {
+	if len(r.Choices) > 0 {
+		return true
+	}
+	whole := r.Min == math.Trunc(r.Min) && r.Step == math.Trunc(r.Step) && r.Step >= 1
+	return r.Min < r.Max && r.Min >= -MaxRangeNumber && r.Max <= MaxRangeNumber && r.Step >= 0 && (!r.Log || r.Min > 0) && (!r.Integer || whole)
+}
+
+// Size is the number of different combinations of values.
+func (s *Search) Size() float64 {
+	n := 1.0
+	for i := range s.Ranges {
+		n *= s.Ranges[i].Size()
+	}
+	return n
+}
+
+// Point gives the values of the trial with an ordinal, nil while it has none.
+func (s *Search) Point(ordinal int) Point {
+	if ordinal < 0 || ordinal >= len(s.Points) {
+		return nil
+	}
+	return s.Points[ordinal]
+}
+
+// With gives a copy in which the trial with an ordinal has values.
+func (s *Search) With(ordinal int, p Point) *Search {
+	c := *s
+	c.Points = make([]Point, max(len(s.Points), ordinal+1))
+	copy(c.Points, s.Points)
+	c.Points[ordinal] = p
+	return &c
+}
+
+func (s *Search) params(ordinal int) []Param {
+	var params []Param
+	for i, x := range s.Point(ordinal) {
+		params = append(params, Param{Key: s.Ranges[i].Key, Value: s.Ranges[i].Value(x)})
+	}
+	return params
+}
+
+// Has says whether a point lies in the ranges.
+func (s *Search) Has(p Point) bool {
+	if len(p) != len(s.Ranges) {
+		return false
+	}
+	for i, x := range p {
+		if !s.Ranges[i].Has(x) {
+			return false
+		}
+	}
+	return true
+}
+
+// valid says whether a search may be submitted. Package spec tells people what is wrong before it comes to this.
+func (s *Search) valid() bool {
+	return s.Trials >= 1 && s.Trials <= MaxBatch && len(s.Points) == 0 && s.FirstCheck >= 0 &&
+		(s.Method == SearchTPE || s.Method == SearchRandom) &&
+		(s.Stop == "" || s.Stop == StopMedian || s.Stop == StopHalving && s.Factor >= 2) &&
+		(s.Goal == Min || s.Goal == Max || s.Goal == "" && s.Metric == "") &&
+		len(s.Ranges) > 0 && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return !r.valid() })
+}
+
+// seeded gives the search as the sweep with a number stores it.
+func (s *Search) seeded(sweep uint64) *Search {
+	if s == nil || s.Seed != nil {
+		return s
+	}
+	c := *s
+	c.Seed = &sweep
+	return &c
+}
+
+// Chosen says whether the values of the experiment with an ordinal are known. Only a trial that was never assigned has none.
+func (s *Spec) Chosen(ordinal int) bool { return s.Search == nil || s.Search.Point(ordinal) != nil }
+
+// choose stores the values of a trial that has none. A trial keeps the first ones that it got, whoever proposes others later.
+func (t *tx) choose(e *Experiment, p Point) message.Message {
+	b := t.view().Batch(e.Batch)
+	switch {
+	case b.Spec.Chosen(e.Ordinal):
+	case !b.Spec.Search.Has(p):
+		return message.New("search.values_invalid", "experiment", e.ID)
+	default:
+		t.putSearch(b, b.Spec.Search.With(e.Ordinal, p))
+	}
+	return message.Message{}
+}
+
+// putSearch replaces the search of a batch. The queue and the open parts may still point to the batch as it was, so read a search through View.Batch.
+func (t *tx) putSearch(b *Batch, s *Search) {
+	changed := *b
+	changed.Spec.Search = s
+	t.put(&changed)
+}

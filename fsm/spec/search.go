@@ -1,0 +1,237 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// NotChosen stands in the config and the command of a trial for a value that it does not have yet.
+const NotChosen = "not-chosen-yet"
+
+// search puts the search of a config into the spec.
+func (m *maker) search(b *block) {
+	if len(m.problems) > 0 {
+		return // a range that could not be read would count as missing
+	}
+	keys, _, err := b.search.space(m.root, b.whole)
+	if bad, ok := asProblems(err); ok {
+		m.problems = append(m.problems, bad.Problems...)
+		return
+	}
+	s := b.search.settings
+	for _, k := range keys {
+		s.Ranges = append(s.Ranges, k.Range)
+	}
+	if size := s.Size(); size < float64(s.Trials) {
+		if s.Trials = int(size); b.search.pair.val.get("trials") != nil {
+			m.warn(at(b.search.pair.val.get("trials").key, Problem{Key: searchPath + ".trials", Message: message.New("search.few_combinations", "count", s.Trials)}))
+		}
+	}
+	if m.spec.MaxParallel == 0 && s.Method == fsm.SearchTPE {
+		m.spec.MaxParallel = max(2, (s.Trials+3)/4) // trials that all start at once learn nothing from each other
+	}
+	m.spec.Search, m.lists = &s, true
+	m.warnRanges(b.search)
+}
+
+// warnRanges tells of ranges that probably do not do what was meant.
+func (m *maker) warnRanges(b *searchBlock) {
+	var names []string
+	flatten(m.root, "", func(key string, _ *value) { names = append(names, key) })
+	for _, k := range b.keys {
+		warn := func(what, hint message.Message) {
+			m.warn(at(k.said.key, Problem{Key: rangesPath + "." + k.Key, Message: what, Hint: hint}))
+		}
+		if slices.ContainsFunc(m.request.Set, func(set string) bool { return strings.HasPrefix(set, k.Key+"=") }) {
+			warn(message.New("search.set_ignored", "key", message.Clip(k.Key, 60)), message.New("search.hint_set_ignored"))
+		}
+		if _, p, _, _ := locate(m.root, strings.Split(k.Key, ".")); p != nil || len(names) > 1000 {
+			continue
+		}
+		if near := Nearest(k.Key, names); near != "" && !slices.ContainsFunc(placeholders(&m.spec), func(a asked) bool { return a.key == k.Key }) {
+			warn(message.New("search.new_key", "key", message.Clip(k.Key, 60)), message.New("config.hint_nearest", "key", near))
+		}
+	}
+}
+
+// space gives all that a search chooses from: its ranges, then the lists of the config, which a grid would sweep. Lists of one value are apart.
+func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []axis, err error) {
+	keys = slices.Clone(b.keys)
+	w := gridWalk{seen: map[string]bool{}}
+	if !whole {
+		w.walk(root, "")
+	}
+	for _, a := range w.found {
+		if len(a.values) == 1 && !b.ranges(a.key) {
+			single = append(single, a)
+		} else if len(a.values) > 1 {
+			k := searched{Range: fsm.Range{Key: a.key}, said: a.pair}
+			k.offer(a.values)
+			keys = append(keys, k)
+		}
+	}
+	switch {
+	case len(keys) == 0:
+		return nil, nil, refuse(at(b.pair.key, Problem{Key: searchPath, Message: message.New("search.nothing_to_search"), Hint: message.New("search.hint_block")}))
+	case len(keys) > maxRanges:
+		return nil, nil, refuse(at(b.pair.key, Problem{Key: searchPath, Message: message.New("search.too_many_ranges", "limit", maxRanges)}))
+	}
+	for i, k := range keys {
+		if what := k.unusable(root, keys[:i], i < len(b.keys)); !what.IsZero() {
+			return nil, nil, refuse(at(k.said.key, Problem{Key: k.Key, Message: what}))
+		}
+	}
+	return keys, single, nil
+}
+
+// unusable says why a key cannot be searched beside those before it. A named one comes from cvlab.search, not from a list in the config.
+func (k *searched) unusable(root *value, before []searched, named bool) message.Message {
+	for _, o := range before {
+		if strings.HasPrefix(k.Key+".", o.Key+".") || strings.HasPrefix(o.Key, k.Key+".") {
+			return message.New("search.key_twice", "key", message.Clip(o.Key, 60), "line", o.said.key.Line)
+		}
+	}
+	if !named {
+		return message.Message{}
+	}
+	parts := strings.Split(k.Key, ".")
+	if slices.Contains([]string{blockKey, deviceKey, "project"}, parts[0]) || slices.Contains(parts, "") ||
+		hasControl(k.Key) || strings.Contains(k.Key, "=") || k.Key != strings.TrimSpace(k.Key) {
+		return message.New("search.key_invalid", "key", quote(k.Key))
+	}
+	if _, _, _, err := locate(root, parts); err != nil {
+		return reason(err)
+	}
+	return message.Message{}
+}
+
+// chosenTrial reads the config of a search again and gives its data with the values of one trial. Keys that the config lacks are added.
+func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
+	point := s.Search.Point(ordinal)
+	if ordinal < 0 || ordinal >= s.Search.Trials || point != nil && !s.Search.Has(point) {
+		return nil, fmt.Errorf("the search has no trial %d", ordinal)
+	}
+	r := &renderer{text: s.Config, kit: s.NeedsKit()}
+	b, err := r.loadSearch()
+	if err != nil {
+		return nil, err
+	}
+	keys, single, err := b.search.space(r.root, b.whole)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.EqualFunc(keys, s.Search.Ranges, func(k searched, r fsm.Range) bool { return k.Key == r.Key && len(k.choices) == len(r.Choices) }) {
+		return nil, errors.New("the ranges of the spec are not those of its config")
+	}
+	for i, k := range keys {
+		p := pick{axis{key: k.Key, pair: k.said}, &value{kind: yaml.ScalarNode, tag: "!!str", text: NotChosen, plain: true}}
+		if i < len(b.search.keys) {
+			if _, p.pair, _, _ = locate(r.root, strings.Split(k.Key, ".")); p.pair == nil {
+				return nil, refuse(at(k.said.key, Problem{Key: k.Key, Message: message.New("search.key_invalid", "key", quote(k.Key))}))
+			}
+		}
+		switch {
+		case point == nil:
+		case len(k.choices) > 0:
+			p.value = k.choices[int(point[i])]
+		case k.Integer:
+			p.value.tag, p.value.text = "!!int", string(k.Value(point[i]))
+		default:
+			p.value.tag, p.value.text = "!!float", string(k.Value(point[i]))
+		}
+		r.picks = append(r.picks, p)
+	}
+	for _, a := range single {
+		if !r.kit { // cvlab-kit does this itself
+			r.picks = append(r.picks, pick{a, a.values[0]})
+		}
+	}
+	return r, nil
+}
+
+// loadSearch reads the renderer's text, after it has added the searched keys that the text lacks.
+func (r *renderer) loadSearch() (*block, error) {
+	for added := false; ; added = true {
+		var err error
+		if r.root, err = load(r.text); err != nil {
+			return nil, err
+		}
+		b := readBlock(r.root, &report{})
+		if b.search == nil {
+			return nil, errors.New("the config of the spec has no search")
+		}
+		var missing []string
+		for _, k := range b.search.keys {
+			if _, p, _, _ := locate(r.root, strings.Split(k.Key, ".")); p == nil {
+				missing = append(missing, k.Key+"=null")
+			}
+		}
+		if r.search = b.search.pair; added || len(missing) == 0 {
+			return b, nil
+		}
+		if r.text, err = withSets(r.text, missing, r.kit); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// withEnds gives the first trial of a search the first value of each range, and the last trial the last, so that both can be tried out.
+func withEnds(s fsm.Spec) fsm.Spec {
+	if s.Search == nil {
+		return s
+	}
+	var first, last fsm.Point
+	for _, r := range s.Search.Ranges {
+		if len(r.Choices) > 0 {
+			r.Max = r.Size() - 1
+		}
+		first, last = append(first, r.Min), append(last, r.Max)
+	}
+	s.Search = s.Search.With(s.Search.Trials-1, last).With(0, first)
+	return s
+}
+
+func searchedKeys(s *fsm.Spec) []string {
+	if s.Search == nil {
+		return nil
+	}
+	keys := make([]string, len(s.Search.Ranges))
+	for i, r := range s.Search.Ranges {
+		keys[i] = r.Key
+	}
+	return keys
+}
+
+// askedSearch gives the settings of a search. Its ranges are left to the config, where secrets are hidden.
+func askedSearch(s *fsm.Spec) any {
+	if s.Search == nil {
+		return nil
+	}
+	return struct {
+		Trials int              `json:"trials"`
+		Method fsm.SearchMethod `json:"method"`
+		Seed   *uint64          `json:"seed,omitempty"`
+		Metric string           `json:"metric,omitempty"`
+		Stop   fsm.StopRule     `json:"stop,omitempty"`
+	}{s.Search.Trials, s.Search.Method, s.Search.Seed, s.Search.Metric, s.Search.Stop}
+}
+
+// HiddenSearch gives a search, which may be nil, with its choices as everybody may see them.
+func HiddenSearch(s *fsm.Search) *fsm.Search {
+	if s == nil {
+		return nil
+	}
+	shown := *s
+	shown.Ranges = slices.Clone(s.Ranges)
+	for i, r := range s.Ranges {
+		shown.Ranges[i].Choices = HiddenAxes([]fsm.Axis{{Key: r.Key, Values: r.Choices}})[0].Values
+	}
+	return &shown
+}

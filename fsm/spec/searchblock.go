@@ -1,0 +1,255 @@
+package spec
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+const (
+	searchKey  = "search"
+	searchPath = blockKey + "." + searchKey
+	rangesPath = searchPath + ".ranges"
+
+	usualTrials = 20
+	usualFactor = 3
+	maxFactor   = 10
+	maxSeed     = 1<<31 - 1
+	maxCheck    = 1_000_000_000
+	// maxRanges is far above what any number of trials can explore.
+	maxRanges = 100
+)
+
+// searchBlock is what cvlab.search says.
+type searchBlock struct {
+	pair *pair
+	// settings has all but the ranges, to which the lists of the config are added later.
+	settings fsm.Search
+	keys     []searched
+}
+
+// searched is one key of the config with its range.
+type searched struct {
+	fsm.Range
+	// said is where the range stands in the text, and choices are its values there.
+	said    *pair
+	choices []*value
+}
+
+// ranges says whether a search, which may be nil, has a range for a key.
+func (b *searchBlock) ranges(key string) bool {
+	return b != nil && slices.ContainsFunc(b.keys, func(k searched) bool { return k.Key == key })
+}
+
+// field is one key of a map with fixed keys.
+type field struct {
+	key  string
+	read func(p *pair) error
+	hint message.Message
+}
+
+// into makes the reader of a field that is stored as it is read.
+func into[T any](to *T, read func(v *value) (T, error)) func(*pair) error {
+	return func(p *pair) (err error) {
+		*to, err = read(p.val)
+		return err
+	}
+}
+
+func wholeFrom(least, most int) func(v *value) (int, error) {
+	return func(v *value) (int, error) { return v.whole(least, most) }
+}
+
+// readFields reads a map with fixed keys, and says whether nothing was wrong. other has the hints for keys that other tools use.
+func readFields(m *value, path string, fields []field, other map[string]message.Message, r *report) bool {
+	var names []string
+	for _, f := range fields {
+		names = append(names, f.key)
+	}
+	fine := true
+	for _, p := range m.pairs {
+		key := p.key.Value
+		i := slices.Index(names, key)
+		if i < 0 {
+			hint := message.New("config.hint_known_keys", "keys", strings.Join(names, ", "))
+			if h, known := other[key]; known {
+				hint = h
+			} else if near := Nearest(key, names); near != "" {
+				hint = message.New("config.hint_nearest", "key", near)
+			}
+			r.add(at(p.key, Problem{Key: path + "." + key, Message: message.New("config.unknown_key"), Hint: hint}))
+			fine = false
+		} else if p.val.isNull() {
+			continue
+		} else if err := fields[i].read(p); err != nil {
+			r.add(at(p.val.place(), Problem{Key: path + "." + key, Message: message.Of(err), Hint: fields[i].hint}))
+			fine = false
+		}
+	}
+	return fine
+}
+
+// readSearch reads cvlab.search; all that is wrong with it goes into the report.
+func readSearch(p *pair, r *report) *searchBlock {
+	b := &searchBlock{pair: p, settings: fsm.Search{Trials: usualTrials}}
+	if !p.val.isMap() {
+		r.add(at(p.val.place(), Problem{Key: searchPath, Message: message.New("config.not_map", "value", quoted(p.val)), Hint: message.New("search.hint_block")}))
+		return b
+	}
+	s := &b.settings
+	method, goal, stop, seed := string(fsm.SearchTPE), "", "none", -1
+	ranges, parallel := message.New("config.hint_nearest", "key", "ranges"), message.New("search.hint_parallel")
+	fine := readFields(p.val, searchPath, []field{
+		{"trials", into(&s.Trials, wholeFrom(1, MaxSweep)), message.New("search.hint_trials")},
+		{"method", into(&method, oneOf(string(fsm.SearchTPE), string(fsm.SearchRandom))), message.New("search.hint_method")},
+		{"seed", into(&seed, wholeFrom(0, maxSeed)), message.New("search.hint_seed")},
+		{"metric", into(&s.Metric, readMetric), message.New("search.hint_metric")},
+		{"goal", into(&goal, oneOf("min", "max", "minimize", "maximize")), message.New("search.hint_goal")},
+		{"stop", into(&stop, oneOf(string(fsm.StopHalving), string(fsm.StopMedian), "none")), message.New("search.hint_stop")},
+		{"first_check", into(&s.FirstCheck, wholeFrom(1, maxCheck)), message.New("search.hint_first_check")},
+		{"factor", into(&s.Factor, wholeFrom(2, maxFactor)), message.New("search.hint_factor")},
+		{"ranges", func(p *pair) error { return b.readRanges(p.val, "", r) }, message.New("search.hint_range")},
+	}, map[string]message.Message{
+		"parameters": ranges, "params": ranges, "space": ranges, "parallel": parallel, "max_parallel": parallel,
+		"early_terminate": message.New("search.hint_stop"), "pruner": message.New("search.hint_stop"), "direction": message.New("search.hint_goal"),
+	}, r)
+	if !fine {
+		return b
+	}
+	s.Method, s.Goal = fsm.SearchMethod(method), fsm.Goal(strings.TrimSuffix(goal, "imize"))
+	if seed >= 0 {
+		s.Seed = new(uint64(seed))
+	}
+	if stop != "none" {
+		s.Stop = fsm.StopRule(stop)
+	}
+	b.complete(r)
+	return b
+}
+
+// complete fills in what follows from the settings, and finds those that do not go together.
+func (b *searchBlock) complete(r *report) {
+	s := &b.settings
+	wrong := func(key string, what, hint message.Message) {
+		r.add(at(b.pair.val.get(key).key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
+	}
+	if s.Metric != "" && s.Goal == "" {
+		if s.Goal = fsm.GuessGoal(s.Metric); s.Goal == "" {
+			wrong("metric", message.New("search.goal_unknown", "metric", s.Metric), message.New("search.hint_goal"))
+		}
+	}
+	if s.FirstCheck > 0 && s.Stop == "" {
+		wrong("first_check", message.New("search.needs_stop"), message.New("search.hint_stop"))
+	}
+	switch {
+	case s.Factor > 0 && s.Stop != fsm.StopHalving:
+		wrong("factor", message.New("search.needs_halving"), message.New("search.hint_stop"))
+	case s.Factor == 0 && s.Stop == fsm.StopHalving:
+		s.Factor = usualFactor
+	}
+}
+
+func readMetric(v *value) (string, error) {
+	if len(v.text) > fsm.MaxMetricName {
+		return "", message.Err("config.name_too_long", "size", len(v.text), "limit", fsm.MaxMetricName)
+	}
+	return readName(v)
+}
+
+// readRanges reads a map of ranges. A map in it that has another map or a list, and neither min nor max, is a level of the config's nesting.
+func (b *searchBlock) readRanges(m *value, prefix string, r *report) error {
+	if !m.isMap() {
+		return message.Err("config.not_map", "value", quoted(m))
+	}
+	for _, p := range m.pairs {
+		k := searched{Range: fsm.Range{Key: prefix + p.key.Value}, said: p}
+		var err error
+		switch v := p.val; {
+		case len(b.keys) >= maxRanges:
+			return message.Err("search.too_many_ranges", "limit", maxRanges)
+		case v.isList() && len(v.items) > 0:
+			k.offer(v.items)
+		case v.isMap() && v.get("values") != nil:
+			err = message.Err("search.not_range", "value", "{values: …}")
+		case v.isMap() && v.get("min") == nil && v.get("max") == nil && slices.ContainsFunc(v.pairs, func(p *pair) bool { return !p.val.isScalar() }):
+			if err := b.readRanges(v, k.Key+".", r); err != nil {
+				return err
+			}
+			continue
+		case v.isMap():
+			if !k.readNumbers(r) {
+				continue
+			}
+		default:
+			err = message.Err("search.not_range", "value", quoted(v))
+		}
+		if err != nil {
+			r.add(at(p.key, Problem{Key: rangesPath + "." + k.Key, Message: message.Of(err), Hint: message.New("search.hint_range")}))
+			continue
+		}
+		b.keys = append(b.keys, k)
+	}
+	return nil
+}
+
+func (k *searched) offer(choices []*value) {
+	k.choices = choices
+	for _, v := range choices {
+		k.Choices = append(k.Choices, v.json())
+	}
+}
+
+// readNumbers reads {min: 1, max: 9}, and says whether it is right. As in W&B, ends that are written without a dot ask for whole numbers.
+func (k *searched) readNumbers(r *report) bool {
+	m, path, hint := k.said.val, rangesPath+"."+k.Key, message.New("search.hint_range")
+	said := func(key string) bool { return m.get(key) != nil && !m.get(key).val.isNull() }
+	k.Integer = !slices.ContainsFunc([]string{"min", "max", "step"}, func(key string) bool { return said(key) && m.get(key).val.tag != "!!int" })
+	if !readFields(m, path, []field{
+		{"min", into(&k.Min, readNumber), hint},
+		{"max", into(&k.Max, readNumber), hint},
+		{"step", into(&k.Step, readNumber), hint},
+		{"log", into(&k.Log, readBool), hint},
+		{"integer", into(&k.Integer, readBool), hint},
+	}, map[string]message.Message{"low": hint, "high": hint, "distribution": hint}, r) {
+		return false
+	}
+	fraction := func(x float64) bool { return x != math.Trunc(x) }
+	var what message.Message
+	switch {
+	case !said("min") || !said("max"):
+		what = message.New("search.end_missing")
+	case k.Min >= k.Max:
+		what = message.New("search.ends_reversed")
+	case k.Log && k.Min <= 0:
+		what = message.New("search.log_of_zero")
+	case said("step") && (k.Step <= 0 || k.Size() < 2 || k.Size() > fsm.MaxRangeNumber):
+		what = message.New("search.step_invalid")
+	case k.Integer && (fraction(k.Min) || fraction(k.Max) || fraction(k.Step)):
+		what = message.New("search.not_whole")
+	}
+	if !what.IsZero() {
+		r.add(at(k.said.key, Problem{Key: path, Message: what, Hint: hint}))
+		return false
+	}
+	if k.Integer && k.Step == 0 {
+		k.Step = 1
+	}
+	if k.Integer && !said("integer") && k.Max-k.Min == 1 {
+		least, most := int64(k.Min), int64(k.Max)
+		r.warn(at(k.said.key, Problem{Key: path, Message: message.New("search.only_two", "min", least, "max", most), Hint: message.New("search.hint_only_two", "min", least, "max", most)}))
+	}
+	return true
+}
+
+// readNumber reads the end of a range. 1e-4 is a number here, also in quotes, whatever YAML makes of it.
+func readNumber(v *value) (float64, error) {
+	x, err := strconv.ParseFloat(strings.ReplaceAll(v.text, "_", ""), 64)
+	if !v.isScalar() || err != nil || !(math.Abs(x) <= fsm.MaxRangeNumber) {
+		return 0, message.Err("search.not_number", "value", quoted(v))
+	}
+	return x, nil
+}

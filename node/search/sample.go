@@ -1,0 +1,119 @@
+// Package search has the two decisions of a search: which values a trial gets, and whether it is stopped early. Both are functions of the
+// replicated state and the search's seed, so every machine comes to the same answer.
+package search
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Sampler chooses values for the trials of one search.
+type Sampler struct {
+	search *fsm.Search
+	goal   fsm.Goal
+	// tried are the trials that have values; rated is how many of them have a score or have failed.
+	tried []tried
+	rated int
+}
+
+// tried is a trial with its best value so far, NaN without one.
+type tried struct {
+	point fsm.Point
+	score float64
+}
+
+// NewSampler reads what the trials of a batch have reached. The batch need not be stored, as that of a preview is not.
+func NewSampler(v fsm.View, b *fsm.Batch) *Sampler {
+	metric, goal := v.Objective(b)
+	s := &Sampler{search: b.Spec.Search, goal: goal}
+	for ordinal, p := range s.search.Points {
+		if p != nil {
+			e := v.Experiment(b.ID + uint64(ordinal))
+			s.note(p, e.Score(metric, goal), e.Status == fsm.Failed)
+		}
+	}
+	return s
+}
+
+func (s *Sampler) note(p fsm.Point, score float64, failed bool) {
+	s.tried = append(s.tried, tried{p, score})
+	if failed || !math.IsNaN(score) {
+		s.rated++
+	}
+}
+
+// RandomTrials is how many of the first trials of a search get random values, whatever the others reach.
+func RandomTrials(s *fsm.Search) int {
+	if s.Method == fsm.SearchRandom {
+		return s.Trials
+	}
+	return min(s.Trials, 10, max(4, s.Trials/4))
+}
+
+// redraws is how often values that another trial has are drawn again, first by the model and then at random.
+const redraws = 20
+
+// Next chooses the values of the trial with an ordinal, and remembers them for the following calls. No two trials get the same ones.
+func (s *Sampler) Next(ordinal int) fsm.Point {
+	dice := rand.New(rand.NewPCG(*s.search.Seed, uint64(ordinal)))
+	var model *model
+	if s.search.Method == fsm.SearchTPE && s.rated >= RandomTrials(s.search) {
+		model = newModel(s.search.Ranges, s.tried, s.goal)
+	}
+	var p fsm.Point
+	for try := 0; try < 2*redraws && (p == nil || s.taken(p)); try++ {
+		if model != nil && try < redraws {
+			p = model.draw(dice)
+		} else {
+			p = random(s.search.Ranges, dice)
+		}
+	}
+	p = s.nextFree(p)
+	s.note(p, math.NaN(), false)
+	return p
+}
+
+func (s *Sampler) taken(p fsm.Point) bool {
+	return slices.ContainsFunc(s.tried, func(t tried) bool { return slices.Equal(t.point, p) })
+}
+
+// nextFree counts on from a point to the first combination that no trial has. Chance hardly finds the last ones of a small space.
+func (s *Sampler) nextFree(p fsm.Point) fsm.Point {
+	if math.IsInf(s.search.Size(), 1) || !s.taken(p) {
+		return p
+	}
+	taken := make(map[string]bool, len(s.tried))
+	for _, t := range s.tried {
+		taken[key(t.point)] = true
+	}
+	for left := len(s.tried); left > 0 && taken[key(p)]; left-- {
+		for i := range p {
+			r := &s.search.Ranges[i]
+			index := math.Mod(indexOf(r, p[i])+1, r.Size())
+			if p[i] = valueAt(r, index); index > 0 {
+				break
+			}
+		}
+	}
+	return p
+}
+
+func key(p fsm.Point) string {
+	var b []byte
+	for _, x := range p {
+		b = append(strconv.AppendFloat(b, x, 'g', -1, 64), ' ')
+	}
+	return string(b)
+}
+
+func random(ranges []fsm.Range, dice *rand.Rand) fsm.Point {
+	p := make(fsm.Point, len(ranges))
+	for i := range ranges {
+		p[i] = fromUnit(&ranges[i], dice.Float64())
+	}
+	return p
+}

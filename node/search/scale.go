@@ -1,0 +1,85 @@
+package search
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Values are drawn and modelled between 0 and 1. This file maps that to a range and back.
+
+// ends gives the interval that 0 to 1 stands for. Half a step is added on each side, so that the ends are as likely as their neighbours.
+func ends(r *fsm.Range) (low, high float64) {
+	low, high = r.Min, r.Max
+	if r.Step > 0 {
+		low, high = r.Min-r.Step/2, valueAt(r, r.Size()-1)+r.Step/2
+	}
+	if r.Log {
+		return math.Log(max(low, r.Min/2)), math.Log(high)
+	}
+	return low, high
+}
+
+// toUnit gives the place of a number in its range.
+func toUnit(r *fsm.Range, x float64) float64 {
+	low, high := ends(r)
+	if r.Log {
+		x = math.Log(x)
+	}
+	if high <= low { // the ends differ only in their last digits
+		return 0.5
+	}
+	return min(1, max(0, (x-low)/(high-low)))
+}
+
+// fromUnit gives the value at a place of a range. A fraction has only the digits that make a difference, since it appears in names and tables.
+func fromUnit(r *fsm.Range, u float64) float64 {
+	if len(r.Choices) > 0 {
+		return min(math.Floor(u*r.Size()), r.Size()-1)
+	}
+	low, high := ends(r)
+	x, resolution := low+u*(high-low), (high-low)/300
+	if r.Log {
+		x = math.Exp(x)
+		resolution *= x
+	}
+	if r.Step > 0 {
+		return valueAt(r, min(max(0, indexOf(r, x)), r.Size()-1))
+	}
+	digits := math.Floor(math.Log10(math.Abs(x))) - math.Floor(math.Log10(resolution)) + 1
+	if digits < 17 { // false for NaN
+		x = rounded(x, int(max(1, digits)))
+	}
+	return min(max(r.Min, x), r.Max)
+}
+
+// indexOf gives the number of the step that is nearest to a value, or the index of a choice.
+func indexOf(r *fsm.Range, x float64) float64 {
+	if len(r.Choices) > 0 {
+		return x
+	}
+	return math.Round((x - r.Min) / r.Step)
+}
+
+// valueAt is the reverse of indexOf.
+func valueAt(r *fsm.Range, index float64) float64 {
+	if len(r.Choices) > 0 {
+		return index
+	}
+	x := r.Min + index*r.Step
+	if !r.Integer {
+		// Without this, three steps of 0.1 are 0.30000000000000004, and three from -0.3 are not 0.
+		decimals := 14 - int(math.Floor(math.Log10(max(math.Abs(r.Min), math.Abs(r.Max)))))
+		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'f', max(0, decimals), 64), 64) // what was just written can be read
+	}
+	if x == 0 {
+		return min(max(r.Min, 0), r.Max) // not -0
+	}
+	return min(max(r.Min, x), r.Max)
+}
+
+func rounded(x float64, digits int) float64 {
+	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', digits, 64), 64) // what was just written can be read
+	return x
+}
