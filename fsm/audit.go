@@ -63,7 +63,7 @@ func (t *tx) deed(c Command, r Result) message.Message {
 		}
 		return message.New("state.audit_retry", "experiments", numbers(r.Experiments))
 	case *Annotate:
-		return message.New("state.audit_change", "fields", c.fields(), "experiments", numbers(r.Experiments))
+		return t.annotated(c, r)
 	case *Move:
 		if r.Behind == 0 {
 			return message.New("state.audit_move_back", "experiments", numbers(r.Experiments))
