@@ -15,9 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -88,23 +85,6 @@ func (x *tab) tabUntil(selector string) {
 	x.t.Fatalf("Tab never reaches %s", selector)
 }
 
-func (x *tab) arrows(keys ...string) {
-	x.t.Helper()
-	for _, key := range keys {
-		x.steps(chromedp.KeyEvent(key))
-	}
-}
-
-// views keeps pictures of a page in three widths, when pictures are wanted.
-func (x *tab) views(name string) {
-	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}} {
-		x.dress(k)
-		x.settle()
-		x.picture(name + "-" + k.String())
-	}
-	x.dress(looks()[0])
-}
-
 func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 	l := newLab(t)
 	ids := l.submit("minji", vit, spec.Request{})
@@ -129,7 +109,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			} else {
 				x.tabUntil(next)
 				x.press("Enter", "Tab")
-				x.arrows(kb.ArrowLeft, kb.ArrowLeft)
+				x.press("ArrowLeft", "ArrowLeft")
 			}
 			both(x, 3, 3, 1)
 
@@ -140,7 +120,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			} else {
 				x.press("Tab", "Enter")
 				x.see("dialog[open]")
-				x.arrows(kb.ArrowRight)
+				x.press("ArrowRight")
 			}
 			x.loaded("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
 			x.press("Escape")
@@ -151,7 +131,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			both(x, 3, 3, 1)
 			if mouse && c.language == "en" {
 				x.accessible()
-				x.views("compare-samples")
+				x.pictures("compare-samples")
 			}
 		}
 	}
@@ -172,7 +152,7 @@ func TestMediaOfARun(t *testing.T) {
 	x.read("accuracy 90.8%", ".confusion")
 	x.until(`document.querySelectorAll(".pr .curve").length === 6`)
 	x.accessible()
-	x.views("run-media")
+	x.pictures("run-media")
 
 	// The slider follows new epochs only while it is at its end.
 	newer := sample(t, 13, 0)
@@ -181,16 +161,16 @@ func TestMediaOfARun(t *testing.T) {
 	x.click(".strip button", "5")
 	x.click(".tile:nth-child(2) button.well")
 	x.loaded("dialog img", "vis/epoch5/img_01.png")
-	x.arrows(kb.ArrowRight, kb.ArrowDown)
+	x.press("ArrowRight", "ArrowDown")
 	x.loaded("dialog img", "vis/epoch4/img_02.png")
 	x.accessible()
-	x.views("run-viewer")
+	x.pictures("run-viewer")
 	x.press("Escape")
 
 	x.click(".tile.is-table figcaption button")
 	x.click("dialog button", "Next page")
 	x.read("Rows 101–200 of 600", "dialog")
-	x.views("run-table")
+	x.pictures("run-table")
 }
 
 // A page that a run wrote works with its scripts and pictures, and can do nothing else.

@@ -28,7 +28,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	if bottom := eval[float64](x, `document.querySelector(".log.last").getBoundingClientRect().bottom`); bottom > 900 {
 		t.Errorf("the last lines end at %v, below the window", bottom)
 	}
-	x.views("run-first")
+	x.pictures("run-first")
 
 	newer := sample(t, 4, 0)
 	l.change(func() { l.files[token]["vis/epoch4/img_00.png"] = newer })
@@ -36,14 +36,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	x.read("a new line", ".log.last")
 	x.loaded(".latest img", "vis/epoch4/img_00.png")
 
-	x.size(390, 800)
-	x.goTo(fmt.Sprintf("/runs/%d", id))
-	x.read("a new line", ".log.last")
-	x.see(".glances canvas")
-	eval[bool](x, `((o) => (o.observe({ type: "layout-shift", buffered: true }), !!(window.shifts = o.takeRecords())))(new PerformanceObserver(() => {}))`)
-	if shift := eval[float64](x, `shifts.reduce((sum, e) => sum + e.value, 0)`); shift > 0.05 {
-		t.Errorf("on a phone the layout shifts by %v: %s", shift, eval[string](x, `shifts.flatMap((e) => e.sources.map((s) => [e.value, s.node?.className, s.previousRect.y, s.currentRect.y])).join(" | ")`))
-	}
+	x.steadyOnPhone(fmt.Sprintf("/runs/%d", id), "train_loss", ".glances .legend")
 }
 
 func TestACancelledRunSaysWhy(t *testing.T) {

@@ -112,7 +112,7 @@ func noAnswerHasASecret(t *testing.T) {
 	for path := range paths {
 		for who, token := range map[string]string{"a viewer": tokenViewer, "another member": tokenBob, "the owner": tokenAna, "an administrator": tokenAdmin} {
 			// What a run has written is its owner's, who may read it whole.
-			if strings.HasPrefix(path, "/api/cluster/backup") || (token == tokenAna || token == tokenAdmin) && strings.Contains(path, "/files/") || path == "/api/events" && token != tokenViewer {
+			if strings.HasPrefix(path, "/api/cluster/backup") || (token == tokenAna || token == tokenAdmin) && (strings.Contains(path, "/files/") || strings.Contains(path, "/zip")) || path == "/api/events" && token != tokenViewer {
 				continue
 			}
 			w := l.ask("GET", path, token, "")
