@@ -2,6 +2,7 @@ package browser
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"image"
@@ -171,6 +172,21 @@ func TestMediaOfARun(t *testing.T) {
 	x.click("dialog button", "Next page")
 	x.read("Rows 101–200 of 600", "dialog")
 	x.pictures("run-table")
+	x.press("Escape")
+
+	// The browser records the video that it is to play.
+	video, err := base64.StdEncoding.DecodeString(eval[string](x, `new Promise((done) => {
+		const canvas = Object.assign(document.createElement("canvas"), { width: 64, height: 48 }), paint = canvas.getContext("2d");
+		const recorder = new MediaRecorder(canvas.captureStream(), { mimeType: "video/webm" }), parts = [];
+		const draw = () => (paint.fillRect(Math.random() * 64, 0, 4, 48), recorder.state === "recording" && requestAnimationFrame(draw));
+		recorder.ondataavailable = (e) => (parts.push(e.data), new Blob(parts).size > 600 && recorder.state === "recording" && recorder.stop());
+		recorder.onstop = async () => done(btoa(String.fromCharCode(...new Uint8Array(await new Blob(parts).arrayBuffer()))));
+		recorder.start(50);
+		draw();
+	})`))
+	x.must(err)
+	l.change(func() { files["rollout_step500.webm"] = written{data: string(video), at: time.Now()} })
+	x.until(`document.querySelector(".tile video").videoWidth === 64`)
 }
 
 // A page that a run wrote works with its scripts and pictures, and can do nothing else.

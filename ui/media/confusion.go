@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"math"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -51,6 +53,11 @@ func (t *table) class(cell string) (string, bool) {
 	return strconv.FormatFloat(v, 'f', -1, 64), v == math.Trunc(v)
 }
 
+// wholeNumber matches counts, also with separators of thousands. Where all cells are such, 1.500 is not one and a half.
+var wholeNumber = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\d*|[1-9]\d{0,2}([.,' \x{a0}\x{202f}]\d{3})+)$`)
+})
+
 // readyMatrix reads a square of counts as pandas, numpy and spreadsheets write it: rows are the actual classes.
 func (t *table) readyMatrix() *api.Confusion {
 	header, rows := t.header, slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
@@ -84,8 +91,17 @@ func (t *table) readyMatrix() *api.Confusion {
 		}
 	}
 	ones := true // on the diagonal, as in a matrix of correlations
+	grouped := !slices.ContainsFunc(rows, func(r row) bool {
+		return slices.ContainsFunc(r.cells[start:width], func(cell string) bool { return !wholeNumber().MatchString(cell) })
+	})
 	for i, r := range rows {
+		if !slices.ContainsFunc(r.cells[start:width], func(cell string) bool { return !strings.EqualFold(cell, "nan") }) {
+			continue // the shares of a class without samples
+		}
 		for j, cell := range r.cells[start:width] {
+			if grouped {
+				cell = letters(cell)
+			}
 			v, is := t.number(cmp.Or(cell, "0"))
 			if !is || v < 0 {
 				if t.namedConfusion() {

@@ -101,9 +101,18 @@ func sorted(all []*Series) []*Series {
 	kinds := []string{api.MediaImage, api.MediaVideo, api.MediaAudio, api.MediaHTML, api.MediaTable}
 	slices.SortFunc(all, func(a, b *Series) int {
 		return cmp.Or(cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)), cmp.Compare(min(len(b.Steps), 1), min(len(a.Steps), 1)),
-			natural(a.Dir, b.Dir), strings.Compare(a.ID, b.ID))
+			cmp.Compare(plainTable(a), plainTable(b)), natural(a.Dir, b.Dir), strings.Compare(a.ID, b.ID))
 	})
 	return all
+}
+
+// plainTable is 1 for tables whose name promises no chart, and 0 for all other series.
+func plainTable(s *Series) int {
+	name := letters(s.Newest.Path[strings.LastIndexByte(s.Newest.Path, '/')+1:])
+	if s.Kind != api.MediaTable || strings.Contains(name, "conf") || strings.Contains(name, "pred") {
+		return 0
+	}
+	return 1
 }
 
 // Join adds to the series of an attempt what an earlier attempt wrote before their first steps, so that an interrupted run has one series.

@@ -18,6 +18,7 @@ import (
 // Limits of tables.
 const (
 	MaxTableBytes = 32 << 20
+	maxTableRows  = 1_000_000
 	maxColumns    = 200 // that are shown
 	maxCell       = 500 // bytes that are shown
 	maxClasses    = 2000
@@ -42,9 +43,9 @@ type row struct {
 
 // ReadTable gives some rows of a CSV or TSV file, and its charts. Data longer than MaxTableBytes is taken as the beginning of the file.
 func ReadTable(file string, data []byte, offset, limit int) api.Table {
-	whole := len(data) <= MaxTableBytes
+	whole := len(data) <= MaxTableBytes && max(bytes.Count(data, []byte{'\n'}), bytes.Count(data, []byte{'\r'})) <= maxTableRows+1
 	if !whole {
-		data = data[:bytes.LastIndexByte(data[:MaxTableBytes/16], '\n')+1]
+		data = data[:bytes.LastIndexByte(data[:min(len(data), MaxTableBytes/32)], '\n')+1]
 	}
 	t := parseTable(message.Clip(file, 200), data)
 	out := api.Table{Columns: shown(t.header), Rows: [][]string{}, Total: len(t.rows), Curves: []api.PRCurve{}}
@@ -57,7 +58,7 @@ func ReadTable(file string, data []byte, offset, limit int) api.Table {
 	if whole {
 		t.charts(&out)
 	} else {
-		t.note(0, message.New("media.long_table", "file", t.file, "limit", MaxTableBytes>>20))
+		t.note(0, message.New("media.long_table", "file", t.file, "limit", MaxTableBytes>>20, "rows", maxTableRows))
 	}
 	if more := len(t.leftOut) - maxNotes; more > 0 {
 		t.note(0, message.New("media.more_rows", "rows", more))

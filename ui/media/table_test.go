@@ -37,6 +37,8 @@ func TestTablesBecomeCharts(t *testing.T) {
 		{"cm.csv", ",0,1\n0,5,1\n1,0,7\n", numbered},
 		{"cm.csv", "5.000e+00 1.000e+00\n0.000e+00 7.000e+00\n", numbered},
 		{"cm.csv", "label,cat,dog\ncat,5,1\ndog,0,7\n", pets},
+		{"cm.csv", ";a;b\na;1.500;2\nb;0;12\u00a0000\n", "a>a:1500 a>b:2 b>b:12000"},
+		{"cm.csv", ",a,b\na,1.000,0.000\nb,nan,nan\n", "a>a:1"},
 		{"out.tsv", "Actual\tPredicted\tnPredictions\ncat\tcat\t5\ncat\tdog\t1\ndog\tdog\t7\ndog\tcat\t0\n", pets},
 		{"preds.csv", "id,y_true,y_pred\n1,tensor(0),0.0\n2,1,0\n", "0>0:1 1>0:1"},
 		{"preds.csv", "epoch,label,pred\n1,a,b\n1,b,a\n2,a,a\n2,b,b\n", "a>a:1 b>b:1"},

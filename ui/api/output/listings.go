@@ -43,6 +43,7 @@ type listing struct {
 // grouped is what a listing has found. It is not changed once it is made.
 type grouped struct {
 	series       []*media.Series
+	files        int
 	partial, cut bool // the first pass is not over; there were too many files
 	open         bool
 	until        time.Time
@@ -102,7 +103,10 @@ func (all *listings) get(ctx context.Context, from Runs, run runs.Ref, open, ref
 		stale.partial = !open // nobody would ask again for a run that has ended
 		return &stale, nil
 	}
-	done = &grouped{series: media.Group(l.files, run.Attempt), partial: !over, cut: over && l.cursor != "", open: l.open, until: time.Now().Add(endedAge)}
+	if !over && done != nil && len(l.files) < 2*done.files { // grouping after each page would take longer than the listing
+		return done, nil
+	}
+	done = &grouped{files: len(l.files), series: media.Group(l.files, run.Attempt), partial: !over, cut: over && l.cursor != "", open: l.open, until: time.Now().Add(endedAge)}
 	if l.open {
 		done.until = time.Now().Add(max(runningAge, 10*l.spent)) // listing takes a tenth of the time at most
 	}

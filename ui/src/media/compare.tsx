@@ -5,7 +5,7 @@ import { t } from "../i18n/i18n";
 import { number } from "../lib/format";
 import { place, setQuery } from "../lib/router";
 import { Said } from "../parts/said";
-import { seriesName, stepName, useFiles, useGrowing } from "./data";
+import { baseName, seriesName, stepName, useFiles, useGrowing } from "./data";
 import { placeOf, StepSlider, type Steps } from "./slider";
 import { Tile } from "./tile";
 import { Pager, Viewer } from "./viewer";
@@ -29,7 +29,11 @@ export function counterpart(of: MediaSeries, among: readonly MediaSeries[]): Med
     return s.dir === of.dir ? 1000 : differs < 0 ? s.dir.split("/").length : differs;
   };
   const best = alike.toSorted((a, b) => score(b) - score(a))[0];
-  return best && (score(best) > 0 || (alike.length === 1 && !!best.samples?.some((name) => of.samples?.includes(name)))) ? best : undefined;
+  if (!best || score(best) > 0) return best;
+  // The directory itself is named after the experiment: it lies in the same place and has the same samples.
+  const parent = (s: MediaSeries) => s.dir.slice(0, s.dir.lastIndexOf("/") + 1);
+  const twins = alike.filter((s) => parent(s) === parent(of) && s.samples?.some((name) => of.samples?.includes(name)));
+  return twins.length === 1 ? twins[0] : undefined;
 }
 
 function Comparison({ runs: all }: { runs: readonly Run[] }) {
@@ -70,7 +74,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
         <h2>{t("media.compare")}</h2>
         {choices.length > 1 && (
           <select aria-label={t("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
-            {choices.map((s) => <option key={s.id} value={s.id}>{seriesName(s)} · {t(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${t(`media.by.${s.axis as "step"}`)}`}</option>)}
+            {choices.map((s) => <option key={s.id} value={s.id}>{shortName(s, choices)} · {t(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${t(`media.by.${s.axis as "step"}`)}`}</option>)}
           </select>
         )}
         {samples.length > 1 && (
@@ -101,6 +105,12 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
       )}
     </section>
   );
+}
+
+/** What tells a series from the others. The beginning of its directory is often one experiment's name, which would mislead here. */
+function shortName(s: MediaSeries, all: readonly MediaSeries[]): string {
+  const short = (x: MediaSeries) => (x.sample_count === 1 && x.newest.sample) || baseName(seriesName(x));
+  return all.some((x) => x !== s && x.kind === s.kind && short(x) === short(s)) ? seriesName(s) : short(s);
 }
 
 function Name({ run }: { run: Run }) {

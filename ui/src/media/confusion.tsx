@@ -23,8 +23,7 @@ export function ConfusionMatrix({ of, name }: { of: Confusion; name: string }) {
       <p class="row">
         <b>{t("media.confusion")}</b>
         {of.accuracy !== null && <span class="muted">{t("media.accuracy", { value: `${number(of.accuracy * 100, 1)}%` })}</span>}
-        <span class="space" />
-        {small && <button type="button" class="bare" aria-pressed={shares} onClick={() => toggle(!shares)}>{t("media.shares")}</button>}
+        {small && <button type="button" aria-pressed={shares} onClick={() => toggle(!shares)}>{t("media.shares")}</button>}
       </p>
       {small ? <Numbers m={m} shares={shares} name={name} /> : <Heatmap m={m} />}
     </div>

@@ -4,7 +4,7 @@ import { t } from "../i18n/i18n";
 import { number } from "../lib/format";
 import { Empty } from "../parts/empty";
 import { Refusal, Said } from "../parts/said";
-import { baseName, seriesName, stepName, useFiles, useMedia, type Source } from "./data";
+import { seriesName, stepName, useFiles, useMedia, type Source } from "./data";
 import { Picture } from "./file";
 import { placeOf, StepSlider, type Steps } from "./slider";
 import { Tile } from "./tile";
@@ -67,7 +67,7 @@ function Series({ from, series }: { from: Source; series: MediaSeries }) {
         {!answer && Array.from({ length: Math.min(perPage, Math.ceil(series.files / Math.max(1, steps.steps.length))) }, () => <div class={`tile is-${series.kind}`}><div class="well" /><div class="caption" /></div>)}
         {files.map((f, i) => (
           <Tile key={i} from={from} file={f} kind={series.kind} size={few ? 768 : 320} open={() => (go(page * perPage + i), setOpen(true))}>
-            <span class="clip">{f.sample || baseName(f.path)}</span>
+            <span class="clip">{series.kind === "image" && f.sample ? f.sample : f.path.slice(series.dir === "." ? 0 : series.dir.length + 1)}</span>
           </Tile>
         ))}
       </div>

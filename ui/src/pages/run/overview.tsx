@@ -161,7 +161,7 @@ function Timeline({ run }: { run: Detail }) {
         );
       })}
       {run.status === "cancelled" && run.ended_at && (
-        <li><Icon name="cancelled" size={14} /><time dateTime={run.ended_at}>{when(run.ended_at)}</time><span><b>{t("run.cancelled")}</b>{run.message && <> · <Said of={run} field="message" /></>}</span></li>
+        <li><Icon name="cancelled" size={14} /><time dateTime={run.ended_at}>{when(run.ended_at)}</time><span><b>{t("status.cancelled")}</b>{run.message && <> · <Said of={run} field="message" /></>}</span></li>
       )}
       {run.status === "pending" && <li><Icon name="pending" size={14} /><span /><span>{t(all.length ? "run.again" : "run.waits")}</span></li>}
     </ol>
