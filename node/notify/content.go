@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api/analysis"
 	"github.com/deveronica/cvlab/ui/api/present"
 )
 
@@ -56,11 +57,13 @@ type Event struct {
 
 // Sweep counts the experiments of a sweep.
 type Sweep struct {
-	Count     int   `json:"count"`
-	Completed int   `json:"completed"`
-	Failed    int   `json:"failed"`
-	Cancelled int   `json:"cancelled"`
-	Best      *Best `json:"best,omitempty"`
+	Count     int `json:"count"`
+	Completed int `json:"completed"`
+	Failed    int `json:"failed"`
+	Cancelled int `json:"cancelled"`
+	// Stopped are the trials that a search has stopped early; they are not among Cancelled.
+	Stopped int   `json:"stopped_early,omitempty"`
+	Best    *Best `json:"best,omitempty"`
 }
 
 // Best is the best result of a sweep, by what its project is compared by.
@@ -225,13 +228,17 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	x.Sweep = s
 	var lines []string
 	ended := true
-	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
-		one := w.view.Experiment(id)
+	members := analysis.Members(w.view, b)
+	for _, one := range members {
 		switch one.Status {
 		case fsm.Completed:
 			s.Completed++
 		case fsm.Cancelled:
-			s.Cancelled++
+			if one.StoppedEarly() {
+				s.Stopped++
+			} else {
+				s.Cancelled++
+			}
 		case fsm.Failed, fsm.Held:
 			if s.Failed++; s.Failed == 1 {
 				x.Reason = one.Message.In(w.language)
@@ -239,7 +246,13 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 			}
 		}
 		ended = ended && one.Status.Ended()
-		s.consider(one, w.view.Project(one.Project))
+	}
+	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
+	if best, value := analysis.Best(slices.DeleteFunc(members, func(one *fsm.Experiment) bool { return one.Status != fsm.Completed }), ranking); best != nil {
+		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID}
+	}
+	if s.Stopped > 0 {
+		lines = append(lines, w.say("search.stopped_count", "count", s.Stopped))
 	}
 	x.Status = string(fsm.Running)
 	code := "notify.title_sweep_failing"
@@ -257,25 +270,6 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		lines = append(lines, w.say("notify.best", "metric", s.Best.Metric, "value", number(s.Best.Value), "experiment", s.Best.Experiment))
 	}
 	return lines
-}
-
-// consider takes an experiment for the best if it is better than the best so far.
-func (s *Sweep) consider(e *fsm.Experiment, p *fsm.Project) {
-	if p == nil || p.Metric == "" || e.Results == nil || e.Status != fsm.Completed {
-		return
-	}
-	i := slices.IndexFunc(e.Results.Metrics, func(m fsm.Metric) bool { return m.Name == p.Metric })
-	if i < 0 {
-		return
-	}
-	value := e.Results.Metrics[i].Min
-	if p.Goal == fsm.Max {
-		value = e.Results.Metrics[i].Max
-	}
-	if math.IsNaN(float64(value)) || s.Best != nil && (p.Goal == fsm.Max) != (value > s.Best.Value) {
-		return
-	}
-	s.Best = &Best{Metric: p.Metric, Value: value, Experiment: e.ID}
 }
 
 func (w writer) nodeName(id string) string {

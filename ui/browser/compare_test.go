@@ -71,7 +71,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.hover(`tr[data-run="26"]`, 0.5, 0.5)
 	x.until(`document.querySelector("tr.lit").dataset.run === "26"`)
 	x.until(paint + `.every((n, i) => i === 7 ? n > 30 : n === 0)`)
-	x.hover(".plot .u-over", 0.6, 0.9)
+	x.hover(".plot .u-over", 0.6, 0.14)
 	x.until(`/^Step [\d,]+\n.*#\d+ lr=[\d.]+ wd=/s.test(document.querySelector(".tip")?.innerText)`)
 	x.until(`document.querySelector(".tip .lit span").innerText.startsWith("#" + document.querySelector("tr.lit").dataset.run + " ")`)
 	x.until(`[...document.querySelectorAll(".plot .u-cursor-x")].length >= 2`)

@@ -139,6 +139,13 @@ func TestNextValues(t *testing.T) {
 	}
 }
 
+func TestASecondSettingIsVariedOnlyWhereTheSweepWasLarge(t *testing.T) {
+	result := func(p point) float64 { return peak(p["lr"], 0.003) + p["dropout"]/20 + p["seed"]/1e4 }
+	three := axis{"lr", []float64{0.001, 0.003, 0.01}}
+	wantSet(t, analyze(grid(result, rates(), axis{"dropout", []float64{0.1, 0.2, 0.3}}, seeds())), "extend", "lr=[0.0017, 0.003, 0.0055] dropout=[0.25, 0.3, 0.4, 0.5] seed=[1, 2, 3]")
+	wantSet(t, analyze(grid(result, three, axis{"dropout", []float64{0.1, 0.2}}, seeds())), "refine", "lr=[0.0014, 0.0021, 0.003, 0.0045, 0.0067] seed=[1, 2, 3]")
+}
+
 func TestDivergedRunsCountAgainstTheirSettings(t *testing.T) {
 	// The one seed that survives lr 0.03 has the best value of all.
 	a := analyze(grid(func(p point) float64 {

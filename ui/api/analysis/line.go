@@ -62,7 +62,7 @@ func (l line) regular() bool {
 // between gives the value at a share of the way from a to b. Shares outside 0 to 1 go beyond them.
 func (l line) between(a, b, share float64) float64 {
 	if l.log && a > 0 && b > 0 {
-		return a * math.Pow(b/a, share)
+		return math.Pow(a, 1-share) * math.Pow(b, share)
 	}
 	return a + share*(b-a)
 }
@@ -141,7 +141,7 @@ func (l line) beyond(last, inner float64) (values []float64) {
 		case fraction && v >= 1-1e-9:
 			v = (before + 1) / 2
 		}
-		if math.Abs(v) > 1e100 {
+		if !(math.Abs(v) < 1e100) {
 			break
 		}
 		if l.integer && l.tried[0] > 0 {

@@ -13,6 +13,8 @@ const (
 	// maxSeeds is how many of the seeds the next sweep uses again, and newSeeds how many are added when noise hides the differences.
 	maxSeeds = 5
 	newSeeds = 5
+	// smallSweep is how many experiments are worth suggesting after a sweep of any size.
+	smallSweep = 16
 	// minCompared is how many results a suggestion needs at least.
 	minCompared = 3
 )
@@ -33,6 +35,16 @@ func (t *Table) next(groups []*group, effects []api.Effect) *api.NextSweep {
 	if len(columns) == 0 {
 		return t.repeat(best, effects)
 	}
+	next := t.refine(columns, best, groups)
+	// A follow-up should not cost more than the sweep that it follows.
+	if next.Count > max(len(t.trials), smallSweep) {
+		return t.refine(columns[:1], best, groups)
+	}
+	return next
+}
+
+// refine varies some settings around the best group, with its seeds.
+func (t *Table) refine(columns []*column, best *group, groups []*group) *api.NextSweep {
 	next := &api.NextSweep{Kind: "refine", Experiment: best.Best, Count: 1}
 	for _, c := range columns {
 		key := t.around(c, best, groups, len(columns) == 1)

@@ -58,6 +58,51 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	return ofProject
 }
 
+// ProjectRankings gives a function for the ranking of a project. It walks the experiments once, when it is first asked.
+func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
+	var byProject map[string][]*fsm.Experiment
+	known := map[string]*api.Ranking{}
+	return func(project string) *api.Ranking {
+		if byProject == nil {
+			byProject = map[string][]*fsm.Experiment{}
+			for e := range v.Experiments() {
+				if !e.Hidden {
+					byProject[e.Project] = append(byProject[e.Project], e)
+				}
+			}
+		}
+		ranking, has := known[project]
+		if !has {
+			ranking = RankingOf(v.Project(project), Reported(byProject[project]))
+			known[project] = ranking
+		}
+		return ranking
+	}
+}
+
+// Members gives the experiments of a submission.
+func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
+	members := make([]*fsm.Experiment, 0, b.Count)
+	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+		if e := v.Experiment(id); e != nil {
+			members = append(members, e)
+		}
+	}
+	return members
+}
+
+// SweepRanking gives the metric of a search, and for a grid what RankingFor gives.
+func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
+	metric, goal := v.Objective(b)
+	if metric == "" {
+		return RankingFor(members, ofProject)
+	}
+	if ofProject != nil && ofProject.Metric == metric && ofProject.Goal == string(goal) && !ofProject.Guessed {
+		return ofProject
+	}
+	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
+}
+
 // Value is the best value that an experiment has reached; NaN if it has none or has diverged, and without a ranking.
 func Value(e *fsm.Experiment, r *api.Ranking) float64 {
 	if r == nil {

@@ -44,7 +44,7 @@ func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
 	case slices.ContainsFunc(e.Results.Named(r.Metric), func(m *fsm.Metric) bool { return diverged(*m) }),
 		e.Status != fsm.Completed && slices.ContainsFunc(e.Results.Metrics, func(m fsm.Metric) bool { return diverged(m) && fsm.GuessGoal(m.Name) == fsm.Min }):
 		return Diverged
-	case e.Message.Code() == "search.stopped" && !math.IsNaN(value):
+	case e.StoppedEarly() && !math.IsNaN(value):
 		return Stopped
 	}
 	return LeftOut

@@ -29,7 +29,7 @@ func (s *Server) results(known *settingsCache) func(http.ResponseWriter, *http.R
 		if err != nil {
 			return err
 		}
-		out := api.ResultTable{Ranking: rankingOfAll(presenter.View, found, q.Project), Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
+		out := api.ResultTable{Ranking: rankingOfAll(presenter.View, found, q), Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
 		trials := make([]analysis.Trial, len(found))
 		for i, e := range found {
 			value := analysis.Value(e, out.Ranking)
@@ -78,18 +78,18 @@ func findResults(presenter *present.Presenter, q present.Query, numbers []string
 	return found, missing, nil
 }
 
-// rankingOfAll is that of the sweep if all belong to one and no project was asked for, and else that of the project of the newest.
-func rankingOfAll(v fsm.View, found []*fsm.Experiment, project string) *api.Ranking {
-	rankings := projectRankings(v)
+// rankingOfAll is that of the sweep if all belong to one, unless a whole project was asked for, and else that of the project of the newest.
+func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ranking {
+	rankings := analysis.ProjectRankings(v)
 	if len(found) == 0 {
-		if v.HidesProject(project) {
+		if v.HidesProject(q.Project) {
 			return nil
 		}
-		return rankings(project)
+		return rankings(q.Project)
 	}
 	newest := found[len(found)-1]
-	if found[0].Batch == newest.Batch && project == "" {
-		return sweepRanking(v, batchOf(v, newest), found, rankings(newest.Project))
+	if found[0].Batch == newest.Batch && (q.Sweep != 0 || q.Project == "") {
+		return analysis.SweepRanking(v, batchOf(v, newest), found, rankings(newest.Project))
 	}
 	return analysis.RankingFor(found, rankings(newest.Project))
 }

@@ -32,18 +32,14 @@ type sharedSettings struct {
 // of gives the settings of an experiment that the caller may read, and those of their keys that are options of its command.
 func (c *settingsCache) of(presenter *present.Presenter, e *fsm.Experiment) ([]fsm.Param, []string) {
 	var swept []fsm.Param
-	sweep := isSweep(presenter.View.Batch(e.Batch))
-	if sweep {
+	if isSweep(presenter.View.Batch(e.Batch)) {
 		swept = presenter.Spec(e).Params(e.Ordinal)
 	}
 	c.mu.Lock()
 	shared, known := c.entries[e.Batch]
 	c.mu.Unlock()
 	if !known || !shared.submitted.Equal(e.CreatedAt) {
-		shared = readSettings(presenter.Spec(e), e, swept)
-		if sweep && len(swept) == 0 { // a trial that has no values yet does not show which keys are searched
-			return shared.settings, shared.options
-		}
+		shared = readSettings(presenter.Spec(e), e, isSweep(presenter.View.Batch(e.Batch)))
 		c.mu.Lock()
 		if c.entries == nil || len(c.entries) >= maxCachedSubmissions {
 			c.entries = map[uint64]sharedSettings{}
@@ -58,7 +54,7 @@ func (c *settingsCache) of(presenter *present.Presenter, e *fsm.Experiment) ([]f
 }
 
 // readSettings gives all settings but the swept ones. A config that cannot be read, as some imported ones, has none.
-func readSettings(shown *fsm.Spec, e *fsm.Experiment, swept []fsm.Param) sharedSettings {
+func readSettings(shown *fsm.Spec, e *fsm.Experiment, sweep bool) sharedSettings {
 	flat, err := spec.Flat(shown, e.Ordinal)
 	if err != nil {
 		flat = nil
@@ -68,8 +64,9 @@ func readSettings(shown *fsm.Spec, e *fsm.Experiment, swept []fsm.Param) sharedS
 		words = strings.Fields(shown.Shell)
 	}
 	settings, options := analysis.WithCommand(flat, words)
+	swept := sweptKeys(shown)
 	settings = slices.DeleteFunc(settings, func(p fsm.Param) bool {
-		return slices.ContainsFunc(swept, func(s fsm.Param) bool { return p.Key == s.Key || strings.HasPrefix(p.Key, s.Key+".") })
+		return sweep && slices.ContainsFunc(swept, func(key string) bool { return p.Key == key || strings.HasPrefix(p.Key, key+".") })
 	})
 	return sharedSettings{submitted: e.CreatedAt, settings: settings, options: options}
 }

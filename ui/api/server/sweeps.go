@@ -20,7 +20,7 @@ func (s *Server) listSweeps(w http.ResponseWriter, r *http.Request) error {
 	if user == "me" {
 		user = handler.CallerOf(r).User
 	}
-	out, rankings := api.SweepsAnswer{Sweeps: []api.Sweep{}}, projectRankings(presenter.View)
+	out, rankings := api.SweepsAnswer{Sweeps: []api.Sweep{}}, analysis.ProjectRankings(presenter.View)
 	for e := range presenter.View.Newest() {
 		if e.ID != e.Batch || e.Hidden || project != "" && e.Project != project || user != "" && e.User != user {
 			continue
@@ -42,7 +42,7 @@ func (s *Server) sweep(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, sweepOf(presenter, batchOf(presenter.View, e), projectRankings(presenter.View)(e.Project), s.Cluster.Now()))
+	return handler.Answer(w, http.StatusOK, sweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project), s.Cluster.Now()))
 }
 
 func isSweep(b *fsm.Batch) bool { return b != nil && b.Count > 1 }
@@ -51,47 +51,12 @@ func batchOf(v fsm.View, e *fsm.Experiment) *fsm.Batch {
 	return cmp.Or(v.Batch(e.Batch), &fsm.Batch{ID: e.ID, Count: 1})
 }
 
-// projectRankings gives a function for the ranking of a project. It walks the experiments once, when it is first asked.
-func projectRankings(v fsm.View) func(project string) *api.Ranking {
-	var byProject map[string][]*fsm.Experiment
-	known := map[string]*api.Ranking{}
-	return func(project string) *api.Ranking {
-		if byProject == nil {
-			byProject = map[string][]*fsm.Experiment{}
-			for e := range v.Experiments() {
-				if !e.Hidden {
-					byProject[e.Project] = append(byProject[e.Project], e)
-				}
-			}
-		}
-		ranking, has := known[project]
-		if !has {
-			ranking = analysis.RankingOf(v.Project(project), analysis.Reported(byProject[project]))
-			known[project] = ranking
-		}
-		return ranking
-	}
-}
-
-func membersOf(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
-	members := make([]*fsm.Experiment, 0, b.Count)
-	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
-		if e := v.Experiment(id); e != nil {
-			members = append(members, e)
-		}
-	}
-	return members
-}
-
 func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking, now time.Time) api.Sweep {
-	members := membersOf(presenter.View, b)
+	members := analysis.Members(presenter.View, b)
 	first := members[0]
 	x := api.Sweep{
-		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: []string{},
-		Ranking: sweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt,
-	}
-	for _, p := range b.Spec.Params(0) {
-		x.Keys = append(x.Keys, p.Key)
+		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: sweptKeys(&b.Spec),
+		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt,
 	}
 	ended, end := true, first.CreatedAt
 	for _, e := range members {
@@ -111,8 +76,17 @@ func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 	return x
 }
 
-func sweepRanking(_ fsm.View, _ *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
-	return analysis.RankingFor(members, ofProject)
+func sweptKeys(s *fsm.Spec) []string {
+	keys := []string{}
+	for _, a := range s.Axes {
+		keys = append(keys, a.Key)
+	}
+	if s.Search != nil {
+		for _, r := range s.Search.Ranges {
+			keys = append(keys, r.Key)
+		}
+	}
+	return keys
 }
 
 // sweepName leaves the swept values out of the name of its experiments: "resnet_{{lr}}_{{seed}}" gives "resnet".

@@ -67,14 +67,14 @@ func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 
 func TestResultsOfCommandsAndOfNumbersThatAreGone(t *testing.T) {
 	l := newLab(t)
-	for _, lr := range []string{"0.1", "1e-2"} {
-		l.submit("ana", fsm.Spec{Project: "cats", Command: []string{"python", "train.py", "--lr", lr, "--hf-token", "hf_" + lr + "abcdefghijklmnopqrstuvwxyzABCDEFGH"}})
+	for i, lr := range []string{"0.1", "1e-2"} {
+		l.submit("ana", fsm.Spec{Project: "cats", Command: []string{"python", "train.py", "--lr", lr, "--api-key", canary(i)}})
 	}
 	table := decoded[api.ResultTable](t, l.want(200, "GET", "/api/results?id=1,2,77", tokenBob, ""))
 	if got := table.Runs[0].Settings; string(got[0].Value) != "0.01" || table.Same[0].Key != "command" || !slices.Equal(table.Missing, []uint64{77}) {
 		t.Errorf("the table is %+v", table)
 	}
-	if body := l.want(200, "GET", "/api/results?project=cats", tokenBob, "").Body.String(); strings.Contains(body, "abcdefghijklmnop") {
+	if body := l.want(200, "GET", "/api/results?project=cats", tokenBob, "").Body.String(); strings.Contains(body, "c4n4ry") {
 		t.Errorf("a secret is shown: %s", body)
 	}
 	l.want(400, "GET", "/api/results?id=x", tokenBob, "")

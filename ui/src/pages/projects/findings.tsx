@@ -28,7 +28,12 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
     <>
       <div class="insights">
         <section class="winner" aria-labelledby="winner" tabIndex={0}>
-          <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+          <div class="row small">
+            <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+            <span class="space" />
+            <a href={`/runs/${best.best}`}>#{best.best}</a>
+            <a href={clonePath(best.best)}>{t("projects.clone")}</a>
+          </div>
           <p class="chips">
             {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
             {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}

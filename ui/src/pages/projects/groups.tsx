@@ -51,7 +51,7 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
   ];
   const open = (g: Group) => (g.rows.length > 1 ? p.compare(g.rows) : go(`/runs/${g.rows[0]!.id}`));
   return (
-    <Split of={p} line={(i) => groups[i]?.name} runs={runs} grouped onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? "60"), 74)}
+    <Split of={p} line={(i) => groups[i]?.name} runs={runs} grouped onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? (groups.some((g) => g.rows.length > g.completed.length) ? "140" : "50")), 74)}
       caption={t(members > runs.length ? "projects.drawn" : "projects.drawn.groups", { shown: runs.length, all: number(members), n: drawn.length })}>
       <Table label={t("projects.groups", { name: keys.map((x) => x.name).join(", ") })} columns={columns} rows={groups} id={(g) => g.name} selected={p.selected} empty={p.empty} open={open}
         menu={(g) => [{ text: t(g.rows.length > 1 ? "compare" : "open"), run: () => open(g) }, { text: t("projects.clone.best"), run: () => go(clonePath((g.completed[0] ?? g.rows[0]!).id)) }]}

@@ -6,6 +6,7 @@ import { health } from "../../live/health";
 import { Counts } from "../../parts/badge";
 import { MenuButton, type Item } from "../../parts/menu";
 import { StateBar } from "../../parts/sweep";
+import { SearchStatus } from "../../parts/search";
 import { withExperiments } from "./menus";
 
 /** How far a sweep is, and what can be done to all of it. */
@@ -20,6 +21,7 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
       <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
+      <SearchStatus sweep={s.id} />
     </section>
   );
 }
