@@ -133,7 +133,8 @@ func (m *machine) holds(at string, want, got any) {
 	case map[string]any:
 		now, _ := got.(map[string]any)
 		for key, v := range want {
-			if !slices.Contains(moves(), key) {
+			guessedNow := key == "best" && v == nil // a project without a chosen metric had no best experiment before version 8
+			if !slices.Contains(moves(), key) && !guessedNow {
 				m.holds(at+"."+key, v, now[key])
 			}
 		}
