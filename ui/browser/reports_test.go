@@ -72,6 +72,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.press("Ctrl+End")
 	x.write("- 학습률 0.0003 <b>채택</b>\r\r```table\rsweep: 13\rcolumn: lr\r```\r")
 	x.read("did you mean columns?", ".report-problems")
+	x.until(`document.querySelector(".report-mistake").getBoundingClientRect().bottom <= innerHeight`) // the preview follows the caret
 	x.click(".report-problems button", "Line 24")
 	x.until(`(a => a === document.activeElement && a.value.slice(a.selectionStart, a.selectionEnd) === "column: lr")(document.querySelector("textarea"))`)
 	x.reportPictures("report-editor")
@@ -87,7 +88,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.click("dialog [name=top]")
 	x.write("3")
 	x.picture("report-insert")
-	x.accessible()
+	x.examine(looks()[0])
 	x.click("dialog button.main")
 	x.until("document.querySelector('textarea').value.includes('train_loss\\n```\\n\\n```chart\\nproject: vit-small\\ntop: 3\\nmetrics: train_loss\\n```')")
 
@@ -101,6 +102,14 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	drawn(8)
 	x.reportPictures("report")
 	x.accessible()
+
+	x.size(390, 844)
+	x.goTo("/reports/1")
+	drawn(8)
+	x.see(".report-samples img")
+	if shift := eval[float64](x, shifted); shift > 0.05 {
+		t.Errorf("the layout shifts by %.3f on a phone", shift)
+	}
 
 	// The page follows the experiments.
 	running := l.state.View().Experiment(31)
@@ -220,6 +229,7 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 		x.see("dialog input:focus")
 		x.write(name)
 		x.click("dialog label", "The lab")
+		x.picture("view-for-the-lab")
 		x.press("Enter")
 	}
 	// A view that an earlier version has left in the browser.

@@ -17,7 +17,8 @@ import (
 
 // Document is Markdown that a user has written. Its links and pictures have the addresses that the user gave, so the caller must check them.
 type Document struct {
-	// Body has the element ["block", {"index": "0"}] in place of each of Blocks. Pictures have the attribute data-line.
+	// Body has the element ["block", {"index": "0"}] in place of each of Blocks. Pictures and the outermost elements
+	// have the attribute data-line.
 	Body   []Node
 	Blocks []Block
 }
@@ -123,16 +124,18 @@ func (u *userText) lineOf(n ast.Node) int {
 	return u.line
 }
 
-// prepare checks the limits, takes the blocks out, and gives pictures their lines.
+// prepare checks the limits, takes the blocks out, and notes the lines of elements.
 func (u *userText) prepare(parent ast.Node, depth int) error {
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
 		line := u.lineOf(n)
+		if depth == 0 || n.Kind() == ast.KindImage {
+			n.SetAttributeString("data-line", []byte(strconv.Itoa(line)))
+		}
 		switch x := n.(type) {
 		case *ast.Link:
 			u.linkBytes += len(x.Destination) + len(x.Title)
 		case *ast.Image:
 			u.linkBytes += len(x.Destination) + len(x.Title)
-			x.SetAttributeString("data-line", []byte(strconv.Itoa(line)))
 		case *ast.FencedCodeBlock:
 			if language := strings.ToLower(string(x.Language(u.source))); u.isBlock(language) {
 				n = &blockNode{index: len(u.blocks)}

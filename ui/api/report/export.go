@@ -113,7 +113,9 @@ func (x *exporter) element(ctx context.Context, n docs.Node) {
 		if name == "href" && strings.HasPrefix(value, "/") {
 			value = x.Origin + value
 		}
-		x.printf(` %s="%s"`, name, value)
+		if name != "data-line" {
+			x.printf(` %s="%s"`, name, value)
+		}
 	}
 	x.printf(">")
 	if n.Name != "br" && n.Name != "hr" && n.Name != "img" {

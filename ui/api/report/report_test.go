@@ -22,7 +22,10 @@ import (
 
 // sweepState has a sweep of ana's over four learning rates (1 to 4), of which the third is the best and the fourth has diverged, and bob's
 // experiment 5 in a private project.
-func sweepState(t testing.TB) fsm.View {
+func sweepState(t testing.TB) fsm.View { return stateWith(t, 0) }
+
+// stateWith adds a sweep of so many ended experiments in the project large.
+func stateWith(t testing.TB, more int) fsm.View {
 	state, index, now := fsm.New(), uint64(0), time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	apply := func(by string, c fsm.Command) fsm.Result {
 		index, now = index+1, now.Add(time.Minute)
@@ -44,7 +47,14 @@ func sweepState(t testing.TB) fsm.View {
 	}})
 	apply("bob", &fsm.Submit{Spec: fsm.Spec{Project: "secret", Name: "canary", Command: []string{"true"}, Device: cpu}})
 	apply("bob", &fsm.SetReaders{Project: "secret"})
-	for i, best := range []float64{0.7, 0.8, 0.9, math.NaN(), 0.99} {
+	bests, seeds := []float64{0.7, 0.8, 0.9, math.NaN(), 0.99}, fsm.Axis{Key: "seed"}
+	for i := range more {
+		bests, seeds.Values = append(bests, math.Sin(float64(i))), append(seeds.Values, fmt.Append(nil, i))
+	}
+	if more > 0 {
+		apply("ana", &fsm.Submit{Spec: fsm.Spec{Project: "large", Config: "seed: 0\n", Command: []string{"true"}, Device: cpu, Axes: []fsm.Axis{seeds}}})
+	}
+	for i, best := range bests {
 		token := apply("a", &fsm.Assign{Experiment: uint64(i + 1), Node: "a"}).Token
 		apply("a", &fsm.Start{Token: token, Node: "a", BootID: "boot"})
 		apply("a", &fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted, Results: &fsm.Results{Metrics: []fsm.Metric{
@@ -120,6 +130,16 @@ func TestBlocksShowTheBestFirst(t *testing.T) {
 	}
 }
 
+// BenchmarkContent reads a report of three blocks about a project of 5,000 experiments.
+func BenchmarkContent(b *testing.B) {
+	v, text := stateWith(b, 5000), fence("chart", "project: large")+fence("table", "project: large")+fence("pictures", "project: large")
+	for b.Loop() {
+		if c := contentOf(b, v, text); c.Blocks[1].Total != 5000 {
+			b.Fatal(c.Problems)
+		}
+	}
+}
+
 func TestColumns(t *testing.T) {
 	for options, want := range map[string]string{
 		"runs: 2-4": "val/acc 0.9000* 0.8000 NaN | val/loss 0.9000 0.8000* NaN | lr 0.001 0.01 1 | Status completed completed completed | Duration 0:01:00 0:01:00 0:01:00",
@@ -140,8 +160,8 @@ func TestColumns(t *testing.T) {
 }
 
 func TestAnExperimentKeepsItsColour(t *testing.T) {
-	blocks := contentOf(t, sweepState(t), fence("chart", "sweep: 1")+fence("chart", "runs: 1, 5; metrics: loss")).Blocks
-	if got := fmt.Sprint(blocks[0].Metrics, blocks[1].Metrics, blocks[0].Runs[2].Color, blocks[1].Runs[0].Color, blocks[1].Runs[1].Color); got != "[val/acc val/loss] [val/loss] 2 0 2" {
+	blocks := contentOf(t, sweepState(t), fence("chart", "sweep: 1")+fence("chart", "runs: 3, 5; metrics: loss")).Blocks
+	if got := fmt.Sprint(blocks[0].Metrics, blocks[1].Metrics, blocks[0].Runs[0].Color, blocks[1].Runs[0].Color, blocks[1].Runs[1].Color); got != "[val/acc val/loss] [val/loss] 2 0 2" {
 		t.Errorf("metrics and colours: %s", got)
 	}
 }

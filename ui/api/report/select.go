@@ -31,7 +31,7 @@ func (p *page) fill(ctx context.Context, b *block) {
 	b.Total = len(all)
 	for _, e := range shown {
 		p.notePrivate(e)
-		b.Runs = append(b.Runs, api.ReportRun{ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StartedAt: api.TimeOrNull(e.StartedAt)})
+		b.Runs = append(b.Runs, api.ReportRun{ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(), StartedAt: api.TimeOrNull(e.StartedAt)})
 	}
 	if note := choiceNote(b); !note.IsZero() && (b.Total > 0 || len(notes) == 0) {
 		notes = slices.Insert(notes, 0, note)
@@ -115,6 +115,11 @@ func (p *page) ranking(b *block, all []*fsm.Experiment) *api.Ranking {
 
 func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 	first := all[0]
+	if batch := p.View.Batch(first.Batch); batch != nil && first.Batch == all[len(all)-1].Batch {
+		if metric, goal := p.View.Objective(batch); metric != "" {
+			return &api.Ranking{Metric: metric, Goal: string(goal)}
+		}
+	}
 	if slices.ContainsFunc(all, func(e *fsm.Experiment) bool { return e.Project != first.Project }) {
 		return analysis.RankingOf(nil, analysis.Reported(all))
 	}
@@ -203,7 +208,11 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 		b.Metrics = mainMetrics(p.metricNames(ctx, shown), b.Ranking, 2)
 	}
 	b.Metrics = b.Metrics[:min(len(b.Metrics), maxMetrics)]
+	p.color(b)
+}
 
+// color keeps the colours of earlier charts where it can. New ones go by number, so they stay when experiments pass each other.
+func (p *page) color(b *block) {
 	taken := map[int]bool{}
 	var later []*api.ReportRun
 	for i := range b.Runs {
@@ -213,6 +222,7 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 			later = append(later, &b.Runs[i])
 		}
 	}
+	slices.SortFunc(later, func(x, y *api.ReportRun) int { return cmp.Compare(x.ID, y.ID) })
 	for _, run := range later {
 		for taken[run.Color] {
 			run.Color++

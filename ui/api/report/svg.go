@@ -115,12 +115,16 @@ type scale struct {
 	from, to  float64
 }
 
-// largestDrawn keeps the arithmetic of a scale finite.
-const largestDrawn = 1e300
+// These limits keep the arithmetic of a scale finite.
+const (
+	largestDrawn    = 1e300
+	largestExponent = 250
+)
 
 func (s *scale) linear(v float64) (float64, bool) {
 	if s.log {
 		v = math.Log10(v)
+		return v, math.Abs(v) < largestExponent
 	}
 	return v, math.Abs(v) < largestDrawn
 }

@@ -78,10 +78,10 @@ export function Views({ of, query }: { of: string; query: string }) {
           }}>
             <label>{t("views.name")}<input name="name" required maxLength={60} defaultValue={naming.old?.name ?? ""} autoFocus /></label>
             {!naming.old && member ? (
-              <fieldset class="view-for">
+              <fieldset>
                 <legend>{t("views.for")}</legend>
-                <label class="choice"><input type="radio" name="for" value="me" defaultChecked />{t("views.mine")}</label>
-                <label class="choice"><input type="radio" name="for" value="lab" />{t("views.lab")}</label>
+                <label class="report-tick"><input type="radio" name="for" value="me" defaultChecked />{t("views.mine")}</label>
+                <label class="report-tick"><input type="radio" name="for" value="lab" />{t("views.lab")}</label>
               </fieldset>
             ) : !naming.old?.lab && <p class="muted small">{t("views.where")}</p>}
             {!!naming.error && <p class="bad" role="alert"><Refusal error={naming.error} silent={t("act.silent")} /></p>}

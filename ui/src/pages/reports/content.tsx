@@ -19,7 +19,7 @@ export function Content({ content, steady = false }: { content: ReportContent; s
         case "pre":
           return <pre tabIndex={0}>{inner}</pre>;
         case "table":
-          return <div class="report-wide" tabIndex={0}><table>{inner}</table></div>;
+          return <div class="report-wide" tabIndex={0}><table {...attributes}>{inner}</table></div>;
         case "a":
           return <a {...attributes} {...(/^https?:/i.test(attributes.href!) && { target: "_blank", rel: "noreferrer" })}>{inner}</a>;
       }

@@ -64,10 +64,10 @@ export function Insert({ kind, projects, choice: first, insert, close }: Props) 
             {metrics.length > 0 && (
               <fieldset>
                 <legend>{t("reports.metrics")}</legend>
-                <div>{metrics.map((m) => <label key={m} class="choice"><input type="checkbox" name="metrics" value={m} />{m}</label>)}</div>
+                <div>{metrics.map((m) => <label key={m} class="report-tick"><input type="checkbox" name="metrics" value={m} />{m}</label>)}</div>
               </fieldset>
             )}
-            <label class="choice"><input type="checkbox" name="log" value="y" />{t("reports.log")}</label>
+            <label class="report-tick"><input type="checkbox" name="log" value="y" />{t("reports.log")}</label>
           </>
         )}
         {kind === "table" && <label>{t("reports.columns")}<input name="columns" placeholder={[...metrics.slice(0, 1), "lr", "duration"].join(", ")} /></label>}

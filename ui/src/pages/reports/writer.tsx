@@ -124,11 +124,9 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
     if (!stored) addEventListener("beforeunload", warn);
     return () => removeEventListener("beforeunload", warn);
   }, [stored]);
-  useEffect(() => { // the preview follows the block that is being edited
+  useEffect(() => { // the preview follows the caret
     const line = document.activeElement === area.current && changed(draft) ? caretLine(area.current!) : 0;
-    const block = [...preview.current!.querySelectorAll<HTMLElement>("[data-line]")].findLast((b) => Number(b.dataset.line) <= line);
-    const below = block && draft.text.split("\n").slice(Number(block.dataset.line), line - 1);
-    if (below && below.length < 16) block.scrollIntoView({ block: "nearest" });
+    [...preview.current!.querySelectorAll<HTMLElement>("[data-line]")].findLast((e) => Number(e.dataset.line) <= line)?.scrollIntoView({ block: "nearest" });
   }, [content]);
 
   const problems = content?.problems ?? [];
