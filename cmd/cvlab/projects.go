@@ -77,10 +77,11 @@ func (p *program) printProjects(found api.ProjectsAnswer) error {
 
 // best is a project's best value with its metric and whose it is.
 func best(x api.Project) string {
-	if x.Best == nil {
+	top := cmp.Or(x.Top, x.Best)
+	if top == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%s %s (%d)", rankingOf(x).Metric, strconv.FormatFloat(x.Best.Value, 'g', 5, 64), x.Best.Experiment)
+	return fmt.Sprintf("%s %s (%d)", rankingOf(x).Metric, strconv.FormatFloat(top.Value, 'g', 5, 64), top.Experiment)
 }
 
 // rankingOf is empty for a project without one. An older node tells only what people chose.

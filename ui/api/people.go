@@ -180,10 +180,11 @@ type Project struct {
 	// Metric is what its experiments are compared by, with Goal min or max; both are empty until somebody chose.
 	Metric string `json:"metric"`
 	Goal   string `json:"goal"`
-	// Ranking is that choice, or else a guess from the names of the metrics; null when no name tells a goal.
-	Ranking *Ranking `json:"ranking"`
-	// Best is the experiment that is best by Ranking; null when none has such a value.
+	// Best is the experiment that is best by that; null when none has such a value.
 	Best *Best `json:"best"`
+	// Ranking is that choice, or else a guess from the names of the metrics; null when no name tells a goal. Top is the best by it.
+	Ranking *Ranking `json:"ranking"`
+	Top     *Best    `json:"top"`
 	// Records are the experiments that were better than all submitted before them, oldest first; of more than 50 the first and the newest.
 	Records []BestSoFar `json:"records"`
 	// Latest is the experiment that completed or failed last; null when none has.

@@ -15,6 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -193,6 +194,41 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 	x.read("10 without a result", ".winner")
 	x.click(".toast button")
 	x.read("282/300", ".sweepbar")
+}
+
+// A search has values that never repeat, trials that were stopped, trials without values yet, and a metric of its own.
+func TestWhatASearchHasFound(t *testing.T) {
+	l := newLab(t)
+	ids := l.submit("minji", "project: det\nlr: 0.5\ndropout: 0.1\ncvlab:\n  command: train\n  search:\n    trials: 44\n    seed: 1\n    metric: val_loss\n    stop: median\n"+
+		"    ranges:\n      lr: {min: 0.00001, max: 0.1, log: true}\n      dropout: {min: 0.0, max: 0.5}\n", spec.Request{})
+	gpu := l.state.View().Node(l.leader).GPUs[0].UUID
+	for i, id := range ids[:40] {
+		lr, dropout := math.Pow(10, -5+4*math.Mod(0.618034*float64(i+1), 1)), math.Mod(0.41421*float64(i+1), 1)/2
+		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{gpu}, Point: fsm.Point{lr, dropout}}).Token
+		l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+		floor, steps, class := 0.2+0.1*math.Pow(math.Log10(lr/0.003), 2), 20, fsm.ClassCompleted
+		if floor > 0.45 {
+			steps, class = 5, fsm.ClassCancelled
+			l.apply("machinery", &fsm.ScoreTrial{Token: token, Node: l.leader, Metric: "val_loss", Goal: fsm.Min, FirstCheck: 5, Checks: []fsm.Check{{Step: 5, Best: 1}}, Stop: message.Plain("behind")})
+		}
+		l.measure(token, steps, time.Now(), []string{"val_loss", "val_acc"}, func(column, step int) float64 {
+			return []float64{floor + math.Exp(-float64(step)/3), dropout}[column]
+		})
+		l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: class, Results: l.results(token)})
+	}
+	x := l.open("/projects/det?sweep=1")
+	x.read("Goal: val_loss ↓", ".sieve")
+	x.read("stopped early · 4 not finished", ".winner")
+	x.until(`/^Next: refine around lr 0\.00[23]\d*$/.test(document.querySelector(".nextsweep b").innerText)`)
+	x.see(".sweepbar .search-status")
+	x.drawn(8)
+	x.picture("search")
+	x.goTo("/projects/det?sweep=1&sort=-id&curves=no")
+	x.read("Stopped early", ".table")
+	x.until(`!/0\.5\b/.test(` + firstRow + `.innerText)`) // a trial that waits has no values, also not those of the config
+	x.picture("search-table")
+	x.click(".nextsweep a")
+	x.until(`(text => text?.includes("lr: [") && !text.includes("search:"))(document.querySelector(".cm-content")?.innerText)`)
 }
 
 // The charts of one run begin with its goal, show training and validation together, and fold the metrics of single classes away.

@@ -175,7 +175,10 @@ func (p *summary) rank(now time.Time) {
 	}
 	if n := len(p.Records); n > 0 {
 		e := p.presenter.View.Experiment(p.Records[n-1].Experiment)
-		p.Best = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best}
+		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best}
+		if !p.Ranking.Guessed {
+			p.Best = p.Top
+		}
 		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
 	}
 	if latest != nil {

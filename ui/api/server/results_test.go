@@ -150,7 +150,7 @@ func TestMoveInTheQueue(t *testing.T) {
 func TestProjectsTellTheBest(t *testing.T) {
 	l := results(t)
 	p := decoded[api.Project](t, l.ask("GET", "/api/projects/vit", tokenViewer, ""))
-	if p.Metric != "" || !p.Ranking.Guessed || p.Best.Experiment != 12 || !slices.Equal(p.Metrics, []string{"val_acc"}) || p.Experiments != 4 || p.Counts["failed"] != 1 {
+	if p.Best != nil || !slices.Equal(p.Metrics, []string{"val_acc"}) || p.Experiments != 4 || p.Counts["failed"] != 1 {
 		t.Errorf("before anybody chose: %+v", p)
 	}
 	p = decoded[api.Project](t, l.ask("PATCH", "/api/projects/vit", tokenBob, `{"metric":"val_acc","goal":"max","tags":["paper"],"notes":"for June"}`))

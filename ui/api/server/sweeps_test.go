@@ -44,7 +44,7 @@ func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 		}
 		l.apply(&fsm.Finish{Token: second, Node: nodeA, Class: fsm.ClassCompleted, Results: validationLoss(0.2)})
 		p := decoded[api.Project](t, l.want(200, "GET", "/api/projects/cats", tokenViewer, ""))
-		if p.Metric != "" || p.Best.Experiment != 2 || len(p.Records) != 2 || p.Latest.Experiment != 2 || p.Sweep.ID != 1 {
+		if p.Metric != "" || p.Best != nil || p.Top.Experiment != 2 || len(p.Records) != 2 || p.Latest.Experiment != 2 || p.Sweep.ID != 1 {
 			t.Errorf("the project is %+v", p)
 		}
 		run(3, 0.3)

@@ -40,8 +40,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
           </p>
           <p>
             {ranking.metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
-            <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <a href={`/runs/${best.best}`}>#{best.best}</a>{" "}
-            <a href={clonePath(best.best)}>{t("projects.clone")}</a>
+            <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span>
           </p>
           {a.tied && <p class="muted small">{t("sweeps.tied")}</p>}
           <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")}</p>

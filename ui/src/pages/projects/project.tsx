@@ -103,7 +103,7 @@ function Project({ name }: { name: string }) {
   const shared = { rows: sorted, keys, shown, ranking, selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
   return (
     <>
-      <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.best && <a href={`/runs/${summary.best.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.best.value) })}</a>}</>}>
+      <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}</a>}</>}>
         {summary && name !== "default" && <button type="button" onClick={() => showReaders(true)}>{t(summary.private ? "readers.private" : "readers")}</button>}
       </Head>
       {!ready ? <div key="waits" class="body" aria-busy="true" /> : (

@@ -33,8 +33,8 @@ export default function Projects() {
         <span class="small clip"><Counts counts={p.counts} /> <span class="muted">· {(p.users ?? []).join(", ")}</span></span>
       </div>
     ) },
-    { id: "best", name: t("projects.best"), width: "16%", cell: (p) => p.best && (
-      <div class="twoline"><span><b>{value(p.best.value)}</b> <a href={`/runs/${p.best.experiment}`} title={p.best.name}>#{p.best.experiment}</a></span><span class="small muted clip">{goal(p)}</span></div>
+    { id: "best", name: t("projects.best"), width: "16%", cell: (p) => p.top && (
+      <div class="twoline"><span><b>{value(p.top.value)}</b> <a href={`/runs/${p.top.experiment}`} title={p.top.name}>#{p.top.experiment}</a></span><span class="small muted clip">{goal(p)}</span></div>
     ) },
     { id: "records", name: t("projects.records"), width: "132px", cell: (p) => <Records of={p} /> },
     { id: "sweep", name: t("projects.sweep"), width: "184px", cell: (p) => p.sweep && (
@@ -62,7 +62,7 @@ export default function Projects() {
           <Table label={t("nav.projects")} columns={columns} rows={rows} id={(p) => p.name} open={(p) => go(projectPath(p.name))} high={56}
             phone={{ high: 72, cell: (p) => (
               <div class="twoline">
-                <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.best && <span class="badge"><span class="muted clip goal">{p.ranking?.metric}</span> <b>{value(p.best.value)}</b></span>}</span>
+                <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.top && <span class="badge"><span class="muted clip goal">{p.ranking?.metric}</span> <b>{value(p.top.value)}</b></span>}</span>
                 <span class="row"><Counts counts={p.counts} /><span class="space" />{p.sweep ? <StateBar counts={p.sweep.counts} /> : <span class="muted">{age(p.latest?.ended_at ?? p.last_at)}</span>}</span>
               </div>
             ) }}
