@@ -67,7 +67,9 @@ func (d draws) attempt() (fsm.Token, string) {
 }
 
 func (d draws) command() fsm.Command {
-	switch d.pick("kind", 33) {
+	switch d.pick("kind", 35) {
+	case 33, 34:
+		return d.search()
 	case 31, 32:
 		return d.authored()
 	case 28, 29, 30:
@@ -220,6 +222,9 @@ func (d draws) assign() fsm.Command {
 	e := d.view.Experiment(c.Experiment)
 	if e == nil {
 		return c
+	}
+	if d.view.Spec(e).Search != nil {
+		c.Point = d.point()
 	}
 	others := max(1, d.view.Spec(e).Device.Nodes) - 1
 	if d.pick("another number", 10) == 0 {

@@ -100,6 +100,7 @@ func everyCommand() []fsm.Command {
 		&fsm.EndNotification{Number: 7, Problem: "503"},
 		&fsm.ReportLost{Node: node.ID, Back: true},
 		&fsm.ReportIdle{Token: token},
+		&fsm.ScoreTrial{Token: token, Node: node.ID, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{{Step: 2, Best: 0.5}}, Stop: message.Plain("behind")},
 		&fsm.ReportLoad{Node: node.ID, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: fsm.GPULoad{Measured: 60_000, Idle: 1500}}}},
 		&fsm.SetProject{Name: "p", Metric: ptr("val_acc"), Goal: ptr(fsm.Max), Tags: ptr([]string{"a"}), Notes: ptr("see wiki")},
 		&fsm.SetAccounts{Rule: fsm.AccountOfPerson, IDs: &fsm.IDRange{First: 2_100_000_000, Last: 2_100_000_999}, MayGain: ptr(true)},
@@ -133,7 +134,12 @@ func grownCommands() map[string]fsm.Command {
 		"delivery-password": &fsm.SetDelivery{
 			MailServer: ptr("smtp://me@mail"), MailPassword: []fsm.SealedCopy{{Node: "NODEIDNODEIDNODEIDNODEIDNO", Data: []byte("sealed")}},
 		},
-		"drain-now": &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
+		"submit-search": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Search: &fsm.Search{
+			Method: fsm.SearchTPE, Trials: 20, Seed: ptr(uint64(0)), Metric: "val_acc", Goal: fsm.Max, Stop: fsm.StopHalving, FirstCheck: 2, Factor: 3,
+			Ranges: []fsm.Range{{Key: "width", Min: 16, Max: 256, Step: 16, Log: true, Integer: true}, {Key: "amp", Choices: []json.RawMessage{json.RawMessage(`true`)}}},
+		}}},
+		"assign-point": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Point: fsm.Point{0.003, 1}},
+		"drain-now":    &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
 		"start-resumed": &fsm.Start{
 			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot",
 			Resumed: &fsm.Resumed{Token: fsm.Token{RecoveryEpoch: 1, Index: 17}, Seq: 3},

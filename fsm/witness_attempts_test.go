@@ -18,7 +18,7 @@ func (w *witness) assigned(v fsm.View, c *fsm.Assign, a *fsm.Attempt) {
 	}
 	spec := v.Spec(v.Experiment(c.Experiment))
 	for _, id := range spec.After {
-		if id >= c.Experiment || v.Experiment(id).Status != fsm.Completed {
+		if id >= c.Experiment || v.Experiment(id).Outcome() != fsm.Completed {
 			w.failf("I14: experiment %d was assigned after %d, which is %s", c.Experiment, id, v.Experiment(id).Status)
 		}
 	}

@@ -161,6 +161,11 @@ func (w *witness) command(v fsm.View, e fsm.Entry, r fsm.Result) {
 			e.ModifyIndex = v.Experiment(id).ModifyIndex
 			w.ended[id] = e
 		}
+	case *fsm.ScoreTrial: // a trial that ends between two reports is scored after its end
+		if e, known := w.ended[v.Attempt(c.Token).Experiment]; known {
+			e.Trial, e.ModifyIndex = v.Experiment(e.ID).Trial, v.Experiment(e.ID).ModifyIndex
+			w.ended[e.ID] = e
+		}
 	case *fsm.ReportSizes:
 		w.measured(v, r.Experiments)
 	case *fsm.Annotate:
