@@ -10,6 +10,7 @@
 //	go run ./cmd/bench mirror       a checkpoint to another node, and rsync with the same file in turns
 //	go run ./cmd/bench follow       a printed line to its follower on another node; a job that prints 100 MB/s
 //	go run ./cmd/bench scale        100,000 experiments and 10,000 that wait: memory, lists, restarts
+//	go run ./cmd/bench search       best accuracy and GPU time of a search over the built-in example, beside a grid's
 //	go run ./cmd/bench faults       kill, pause, wipe, fill and cut off nodes; check that every promise holds
 //	go run ./cmd/bench all          all of them in short form
 //	go run ./cmd/bench sim          waiting times under the real planner, in virtual time and without processes

@@ -38,7 +38,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		SilenceErrors: true, SilenceUsage: true,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage("there is no part %q: dispatch, refill, failover, submit, idle, load, mirror, follow, scale, faults, sim or all", args[0])
+				return usage("there is no part %q: dispatch, refill, failover, submit, idle, load, mirror, follow, scale, search, faults, sim or all", args[0])
 			}
 			return nil
 		},
@@ -55,7 +55,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	f.IntVar(&b.gpus, "gpus", 2, "simulated GPUs of each node")
 	f.StringArrayVar(&b.nodeArgs, "node-arg", nil, "one more argument for every node, such as -v; may be repeated")
 	f.StringVar(&b.program, "program", "", "measure this cvlab instead of building one")
-	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.followCommand(), b.scaleCommand(), b.faultsCommand(), b.simCommand(), b.allCommand())
+	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.followCommand(), b.scaleCommand(), b.searchCommand(), b.faultsCommand(), b.simCommand(), b.allCommand())
 	return root
 }
 

@@ -8,7 +8,7 @@ optimizer: [adam, sgd]
 cvlab:
   command: cvlab example --config config.yaml
   search:
-    trials: 20
+    trials: 16
     metric: accuracy
     stop: halving
     ranges:
