@@ -34,7 +34,7 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 		return Draft{}, err
 	}
 	s := *old
-	if ordinal != WholeBatch {
+	if ordinal != WholeBatch && old.Chosen(ordinal) { // a trial without values stands for its whole search
 		one, err := Again(old, ordinal, Request{})
 		if err != nil {
 			return Draft{}, err

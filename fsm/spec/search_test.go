@@ -73,6 +73,11 @@ func TestATrialIsHandedItsValues(t *testing.T) {
 	if _, err := spec.Again(s, 6, spec.Request{}); err == nil || !strings.Contains(err.Error(), "no values yet") {
 		t.Errorf("a trial without values is run again: %v", err)
 	}
+	for ordinal, whole := range map[int]bool{5: false, 6: true} {
+		if d, err := spec.DraftOf(s, ordinal, nil); err != nil || strings.Contains(d.Config, "search:") != whole {
+			t.Errorf("the clone of trial %d: %v\n%s", ordinal, err, d.Config)
+		}
+	}
 }
 
 func TestASearchOfABareCommand(t *testing.T) {
