@@ -92,10 +92,19 @@ func statesOf(line []api.Experiment) string {
 	if line[0].Sweep == nil {
 		return status(line[0])
 	}
+	const stopped = "stopped early"
+	counts := map[fsm.Status]int{}
+	for _, e := range line {
+		if e.StoppedEarly {
+			counts[stopped]++
+		} else {
+			counts[e.Status]++
+		}
+	}
 	var words []string
-	for _, s := range fsm.Statuses() {
-		if n := len(slices.DeleteFunc(slices.Clone(line), func(e api.Experiment) bool { return e.Status != s })); n > 0 {
-			words = append(words, fmt.Sprintf("%d %s", n, s))
+	for _, s := range append(fsm.Statuses(), stopped) {
+		if counts[s] > 0 {
+			words = append(words, fmt.Sprintf("%d %s", counts[s], s))
 		}
 	}
 	return strings.Join(words, ", ")

@@ -9,6 +9,7 @@ import (
 
 func TestCtrlKFindsEverything(t *testing.T) {
 	l := night(t)
+	l.apply("jun", &fsm.SaveReport{Title: new("Group meeting, 주간 보고")})
 	x := l.open("/help") // a page that has read no experiments
 	if eval[bool](x, `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/results.js"))`) {
 		t.Error("the search was loaded before anybody asked for it")
@@ -22,7 +23,7 @@ func TestCtrlKFindsEverything(t *testing.T) {
 	// Enter follows the last letter at once, before any answer is there.
 	for _, c := range [][2]string{
 		{"#7", "/runs/7"}, {"8", "/runs/8"}, {"ablation", "/runs/9"}, {"#7 log", "/runs/7?tab=log"}, {"gpu-3", "/?machine=gpu-3"}, {"cifar", "/projects/cifar"},
-		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"timeline", "/timeline"}, {"new exp", "/execute"},
+		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"meeting", "/reports/1"}, {"timeline", "/timeline"}, {"new exp", "/execute"},
 	} {
 		find(c[0])
 		x.press("Enter")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -79,6 +80,65 @@ func TestQueueFoldsASweep(t *testing.T) {
 		x.click(".sweephead a", "Whole queue")
 		x.read("Sweep 12", ".table")
 	})
+}
+
+// A trial that its search has stopped is a normal end, and goes on from its checkpoint.
+func TestQueueContinuesAStoppedTrial(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", "project: small\ndevice: cpu\nlr: 1\ncvlab: {command: \"true\", search: {trials: 2, seed: 1, stop: halving, ranges: {lr: {min: 0.01, max: 1}}}}\n", spec.Request{Name: "tune"})
+	a := l.state.View().Attempt(l.plan()[0])
+	l.apply(a.Node, &fsm.ScoreTrial{Token: a.Token, Node: a.Node, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 1, Checks: []fsm.Check{{Step: 1, Best: 0.1}}, Stop: message.Plain("val_acc 0.1")})
+	l.finish(a.Experiment, fsm.ClassCancelled, 0, "")
+	x := l.open("/home")
+	x.read("1 stopped early", ".news")
+	x.click(".news a", "1 stopped early")
+	x.read("Stopped early", ".table .state")
+	x.click("tr:has(a[href='/runs/1']) td:last-child button")
+	x.click(".menu button", "Continue")
+	x.read("Back in the queue: 1", ".toasts")
+}
+
+// Of more experiments than a comparison takes it gets the best, not the first of the list.
+func TestQueueComparesTheBest(t *testing.T) {
+	l := newLab(t)
+	seeds := make([]string, 105)
+	for i := range seeds {
+		seeds[i] = fmt.Sprint(i)
+	}
+	l.submit("minji", cpuConfig+"seed: ["+strings.Join(seeds, ", ")+"]\n", spec.Request{})
+	for started := l.plan(); len(started) > 0; started = l.plan() {
+		for _, id := range l.running("small") {
+			l.reach(id, 1, 1-float64(id)/1000)
+			l.finish(id, fsm.ClassCompleted, 0, "")
+		}
+	}
+	x := l.open("/queue?state=completed")
+	x.read("105/105", ".table")
+	x.press("j", "x", "v")
+	x.read("Comparing the best 100 of 105 by val_acc", ".toasts")
+	x.until(`location.pathname === "/compare" && Math.max(...new URLSearchParams(location.search).getAll("id").flatMap((s) => s.split(","))) === 100`)
+}
+
+// What was cut off or pushed aside in narrow windows.
+func TestQueueAndFrameFitTheWindow(t *testing.T) {
+	l := waiting(t, 12)
+	long := l.submit("minji", cpuConfig, spec.Request{Name: strings.Repeat("resnet152_long_name_", 5)})[0]
+	x := l.open("/queue")
+	x.size(1024, 800)
+	x.until(`document.querySelectorAll(".grip").length === 13`)
+	x.until(`[...document.querySelectorAll("td:has(.place), th")].every((e) => e.scrollWidth <= e.clientWidth)`)
+	x.until(`document.querySelector("td:has(.why)").clientWidth > 220`)
+
+	x.press("j", "c") // the toast is there before the bar of the selection
+	x.read("Cancelled: 1", ".toasts")
+	x.press("j", "x")
+	x.until(`document.querySelector(".toast").getBoundingClientRect().bottom <= document.querySelector(".picked").getBoundingClientRect().top`)
+
+	x.size(390, 800)
+	x.walk(fmt.Sprint("/runs/", long))
+	x.read("resnet152", "h1")
+	x.until(`document.querySelector(".pill").getBoundingClientRect().top < 20 && document.documentElement.scrollHeight <= innerHeight && document.documentElement.scrollWidth <= innerWidth`)
+	x.picture("long-name-phone")
 }
 
 func TestQueueMovesASweep(t *testing.T) {

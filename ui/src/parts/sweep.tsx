@@ -3,30 +3,35 @@ import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
 import type { Status } from "./badge";
 
-type Counts = Partial<Record<Status, number>>;
+type State = Status | "stopped";
+type Counts = Partial<Record<State, number>>;
 
-const inOrder: Status[] = ["completed", "failed", "cancelled", "running", "held", "pending"];
+const ended: State[] = ["completed", "stopped", "failed", "cancelled"];
+const inOrder: State[] = [...ended, "running", "held", "pending"];
 
-/** How many experiments are in each state. */
+/** How many experiments are in each state. Trials that a search stopped early are counted apart from the cancelled. */
 export function countsOf(list: Iterable<Experiment>): Counts {
   const counts: Counts = {};
-  for (const e of list) counts[e.status] = (counts[e.status] ?? 0) + 1;
+  for (const e of list) {
+    const state = e.stopped_early ? "stopped" : e.status;
+    counts[state] = (counts[state] ?? 0) + 1;
+  }
   return counts;
 }
 
 /** Counts in words, such as "12 completed · 2 failed"; states without experiments are left out. */
-export function countsText(counts: Counts, states: readonly Status[] = inOrder): string {
+export function countsText(counts: Counts, states: readonly State[] = inOrder): string {
   return states.filter((s) => counts[s]).map((s) => t(`count.${s}`, { n: number(counts[s]!) })).join(" · ");
 }
 
 /** A bar with a part for each state, and how many have ended of all. */
 export function StateBar({ counts }: { counts: Counts }) {
-  const sum = (states: readonly Status[]) => states.reduce((n, s) => n + (counts[s] ?? 0), 0);
+  const sum = (states: readonly State[]) => states.reduce((n, s) => n + (counts[s] ?? 0), 0);
   const text = countsText(counts);
   return (
     <span class="statebar" title={text}>
       <span role="img" aria-label={text}>{inOrder.map((s) => !!counts[s] && <i key={s} data-state={s} style={{ flexGrow: counts[s] }} />)}</span>
-      {number(sum(inOrder.slice(0, 3)))}/{number(sum(inOrder))}
+      {number(sum(ended))}/{number(sum(inOrder))}
     </span>
   );
 }

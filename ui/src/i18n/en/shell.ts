@@ -119,7 +119,6 @@ export const shell = {
   "find.kind.report": "Report",
   "find.mine": "My experiments",
   "find.failed": "Failed experiments",
-  "find.report.new": "New report",
   "find.tell.on": "Turn notifications on",
   "find.tell.off": "Turn notifications off",
   "find.tab.log": "Log",
@@ -132,4 +131,5 @@ export const shell = {
   "tell.off": "Notifications are off in this browser",
   "tell.other": "Use mail or chat",
   "tell.sweep": "Sweep {id} {name} has ended",
+  "count.stopped": "{n} stopped early",
 };

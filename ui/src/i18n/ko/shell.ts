@@ -121,7 +121,6 @@ export const shell = {
   "find.kind.report": "보고서",
   "find.mine": "내 실험",
   "find.failed": "실패한 실험",
-  "find.report.new": "새 보고서",
   "find.tell.on": "알림 켜기",
   "find.tell.off": "알림 끄기",
   "find.tab.log": "로그",
@@ -134,4 +133,5 @@ export const shell = {
   "tell.off": "이 브라우저의 알림을 껐습니다",
   "tell.other": "메일이나 메신저로 받기",
   "tell.sweep": "스윕 {id} {name} 종료",
+  "count.stopped": "조기 종료 {n}",
 } satisfies Record<keyof typeof en, string>;

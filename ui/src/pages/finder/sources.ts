@@ -44,7 +44,7 @@ function general(): Found[] {
   const other = language.value === "ko" ? "en" : "ko";
   return [
     action("new experiment submit", t("queue.empty.go"), () => go("/execute")),
-    action("new report", t("find.report.new"), () => go("/reports/new")),
+    action("new report", t("reports.new"), () => go("/reports/new")),
     action("add machine", t("add"), () => go("/add-machine")),
     action("notifications", t(telling.value ? "find.tell.off" : "find.tell.on"), toggleTelling),
     ...(["dark", "light", "system"] as const).filter((x) => x !== theme.value).map((x) => action(`theme colors ${x}`, `${t("look.theme")}: ${t(`look.${x}`)}`, () => (theme.value = x))),

@@ -97,7 +97,10 @@ export default function Queue() {
     const terms = parse(find, who);
     return terms.length || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e, terms)) : ordered;
   }, [ordered, find, who, mine, sweep]);
-  const counted = useMemo(() => countsOf(found), [found]);
+  const counted = useMemo(() => {
+    const { stopped = 0, cancelled = 0, ...others } = countsOf(found);
+    return { ...others, cancelled: cancelled + stopped }; // one tab has both
+  }, [found]);
   const known: Partial<Record<string, number>> = (!whole && (filter ? asked.counts : open.counts)) || counted;
   const count = (of: readonly Status[]) => (of.length ? of : [...now, ...ends]).reduce((n, s) => n + (known[s] ?? 0), 0);
 
