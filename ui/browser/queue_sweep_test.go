@@ -73,11 +73,12 @@ func TestQueueFoldsASweep(t *testing.T) {
 		x.goTo("/queue?sweep=1")
 		x.rows("1 2 3 4 5 6")
 		x.read("best val_acc 0.913", ".sweephead")
+		x.read("val_acc 0.871", ".table")
 		x.pictures("queue-sweep")
 		x.click(".sweephead button")
 		x.click(".menu button", "Retry the failed (2)")
 		x.read("4/6", ".sweephead")
-		x.click(".sweephead a", "Whole queue")
+		x.click(".sweephead a", "whole queue")
 		x.read("Sweep 12", ".table")
 	})
 }
@@ -86,7 +87,9 @@ func TestQueueFoldsASweep(t *testing.T) {
 func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "project: small\ndevice: cpu\nlr: 1\ncvlab: {command: \"true\", search: {trials: 2, seed: 1, stop: halving, ranges: {lr: {min: 0.01, max: 1}}}}\n", spec.Request{Name: "tune"})
-	a := l.state.View().Attempt(l.plan()[0])
+	token := l.apply("planner", &fsm.Assign{Experiment: 1, Node: l.leader, Point: fsm.Point{0.1}}).Token
+	a := l.state.View().Attempt(token)
+	l.apply("machinery", &fsm.Start{Token: a.Token, Node: a.Node, BootID: "boot"})
 	l.apply(a.Node, &fsm.ScoreTrial{Token: a.Token, Node: a.Node, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 1, Checks: []fsm.Check{{Step: 1, Best: 0.1}}, Stop: message.Plain("val_acc 0.1")})
 	l.finish(a.Experiment, fsm.ClassCancelled, 0, "")
 	x := l.open("/home")

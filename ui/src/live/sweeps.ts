@@ -44,5 +44,8 @@ export function useSweep(id: number, changed: number): Sweep | undefined {
   return w.answer.value;
 }
 
+/** By which metric a sweep is ranked, if some part of the page has read that. */
+export const rankedBy = (id: number | null): string | undefined => watched.get(id ?? 0)?.answer.value?.ranking?.metric;
+
 /** The address of a sweep's results. */
 export const sweepPage = (project: string, id: number): string => `/projects/${encodeURIComponent(project)}?sweep=${id}`;

@@ -2,16 +2,17 @@ import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { age, duration, latest, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
+import { rankedBy } from "../../live/sweeps";
 import { Badge, shownStatus } from "../../parts/badge";
 import { places } from "../../parts/gpus";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
 import { startOf } from "./starts";
 
-/** The metric that says most in one number: a loss of validation, any loss, or whatever there is. */
-export function headline(e: Experiment): [string, string] | undefined {
+/** The metric that says most in one number: that of its sweep, a loss of validation, any loss, or whatever there is. */
+function headline(e: Experiment): [string, string] | undefined {
   const names = Object.keys(e.metrics);
-  const name = names.find((n) => /val.*loss/.test(n)) ?? names.find((n) => n.includes("loss")) ?? names[0];
+  const name = names.find((n) => n === rankedBy(e.sweep)) ?? names.find((n) => /val.*loss/.test(n)) ?? names.find((n) => n.includes("loss")) ?? names[0];
   return name === undefined ? undefined : [name, latest(e.metrics[name]!)];
 }
 

@@ -1,6 +1,6 @@
 import "../../base";
 import { signal } from "@preact/signals";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Experiment } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
@@ -131,6 +131,8 @@ export default function Queue() {
     { keys: "/", text: "keys.filter", run: () => document.querySelector<HTMLInputElement>(".bar-top input")?.focus() },
     { keys: "m", text: "queue.keys.mine", run: onlyMine },
   ]);
+  // On a phone not all tabs fit.
+  useLayoutEffect(() => document.querySelector(".queue-top .tabs [aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" }), [states.join()]);
   const membersOf = async (r: Row) => (r.members ? (await complete(sweepOf(r.e.sweep!), whole)).all : [r.e]);
   const explained = why === null ? undefined : all.get(why);
 
