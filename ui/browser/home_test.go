@@ -122,7 +122,7 @@ func TestMorningLook(t *testing.T) {
 				x.read(c.left, ".running")
 				x.until(`document.querySelectorAll(".running li .spark").length === 2`)
 				x.read(c.next, ".next .when")
-				x.read("1/8", ".tiles")
+				x.read("1/8", ".totals")
 				x.read(c.free, ".holders")
 				x.read("jun 1", ".holders")
 
@@ -214,7 +214,7 @@ func TestHomeNotifies(t *testing.T) {
 	}, window.answer = "denied", true)`)
 	x.see(".running li")
 	x.click(".notify")
-	x.read("does not allow notifications", ".toasts")
+	x.read("blocks notifications", ".toasts")
 	eval[bool](x, `window.answer = "granted", true`)
 	x.click(".notify")
 	x.see(".notify[aria-pressed='true']")

@@ -28,7 +28,7 @@ func TestNotificationsOnAPage(t *testing.T) {
 		static requestPermission() { return Promise.resolve("granted") }
 		constructor(title, more) { (window.told ??= []).push([title, more.body, more.tag].join("|")) }
 	}, true)`)
-	x.click(".choice", "Show when my runs have ended")
+	x.click(".choice", "Notify me when my experiments end")
 	x.until(`localStorage.getItem("cvlab.telling") === "true"`)
 	one := vitConfig[:strings.Index(vitConfig, "lr:")]
 	l.submit("minji", one, spec.Request{Name: "mine"})

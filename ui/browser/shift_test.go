@@ -81,7 +81,7 @@ func TestPagesAreSteadyOnAPhone(t *testing.T) {
 	x.steadyOnPhone("/home", "best val_acc", ".running")
 
 	// The measure itself must be able to fail.
-	eval[bool](x, `document.querySelector(".tiles").style.paddingTop = "200px", true`)
+	eval[bool](x, `document.querySelector(".totals").style.paddingTop = "200px", true`)
 	if shift, _ := x.layoutShift(); shift <= mostShift {
 		t.Errorf("pushing the page down by 200 pixels was measured as %.3f", shift)
 	}

@@ -116,7 +116,7 @@ function Mine({ user }: { user: string }) {
   const tile = (href: string, n: string, text: string, look = "") => <a href={href}><b class={look}>{n}</b><span class="clip">{text}</span></a>;
   return (
     <div class="body home">
-      <nav class="tiles" aria-label={t("home.summary")}>
+      <nav class="totals" aria-label={t("home.summary")}>
         {tile(endedSince("completed"), number(count("completed")), t("home.completed"), count("completed") ? "good" : "muted")}
         {tile(endedSince("failed"), number(count("failed")), t("home.failed"), count("failed") ? "bad" : "muted")}
         {tile("/queue?mine=1&state=running", number(lists.running.length), t("status.running"), lists.running.length ? "busy" : "muted")}
