@@ -68,10 +68,9 @@ func TestClone(t *testing.T) {
 		if got := l.asked(6); got.Preemptible || string(got.Params(1)[0].Value) != "0.03" {
 			t.Errorf("the sweep asks for %+v", got)
 		}
+		x.see(".toast a[href='/projects/cats?sweep=5']")
 		x.click(".origin a", "whole sweep")
 		x.read("Clone of sweep #1", ".origin")
-		x.click(".toast a", "Open")
-		x.until(`location.pathname + location.search === "/projects/cats?sweep=5"`)
 	})
 	t.Run("a link that cannot work says why, and leaves the draft", func(t *testing.T) {
 		x.allow("/api/queue/99/draft")

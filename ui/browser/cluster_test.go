@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -92,7 +93,7 @@ func TestCluster(t *testing.T) {
 		x.read("No response for 4", ".machine.away")
 		x.read("continue on another machine", ".machine.away")
 		x.until(`getComputedStyle(document.querySelector(".machine.away")).borderStyle === "dashed"`)
-		x.goTo("/queue")
+		x.goTo("/queue?sweep=7")
 		x.read("gpu-3 is silent, and may still run it", ".table tbody")
 		x.goTo(clusterPage)
 		x.click(row("gpu-3:0") + " .acts button")
@@ -138,8 +139,8 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 
 	// The end of the long experiment gives its GPUs to the gang, so the small one must not be told that it would start then.
 	why := eval[api.Explanation](x, fmt.Sprintf(`fetch("/api/queue/%d/why").then((r) => r.json())`, small))
-	if !slices.Equal(why.Blocking, []uint64{gang}) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
-		t.Errorf("it starts with %q, blocked by %v, in %+v", why.Start, why.Blocking, why.Estimate)
+	if !strings.HasSuffix(why.Start, fmt.Sprintf("when experiment %d ends", gang)) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
+		t.Errorf("it starts with %q, in %+v", why.Start, why.Estimate)
 	}
 	l.finish(long, fsm.ClassCompleted, 0, "")
 	for _, a := range sched.Make(machinesOf{l}.input()).Assignments {

@@ -20,18 +20,20 @@ const shifted = `new Promise((done) => {
 	done(seen.takeRecords().reduce((sum, e) => sum + e.value, 0));
 })`
 
-func TestClusterHoldsStillOnAPhone(t *testing.T) {
+func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
 	x := furnished(t).open("/help")
 	x.size(390, 800)
-	x.goTo(clusterPage)
-	x.read("vit lr=", ".gpu")
-	x.read("left", ".gpu")
-	x.read("waiting", ".gpu-sum")
-	x.settle()
-	shift := eval[float64](x, shifted)
-	t.Logf("layout shift %.4f", shift)
-	if shift > 0.05 {
-		t.Errorf("the layout shift is %v", shift)
+	for path, last := range map[string][]string{clusterPage: {"vit lr=", "left", "3 waiting"}, "/execute?from=7": {"Clone of #7", "1 experiment", "vit(depth=12)"}} {
+		x.goTo(path)
+		for _, text := range last {
+			x.read(text, ".body")
+		}
+		x.settle()
+		shift := eval[float64](x, shifted)
+		t.Logf("%s: layout shift %.4f", path, shift)
+		if shift > 0.05 {
+			t.Errorf("%s: the layout shift is %v", path, shift)
+		}
 	}
 }
 

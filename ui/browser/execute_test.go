@@ -1,7 +1,11 @@
 package browser
 
 import (
+	"context"
 	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -125,6 +129,33 @@ func TestKeysAreCompleted(t *testing.T) {
 	x.press("Ctrl+a")
 	x.write("lr: [0.1,")
 	x.read("The config has an error", ".plan")
+	x.press("Ctrl+a")
+	x.do(func(ctx context.Context) error {
+		if _, err := chromedp.Call(ctx, input.ImeSetComposition, input.ImeSetCompositionParams{Text: "하", SelectionStart: 1, SelectionEnd: 1}); err != nil {
+			return err
+		}
+		_, err := chromedp.Call(ctx, input.InsertText, input.InsertTextParams{Text: "한"})
+		return err
+	})
+	x.until(`JSON.parse(localStorage.getItem("draft")).config === "한"`)
+}
+
+func TestSearchFromItsTemplate(t *testing.T) {
+	l := newLab(t)
+	x := l.open("/execute")
+	x.click("button", "Templates")
+	x.click(".menu button", "Search with early stopping")
+	x.read("16 experiments", ".plan")
+	x.read("adam, sgd", ".plan .search-plan")
+	x.picturesOfLooks("execute-search")
+	x.add("16 experiments queued")
+
+	// Its last trial has no values yet, so only the whole search can be cloned.
+	x.allow("/api/queue/16/draft")
+	x.walk("/execute?from=16")
+	x.click(".toast a", "Clone the whole sweep")
+	x.read("Clone of sweep #1", ".origin")
+	x.read("16 experiments", ".plan")
 }
 
 func TestViewerMayLookOnly(t *testing.T) {

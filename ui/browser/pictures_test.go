@@ -25,7 +25,7 @@ func TestPictures(t *testing.T) {
 		x.picture("queue")
 		x.goTo("/execute?template=sweep")
 		x.until(`[...document.querySelectorAll(".cm-line")].find((e) => e.innerText.startsWith("lr:")).querySelector("span")`) // all of it has colours
-		x.read("Experiments: 6", ".plan")
+		x.read("6 experiments", ".plan")
 		x.picture("execute")
 	})
 	t.Run("a run", func(t *testing.T) {

@@ -15,7 +15,7 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	x.see(".cm-content")
 	x.click(".cm-content")
 	seeds := strings.TrimSuffix(strings.Repeat("1, ", 20), ", ")
-	x.write("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n") // nothing says what is to be run
+	x.paste("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n") // nothing says what is to be run
 	x.read("200 experiments", ".plan")
 	before := l.count()
 	x.press("Ctrl+Enter")

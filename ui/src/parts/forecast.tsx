@@ -32,11 +32,11 @@ export function about(e: Estimate): string {
 
 /** For whom a GPU is kept, and until when. */
 export function keptFor(k: Kept): string {
-  return [
-    t("kept.for", { who: k.experiment ? `${k.user} #${k.experiment}` : k.user || t("reserve.maintenance") }),
+  const when = [
     k.from && Date.parse(k.from) > Date.now() && t("kept.from", { time: clock(k.from) }),
     k.until ? t("kept.until", { time: k.experiment ? t("forecast.about", { time: clock(k.until) }) : clock(k.until) }) : t("kept.starts"),
   ].filter(Boolean).join(" ");
+  return t("kept.for", { who: k.experiment ? `${k.user} #${k.experiment}` : k.user || t("reserve.maintenance"), when });
 }
 
 const ordinal = (n: number) => n + ((Math.floor(n / 10) % 10 !== 1 && ["", "st", "nd", "rd"][n % 10]) || "th");

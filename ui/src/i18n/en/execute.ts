@@ -7,6 +7,7 @@ export const execute = {
   "execute.drafts": "Drafts",
   "execute.shelved": "Your previous text is kept under Drafts",
   "execute.template.sample": "First experiment (no GPU, no data)",
+  "execute.template.search": "Search with early stopping",
   "execute.template.one": "One experiment on CIFAR-10",
   "execute.template.sweep": "Sweep of optimizers and learning rates",
   "execute.template.many": "One experiment on four GPUs",

@@ -8,7 +8,7 @@ export const scheduling = {
   "forecast.promise": "Starts by {time}, unless a higher priority arrives or a backfilled experiment runs late",
   "forecast.ends": "Ends {time}",
   "forecast.waited": "Waiting time",
-  "kept.for": "kept for {who}",
+  "kept.for": "kept for {who} {when}",
   "kept.from": "from {time}",
   "kept.until": "until {time}",
   "kept.starts": "until it starts",

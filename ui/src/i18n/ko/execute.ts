@@ -9,6 +9,7 @@ export const execute = {
   "execute.drafts": "초안",
   "execute.shelved": "작성 중이던 내용은 ‘초안’에 보관했습니다",
   "execute.template.sample": "첫 실험 (GPU, 데이터 불필요)",
+  "execute.template.search": "탐색과 조기 종료",
   "execute.template.one": "CIFAR-10 실험 하나",
   "execute.template.sweep": "옵티마이저와 학습률 스윕",
   "execute.template.many": "GPU 4개를 쓰는 실험 하나",

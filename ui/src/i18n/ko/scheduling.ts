@@ -10,7 +10,7 @@ export const scheduling = {
   "forecast.promise": "우선순위가 더 높은 실험이 들어오거나 백필된 실험이 늦어지지 않으면 늦어도 {time}에 시작합니다",
   "forecast.ends": "종료 예상: {time}",
   "forecast.waited": "대기 시간",
-  "kept.for": "{who}용으로 예약됨",
+  "kept.for": "{when} {who}용으로 예약됨",
   "kept.from": "{time}부터",
   "kept.until": "{time}까지",
   "kept.starts": "시작할 때까지",

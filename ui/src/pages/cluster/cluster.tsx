@@ -5,6 +5,7 @@ import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { t } from "../../i18n/i18n";
 import { kept } from "../../lib/keep";
+import { narrow } from "../../lib/media";
 import { place, setQuery } from "../../lib/router";
 import { useList } from "../../live/lists";
 import { cluster, devices, experiments, remember } from "../../live/live";
@@ -103,7 +104,7 @@ export default function Cluster() {
     <>
       <Head title={t("nav.cluster")} help="gpus">
         <a class="button" href="/timeline">{t("timeline")}</a>
-        <a class="button" href="/add-machine"><Icon name="add" size={14} />{t("add")}</a>
+        <a class="button" href="/add-machine"><Icon name="add" size={14} /><span class={narrow.value ? "unseen" : ""}>{t("add")}</span></a>
       </Head>
       <div class="body">
         {all && anyGPU && <Summary devices={all} left={left} />}

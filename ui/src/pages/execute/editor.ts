@@ -46,6 +46,19 @@ const look = EditorView.theme({
   ".cm-diagnostic": { padding: "4px 10px" },
 });
 
+// When the browser replaces a selection by itself, it copies the old text's look into a style attribute, which the content security policy refuses.
+const ownReplacing = EditorView.domEventHandlers({
+  beforeinput: (e, view) => {
+    if (e.inputType !== "insertText" || !e.data || !e.cancelable || view.state.selection.main.empty) return false;
+    view.dispatch(view.state.replaceSelection(e.data), { userEvent: "input.type", scrollIntoView: true });
+    return true;
+  },
+  compositionstart: (_, view) => {
+    if (!view.state.selection.main.empty) view.dispatch(view.state.replaceSelection(""), { userEvent: "delete.selection" });
+    return false;
+  },
+});
+
 /** Puts the editor into an element. label names it; changed hears each new text, submit Ctrl+Enter; words says what can be completed. */
 export function edit(parent: HTMLElement, text: string, label: string, changed: (text: string) => void, submit: () => void, words: () => Words): Editor {
   const view = new EditorView({
@@ -63,7 +76,7 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
           { key: "ArrowDown", run: moveCompletionSelection(true) }, { key: "ArrowUp", run: moveCompletionSelection(false) },
         ]),
         lineNumbers(), EditorView.lineWrapping, lintGutter(), history(), drawSelection(), highlightActiveLine(), bracketMatching(), indentOnInput(), indentUnit.of("  "),
-        yaml(), syntaxHighlighting(colours), look, keymap.of([...defaultKeymap, ...historyKeymap]),
+        yaml(), syntaxHighlighting(colours), look, ownReplacing, keymap.of([...defaultKeymap, ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0", spellcheck: "false", "data-begin": "" }),
         EditorView.updateListener.of((u) => u.docChanged && changed(u.state.doc.toString())),
       ],

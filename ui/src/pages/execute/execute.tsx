@@ -219,7 +219,6 @@ export default function Execute() {
         </div>
         <div class="submit foot">
           <Options device={device} spec={plan?.spec} />
-          <span class="space" />
           <Act class="main" off={off} run={add}>{count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>
       </div>

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
 import type { Spec } from "../../api.gen";
 import { priorities, reserved } from "../../actions/experiments";
-import { said, t } from "../../i18n/i18n";
+import { t } from "../../i18n/i18n";
 import { setQuery } from "../../lib/router";
 import { MenuButton } from "../../parts/menu";
-import { DevicePicker, words } from "./device";
+import { deviceOf, DevicePicker, words } from "./device";
 import { draft, revise } from "./draft";
 
 /** The options beside the config. Each shows what the plan has, which is the config's own value until somebody chooses another here. */
@@ -20,7 +20,7 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
           { text: t("execute.device.config"), on: !device, run: () => place("any") },
           { text: t("execute.device.cpu"), on: device === "cpu", run: () => place("cpu") },
           { text: t("execute.device.pick"), run: () => pick(true) },
-        ]}>{device || !spec || spec.device === "auto" || spec.device === "cpu" ? words(device || (spec?.device ?? "")) : said(spec, "device")}</MenuButton>
+        ]}>{device || !spec ? words(device) : deviceOf(spec)}</MenuButton>
       </label>
       <label>{t("queue.priority")}
         <select value={d.priority ?? priorities.find((p) => p === planned.priority) ?? "normal"} onChange={(e) => revise({ priority: priorities.find((p) => p === e.currentTarget.value)! })}>

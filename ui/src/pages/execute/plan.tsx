@@ -1,8 +1,10 @@
 import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
-import { said, t } from "../../i18n/i18n";
+import { t } from "../../i18n/i18n";
 import { bytes, duration, number } from "../../lib/format";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
+import { SearchPreview } from "../../parts/search";
+import { deviceOf } from "./device";
 
 function Places({ list, go }: { list: readonly Problem[]; go: (line: number, column: number) => void }) {
   return (
@@ -77,7 +79,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   if (!p) return <p class="muted">{t("execute.checking")}</p>;
   const shown = (p.experiments ?? []).filter((x) => Object.keys(x.params).length);
   const needs = [
-    p.spec.device === "auto" ? t("execute.device.any") : said(p.spec, "device"), p.spec.gpu_memory > 0 && t("execute.memory", { memory: bytes(p.spec.gpu_memory) }),
+    deviceOf(p.spec), p.spec.gpu_memory > 0 && t("execute.memory", { memory: bytes(p.spec.gpu_memory) }),
     p.spec.time_limit_s > 0 && t("execute.limit", { time: duration(p.spec.time_limit_s) }), t("execute.retries.words", { n: p.spec.retries }),
   ].filter(Boolean).join(" · ");
   const refused = refusals(p);
@@ -91,7 +93,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
     </div>
   );
   const command = p.experiments?.[0]?.command ?? [];
-  const options = Object.entries(p.spec.options as Record<string, unknown>).filter(([key]) => !shownElsewhere.includes(key));
+  const options = Object.entries(p.spec.options as Record<string, unknown>).filter(([key]) => !shownElsewhere.includes(key) && !(p.search && key === "max_parallel"));
   return (
     <>
       {reasons.length > 0 && (
@@ -126,12 +128,13 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
           <ul class="params"><li>{options.map(([key, v]) => <span key={key}><i>{key}</i> <code>{valueText(v)}</code></span>)}</li></ul>
         </section>
       )}
+      <SearchPreview preview={p} />
       {shown.length > 0 && (
         <section>
           <ul class="params">
             {shown.map((x) => <li key={x.ordinal}>{Object.entries(x.params).map(([key, v]) => <span key={key}><i>{key}</i> {typeof v === "string" ? v : JSON.stringify(v)}</span>)}</li>)}
           </ul>
-          {p.count > shown.length && <p class="muted">{t("execute.more", { n: number(p.count - shown.length) })}</p>}
+          {p.count > shown.length && !p.search && <p class="muted">{t("execute.more", { n: number(p.count - shown.length) })}</p>}
         </section>
       )}
     </>

@@ -98,4 +98,22 @@ batch_size: 512
 device: [0, 1, 2, 3]
 `,
   },
+  {
+    id: "search", text: "execute.template.search", config: `project: digits
+run_name: digits_{{optimizer}}_lr{{lr}}
+epochs: 20
+epoch_seconds: 0.5
+lr: 0.01
+optimizer: [adam, sgd]  # in a search, a list gives the choices
+cvlab:
+  command: cvlab example --config config.yaml
+  search:
+    trials: 16
+    metric: accuracy
+    stop: halving  # stop trials that fall behind; or median, none
+    ranges:
+      lr: {min: 0.0001, max: 0.3, log: true}
+device: cpu
+`,
+  },
 ];
