@@ -29,7 +29,9 @@ type Sweep struct {
 	Counts  map[fsm.Status]int `json:"counts"`
 	// Keys are the swept settings, in the order of the config.
 	Keys []string `json:"keys"`
-	// Ranking is that of the project, or a guess where the sweep reports other metrics; null when no name tells a goal.
+	// Search says that it draws its values from ranges; else it is a grid.
+	Search bool `json:"search"`
+	// Ranking is that of its search or of the project, or a guess where the sweep reports other metrics; null when no name tells a goal.
 	Ranking *Ranking   `json:"ranking"`
 	Best    *SweepBest `json:"best"`
 	// Left is about how many seconds it still needs if it keeps as many slots as it has now; null when none of it runs, or nobody can tell.

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -12,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -152,12 +155,32 @@ func TestFindTheBestLearningRate(t *testing.T) {
 	}
 }
 
+// timed opens a page and logs how long it took until it was ready. The processor time of the page's own thread also tells on a busy machine.
+func (x *tab) timed(path string, ready func()) {
+	x.t.Helper()
+	x.do(func(ctx context.Context) error {
+		_, err := chromedp.Call(ctx, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
+		return err
+	})
+	x.goTo(path)
+	ready()
+	x.t.Logf("ready after %.0f ms, of which /api/results took %.0f ms", eval[float64](x, `performance.now()`),
+		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`))
+	x.do(func(ctx context.Context) error {
+		got, err := chromedp.Call(ctx, performance.GetMetrics, cdp.Empty{})
+		for _, m := range got.Metrics {
+			if m.Name == "TaskDuration" || m.Name == "ScriptDuration" {
+				x.t.Logf("%s: %.0f ms of processor time", m.Name, 1000*m.Value)
+			}
+		}
+		return err
+	})
+}
+
 // The first curve of a hundred runs needs one request, and the page asks for nothing run by run.
 func TestCompareTakesOneRequest(t *testing.T) {
 	x := sweepOf300(t).open("/projects")
-	x.goTo("/compare?id=" + strings.ReplaceAll(joined(100), " ", ""))
-	x.drawn(100)
-	t.Logf("the first curve of 100 runs was drawn after %.0f ms", eval[float64](x, `performance.now()`))
+	x.timed("/compare?id="+strings.ReplaceAll(joined(100), " ", ""), func() { x.drawn(100) })
 	asked := eval[[]string](x, `performance.getEntriesByType("resource").map((r) => r.name.replace(location.origin, "").replace(/id=[\d,]+&/, ""))
 		.filter((name) => /^\/api\/(results|metrics|queue\/|differences|sweeps)/.test(name) && !/key=(train|val)_loss/.test(name))`)
 	if len(asked) != 1 {
@@ -194,6 +217,21 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 	x.read("10 without a result", ".winner")
 	x.click(".toast button")
 	x.read("282/300", ".sweepbar")
+}
+
+func TestWorkspaceStandsStillOnAPhone(t *testing.T) {
+	x := sweepOf300(t).open("/projects")
+	x.size(390, 800)
+	for path, last := range map[string]string{"/projects": ".statebar", "/projects/cifar?sweep=1": ".chart", "/compare?project=cifar": ".plot canvas"} {
+		x.goTo(path)
+		x.see(last)
+		x.settle()
+		shift := eval[float64](x, `(o => (o.observe({ type: "layout-shift", buffered: true }), o.takeRecords().reduce((sum, e) => sum + e.value, 0)))(new PerformanceObserver(() => {}))`)
+		if shift > 0.05 {
+			t.Errorf("%s shifts by %.3f", path, shift)
+		}
+		x.picture("phone" + strings.NewReplacer("/", "-", "?", "-").Replace(path))
+	}
 }
 
 // A search has values that never repeat, trials that were stopped, trials without values yet, and a metric of its own.
@@ -268,9 +306,6 @@ func TestProjectOf5000(t *testing.T) {
 		l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: results})
 	}
 	x := l.open("/projects")
-	x.goTo("/projects/big")
-	x.until(`document.querySelector(".table table")?.ariaRowCount === "5001"`)
+	x.timed("/projects/big", func() { x.until(`document.querySelector(".table table")?.ariaRowCount === "5001"`) })
 	x.read("lr 0.003", ".winner")
-	t.Logf("the page of 5,000 runs was usable after %.0f ms, of which the node took %.0f ms", eval[float64](x, `performance.now()`),
-		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`))
 }

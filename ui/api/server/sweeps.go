@@ -56,7 +56,7 @@ func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 	first := members[0]
 	x := api.Sweep{
 		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: sweptKeys(&b.Spec),
-		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt,
+		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt, Search: b.Spec.Search != nil,
 	}
 	ended, end := true, first.CreatedAt
 	for _, e := range members {

@@ -79,7 +79,8 @@ function Project({ name }: { name: string }) {
   const selected = useSelection(grouping?.id);
   const lit = useMemo(() => signal<Key | null>(null), []);
   useEffect(() => void (lit.value = null), [grouping?.id]);
-  const marked = groups ? groups.filter((g) => selected.value.has(g.name)).flatMap((g) => g.rows) : sorted.filter((e) => selected.value.has(e.id));
+  const ticked = selected.value;
+  const marked = groups ? groups.filter((g) => ticked.has(g.name)).flatMap((g) => g.rows) : sorted.filter((e) => ticked.has(e.id));
   const compared = marked.length > 0 ? marked : sorted;
   const compare = (list: readonly ResultRow[]) => {
     // Compare takes the best 100 by itself; the numbers of thousands would not fit into an address.

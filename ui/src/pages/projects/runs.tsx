@@ -24,11 +24,13 @@ interface Props extends Shared {
 export function Runs(p: Props) {
   const [pointed, point] = useState(false);
   const rows = useSteady(p.rows, (e) => e.id, pointed, `${p.view} ${p.sort}`);
-  const started = rows.filter((e) => e.attempt > 0);
-  const any = rows.some((e) => p.selected.value.has(e.id));
-  const marked = started.filter((e) => p.selected.value.has(e.id));
-  const drawn = (any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst)).toSorted((a, b) => a.id - b.id);
-  const colors = useColors(p.curves ? rows.filter((e) => drawn.includes(e)).map((e) => e.id) : []);
+  const selected = p.selected.value;
+  const started = useMemo(() => rows.filter((e) => e.attempt > 0), [rows]);
+  const any = rows.some((e) => selected.has(e.id));
+  const marked = any ? started.filter((e) => selected.has(e.id)) : [];
+  const top = any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst);
+  const drawn = top.toSorted((a, b) => a.id - b.id); // another order of the same rows asks for nothing
+  const colors = useColors(p.curves ? top.map((e) => e.id) : []);
   const named = p.shown.filter((x) => !x.metric);
   const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
@@ -43,7 +45,7 @@ export function Runs(p: Props) {
   const columns: Column<ResultRow>[] = [
     { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
     ...(p.curves ? [] : [name]),
-    ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "124px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
+    ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "136px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
     ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => <span title={String(x.of(e) ?? "")}>{cell(x, e)}</span> })),
     ...(p.curves ? [name] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
   ];

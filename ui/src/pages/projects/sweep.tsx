@@ -13,7 +13,7 @@ import { withExperiments } from "./menus";
 export function SweepBar({ sweep: s }: { sweep: Sweep }) {
   return (
     <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>
-      <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name} <span class="muted">{s.user}</span></h2>
+      <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name !== `${s.project}-${s.id}` && s.name} <span class="muted">{s.user}</span></h2>
       <StateBar counts={s.counts} />
       <Counts counts={s.counts} />
       {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}</a>}
@@ -21,7 +21,7 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
       <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
-      <SearchStatus sweep={s.id} />
+      {s.search && <div class="trials"><SearchStatus sweep={s.id} /></div>}
     </section>
   );
 }

@@ -25,7 +25,7 @@ export function word(v: unknown): string {
 /** A value of a config for people. One that a search has drawn has more digits than anybody wants to read. */
 export function setting(v: unknown): string {
   if (typeof v !== "number" || Number.isInteger(v)) return word(v);
-  const short = Number(v.toPrecision(6)) === v ? v : Number(v.toPrecision(3));
+  const short = Number(v.toPrecision(5)) === v ? v : Number(v.toPrecision(3));
   return Math.abs(short) < 1e-4 ? short.toExponential() : String(short);
 }
 
