@@ -69,7 +69,7 @@ export const projects = {
   "readers.everybody": "연구실의 모든 사람",
   "readers.named": "열람자만",
   "readers.names": "열람자 (쉼표로 구분)",
-  "readers.how": "관리자는 모든 실험을, 각자는 자기 실험을 언제나 읽을 수 있습니다. 다른 사람에게는 누가 GPU와 큐의 자리를 쓰는지만 보입니다.",
+  "readers.how": "관리자는 모든 실험을, 각자는 자기 실험을 언제나 읽을 수 있습니다. 다른 사람에게는 누가 GPU와 대기열의 자리를 쓰는지만 보입니다.",
   "readers.opens": "이전 실험까지 모두에게 공개됩니다.",
   "readers.ask": "바꾸려면 {owner} 또는 관리자에게 요청하세요.",
   "readers.ask.admin": "바꾸려면 관리자에게 요청하세요.",
