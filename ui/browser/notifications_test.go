@@ -16,11 +16,11 @@ func TestNotificationsOnAPage(t *testing.T) {
 	x.click("button", "Add an address")
 	x.see("dialog[open] input")
 	x.write("ana@uni.example")
-	x.click("dialog[open] .choice", "a run has ended")
+	x.click("dialog[open] .choice", "an experiment ends")
 	x.picture("notifications-add")
 	x.click("dialog[open] button", "Add an address")
 	x.read("ana@uni.example", "td")
-	x.read("a run has failed, GPUs are held idle, a machine is lost", "td")
+	x.read("an experiment fails, GPUs are held idle, a machine stops responding", "td")
 	x.picture("notifications")
 
 	// The browser's own notifications are played, since a test has no desktop to show them on.
