@@ -97,9 +97,10 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 		eval[bool](x, `document.querySelector(".side-by-side").scrollIntoView({ block: "nearest" }), true`)
 		x.loaded(".side-by-side .tile img", fmt.Sprintf("logs/lr0.001/vis/epoch%d/img_%02d.png", a, image), fmt.Sprintf("logs/lr0.0003/vis/epoch%d/img_%02d.png", b, image))
 	}
+	x := l.open("/queue")
 	for _, c := range []struct{ language, next, epoch string }{{"en", "Next sample", "epoch 3"}, {"ko", "다음 샘플", "에폭 3"}} {
 		for _, mouse := range []bool{true, false} {
-			x := l.open(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
+			x.goTo(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
 			x.dress(look{c.language, "light", 1280})
 			x.read(c.epoch, ".side-by-side .warn") // the second has not come further
 			both(x, 5, 3, 0)

@@ -113,8 +113,11 @@ function shortName(s: MediaSeries, all: readonly MediaSeries[]): string {
   return all.some((x) => x !== s && x.kind === s.kind && short(x) === short(s)) ? seriesName(s) : short(s);
 }
 
+/** Some pages have put the number into the name already. */
+const label = (run: Run) => (`${run.name} `.startsWith(`#${run.id} `) ? run.name : `#${run.id} ${run.name}`);
+
 function Name({ run }: { run: Run }) {
-  return <a class="clip" href={`/runs/${run.id}?tab=media`} title={run.name}>#{run.id} {run.name}</a>;
+  return <a class="clip" href={`/runs/${run.id}?tab=media`} title={run.name}>{label(run)}</a>;
 }
 
 function Missing({ run, children }: { run: Run; children: ComponentChildren }) {
@@ -144,7 +147,7 @@ function Sample({ run, series, sample, steps, open, viewer }: SampleProps) {
         <Name run={run} />
         {series.axis && <span class={file.step === wanted ? "muted" : "warn"}>{stepName(series.axis, file.step)}</span>}
       </Tile>
-      {viewer && <Viewer {...viewer} from={from} file={file} kind={series.kind} title={`#${run.id} ${run.name} · ${file.path}`} steps={steps.steps.length > 1 ? steps : undefined} />}
+      {viewer && <Viewer {...viewer} from={from} file={file} kind={series.kind} title={`${label(run)} · ${file.path}`} steps={steps.steps.length > 1 ? steps : undefined} />}
     </>
   );
 }

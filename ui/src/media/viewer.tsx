@@ -29,7 +29,7 @@ export function Viewer(p: Props) {
     const hear = (e: KeyboardEvent) => {
       const run = keys.current[e.key];
       // Sliders, players and what scrolls have their own use for arrows.
-      if (!run || e.altKey || e.ctrlKey || e.metaKey || (e.target as Element).closest("input, select, video, audio, [tabindex='0']")) return;
+      if (!run || e.altKey || e.ctrlKey || e.metaKey || (e.target as Element).matches("input, select, video, audio, [tabindex='0']")) return;
       e.preventDefault();
       run();
     };
