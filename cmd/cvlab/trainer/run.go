@@ -107,10 +107,10 @@ func (r *run) epoch(ctx context.Context) error {
 	if err := r.writeMetrics(); err != nil {
 		return err
 	}
-	if err := r.writeSamples(); err != nil {
+	if err := r.save(); err != nil {
 		return err
 	}
-	if err := r.save(); err != nil {
+	if err := r.writeSamples(); err != nil {
 		return err
 	}
 	fmt.Fprintln(r.stdout, metricsLine(r.at.History[r.at.Epoch-1]))
