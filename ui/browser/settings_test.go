@@ -133,7 +133,7 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	x.read("gpu-3", ".members")
 	x.picturesOfLooks("settings-machines")
 	x.walk("/settings/people")
-	x.read("priority of experiment 13", ".audit")
+	x.read("priority of experiment 13 to high", ".audit")
 	x.picturesOfLooks("settings-people")
 	if eval[bool](x, `document.querySelector(".audit").innerText.includes("tells results")`) {
 		t.Error("the audit log shows a late report")

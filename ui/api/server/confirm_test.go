@@ -66,7 +66,7 @@ func TestSubmittedAfterAFailure(t *testing.T) {
 	}
 	l.apply(&fsm.Cancel{Experiments: []uint64{2}, Reason: message.New("plan.dependency_failed", "experiment", 1)})
 	w = l.ask("POST", "/api/queue/bulk", tokenAna, `{"action":"retry","ids":[1]}`)
-	if out := decoded[api.Changed](t, w); !strings.Contains(out.Message, "back with it") || l.state.View().Experiment(2).Status != fsm.Pending {
+	if out := decoded[api.Changed](t, w); !strings.Contains(out.Message, "also retried") || l.state.View().Experiment(2).Status != fsm.Pending {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
