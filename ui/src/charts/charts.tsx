@@ -46,6 +46,8 @@ export interface Props {
   /** The metric that comes first, empty for none. Without it, the one by which the first run is ranked. */
   goal?: string;
   first?: First | undefined;
+  /** Stands below the first two charts, where twenty more would hide it. */
+  between?: ComponentChildren;
 }
 
 /** How often a run that goes on is asked for news, in milliseconds. */
@@ -102,10 +104,11 @@ export function Charts(p: Props) {
   // With several runs the colours tell them apart. Series that count different steps, batches and epochs, would squeeze each other.
   const last = (key: string) => Math.max(1, found?.runs[0]?.series?.find((s) => s.key === key)?.last_step ?? 1);
   const sections = arrange(wanted, goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
+  const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
-    return <Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : away[0] ? <Said of={away[0]} field="error" /> : t(running ? "charts.soon" : "charts.nothing")}>{(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}<p class="muted">{t("charts.how")}</p></Empty>;
+    return <>{p.between}<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : away[0] ? <Said of={away[0]} field="error" /> : t(running ? "charts.soon" : "charts.nothing")}>{(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}<p class="muted">{t("charts.how")}</p></Empty></>;
   }
   return (
     <div class="charts">
@@ -116,7 +119,9 @@ export function Charts(p: Props) {
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
       {(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}
       {away.length > 0 && <p class="warn">{t("charts.away", { n: away.length, why: said(away[0]!, "error") })}</p>}
-      {grid(word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels)}
+      {grid(p.between ? main.slice(0, 2) : main)}
+      {p.between}
+      {p.between && grid(main.slice(2))}
       {!word.trim() && sections.slice(1).map((s, i) => <Fold key={s.name} name={s.name} n={s.panels.length} open={i === 0 && sections[0]!.panels.length === 0} inside={() => grid(s.panels)} />)}
       {wanted.length === 0 && <p class="muted">{t("charts.nomatch", { word })}</p>}
     </div>

@@ -1,6 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Comparison, Metrics, MetricSeries } from "../api.gen";
 import { t } from "../i18n/i18n";
+import { latest } from "../lib/format";
 import { get } from "../lib/http";
 import { kept } from "../lib/keep";
 import type { Props } from "./charts";
@@ -87,8 +88,12 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
     return means([...groups].map(([name, list]) => ({ name, color: list[0]!.color, lines: list })));
   }, [whole, part, zoom, p.runs, p.grouped]);
 
+  const last = (key: string) => {
+    const s = whole?.[0]?.series?.find((x) => x.key === key);
+    return s && latest(s);
+  };
   const star = keys.some((key) => pinned.value.includes(key));
-  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key}</span>);
+  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output>{last(key)}</output></span>);
   return (
     <div ref={box} class="metric">
       {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header></figure> : (

@@ -84,7 +84,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const same = Object.entries(results?.same ?? {});
   return (
     <>
-      <Head title={results ? t("compare.of", { n: all.length }) : t("compare")} help="sweeps" sum={[...new Set(all.map((e) => e.project))].map((p, i) => <span key={p}>{i > 0 && ", "}<a href={projectPath(p)}>{p}</a></span>)} />
+      <Head title={all.length > 1 ? t("compare.of", { n: all.length }) : t("compare")} help="sweeps" sum={[...new Set(all.map((e) => e.project))].map((p, i) => <span key={p}>{i > 0 && ", "}<a href={projectPath(p)}>{p}</a></span>)} />
       {!results ? <div key="waits" class="body" aria-busy={!error}>{!!error && <Empty title={<Refusal error={error} silent={t("charts.silent")} />} />}</div> : (
         <div class="body workspace compare">
           <div class="sieve">
@@ -102,8 +102,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
           </div>
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
-              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
-              {runs.length > 0 && <Samples runs={runs} />}
+              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} between={<Samples runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
               {axes.length > 2 && all.length > 2 && (
                 <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
                   set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />

@@ -90,8 +90,7 @@ export function Split(p: Props) {
       {p.of.curves && (
         <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
           <p class="muted small">{p.caption}</p>
-          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} />}
-          {p.runs.length > 0 && !p.grouped && <Samples runs={p.runs} />}
+          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} between={!p.grouped && <Samples runs={p.runs} />} />}
         </section>
       )}
     </div>

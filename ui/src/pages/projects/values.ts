@@ -1,5 +1,5 @@
 import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
-import { driven } from "../../charts/order";
+import { arrange, driven } from "../../charts/order";
 import { t } from "../../i18n/i18n";
 import { value } from "../../lib/format";
 
@@ -65,9 +65,11 @@ export function metricTraits(results: ResultTable | null): Trait[] {
   })));
 }
 
-/** The last values of the metrics that are results, without the one that ranks. */
+/** The last values of the metrics that are results, without the one that ranks, in the order of their charts. */
 export function otherResults(traits: readonly Trait[], r: Ranking | null | undefined): Trait[] {
-  return traits.filter((x) => x.id.startsWith("last:") && !driven(x.id) && x.id !== `last:${r?.metric}`);
+  const byName = new Map(traits.filter((x) => x.id.startsWith("last:")).map((x) => [x.name, x]));
+  const names = arrange([...byName.keys()], r?.metric ?? "", [], () => true).flatMap((s) => s.panels.flatMap((panel) => panel.keys));
+  return names.filter((name) => !driven(name) && name !== r?.metric).map((name) => byName.get(name)!);
 }
 
 /** The keys worth a column: at most so many, and of more those that matter most. */
