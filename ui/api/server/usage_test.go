@@ -46,7 +46,8 @@ func TestUsageOfRetriedRuns(t *testing.T) {
 	if !near(row.GPUSeconds, 3*3600) || row.IdleGPUSeconds == nil || !near(*row.IdleGPUSeconds, 3600) || !near(row.WaitedSeconds, 2*3600) {
 		t.Errorf("the experiment has %v GPU-seconds, %v idle, waited %v s; want 10800, 3600, 7200", row.GPUSeconds, row.IdleGPUSeconds, row.WaitedSeconds)
 	}
-	all := decoded[api.UsageAnswer](t, l.ask("GET", "/api/usage", tokenViewer, ""))
+	// The second attempt ends in five hours, which may be tomorrow.
+	all := decoded[api.UsageAnswer](t, l.ask("GET", "/api/usage?until=2999-01", tokenViewer, ""))
 	if len(all.Rows) == 0 || all.Rows[0].User != "ana" || all.Rows[0].Project != "=cats" || !near(all.Total.GPUSeconds, 3*3600) || all.Total.Runs != 1 || all.Total.Starts != 2 ||
 		all.Total.Ended[fsm.ClassUserError] != 1 || all.Total.Ended[fsm.ClassCompleted] != 1 {
 		t.Errorf("all usage: %+v", all)
