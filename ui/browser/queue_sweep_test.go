@@ -25,6 +25,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 	x.read("left · 4 running · 8 waiting", ".table")
 	x.read("0/12", ".statebar")
 	x.read("about ", ".why b")
+	x.read("GPUs busy · 2nd in line", ".why")
 	x.read("High", ".priority")
 	x.read("Low", ".priority")
 	x.accessible()

@@ -41,13 +41,16 @@ export function keptFor(k: Kept): string {
 
 const ordinal = (n: number) => n + ((Math.floor(n / 10) % 10 !== 1 && ["", "st", "nd", "rd"][n % 10]) || "th");
 
+/** A place in the queue: 2nd in line. */
+export const inLine = (n: number): string => t("forecast.line", { n: language.value === "en" ? ordinal(n) : n });
+
 /** The first line of why an experiment waits, and what it was promised. */
 export function Headline({ of: x }: { of: Explanation }) {
   return (
     <>
       <p class={`headline ${x.summary ? "summary" : ""}`}>
         <Said of={x} field={x.summary ? "summary" : "sentence"} />
-        {x.line > 0 && ` · ${t("forecast.line", { n: language.value === "en" ? ordinal(x.line) : x.line })}`}
+        {x.line > 0 && ` · ${inLine(x.line)}`}
         {x.estimate ? ` · ${about(x.estimate)}` : x.line > 0 && ` · ${t("forecast.none")}`}
       </p>
       {x.starts_by && <p class="good">{t("forecast.promise", { time: clock(x.starts_by) })}</p>}

@@ -17,6 +17,8 @@ export const queue = {
   "queue.left": "{time} left",
   "queue.cancelling": "is being cancelled",
   "queue.attempts": "attempt {n}",
+  "queue.busy": "All {n} GPUs busy",
+  "queue.kept": "{busy} of {n} GPUs busy, {kept} kept for others",
   "queue.why": "Why does it wait?",
   "queue.why.of": "Why #{id} waits",
   "queue.why.gpus": "Each GPU",

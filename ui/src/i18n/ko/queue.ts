@@ -19,6 +19,8 @@ export const queue = {
   "queue.left": "{time} 남음",
   "queue.cancelling": "취소하는 중",
   "queue.attempts": "{n}번째 시도",
+  "queue.busy": "GPU {n}개 모두 사용 중",
+  "queue.kept": "GPU {n}개 중 {busy}개 사용 중, {kept}개 예약됨",
   "queue.why": "왜 기다리나요?",
   "queue.why.of": "#{id} 대기 이유",
   "queue.why.gpus": "GPU별 상태",

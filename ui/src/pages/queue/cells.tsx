@@ -7,6 +7,7 @@ import { Badge, shownStatus } from "../../parts/badge";
 import { places } from "../../parts/gpus";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
+import { briefReason } from "./reason";
 import { startOf } from "./starts";
 
 /** The metric that says most in one number: that of its sweep, a loss of validation, any loss, or whatever there is. */
@@ -46,7 +47,7 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
     case "running":
       return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;
     case "pending": case "held":
-      return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2">{e.status === "pending" && <b>{startOf(e.id)}</b>}{e.reason ? <Said of={e} field="reason" /> : t("queue.why")}</span></button>;
+      return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2">{e.status === "pending" && <b>{startOf(e.id)}</b>}{briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}</span></button>;
     case "failed":
       return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
   }

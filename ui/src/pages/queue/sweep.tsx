@@ -14,6 +14,7 @@ import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } 
 import { Priority } from "./cells";
 import { waitingIn } from "./lift";
 import type { Row } from "./rows";
+import { briefReason } from "./reason";
 import { startOf } from "./starts";
 
 /** A sweep as far as this page knows it: all of its experiments that were read, whatever their state. */
@@ -57,7 +58,7 @@ export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Ex
         <span class="muted">{countsText(counts, ["running", "pending", "held", "failed"]) || countsText(counts)}</span>
       </span>
       {failure && !failure.hidden && <a class="bad clip" href={`/runs/${failure.id}#error`}><Ended experiment={failure} /></a>}
-      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><b>{startOf(next.id)}</b>{next.reason ? <Said of={next} field="reason" /> : t("queue.why")}</button>}
+      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><b>{startOf(next.id)}</b>{briefReason(next) ?? (next.reason ? <Said of={next} field="reason" /> : t("queue.why"))}</button>}
     </span>
   );
 }
