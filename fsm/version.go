@@ -40,6 +40,7 @@ import (
 //	   machines are reserved and promised, and attempts are preempted;
 //	   small attempts share a GPU, and one that runs out of GPU memory gets more
 //	8  views and reports are saved for the lab;
+//	   the audit log says to what a priority was set;
 //	   a search proposes its trials one after another, and stops those that fall behind
 const (
 	Oldest = 1

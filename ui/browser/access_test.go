@@ -73,13 +73,14 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 	t.Run("the lab", func(t *testing.T) {
 		l, _ := busy(t)
 		l.tour([]visit{
+			{path: "/home", shows: "gpu", within: ".running"},
 			{path: "/", shows: "outside cvlab", within: ".gpu"},
 			{path: "/", shows: "Temperature", within: "dialog", open: clicks(".gpu[data-gpu='gpu-1:0'] .acts button")},
 			{path: "/queue", shows: "needs 1 GPU", within: ".table"},
 			{path: "/queue", shows: "Start earlier", within: "dialog", open: func(x *tab) { x.press("?") }},
 			{path: "/queue", shows: "gpu-3", within: "dialog .reasons", open: clicks(".why", "needs 1 GPU")},
 			{path: "/queue?state=failed", shows: "CUDA out of memory", within: ".table"},
-			{path: "/execute?template=sweep", shows: "Experiments: 6", within: ".plan"},
+			{path: "/execute?template=sweep", shows: "6 experiments", within: ".plan"},
 			{path: "/execute?template=sweep", shows: "gpu-2", within: "dialog", open: func(x *tab) {
 				x.click(".submit label button")
 				x.click(".menu button", "Choose GPUs")
