@@ -37,7 +37,7 @@ func (s *Handlers) Zip(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Disposition", `attachment; filename="`+dir+`.zip"`)
 	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, page); err != nil {
 		s.Log.WarnContext(r.Context(), "an archive of files was broken off", "experiment", q.e.ID, "error", err)
-		panic(http.ErrAbortHandler) // breaks the connection, so that nobody takes a part for the whole
+		_ = control.SetWriteDeadline(time.Unix(1, 0)) // breaks the connection, so that nobody takes a part for the whole
 	}
 	return nil
 }

@@ -3,10 +3,13 @@ package server
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"fmt"
 	"image"
 	"image/png"
+	"io"
 	"io/fs"
+	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"slices"
@@ -14,6 +17,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -102,6 +106,34 @@ func TestViewsHideWhatDownloadsHide(t *testing.T) {
 		l.want(403, "GET", "/api/queue/1/"+path, tokenBob, "")
 	}
 	l.want(403, "GET", "/api/media?id=1", tokenBob, "")
+}
+
+// losingRuns loses its machine when the file b is opened.
+type losingRuns struct{ runsOf }
+
+func (f losingRuns) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
+	if path == "b" {
+		return nil, io.ErrClosedPipe
+	}
+	return f.runsOf.Open(ctx, run, path)
+}
+
+func TestAnArchiveThatBreaksOffIsAFailedDownload(t *testing.T) {
+	l := labWithMedia(t, map[string]string{"a": strings.Repeat("a", 200_000), "b": "b"})
+	l.srv.output.Runs = losingRuns{runsOf{l}}
+	r, err := http.NewRequestWithContext(t.Context(), "GET", l.serve()+"/api/queue/1/zip", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Authorization", "Bearer "+tokenAna)
+	answer, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = answer.Body.Close() }()
+	if n, err := io.Copy(io.Discard, answer.Body); err == nil {
+		t.Errorf("%d bytes came as if they were all", n)
+	}
 }
 
 func TestATicketOpensOneRunForOneViewer(t *testing.T) {
