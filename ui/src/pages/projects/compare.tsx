@@ -14,6 +14,7 @@ import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
 import { zone } from "../../lib/search";
+import { SampleComparison } from "../../media/compare";
 import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
@@ -21,7 +22,7 @@ import { Refusal } from "../../parts/said";
 import type { Key } from "../../parts/table";
 import { groupingOf, groupName, overSeeds } from "./grouping";
 import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./results";
-import { Marked, Outcome, Samples, useColors } from "./split";
+import { Marked, Outcome, useColors } from "./split";
 import { goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, show, sortRows, word } from "./values";
 
 /** How many runs are drawn together; the rest is counted. */
@@ -102,7 +103,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
           </div>
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
-              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} between={<Samples runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
+              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
               {axes.length > 2 && all.length > 2 && (
                 <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
                   set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />

@@ -90,16 +90,11 @@ export function Split(p: Props) {
       {p.of.curves && (
         <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
           <p class="muted small">{p.caption}</p>
-          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} between={!p.grouped && <Samples runs={p.runs} />} />}
+          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} between={!p.grouped && <SampleComparison runs={p.runs} />} />}
         </section>
       )}
     </div>
   );
-}
-
-/** The pictures of the drawn runs side by side. It writes their numbers itself. */
-export function Samples({ runs }: { runs: readonly Run[] }) {
-  return <SampleComparison runs={runs.map((r) => ({ id: r.id, name: r.name.replace(/^#\d+ /, "") }))} />;
 }
 
 /** The state of a run, with the two ends that a status does not show. */
