@@ -79,14 +79,10 @@ func (p *program) root() *cobra.Command {
 	add("node", exampleCommand())
 	add("queue", p.runCommand(), p.mineCommand(), p.queueCommand(), p.waitCommand(), p.showCommand(), p.whyCommand(), p.logsCommand(), p.metricsCommand(), p.ckptCommand(),
 		p.moveCommand(), p.projectsCommand(), p.readersCommand(), p.usageCommand(), p.importCommand(), p.filesCommand(), p.getCommand(), p.diffCommand(), p.rerunCommand())
+	add("queue", p.sweepCommand(), p.searchCommand(), p.mediaCommand(), p.reportCommand(), p.savedViewCommand())
 	add("queue", p.shellCommand(), p.forwardCommand())
 	add("queue", p.actionCommands()...)
 	add("queue", p.deleteCommand())
-	add("queue", p.sweepCommandList()...)
-	add("queue", p.searchCommandList()...)
-	add("queue", p.mediaCommandList()...)
-	add("queue", p.reportCommandList()...)
-	add("queue", p.submitCommandList()...)
 	add("cluster", p.devicesCommand(), p.topCommand(), p.timelineCommand(), p.reserveCommand(), p.unreserveCommand(), p.clusterCommand(), p.upgradeCommand(), p.doctorCommand(), p.drainCommand(), p.resumeCommand(), p.removeCommand(), p.killOrphanCommand(), p.tokenCommand(), p.userCommand(), p.limitCommand(), p.shareCommand(), p.schedulingCommand(), p.secretCommand(), p.notifyCommand(), p.mcpCommand(), p.loginCommand(), p.certificateCommand(), p.openCommand(), p.backupCommand())
 	root.AddCommand(p.versionCommand(), p.openapiCommand())
 	for _, c := range root.Commands() {

@@ -28,6 +28,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/node/nodetest"
 )
 
 //go:embed testdata/axe.min.js
@@ -48,6 +49,9 @@ var chromium struct {
 }
 
 func TestMain(m *testing.M) {
+	if nodetest.Supervise(os.Args[1:]) { // a real node starts this program again for each job
+		return
+	}
 	code := m.Run()
 	if chromium.stop != nil {
 		chromium.stop()

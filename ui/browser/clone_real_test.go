@@ -17,13 +17,6 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// A real node starts this test binary again as the supervisor of each job.
-func init() {
-	if nodetest.Supervise(os.Args[1:]) {
-		os.Exit(0)
-	}
-}
-
 // openNode opens a page of a real node, signed in as its administrator.
 func openNode(l *lab, m *nodetest.Node, path string) *tab {
 	l.t.Helper()

@@ -196,7 +196,7 @@ func TestUsagePage(t *testing.T) {
 	x := l.open("/projects")
 	x.click(".top a", "Usage")
 	x.read("minji", ".usage tbody")
-	x.read("0.3", ".usage tbody td[title*='did nothing']")
+	x.read("0.3", ".usage tbody td[title*='held but idle']")
 	x.read("unknown", ".usage tbody") // nobody has measured the others' cards
 	x.picture("usage")
 	x.dress(look{"ko", "light", 390})

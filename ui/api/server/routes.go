@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/kitapi"
+	"github.com/deveronica/cvlab/ui/api/output"
 	"github.com/deveronica/cvlab/ui/api/signin"
 )
 
@@ -41,7 +42,7 @@ type route struct {
 // routes is the table. Of a Server without anything it gives what the description needs.
 func (s *Server) routes() []route {
 	list := []string{"status", "project", "user", "node", "sweep", "text", "since", "until", "zone", "sort", "limit", "cursor"}
-	return slices.Concat(s.sweepRoutes(), s.searchRoutes(), s.mediaRoutes(), s.reportRoutes(), s.submitRoutes(), []route{
+	return []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.add, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.preview, summary: "What a submission would make; nothing is stored", in: api.AddRequest{}, out: api.Preview{}},
 		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: s.bulk, summary: "Do one thing to many experiments", in: api.BulkRequest{}, out: api.Changed{}},
@@ -69,9 +70,40 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/files/{path:(?s:.+)}", role: fsm.Viewer, handle: s.output.File, stream: true, summary: "One file, with ranges, always as a download; sha256=N gives the checksum of N bytes of it instead", query: []string{"attempt", "rank", "sha256", "from"}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/diff/{other:[0-9]+}", role: fsm.Viewer, handle: s.diff, summary: "What two experiments have differently: config, code, machine, results", out: api.Diff{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/rerun", role: fsm.Member, handle: s.rerun, summary: "Submit an experiment again, with its config and code, as a new one", in: api.RerunRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/check", role: fsm.Viewer, handle: s.checkDraft, summary: "A preview for editors: a mistake in the submission is answered with 200, in problem", in: api.AddRequest{}, out: api.Checked{}},
+		{method: "GET", path: "/api/queue/keys", role: fsm.Viewer, handle: s.configKeys, summary: "The options of a config and the components of cvlab-kit, for completion", out: api.ConfigKeys{}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/draft", role: fsm.Viewer, handle: s.draft, summary: "An experiment as one config with its command and options, to be edited and cloned", out: api.Draft{}, query: []string{"set", "whole"}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/clone", role: fsm.Member, handle: s.clone, summary: "Submit an edited draft of an experiment, with the values of its variables", in: api.CloneRequest{}, out: api.Added{}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/search", role: fsm.Viewer, handle: s.search, summary: "The search that an experiment is a trial of: its plan, its checks and its best trial; null for an experiment of no search", out: api.SearchAnswer{}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/media", role: fsm.Viewer, handle: s.output.Media, summary: "Pictures, videos, sounds, pages and tables, grouped into series by the steps in their names", out: api.Media{}, query: []string{"attempt", "rank"}},
+		{method: "GET", path: "/api/media", role: fsm.Viewer, handle: s.output.CompareMedia, summary: "The media series of up to 16 experiments at once", out: api.MediaComparison{}, query: []string{"id"}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/media/files", role: fsm.Viewer, handle: s.output.MediaFiles, summary: "The files of one series: all, of one step, or of one sample", out: api.MediaFiles{}, query: []string{"series", "step", "sample", "offset", "limit", "attempt", "rank"}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/view/{path:(?s:.+)}", role: fsm.Viewer, handle: s.output.ViewFile, stream: true, summary: "A media file for a browser to show, with ranges and without scripts; with size, a thumbnail", query: []string{"size", "version", "attempt", "rank"}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/table/{path:(?s:.+)}", role: fsm.Viewer, handle: s.output.Table, summary: "Rows of a CSV or TSV file, with its confusion matrix and precision–recall curves", out: api.Table{}, query: []string{"offset", "limit", "attempt", "rank"}},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/sandbox/{path:(?s:.+)}", role: fsm.Viewer, personal: true, handle: s.output.Sandbox, summary: "The address at which a frame shows an HTML file with its scripts", out: api.Sandbox{}, query: []string{"attempt", "rank"}},
+		{method: "GET", path: output.SandboxPath + "{ticket}/{path:(?s:.+)}", role: signin.Anyone, handle: s.output.Sandboxed, stream: true, summary: "An HTML file, or what it loads, in a sandbox; the ticket stands for the viewer"},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}/zip", role: fsm.Viewer, handle: s.output.Zip, stream: true, summary: "All files of an attempt as one ZIP archive", query: []string{"attempt", "rank"}},
 		{method: "POST", path: api.CodePath, role: fsm.Member, handle: s.code, stream: true, summary: "Keep a snapshot of code, or say which of its files are lacking", in: api.CodeSnapshot{}, out: api.CodeShipped{}},
 		{method: "POST", path: api.CodeFilesPath, role: fsm.Member, handle: s.codeFiles, stream: true, summary: "Take contents of code as a tar archive, each named by its SHA-256 and the offset where it begins: SHA256@OFFSET", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/code/{digest}", role: fsm.Viewer, handle: s.snapshot, summary: "A snapshot of code: commit, what differed from it, and files", out: api.CodeSnapshot{}},
+		{method: "GET", path: "/api/sweeps", role: fsm.Viewer, handle: s.listSweeps, summary: "Sweeps with their progress, best result and time left, the newest first", out: api.SweepsAnswer{}, query: []string{"project", "user", "active"}},
+		{method: "GET", path: "/api/sweeps/{id:[0-9]+}", role: fsm.Viewer, handle: s.sweep, summary: "One sweep, by the number of any of its experiments", out: api.Sweep{}},
+		{method: "GET", path: "/api/results", role: fsm.Viewer, handle: s.results(&settingsCache{}), summary: "Experiments with their settings and results, the best first; on request with an analysis and their first curves", out: api.ResultTable{},
+			query: []string{"project", "sweep", "id", "user", "text", "zone", "limit", "analysis", "points", "smoothing"}},
+		{method: "GET", path: "/api/reports", role: fsm.Viewer, handle: s.listReports, summary: "List reports, the last edited first", out: api.ReportsAnswer{}, query: []string{"project", "user", "deleted"}},
+		{method: "POST", path: "/api/reports", role: fsm.Member, handle: s.addReport, summary: "Make a report", in: api.ReportRequest{}, out: api.Report{}},
+		{method: "POST", path: "/api/reports/preview", role: fsm.Viewer, handle: s.previewReport, summary: "What the text of a report would show, and its mistakes; nothing is stored", in: api.ReportPreviewRequest{}, out: api.ReportContent{}},
+		{method: "GET", path: "/api/reports/pictures", role: fsm.Viewer, handle: s.reportPictures, summary: "The newest pictures of up to 24 experiments, as a report shows them", out: api.ReportPicturesAnswer{}, query: []string{"id", "files", "limit"}},
+		{method: "GET", path: "/api/reports/{id:[0-9]+}", role: fsm.Viewer, handle: s.getReport, summary: "One report: its Markdown, and what that shows you now", out: api.Report{}},
+		{method: "PATCH", path: "/api/reports/{id:[0-9]+}", role: fsm.Member, handle: s.patchReport, summary: "Change a report; 412 if somebody has saved a newer revision than the one you name", in: api.ReportRequest{}, out: api.Report{}},
+		{method: "DELETE", path: "/api/reports/{id:[0-9]+}", role: fsm.Member, personal: true, handle: s.deleteReport, summary: "Delete a report; it can be restored for 30 days", out: api.MessageAnswer{}},
+		{method: "POST", path: "/api/reports/{id:[0-9]+}/restore", role: fsm.Member, personal: true, handle: s.restoreReport, summary: "Restore a deleted report", out: api.MessageAnswer{}},
+		{method: "POST", path: "/api/reports/{id:[0-9]+}/merge", role: fsm.Member, handle: s.mergeReport, summary: "Combine an edited text with the newest revision; nothing is stored", in: api.ReportMergeRequest{}, out: api.ReportMerged{}},
+		{method: "GET", path: "/api/reports/{id:[0-9]+}/export", role: fsm.Viewer, handle: s.exportReport, stream: true, summary: "A report as one HTML file with its charts and pictures, without scripts", query: []string{"language"}},
+		{method: "GET", path: "/api/views", role: fsm.Viewer, handle: s.listViews, summary: "List the views that are saved for the lab", out: api.SavedViewsAnswer{}, query: []string{"project"}},
+		{method: "POST", path: "/api/views", role: fsm.Member, personal: true, handle: s.addView, summary: "Save a view for the lab, or replace your own of that name and page", in: api.SavedViewRequest{}, out: api.SavedView{}},
+		{method: "PATCH", path: "/api/views/{id:[0-9]+}", role: fsm.Member, personal: true, handle: s.patchView, summary: "Rename a saved view, or change its address", in: api.SavedViewRequest{}, out: api.SavedView{}},
+		{method: "DELETE", path: "/api/views/{id:[0-9]+}", role: fsm.Member, personal: true, handle: s.deleteView, summary: "Delete a saved view", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/devices", role: fsm.Viewer, handle: s.listDevices, summary: "Nodes with their GPUs and what runs there", out: api.DevicesAnswer{}},
 		{method: "GET", path: "/api/devices/{node}/history", role: fsm.Viewer, handle: s.output.History, summary: "What a node measured of itself: the last 1 to 24 hours, or without hours ten minutes second by second", out: api.History{}, query: []string{"hours"}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/system", role: fsm.Viewer, handle: s.output.System, summary: "The same figures over the time of a run, kept with its files", out: api.History{}, query: []string{"attempt", "rank", "points"}},
@@ -153,7 +185,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/login/callback", role: signin.Anyone, handle: s.signin.FromProvider, summary: "Where the identity provider sends browsers back to", query: []string{"state", "code", "error", "error_description"}},
 		{method: "POST", path: "/login", role: signin.Anyone, handle: s.signin.Login, summary: "Exchange a one-time code or a token for a cookie"},
 		{method: "POST", path: "/logout", role: signin.Anyone, handle: s.signin.Logout, summary: "End the browser's session"},
-	})
+	}
 }
 
 func (s *Server) newRouter(table []route) *mux.Router {

@@ -35,7 +35,6 @@ export const media = {
   "media.listing": "Still listing files…",
   "media.more.series": "Show more series ({n})",
   "media.all": "All media",
-  "media.all.of": "All media of experiment {id}",
   "media.newest": "Newest picture",
   "media.nothumbnail": "No thumbnail; open the file",
   "media.novideo": "The browser cannot play this video. Download it, or save it as H.264 or WebM.",
