@@ -126,11 +126,12 @@ func (w *trialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	if err != nil || len(got.Series) == 0 || len(got.Series[0].Steps) == 0 {
 		return nil, err
 	}
-	for i := range reached {
+	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
+	for i := 0; i < reached && report.Stop.IsZero(); i++ { // a quick trial passes several checks between two looks
 		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))
-	}
-	if at.Epochs == 0 || at.Fraction < nearlyDone {
-		report.Stop = search.Judge(s, report.Checks[reached-1], search.Others(v, b, e.ID, reached-1))
+		if stoppable && i >= len(e.Checks()) {
+			report.Stop = search.Judge(s, report.Checks[i], search.Others(v, b, e.ID, i))
+		}
 	}
 	return report, nil
 }
