@@ -22,7 +22,7 @@ export const search = {
   "trials.range.whole": "whole numbers from {min} to {max}",
   "trials.range.step": "in steps of {step}",
   "trials.range.log": "log scale",
-  "trials.check": "Check after value no.",
+  "trials.check": "Metric values at the check",
   "trials.check.reached": "Reached",
   "trials.check.stopped": "Stopped",
   "trials.preview.examples": "The values below are examples. Each trial gets its own when it starts.",
