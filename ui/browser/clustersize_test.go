@@ -13,13 +13,6 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// shifted is the layout shift since the document was loaded.
-const shifted = `new Promise((done) => {
-	const seen = new PerformanceObserver(() => {});
-	seen.observe({ type: "layout-shift", buffered: true });
-	done(seen.takeRecords().reduce((sum, e) => sum + e.value, 0));
-})`
-
 func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
 	x := furnished(t).open("/help")
 	x.size(390, 800)
@@ -29,9 +22,9 @@ func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
 			x.read(text, ".body")
 		}
 		x.settle()
-		shift := eval[float64](x, shifted)
+		shift, _ := x.layoutShift()
 		t.Logf("%s: layout shift %.4f", path, shift)
-		if shift > 0.05 {
+		if shift > mostShift {
 			t.Errorf("%s: the layout shift is %v", path, shift)
 		}
 	}

@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -13,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -158,23 +155,11 @@ func TestFindTheBestLearningRate(t *testing.T) {
 // timed opens a page and logs how long it took until it was ready. The processor time of the page's own thread also tells on a busy machine.
 func (x *tab) timed(path string, ready func()) {
 	x.t.Helper()
-	x.do(func(ctx context.Context) error {
-		_, err := chromedp.Call(ctx, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
-		return err
-	})
+	busy := x.processorTime()
 	x.goTo(path)
 	ready()
-	x.t.Logf("ready after %.0f ms, of which /api/results took %.0f ms", eval[float64](x, `performance.now()`),
-		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`))
-	x.do(func(ctx context.Context) error {
-		got, err := chromedp.Call(ctx, performance.GetMetrics, cdp.Empty{})
-		for _, m := range got.Metrics {
-			if m.Name == "TaskDuration" || m.Name == "ScriptDuration" {
-				x.t.Logf("%s: %.0f ms of processor time", m.Name, 1000*m.Value)
-			}
-		}
-		return err
-	})
+	x.t.Logf("ready after %.0f ms, of which /api/results took %.0f ms, with %s of the page's processor time", eval[float64](x, `performance.now()`),
+		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`), busy())
 }
 
 // The first curve of a hundred runs needs one request, and the page asks for nothing run by run.
@@ -226,9 +211,8 @@ func TestWorkspaceStandsStillOnAPhone(t *testing.T) {
 		x.goTo(path)
 		x.see(last)
 		x.settle()
-		shift := eval[float64](x, `(o => (o.observe({ type: "layout-shift", buffered: true }), o.takeRecords().reduce((sum, e) => sum + e.value, 0)))(new PerformanceObserver(() => {}))`)
-		if shift > 0.05 {
-			t.Errorf("%s shifts by %.3f", path, shift)
+		if shift, moved := x.layoutShift(); shift > mostShift {
+			t.Errorf("%s shifts by %.3f: %v", path, shift, moved)
 		}
 		x.picture("phone" + strings.NewReplacer("/", "-", "?", "-").Replace(path))
 	}
