@@ -2,7 +2,7 @@ import type { search as en } from "../en/search";
 
 export const search = {
   "trials": "탐색",
-  "trials.done": "시도 {n}개 중 {done}개 끝남",
+  "trials.done": "후보 {n}개 중 {done}개 끝남",
   "trials.stopped": "조기 종료 {n}개",
   "trials.seed": "시드 {seed}",
   "trials.best": "현재 최고: #{id}, {metric} {value}",
@@ -27,6 +27,6 @@ export const search = {
   "trials.check": "비교 지점 (지표 기록 수)",
   "trials.check.reached": "도달",
   "trials.check.stopped": "조기 종료",
-  "trials.preview.examples": "아래 값은 예시입니다. 각 시도의 값은 시작할 때 정해집니다.",
-  "trials.preview.seeded": "시드 {seed}에서는 처음 시도들이 아래 값을 받습니다. 나머지 값은 시작할 때 정해집니다.",
+  "trials.preview.examples": "아래 값은 예시입니다. 각 후보의 값은 시작할 때 정해집니다.",
+  "trials.preview.seeded": "시드 {seed}에서는 처음 후보들이 아래 값을 받습니다. 나머지 값은 시작할 때 정해집니다.",
 } satisfies Record<keyof typeof en, string>;
