@@ -51,6 +51,7 @@ export interface AddRequest {
   priority?: string;
   project?: string;
   retries?: number | null;
+  search?: Array<string> | null;
   set?: Array<string> | null;
   time_limit?: number | string;
   where?: Record<string, string>;
@@ -66,6 +67,16 @@ export interface Added {
 export interface Admission {
   role: "viewer" | "member" | "admin";
   who: string;
+}
+
+export interface Analysis {
+  effects: Array<Effect> | null;
+  groups: Array<SeedGroup> | null;
+  next: NextSweep | null;
+  outcomes: Outcomes;
+  seeds: Array<string> | null;
+  tied: boolean;
+  unexplained: number | null;
 }
 
 export interface Astray {
@@ -120,6 +131,19 @@ export interface Best {
   value: number;
 }
 
+export interface BestSoFar {
+  earlier: number;
+  experiment: number;
+  value: number;
+}
+
+export interface BestTrial {
+  id: number;
+  name: string;
+  params: Record<string, unknown>;
+  value: number | null;
+}
+
 export interface BulkRequest {
   action: string;
   hold?: boolean;
@@ -152,6 +176,20 @@ export interface Changed {
   warnings?: Array<Problem> | null;
 }
 
+export interface Checked {
+  count: number;
+  experiments: Array<PreviewItem> | null;
+  fits: Fits | null;
+  mistake?: Problem | null;
+  name: string;
+  problem?: Error | null;
+  project: string;
+  proposal: Proposal | null;
+  search: Search | null;
+  spec: Spec;
+  warnings: Array<Problem> | null;
+}
+
 export interface Checkpoint {
   at: string;
   attempt: number;
@@ -173,6 +211,43 @@ export interface CheckpointRef {
 
 export interface CheckpointsAnswer {
   checkpoints: Array<Checkpoint> | null;
+}
+
+export interface CloneRequest {
+  after?: Array<number> | null;
+  after_any?: Array<number> | null;
+  after_failure?: Array<number> | null;
+  code?: string;
+  command?: Array<string> | null;
+  config?: string;
+  device?: string;
+  env?: Record<string, string>;
+  environment?: string;
+  files?: Record<string, string>;
+  gpu_memory?: string;
+  gpus?: number | null;
+  hold?: boolean;
+  idle_limit?: number | string;
+  image?: string;
+  interactive?: boolean;
+  keep_env?: Array<string> | null;
+  key?: string;
+  launcher?: string;
+  lease?: string;
+  max_parallel?: number;
+  name?: string;
+  nodes?: number;
+  notify?: Array<string> | null;
+  notify_on?: Array<string> | null;
+  on_contact_loss?: string;
+  preemptible?: boolean;
+  priority?: string;
+  project?: string;
+  retries?: number | null;
+  search?: Array<string> | null;
+  set?: Array<string> | null;
+  time_limit?: number | string;
+  where?: Record<string, string>;
 }
 
 export interface ClusterNode {
@@ -273,6 +348,30 @@ export interface Comparison {
   runs: Array<Metrics> | null;
 }
 
+export interface ConfigKey {
+  codes?: Codes;
+  key: string;
+  meaning: string;
+  values: string;
+}
+
+export interface ConfigKeys {
+  kit: Record<string, Array<string> | null>;
+  options: Array<ConfigKey> | null;
+}
+
+export interface Confusion {
+  accuracy: number | null;
+  cells: Array<ConfusionCell> | null;
+  classes: Array<string> | null;
+}
+
+export interface ConfusionCell {
+  actual: number;
+  count: number;
+  predicted: number;
+}
+
 export interface DeleteRequest {
   dry_run?: boolean;
   ids?: Array<number> | null;
@@ -341,6 +440,7 @@ export interface Detail {
   spec: Spec;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  stopped_early: boolean;
   sweep: number | null;
   tags: Array<string> | null;
   tail: string;
@@ -408,8 +508,42 @@ export interface Different {
   values: Record<string, unknown>;
 }
 
+export interface Draft {
+  code: string;
+  code_summary: string;
+  codes?: Codes;
+  config: string;
+  count: number;
+  env: Array<string> | null;
+  name: string;
+  own: boolean;
+  secrets: Array<string> | null;
+  sweep: number | null;
+  unknown: Array<string> | null;
+  user: string;
+}
+
 export interface DrainBody {
   now?: boolean;
+}
+
+export interface Effect {
+  high: number;
+  key: string;
+  levels: Array<EffectLevel> | null;
+  log: boolean;
+  low: number;
+  share: number;
+  verdict: string;
+  with: Array<string> | null;
+}
+
+export interface EffectLevel {
+  deviation: number | null;
+  mean: number | null;
+  outcomes: Outcomes;
+  to?: number | null;
+  value: unknown;
 }
 
 export interface EndedEvent {
@@ -486,6 +620,7 @@ export interface Experiment {
   reason: string;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  stopped_early: boolean;
   sweep: number | null;
   tags: Array<string> | null;
   user: string;
@@ -691,6 +826,14 @@ export interface Kept {
   user: string;
 }
 
+export interface Latest {
+  ended_at: string;
+  experiment: number;
+  name: string;
+  status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  value: number | null;
+}
+
 export interface Limit {
   disk: LimitOf;
   everyone: boolean;
@@ -724,6 +867,7 @@ export interface LimitsAnswer {
 
 export interface LogFound {
   count: number;
+  epochs?: Array<number> | null;
   from: number;
   lines: Array<number> | null;
   newlines: number;
@@ -747,6 +891,44 @@ export interface Me {
   token: string;
   urgent: boolean;
   user: string;
+}
+
+export interface Media {
+  codes?: Codes;
+  experiment: number;
+  listing: boolean;
+  note: string;
+  series: Array<MediaSeries> | null;
+}
+
+export interface MediaComparison {
+  runs: Array<Media> | null;
+}
+
+export interface MediaFile {
+  attempt: number;
+  modified_at: string;
+  path: string;
+  sample: string;
+  size: number;
+  step: number;
+}
+
+export interface MediaFiles {
+  files: Array<MediaFile> | null;
+  total: number;
+}
+
+export interface MediaSeries {
+  axis: string;
+  dir: string;
+  files: number;
+  id: string;
+  kind: string;
+  newest: MediaFile;
+  sample_count: number;
+  samples: Array<string> | null;
+  steps: Array<number> | null;
 }
 
 export type Message = string | { args?: Record<string, unknown>; code: string; };
@@ -821,6 +1003,21 @@ export interface NewToken {
   token: string;
 }
 
+export interface NextKey {
+  around: number;
+  edge: string;
+  key: string;
+  values: Array<number> | null;
+}
+
+export interface NextSweep {
+  count: number;
+  experiment: number;
+  keys: Array<NextKey> | null;
+  kind: string;
+  set: Array<string> | null;
+}
+
 export interface NodeReason {
   codes?: Codes;
   name: string;
@@ -841,6 +1038,21 @@ export interface NotificationTest {
 export interface Notifications {
   delivery: Delivery;
   subscriptions: Array<Subscription> | null;
+}
+
+export interface Outcomes {
+  completed: number;
+  diverged: number;
+  left_out: number;
+  open: number;
+  stopped: number;
+}
+
+export interface PRCurve {
+  ap: number;
+  class: string;
+  precision: Array<number> | null;
+  recall: Array<number> | null;
 }
 
 export interface Part {
@@ -885,6 +1097,7 @@ export interface Preview {
   name: string;
   project: string;
   proposal: Proposal | null;
+  search: Search | null;
   spec: Spec;
   warnings: Array<Problem> | null;
 }
@@ -954,14 +1167,19 @@ export interface Project {
   keep: string;
   keep_default: string;
   last_at: string;
+  latest: Latest | null;
   metric: string;
   metrics: Array<string> | null;
   name: string;
   notes: string;
   owner: string;
   private: boolean;
+  ranking: Ranking | null;
   readers: Array<string> | null;
+  records: Array<BestSoFar> | null;
+  sweep: Sweep | null;
   tags: Array<string> | null;
+  top: Best | null;
   users: Array<string> | null;
 }
 
@@ -994,6 +1212,12 @@ export interface Queue {
 
 export interface QueueEvent {
   lines: Array<string> | null;
+}
+
+export interface Ranking {
+  goal: string;
+  guessed: boolean;
+  metric: string;
 }
 
 export interface Reach {
@@ -1058,6 +1282,127 @@ export interface Replica {
   index: number;
 }
 
+export interface Report {
+  author: string;
+  content: ReportContent;
+  created_at: string;
+  deleted_at: string | null;
+  edited_at: string;
+  edited_by: string;
+  id: number;
+  may_edit: boolean;
+  may_manage: boolean;
+  private: boolean;
+  project: string;
+  revision: number;
+  shared: boolean;
+  text: string;
+  title: string;
+}
+
+export interface ReportBlock {
+  codes?: Codes;
+  columns?: Array<ReportColumn> | null;
+  count?: number;
+  files?: string;
+  kind: string;
+  line: number;
+  log_x?: boolean;
+  log_y?: boolean;
+  metrics?: Array<string> | null;
+  notes: Array<string> | null;
+  problems: Array<Problem> | null;
+  ranking: Ranking | null;
+  runs: Array<ReportRun> | null;
+  smoothing?: number;
+  title: string;
+  total: number;
+  x?: string;
+}
+
+export interface ReportCell {
+  best?: boolean;
+  text: string;
+}
+
+export interface ReportColumn {
+  codes?: Codes;
+  kind: string;
+  title: string;
+}
+
+export interface ReportContent {
+  blocks: Array<ReportBlock> | null;
+  body: unknown;
+  private_projects: Array<string> | null;
+  problems: Array<Problem> | null;
+}
+
+export interface ReportMergeRequest {
+  base: string;
+  text: string;
+}
+
+export interface ReportMerged {
+  conflicts: number;
+  newest: Report;
+  text: string;
+}
+
+export interface ReportPictures {
+  codes?: Codes;
+  experiment: number;
+  note: string;
+  pictures: Array<MediaFile> | null;
+}
+
+export interface ReportPicturesAnswer {
+  runs: Array<ReportPictures> | null;
+}
+
+export interface ReportPreviewRequest {
+  author?: string;
+  text: string;
+}
+
+export interface ReportRequest {
+  project?: string | null;
+  revision?: number;
+  shared?: boolean | null;
+  text?: string | null;
+  title?: string | null;
+}
+
+export interface ReportRun {
+  cells?: Array<ReportCell> | null;
+  color: number;
+  id: number;
+  name: string;
+  started_at: string | null;
+  status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  stopped_early: boolean;
+}
+
+export interface ReportSummary {
+  author: string;
+  created_at: string;
+  deleted_at: string | null;
+  edited_at: string;
+  edited_by: string;
+  id: number;
+  may_edit: boolean;
+  may_manage: boolean;
+  private: boolean;
+  project: string;
+  revision: number;
+  shared: boolean;
+  title: string;
+}
+
+export interface ReportsAnswer {
+  reports: Array<ReportSummary> | null;
+}
+
 export interface RerunRequest {
   after?: Array<number> | null;
   after_any?: Array<number> | null;
@@ -1088,6 +1433,7 @@ export interface RerunRequest {
   priority?: string;
   project?: string;
   retries?: number | null;
+  search?: Array<string> | null;
   set?: Array<string> | null;
   time_limit?: number | string;
   where?: Record<string, string>;
@@ -1133,6 +1479,37 @@ export interface Reserved {
   warnings: Array<Problem> | null;
 }
 
+export interface ResultRow {
+  attempt: number;
+  created_at: string;
+  ended_at: string | null;
+  id: number;
+  metrics: Record<string, Value>;
+  name: string;
+  node: string;
+  outcome: string;
+  project: string;
+  settings: Record<string, unknown>;
+  started_at: string | null;
+  status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
+  sweep: number | null;
+  tags: Array<string> | null;
+  user: string;
+  value: number | null;
+}
+
+export interface ResultTable {
+  analysis: Analysis | null;
+  curves: Array<Metrics> | null;
+  index: number;
+  keys: Array<SettingKey> | null;
+  missing: Array<number> | null;
+  ranking: Ranking | null;
+  runs: Array<ResultRow> | null;
+  same: Record<string, unknown>;
+  total: number;
+}
+
 export interface RolePatch {
   account?: string | null;
   allow_setuid?: boolean | null;
@@ -1149,6 +1526,7 @@ export interface RunFile {
   node_id: string;
   path: string;
   size: number;
+  view: string;
 }
 
 export interface RunFiles {
@@ -1161,6 +1539,31 @@ export interface RunFiles {
   source: string;
 }
 
+export interface Sandbox {
+  url: string;
+}
+
+export interface SavedView {
+  address: string;
+  author: string;
+  edited_at: string;
+  id: number;
+  may_edit: boolean;
+  name: string;
+  project: string;
+  revision: number;
+}
+
+export interface SavedViewRequest {
+  address?: string;
+  name?: string;
+  revision?: number;
+}
+
+export interface SavedViewsAnswer {
+  views: Array<SavedView> | null;
+}
+
 export interface Scheduling {
   available: boolean;
   order: string;
@@ -1170,6 +1573,47 @@ export interface Scheduling {
 export interface SchedulingPatch {
   order?: string;
   packing?: boolean | null;
+}
+
+export interface Search {
+  best: BestTrial | null;
+  checks: Array<SearchCheck> | null;
+  codes?: Codes;
+  counts: Record<string, number>;
+  factor: number;
+  goal: string;
+  guessed: boolean;
+  max_parallel: number;
+  method: string;
+  metric: string;
+  random_trials: number;
+  ranges: Array<SearchRange> | null;
+  seed: number | null;
+  stop: string;
+  stopped_early: number;
+  sweep: number;
+  trials: number;
+  warning: string;
+}
+
+export interface SearchAnswer {
+  search: Search | null;
+}
+
+export interface SearchCheck {
+  reached: number;
+  stopped: number;
+  values: number;
+}
+
+export interface SearchRange {
+  choices: Array<string> | null;
+  integer: boolean;
+  key: string;
+  log: boolean;
+  max: number;
+  min: number;
+  step: number;
 }
 
 export interface Secret {
@@ -1191,6 +1635,14 @@ export interface SecretsAnswer {
   secrets: Array<Secret> | null;
 }
 
+export interface SeedGroup {
+  best: number;
+  deviation: number | null;
+  mean: number | null;
+  outcomes: Outcomes;
+  settings: Record<string, unknown>;
+}
+
 export interface Session {
   created_at: string;
   current: boolean;
@@ -1202,6 +1654,11 @@ export interface Session {
 
 export interface SessionsAnswer {
   sessions: Array<Session> | null;
+}
+
+export interface SettingKey {
+  key: string;
+  role: string;
 }
 
 export interface Share {
@@ -1289,6 +1746,42 @@ export interface SubscriptionRequest {
   on?: Array<string> | null;
   project?: string;
   url: string;
+}
+
+export interface Sweep {
+  best: SweepBest | null;
+  counts: Record<string, number>;
+  created_at: string;
+  ended_at: string | null;
+  id: number;
+  keys: Array<string> | null;
+  left_s: number | null;
+  name: string;
+  project: string;
+  ranking: Ranking | null;
+  search: boolean;
+  total: number;
+  user: string;
+}
+
+export interface SweepBest {
+  id: number;
+  name: string;
+  value: number;
+}
+
+export interface SweepsAnswer {
+  sweeps: Array<Sweep> | null;
+}
+
+export interface Table {
+  columns: Array<string> | null;
+  confusion: Confusion | null;
+  curves: Array<PRCurve> | null;
+  mean_ap: number | null;
+  notes: Array<MetricNote> | null;
+  rows: Array<Array<string> | null> | null;
+  total: number;
 }
 
 export interface Timeline {
