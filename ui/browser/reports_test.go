@@ -107,7 +107,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.goTo("/reports/1")
 	drawn(8)
 	x.see(".report-samples img")
-	if shift := eval[float64](x, shifted); shift > 0.05 {
+	if shift, _ := x.layoutShift(); shift > mostShift {
 		t.Errorf("the layout shifts by %.3f on a phone", shift)
 	}
 
