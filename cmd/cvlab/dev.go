@@ -72,11 +72,11 @@ func (p *program) dev(ctx context.Context, f devFlags) (err error) {
 		return cluster.explain(err)
 	}
 	fmt.Fprintf(p.stdout, "up after %s. Look at it from another terminal:\n", time.Since(began).Round(100*time.Millisecond))
-	code, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: "dev", Role: fsm.Admin})
+	code, err := ownLoginCode(ctx, c)
 	if err != nil {
 		return fmt.Errorf("make a link to sign in with: %w", err)
 	}
-	fmt.Fprintf(p.stdout, "  page   %s/login?code=%s   (signs you in once, within 15 minutes)\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code.Token)
+	fmt.Fprintf(p.stdout, "  page   %s/login?code=%s   (signs you in once, within 15 minutes)\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
 	fmt.Fprintf(p.stdout, "  shell  export CVLAB_DATA_DIR=%s\n", cluster.nodes[0].dir)
 	added, err := c.Add(ctx, api.AddRequest{Config: trainer.SweepConfig()})
 	if err != nil {

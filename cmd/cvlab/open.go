@@ -29,13 +29,22 @@ func (p *program) openCommand() *cobra.Command {
 	}
 }
 
-// signIn makes a link that signs in whoever asks, and names the page of the machine that was asked.
-func signIn(ctx context.Context, c *client.Client) (string, error) {
+// ownLoginCode makes a code that signs in whoever asks.
+func ownLoginCode(ctx context.Context, c *client.Client) (string, error) {
 	me, err := c.Me(ctx)
 	if err != nil {
 		return "", err
 	}
 	code, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: me.User, Role: me.Role})
+	if err != nil {
+		return "", err
+	}
+	return code.Token, nil
+}
+
+// signIn makes a link that signs in whoever asks, and names the page of the machine that was asked.
+func signIn(ctx context.Context, c *client.Client) (string, error) {
+	code, err := ownLoginCode(ctx, c)
 	if err != nil {
 		return "", err
 	}
@@ -50,7 +59,7 @@ func signIn(ctx context.Context, c *client.Client) (string, error) {
 		}
 	}
 	var b strings.Builder
-	writeSignIn(&b, strings.TrimSuffix(c.URL(), "/"), remote, "/login?code="+code.Token)
+	writeSignIn(&b, strings.TrimSuffix(c.URL(), "/"), remote, "/login?code="+code)
 	return b.String(), nil
 }
 
