@@ -49,17 +49,18 @@ func GuessMetric(metrics []string) (string, Goal) {
 		return "", ""
 	}
 	best := slices.MinFunc(known, func(a, b string) int {
-		return cmp.Or(cmp.Compare(splitRank(a), splitRank(b)), cmp.Compare(GuessGoal(a), GuessGoal(b)), // "max" sorts before "min"
+		return cmp.Or(cmp.Compare(splitRank(a, metrics), splitRank(b, metrics)), cmp.Compare(GuessGoal(a), GuessGoal(b)), // "max" sorts before "min"
 			cmp.Compare(len(nameParts(a)), len(nameParts(b))), cmp.Compare(a, b))
 	})
 	return best, GuessGoal(best)
 }
 
-func splitRank(metric string) int {
+// splitRank orders a metric by the data that it was measured on. A plain accuracy beside a train_accuracy is that of the validation.
+func splitRank(metric string, all []string) int {
 	switch parts := nameParts(metric); {
 	case hasAny(parts, " class "):
 		return 4
-	case hasAny(parts, heldOut):
+	case hasAny(parts, heldOut), slices.Contains(all, "train_"+metric) && !slices.Contains(all, "val_"+metric):
 		return 0
 	case hasAny(parts, " test "):
 		return 1

@@ -11,6 +11,8 @@ func TestGoalsAreGuessedFromNames(t *testing.T) {
 	for names, want := range map[string]string{
 		"train_loss val_loss val_acc train_acc lr":        "val_acc max",
 		"train_acc val_loss":                              "val_loss min",
+		"train_loss val_loss accuracy train_accuracy":     "accuracy max",
+		"loss train_loss val_loss":                        "val_loss min",
 		"loss epoch lr":                                   "loss min",
 		"per_class/acc_bike test/acc":                     "test/acc max",
 		"val/acc_top5 val/acc_top1":                       "val/acc_top1 max",
