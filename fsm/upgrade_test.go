@@ -13,7 +13,7 @@ func TestUpgradesAreTold(t *testing.T) {
 	node := *l.state.View().Node("a")
 	l.ok(&fsm.Upgrade{Version: "v1.3.0", Nodes: []string{"a"}})
 	for line := range l.state.View().Audit(0) {
-		if got := line.By + " " + line.Sentence.String(); got != "ana gave a version v1.3.0" {
+		if got := line.By + " " + line.Sentence.String(); got != "ana upgraded a to version v1.3.0" {
 			t.Errorf("the newest line is %q", got)
 		}
 		break

@@ -41,7 +41,7 @@ func TestWhyNamesEveryCard(t *testing.T) {
 		"gpu1:1 foreign 0 used by jun outside the queue, 4 GiB free",
 		"gpu1:2 free 0 free, and 3 are needed together",
 		"gpu1:3 free 0 free, and 3 are needed together",
-		"gpu2:0 memory 0 has 11 GiB, 9 GiB too little",
+		"gpu2:0 memory 0 has 11 GiB, 9 GiB short",
 		"gpu3:0 node 0 gpu3 was last heard 42s ago",
 	}
 	if diff := cmp.Diff(want, lines()); diff != "" {

@@ -45,12 +45,12 @@ func TestACardHasTheSizeThatItIsSoldWith(t *testing.T) {
 	}
 }
 
-// A small difference is not rounded away: "24 GiB, 0 GiB too little" helps nobody.
+// A small difference is not rounded away: "24 GiB, 0 GiB short" helps nobody.
 func TestReasonShowsASmallDifference(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 1, "RTX 4090", 24564*mib))
 	id := w.submit(fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1, Memory: 24570 * mib}}, 1)[0]
-	if got := sched.Why(w.input(), id).Cards[0].Sentence.String(); !strings.Contains(got, "6 MiB too little") {
+	if got := sched.Why(w.input(), id).Cards[0].Sentence.String(); !strings.Contains(got, "6 MiB short") {
 		t.Error(got)
 	}
 }
