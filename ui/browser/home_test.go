@@ -229,7 +229,7 @@ func TestHomeNotifies(t *testing.T) {
 			}
 		}
 	}
-	x.until(`window.told?.some((s) => s.includes("Sweep 12 vit seeds has ended|10 completed · 2 failed · best val_acc"))`)
+	x.until(`window.told?.some((s) => s.includes("Sweep #12 vit seeds has ended|10 completed · 2 failed · best val_acc"))`)
 	if told := slices.Compact(eval[[]string](x, `told`)); len(told) != 2 || !strings.Contains(told[0], "Failed|KeyError") {
 		t.Errorf("the browser told %q", told)
 	}

@@ -35,7 +35,7 @@ export const media = {
   "media.listing": "Still listing files…",
   "media.more.series": "Show more series ({n})",
   "media.all": "All media",
-  "media.newest": "Newest picture",
+  "media.newest": "Picture",
   "media.nothumbnail": "No thumbnail; open the file",
   "media.novideo": "The browser cannot play this video. Download it, or save it as H.264 or WebM.",
   "media.noaudio": "The browser cannot play this file. Download it instead.",

@@ -52,7 +52,7 @@ export const reports = {
   "reports.start.results": "Results",
   "reports.start.pictures": "Samples",
   "reports.start.next": "Next steps",
-  "reports.start.sweep": "sweep {id}",
+  "reports.start.sweep": "sweep #{id}",
   "reports.start.comparison": "Comparison",
   "reports.chart": "Chart",
   "reports.table": "Table",

@@ -130,6 +130,6 @@ export const shell = {
   "tell.on": "This browser now tells you when your experiments end, while a cvlab page is open",
   "tell.off": "Notifications are off in this browser",
   "tell.other": "Use mail or chat",
-  "tell.sweep": "Sweep {id} {name} has ended",
+  "tell.sweep": "Sweep #{id} {name} has ended",
   "count.stopped": "{n} stopped early",
 };

@@ -37,7 +37,7 @@ export const media = {
   "media.listing": "파일 목록을 읽는 중…",
   "media.more.series": "시리즈 더 보기({n}개)",
   "media.all": "모든 미디어",
-  "media.newest": "최신 이미지",
+  "media.newest": "이미지",
   "media.nothumbnail": "미리 보기가 없습니다. 파일을 여세요",
   "media.novideo": "브라우저에서 재생할 수 없는 동영상입니다. 내려받거나 H.264 또는 WebM으로 저장하세요.",
   "media.noaudio": "브라우저에서 재생할 수 없는 파일입니다. 내려받아 들으세요.",

@@ -54,7 +54,7 @@ export const reports = {
   "reports.start.results": "결과",
   "reports.start.pictures": "샘플",
   "reports.start.next": "다음 계획",
-  "reports.start.sweep": "스윕 {id}",
+  "reports.start.sweep": "스윕 #{id}",
   "reports.start.comparison": "실험 비교",
   "reports.chart": "차트",
   "reports.table": "표",

@@ -5,7 +5,7 @@ export const search = {
   "trials.done": "후보 {n}개 중 {done}개 끝남",
   "trials.stopped": "조기 종료 {n}개",
   "trials.seed": "시드 {seed}",
-  "trials.best": "현재 최고: #{id}, {metric} {value}",
+  "trials.best": "현재 최적: #{id}, {metric} {value}",
   "trials.help": "탐색 동작 방식",
   "trials.method": "값 선택",
   "trials.method.tpe": "처음 {n}개는 무작위, 이후는 좋은 결과 근처에서 (TPE)",

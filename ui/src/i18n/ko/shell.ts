@@ -132,6 +132,6 @@ export const shell = {
   "tell.on": "cvlab 페이지가 열려 있는 동안 내 실험이 끝나면 이 브라우저로 알립니다",
   "tell.off": "이 브라우저의 알림을 껐습니다",
   "tell.other": "메일이나 메신저로 받기",
-  "tell.sweep": "스윕 {id} {name} 종료",
+  "tell.sweep": "스윕 #{id} {name} 종료",
   "count.stopped": "조기 종료 {n}",
 } satisfies Record<keyof typeof en, string>;

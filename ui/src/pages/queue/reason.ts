@@ -2,22 +2,33 @@ import type { Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { inLine } from "../../parts/forecast";
 
-interface Part { code?: string; args?: { ahead?: number; count?: number; reason?: Part; request?: Part; status?: Part; slots?: Part; uses?: Part[] } }
+interface Part {
+  code?: string;
+  args?: { ahead?: number; count?: number; indexes?: number[]; node?: string; reason?: Part; request?: Part; status?: Part; slots?: Part; uses?: Part[] };
+}
 
 /**
- * The commonest reason to wait in a few words: "All 16 GPUs busy · 2nd in line". It is undefined where the node's sentence says more that a
- * person could act on, such as a special request, a faulty GPU or a process outside cvlab.
+ * The commonest reasons to wait in a few words: "All 16 GPUs busy · 2nd in line". It is undefined where the node's sentence says more that a
+ * person could act on, such as a request for memory, a faulty GPU or a process outside cvlab.
  */
 export function briefReason(e: Experiment): string | undefined {
   const whole = e.codes?.["reason"] as Part | undefined;
   const behind = whole?.code === "plan.queued_behind" ? whole.args : undefined;
   const lack = behind?.reason ?? whole;
-  const { status, uses = [] } = lack?.args?.status?.args ?? {};
-  const slots = status?.args?.slots;
-  if (lack?.code !== "plan.insufficient_resources" || lack.args?.request?.code !== "plan.gpus" || slots?.code !== "plan.gpus") return undefined;
-  const count = (code: string) => uses.find((use) => use.code === code)?.args?.count ?? 0;
+  const cause = lack?.code === "plan.insufficient_resources" ? briefCause(lack.args?.request, lack.args?.status) : undefined;
+  return cause && `${cause} · ${inLine((behind?.ahead ?? 0) + 1)}`;
+}
+
+function briefCause(request: Part | undefined, status: Part | undefined): string | undefined {
+  const node = request?.code === "plan.on_node" ? request.args?.node : undefined;
+  const asked = node ? request?.args?.slots : request;
+  const count = (code: string) => status?.args?.uses?.find((use) => use.code === code)?.args?.count ?? 0;
   const busy = count("plan.slots_held");
   const kept = count("plan.slots_reserved") + count("plan.slots_in_reservation");
-  if (busy + kept !== slots.args?.count) return undefined;
-  return `${t(kept ? "queue.kept" : "queue.busy", { n: busy + kept, busy, kept })} · ${inLine((behind?.ahead ?? 0) + 1)}`;
+  const [index, ...others] = asked?.args?.indexes ?? [];
+  if (node && index !== undefined) return others.length === 0 && busy === 1 ? t("queue.busy.one", { index, node }) : undefined;
+  const n = status?.args?.status?.args?.slots?.args?.count;
+  if (asked?.code !== "plan.gpus" || busy + kept !== n) return undefined;
+  if (node) return kept ? undefined : t("queue.busy.on", { n, node });
+  return t(kept ? "queue.kept" : "queue.busy", { n, busy, kept });
 }
