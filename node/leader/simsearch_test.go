@@ -10,8 +10,8 @@ import (
 	"github.com/deveronica/cvlab/node/needs"
 )
 
-// search plays seeds on all cores and gives the first overlap, and how many attempts took over from an expired one.
-func search(seeds int, r rules) (overlap string, takeovers int) {
+// explore plays seeds on all cores and gives the first overlap, and how many attempts took over from an expired one.
+func explore(seeds int, r rules) (overlap string, takeovers int) {
 	var next, taken atomic.Int64
 	var found atomic.Pointer[string]
 	var g sync.WaitGroup
@@ -44,7 +44,7 @@ func search(seeds int, r rules) (overlap string, takeovers int) {
 
 func TestNoTwoAttemptsExecute(t *testing.T) {
 	seeds := needs.Rounds(10_000 / slowdown)
-	overlap, takeovers := search(seeds, rules{})
+	overlap, takeovers := explore(seeds, rules{})
 	if overlap != "" {
 		t.Fatal(overlap)
 	}
@@ -69,7 +69,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{"a part that does not wait for the others", rules{noGather: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			overlap, _ := search(20_000, c.off)
+			overlap, _ := explore(20_000, c.off)
 			if overlap == "" {
 				t.Fatal("no overlap was found: the simulation would not see a broken protocol")
 			}
