@@ -25,12 +25,12 @@ type tree[T any] interface {
 	Scan(func(T) bool)
 	Ascend(T, func(T) bool)
 	Descend(T, func(T) bool)
-	clone() tree[T]
+	Clone() tree[T]
 }
 
 type bTree[T any] struct{ *btree.BTreeG[T] }
 
-func (t bTree[T]) clone() tree[T] { return bTree[T]{t.Copy()} }
+func (t bTree[T]) Clone() tree[T] { return bTree[T]{t.Copy()} }
 
 type entry[K, V any] struct {
 	key   K
@@ -69,7 +69,7 @@ func (m *sorted[K, V]) remove(e *edit, k K) {
 // own makes the tree the edit's. Readers of the old one go on with it.
 func (m *sorted[K, V]) own(e *edit) {
 	if m.edit != e {
-		m.tree, m.edit = m.tree.clone(), e
+		m.tree, m.edit = m.tree.Clone(), e
 	}
 }
 

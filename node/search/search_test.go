@@ -32,7 +32,8 @@ func bowl(method fsm.SearchMethod) (fsm.Search, func(fsm.Point) float64) {
 		if p[0] > 0.3 {
 			return math.NaN() // it diverges
 		}
-		return math.Pow(math.Log10(p[0])+2, 2) + 10*math.Pow(p[1]-0.2, 2) + math.Abs(p[2]-1)
+		x, y := math.Log10(p[0])+2, p[1]-0.2
+		return x*x + 10*y*y + math.Abs(p[2]-1)
 	}
 }
 
