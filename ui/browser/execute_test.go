@@ -147,14 +147,12 @@ func TestSearchFromItsTemplate(t *testing.T) {
 	x.click(".menu button", "Search with early stopping")
 	x.read("16 experiments", ".plan")
 	x.read("adam, sgd", ".plan .search-plan")
-	x.picturesOfLooks("execute-search")
+	x.pictures("execute-search")
 	x.add("16 experiments queued")
 
-	// Its last trial has no values yet, so only the whole search can be cloned.
-	x.allow("/api/queue/16/draft")
+	// Its last trial has no values yet, so its clone is the whole search.
 	x.walk("/execute?from=16")
-	x.click(".toast a", "Clone the whole sweep")
-	x.read("Clone of sweep #1", ".origin")
+	x.read("Clone of #16", ".origin")
 	x.read("16 experiments", ".plan")
 }
 

@@ -62,7 +62,6 @@ export const execute = {
   "execute.clone.sweep": "Clone of sweep #{id}",
   "execute.clone.text": "Its config, command and options are in the editor.",
   "execute.clone.whole": "Clone the whole sweep ({n})",
-  "execute.clone.all": "Clone the whole sweep",
   "execute.clone.one": "Clone only #{id}",
   "execute.clone.changed": "Changed",
   "execute.clone.unknown": "The original config has no {keys}. Check that the program reads it.",

@@ -64,7 +64,6 @@ export const execute = {
   "execute.clone.sweep": "스윕 #{id} 복제",
   "execute.clone.text": "설정, 명령, 옵션을 편집기에 불러왔습니다.",
   "execute.clone.whole": "스윕 전체 복제 ({n}개)",
-  "execute.clone.all": "스윕 전체 복제",
   "execute.clone.one": "#{id}만 복제",
   "execute.clone.changed": "바꾼 값",
   "execute.clone.unknown": "원래 설정에 없던 키입니다: {keys}. 프로그램이 이 값을 읽는지 확인하세요.",

@@ -84,9 +84,7 @@ async function clone(id: number, sets: string[], whole: boolean): Promise<void> 
     replace(await cloneOf(id, sets, whole));
   } catch (e) {
     const why = e instanceof Refused ? [said(e.problem, "detail"), said(e.problem, "hint")].filter(Boolean).join(" · ") : t("act.silent");
-    // A trial of a search has no values before it starts, but its search can be cloned.
-    const link = e instanceof Refused && e.status === 400 && !whole && !sets.length && { text: t("execute.clone.all"), href: `/execute?from=${id}&whole=1` };
-    toast(t("execute.clone.failed", { id, why }), { wrong: true, ...(link && { link }) });
+    toast(t("execute.clone.failed", { id, why }), { wrong: true });
   }
 }
 
