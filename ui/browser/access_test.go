@@ -73,7 +73,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 	t.Run("the lab", func(t *testing.T) {
 		l, _ := busy(t)
 		l.tour([]visit{
-			{path: "/home", shows: "gpu", within: ".running"},
+			{path: "/home", shows: "Sweep #7", within: ".running"},
 			{path: "/", shows: "outside cvlab", within: ".gpu"},
 			{path: "/", shows: "Temperature", within: "dialog", open: clicks(".gpu[data-gpu='gpu-1:0'] .acts button")},
 			{path: "/queue", shows: "needs 1 GPU", within: ".table"},

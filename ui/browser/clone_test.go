@@ -3,7 +3,6 @@ package browser
 import (
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"testing"
 
@@ -46,7 +45,7 @@ func TestClone(t *testing.T) {
 		x.read("api-key: hidden here", ".origin")
 		x.read("cats · lr 0.01", ".plan")
 		x.accessible()
-		x.picturesOfLooks("clone")
+		x.pictures("clone")
 		x.click("[aria-label='Run without DEBUG']")
 		x.add("#4 queued")
 		got, was := l.asked(4), l.asked(sweep[1])
@@ -85,18 +84,4 @@ func TestClone(t *testing.T) {
 		y.allow("403")
 		y.add("has secrets of minji")
 	})
-}
-
-// picturesOfLooks keeps the page at three widths, light and dark, where pictures are asked for.
-func (x *tab) picturesOfLooks(name string) {
-	x.t.Helper()
-	if os.Getenv("CVLAB_PICTURES") == "" {
-		return
-	}
-	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}, {"ko", "light", 390}} {
-		x.dress(k)
-		x.settle()
-		x.picture(name + "-" + k.String())
-	}
-	x.dress(looks()[0])
 }

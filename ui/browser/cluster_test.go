@@ -33,7 +33,7 @@ func TestCluster(t *testing.T) {
 		for _, text := range []string{"1 of 7 GPUs free", "Next ends in about 1", "waiting", "In use 5", "Outside cvlab 1", "minji 4"} {
 			x.read(text, ".gpu-sum")
 		}
-		x.picturesOfLooks("cluster")
+		x.pictures("cluster")
 		x.click(".filters button", "Grid")
 		x.read("gpu-2 1 free", ".machine-grid")
 		x.accessible()
@@ -125,7 +125,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 	x.read(fmt.Sprintf("kept for tom #%d", gang), ".gpu[data-gpu='gpu-1:3']")
 	x.read("vit large 3 GPUs", ".gpu")
 	x.read("left", ".gpu") // by its time limit
-	x.picturesOfLooks("cluster-kept")
+	x.pictures("cluster-kept")
 	if eval[bool](x, `/Run here|Next (in|ends)/.test(document.querySelector(".body").innerText)`) {
 		t.Error("a kept GPU is offered")
 	}

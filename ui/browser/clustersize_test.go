@@ -60,7 +60,7 @@ func TestClusterOf100Machines(t *testing.T) {
 	if n := eval[int](x, `performance.getEntriesByType("resource").filter((e) => e.name.includes("/history")).length`); n > 0 {
 		t.Errorf("the grid has asked %d machines for their history", n)
 	}
-	x.picturesOfLooks("cluster-100")
+	x.pictures("cluster-100")
 
 	x.press("/", "ArrowDown")
 	x.steps(chromedp.KeyEvent(kb.ArrowRight))

@@ -2,13 +2,14 @@ package browser
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"testing"
 
 	"github.com/deveronica/cvlab/node/needs"
 )
 
-// TestPictures takes the pictures of README.md: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures
+// TestPictures takes the pictures of README.md and the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures
 func TestPictures(t *testing.T) {
 	if os.Getenv("CVLAB_PICTURES") == "" {
 		needs.Machine(t)
@@ -16,48 +17,47 @@ func TestPictures(t *testing.T) {
 	}
 	t.Run("the lab", func(t *testing.T) {
 		x := furnished(t).open("/")
-		x.size(1280, 640)
+		x.size(1280, 720)
 		x.read("outside cvlab")
 		x.until(`[...document.querySelectorAll(".gpu .spark path:last-child")].every((e) => e.getAttribute("d").length > 300)`)
 		x.picture("cluster")
-		x.goTo("/queue")
-		x.read("needs 1 GPU", ".table")
-		x.picture("queue")
 		x.goTo("/execute?template=sweep")
 		x.until(`[...document.querySelectorAll(".cm-line")].find((e) => e.innerText.startsWith("lr:")).querySelector("span")`) // all of it has colours
 		x.read("6 experiments", ".plan")
 		x.picture("execute")
 	})
+	t.Run("a morning", func(t *testing.T) {
+		x := night(t).open("/home")
+		x.size(1280, 720)
+		x.read("best val_acc", ".running")
+		x.see(".running .spark path")
+		x.picture("home")
+		x.goTo("/queue")
+		x.read("about ", ".why b")
+		x.picture("queue")
+	})
 	t.Run("a run", func(t *testing.T) {
 		l, id := story(t)
+		token, pictures := l.state.View().Experiment(id).Token, samples(t, "vis", 3, 2, 0)
+		l.change(func() { maps.Copy(l.files[token], pictures) })
 		x := l.open(fmt.Sprintf("/runs/%d", id))
-		x.size(1280, 640)
-		x.read("resumed from epoch 29 of attempt 1", ".timeline")
+		x.size(1280, 720)
+		x.loaded(".latest img", "vis/epoch3/img_00.png")
+		x.read("epoch 61 train_loss", ".log.last")
+		x.see(".glances canvas")
 		x.picture("run")
-		x.goTo(fmt.Sprintf("/runs/%d?tab=log", id))
-		x.read("epoch 61 train_loss")
-		x.picture("run-log")
+	})
+	t.Run("a sweep", func(t *testing.T) {
+		x := sweepOf300(t).open("/projects/cifar?sweep=1")
+		x.size(1440, 860)
+		x.see(".nextsweep a")
+		x.see(".plot .u-over[data-lines]")
+		x.picture("project")
 	})
 	t.Run("many runs", func(t *testing.T) {
-		x := study(t).open("/projects/vit-small")
-		x.size(1280, 640)
-		x.read("best val_acc", ".sum")
-		x.until(`document.querySelectorAll("tbody tr:not(.gap)").length > 10`)
-		x.picture("project")
-		x.goTo("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32&group=lr")
-		x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "3"`)
-		eval[bool](x, `((e) => (e.style.scrollMarginTop = "12px", e.scrollIntoView(), true))(document.querySelector(".parallel"))`)
+		x := study(t).open("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32&group=lr")
+		x.size(1280, 720)
+		x.until(`document.querySelectorAll(".plot .u-over[data-lines='3']").length > 1`)
 		x.picture("compare")
-	})
-	t.Run("settings", func(t *testing.T) {
-		x := furnished(t).open("/settings/machines")
-		x.size(1280, 640)
-		x.read("gpu-3", ".box")
-		x.picture("settings")
-		x.goTo("/queue")
-		x.dress(look{"ko", "dark", 1280})
-		x.size(1280, 640)
-		x.read("빈 메모리", ".table")
-		x.picture("korean")
 	})
 }

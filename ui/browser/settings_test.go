@@ -73,7 +73,7 @@ func TestAddMachine(t *testing.T) {
 	if eval[bool](x, `!!document.querySelector(".steps .done")`) {
 		t.Error("a step is ticked before the machine has joined")
 	}
-	x.picturesOfLooks("add-machine")
+	x.pictures("add-machine")
 
 	// The machine joins, and the page knows without being touched.
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
@@ -131,10 +131,10 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	x.read("· gpu-2", `[data-kind="user"] td`)
 	x.walk("/settings/machines")
 	x.read("gpu-3", ".members")
-	x.picturesOfLooks("settings-machines")
+	x.pictures("settings-machines")
 	x.walk("/settings/people")
 	x.read("priority of experiment 13 to high", ".audit")
-	x.picturesOfLooks("settings-people")
+	x.pictures("settings-people")
 	if eval[bool](x, `document.querySelector(".audit").innerText.includes("tells results")`) {
 		t.Error("the audit log shows a late report")
 	}
