@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -33,7 +32,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q, err := parseMetrics(r.URL.Query())
+	q, err := ParseMetrics(r.URL.Query())
 	if err != nil {
 		return err
 	}
@@ -73,7 +72,7 @@ func (s *Handlers) curves(ctx context.Context, v fsm.View, m *api.Metrics, q cur
 // Compare answers for several experiments at once. One whose machine does not answer costs only itself.
 func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
-	q, err := parseMetrics(r.URL.Query())
+	q, err := ParseMetrics(r.URL.Query())
 	if err != nil {
 		return err
 	}
@@ -81,42 +80,17 @@ func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	for _, id := range ids {
-		if _, err := handler.Readable(presenter.View, id); err != nil {
+	experiments := make([]*fsm.Experiment, len(ids))
+	for i, id := range ids {
+		if experiments[i], err = handler.Readable(presenter.View, id); err != nil {
 			return err
 		}
 	}
-	out := api.Comparison{Runs: make([]api.Metrics, len(ids))}
-	var g sync.WaitGroup
-	slots := make(chan struct{}, comparedAtOnce)
-	for i, id := range ids {
-		e := presenter.View.Experiment(id)
-		m := &out.Runs[i]
-		*m = api.Metrics{Experiment: id, Series: []api.MetricSeries{}}
-		a := presenter.View.Attempt(e.Token)
-		if a == nil {
-			continue
-		}
-		m.Attempt = a.Number
-		one := q
-		one.Attempt = a
-		g.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			got, err := s.curves(r.Context(), presenter.View, m, one, true)
-			if err != nil {
-				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", presenter.NodeName(a.Node)))
-				s.Log.DebugContext(r.Context(), "metrics of a comparison", "experiment", id, "error", err)
-				return
-			}
-			m.Series, m.Notes = api.NonNil(got.Series), got.Notes
-		})
-	}
-	g.Wait()
-	return handler.Answer(w, http.StatusOK, out)
+	return handler.Answer(w, http.StatusOK, api.Comparison{Runs: s.curvesOfAll(r.Context(), presenter, experiments, q, s.draw)})
 }
 
-func parseMetrics(v url.Values) (curves.MetricsRequest, error) {
+// ParseMetrics reads the keys, points, range and smoothing that a query asks for.
+func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 	q := curves.MetricsRequest{From: math.Inf(-1), To: math.Inf(1), Points: defaultPoints}
 	for _, word := range v["keys"] {
 		for one := range strings.SplitSeq(word, ",") {
