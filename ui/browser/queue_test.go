@@ -67,7 +67,7 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 		for a := range v.Open(v.FindNode("gpu-3").ID) {
 			began := time.Now()
 			l.finish(a.Experiment, fsm.ClassCompleted, 0, "")
-			x.until(fmt.Sprintf(`!document.querySelector(".table a[href='/runs/%d']")`, a.Experiment))
+			x.read(fmt.Sprint("Completed ", len(slices.Collect(l.state.View().ByStatus(fsm.Completed)))), ".tabs")
 			t.Logf("seen after %s", time.Since(began).Round(time.Millisecond))
 		}
 		x.until(`![...document.querySelectorAll(".why")].some((e) => e.innerText.includes("needs 1 GPU") && e.closest("tr").innerText.includes("crop 512"))`)

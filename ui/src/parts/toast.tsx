@@ -35,6 +35,9 @@ export function wrong(text: string, help?: string): void {
   toast(text, { wrong: true, ...(help && { link: { text: t("help.how"), href: `/help/${help}` } }) });
 }
 
+/** Marks an English text on a Korean page, such as one from before the language was changed. */
+const foreign = (text: string) => (language.value === "ko" && !hangul.test(text) ? "en" : undefined);
+
 /** Where toasts appear; the frame has it once. It is a popover, so that it lies above dialogs, and says nothing by itself: what appears together with its words is often not heard. */
 export function Toasts() {
   const at = useRef<HTMLDivElement>(null);
@@ -61,11 +64,11 @@ export function Toasts() {
   useKeys(newest ? [{ keys: "Ctrl+z", text: "undo", run: () => undo(newest) }] : []);
   return (
     <>
-      <p class="unseen" role="status">{spoken}</p>
+      <p class="unseen" role="status" lang={foreign(spoken.value)}>{spoken.value}</p>
       <div ref={at} class="toasts" popover="manual" role="status" aria-live="off">
         {list.map((x) => (
           <div key={x.id} class={`toast ${x.wrong ? "wrong" : ""}`}>
-            <span lang={language.value === "ko" && !hangul.test(x.text) ? "en" : undefined}>{x.text}</span>
+            <span lang={foreign(x.text)}>{x.text}</span>
             {x.link && <a href={x.link.href}>{x.link.text}</a>}
             {x.undo && <button type="button" title={x === newest ? "Ctrl+Z" : undefined} onClick={() => undo(x)}>{t("undo")}</button>}
           </div>
