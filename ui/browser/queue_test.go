@@ -63,11 +63,12 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 	})
 	t.Run("what changes elsewhere is seen at once, and reasons go when they stop being true", func(t *testing.T) {
 		x.read("deeplab crop 512", ".table")
+		x.read("Completed 4", ".tabs")
 		v := l.state.View()
 		for a := range v.Open(v.FindNode("gpu-3").ID) {
 			began := time.Now()
 			l.finish(a.Experiment, fsm.ClassCompleted, 0, "")
-			x.read(fmt.Sprint("Completed ", len(slices.Collect(l.state.View().ByStatus(fsm.Completed)))), ".tabs")
+			x.read("Completed 5", ".tabs")
 			t.Logf("seen after %s", time.Since(began).Round(time.Millisecond))
 		}
 		x.until(`![...document.querySelectorAll(".why")].some((e) => e.innerText.includes("needs 1 GPU") && e.closest("tr").innerText.includes("crop 512"))`)
