@@ -11,9 +11,11 @@ import (
 
 // Audited is one line of who did what. The machinery's own work is none: an experiment's attempts tell it.
 type Audited struct {
-	Index uint64    `json:"index"`
-	At    time.Time `json:"at"`
-	By    string    `json:"by"`
+	Index uint64 `json:"index"`
+	// Position counts the lines of one entry from 0; a Group has several.
+	Position int       `json:"position,omitempty"`
+	At       time.Time `json:"at"`
+	By       string    `json:"by"`
 	// Experiment is the one whose program did it in the name of By, 0 for none.
 	Experiment uint64 `json:"experiment,omitempty"`
 	// Assistant is the coding assistant through which By did it, "" for none.
@@ -25,6 +27,16 @@ type Audited struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
+// auditKey orders the lines.
+type auditKey struct {
+	index    uint64
+	position int
+}
+
+func (a auditKey) compare(b auditKey) int {
+	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.position, b.position))
+}
+
 // How many lines are kept.
 const (
 	maxAudited  = 5000
@@ -32,12 +44,12 @@ const (
 )
 
 // audit notes what a person has done, and forgets the oldest line.
-func (t *tx) audit(e Entry, r Result) {
+func (t *tx) audit(e Entry, r Result, position int) {
 	sentence := t.deed(e.Command, r)
 	if sentence.IsZero() {
 		return
 	}
-	t.put(&Audited{Index: t.index, At: t.now, By: e.By, Experiment: e.Experiment, Assistant: e.Assistant, Kind: e.Command.Kind(), Sentence: t.stored(sentence)})
+	t.put(&Audited{Index: t.index, Position: position, At: t.now, By: e.By, Experiment: e.Experiment, Assistant: e.Assistant, Kind: e.Command.Kind(), Sentence: t.stored(sentence)})
 	if t.meta.Audited++; t.meta.Audited > maxAudited {
 		t.drop(t.tables.audit.first())
 		t.meta.Audited--
@@ -219,7 +231,7 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 	}
 	return func(yield func(*Audited) bool) {
 		refusals := slices.Collect(values(v.refusals.down(before - 1))) // a few
-		for _, a := range v.audit.down(before - 1) {
+		for _, a := range v.audit.down(auditKey{before - 1, MaxGroup}) {
 			for len(refusals) > 0 && refusals[0].Index > a.Index {
 				if !yield(v.redactAudited(refusals[0])) {
 					return

@@ -84,6 +84,7 @@ func (c *Publish) apply(t *tx) Result {
 	if len(known) > 0 && known[0].Token == c.Token && known[0].Seq >= c.Seq {
 		return c.repeated(known)
 	}
+	t.texts.ofCheckpoint(p)
 	t.put(p)
 	for _, old := range known[min(len(known), KeptCheckpoints-1):] {
 		t.drop(old)

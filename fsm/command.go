@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 )
@@ -66,6 +65,8 @@ func newCommand(kind string) Command {
 		return new(Found)
 	case "submit":
 		return new(Submit)
+	case "group":
+		return new(Group)
 	case "assign":
 		return new(Assign)
 	case "withdraw":
@@ -192,14 +193,16 @@ func newCommand(kind string) Command {
 
 // Encode writes an entry for the log: one JSON object, readable as it stands.
 func Encode(e Entry) ([]byte, error) {
+	head, err := json.Marshal(envelope{Kind: e.Command.Kind(), By: e.By, At: e.At.UTC(), Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant})
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
+	}
 	body, err := json.Marshal(e.Command)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
 	}
-	data, err := json.Marshal(envelope{Kind: e.Command.Kind(), By: e.By, At: e.At.UTC(), Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Body: body})
-	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
-	}
+	// As a field of the envelope, the body would be checked byte by byte once more.
+	data := slices.Concat(bytes.TrimSuffix(head, []byte("null}")), body, []byte("}"))
 	if len(e.Key) > MaxKey {
 		return nil, fmt.Errorf("encode %s: key has %d bytes, the limit is %d", e.Command.Kind(), len(e.Key), MaxKey)
 	}
@@ -236,17 +239,4 @@ func Decode(data []byte) (Entry, error) {
 		return Entry{}, fmt.Errorf("%w (body of %q: %w)", ErrUnknownCommand, env.Kind, err)
 	}
 	return Entry{By: env.By, At: env.At, Key: env.Key, Experiment: env.Experiment, Assistant: env.Assistant, Command: c}, nil
-}
-
-func decodeStrict(data []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return err
-	}
-	// Not More: it takes a closing bracket for the end of an array it is not in.
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something follows the JSON value")
-	}
-	return nil
 }

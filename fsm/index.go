@@ -9,6 +9,8 @@ import "time"
 type queueEntry struct {
 	experiment *Experiment
 	batch      *Batch
+	// untouched says that it has had no attempt and was not moved. Such experiments of one batch and priority differ only in their numbers.
+	untouched bool
 }
 
 // OpenPart is what an open attempt holds on one machine.
@@ -48,14 +50,14 @@ type Queued struct {
 	Slots int64
 
 	user, project string
-	waited        int64 // seconds, with the head start
+	waited        int64 // seconds
 }
 
 // fill copies the fields of the experiment and its submission.
 func (q *Queued) fill(now time.Time) {
 	e, s := q.Experiment, &q.Submission.Spec
 	q.ID, q.Batch, q.Priority, q.Moved, q.user, q.project = e.ID, e.Batch, e.Priority, e.Moved, e.User, e.Project
-	q.Slots, q.waited = int64(max(1, s.Device.Count)*max(1, s.Device.Nodes)), seconds(headStart)+max(0, now.Unix()-e.CreatedAt.Unix())
+	q.Slots, q.waited = int64(max(1, s.Device.Count)*max(1, s.Device.Nodes)), max(0, now.Unix()-e.CreatedAt.Unix())
 	q.Ordinary = s.Device.Kind != DeviceCPU && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0
 }
 

@@ -42,12 +42,16 @@ func byPlace(queue []*Queued, how Moved) {
 			moved = append(moved, q)
 		}
 	}
-	slices.SortFunc(moved, func(a, b *Queued) int { return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(moved, comparePlaces)
 	for i := 0; len(moved) > 0; i++ {
 		if queue[i].Moved == how {
 			queue[i], moved = moved[0], moved[1:]
 		}
 	}
+}
+
+func comparePlaces(a, b *Queued) int {
+	return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID))
 }
 
 // applyMoves changes the computed order of one priority by the moves that passed other people.

@@ -9,12 +9,15 @@ import (
 // The constants of the order. sched/DESIGN.md says why they have these values.
 const (
 	// headStart counts as waited already, so that a short run does not first have to wait to pass a long one.
-	headStart = 6 * time.Hour
+	headStart = 16 * time.Hour
 	// Below ownShort, the runs of one person count as equally short; below short, those of different people.
 	ownShort = time.Minute
 	short    = 15 * time.Minute
 	// Above long, runs count as equally long.
 	long = 8 * time.Hour
+	// The wait of a run above veryLong counts veryLongAging times. Such runs would else all be left for last, while GPUs stand idle beside them.
+	veryLong      = 30 * time.Hour
+	veryLongAging = 3
 	// turnCost counts as used for each GPU that a person holds, or gets earlier in the queue, so that people take turns.
 	turnCost = time.Hour
 	// A project's usage counts with one part in projectPart. Everybody starts with one part in labPart of the lab's, which bounds the
@@ -35,12 +38,8 @@ func (v View) QueueWith(more *Batch) []*Queued { return v.redactQueue(v.whole().
 func (v View) ordered(more *Batch) []*Queued {
 	all, now := v.waiting(more), v.Time()
 	queue := make([]*Queued, len(all))
-	forecasts := v.Forecaster()
 	for i := range all {
-		q := &all[i]
-		q.fill(now)
-		q.Forecast = forecasts.Waiting(q.Experiment, q.Submission)
-		queue[i] = q
+		queue[i] = &all[i]
 	}
 	if more != nil {
 		slices.SortStableFunc(queue, func(a, b *Queued) int { return cmp.Compare(b.Priority, a.Priority) })
@@ -70,12 +69,23 @@ func (v View) waiting(more *Batch) []Queued {
 	for range v.withStatus(Pending) {
 		count++
 	}
-	all := make([]Queued, 0, count)
-	for q := range v.withStatus(Pending) {
-		all = append(all, Queued{Experiment: q.experiment, Submission: q.batch})
+	all, now, forecasts := make([]Queued, 0, count), v.Time(), v.Forecaster()
+	add := func(e *Experiment, b *Batch) {
+		all = append(all, Queued{Experiment: e, Submission: b, Forecast: forecasts.Waiting(e, b)})
+		all[len(all)-1].fill(now)
+	}
+	var before queueEntry
+	for at, q := range v.withStatus(Pending) {
+		if last := len(all) - 1; q.untouched && before.untouched && q.batch == before.batch && at.priority == all[last].Priority {
+			all = append(all, all[last])
+			all[last+1].Experiment, all[last+1].ID = q.experiment, at.id
+		} else {
+			add(q.experiment, q.batch)
+		}
+		before = q
 	}
 	for i := 0; more != nil && i < more.Count; i++ {
-		all = append(all, Queued{Experiment: newExperiment(more, i, v.Time()), Submission: more})
+		add(newExperiment(more, i, now), more)
 	}
 	return all
 }
@@ -83,13 +93,19 @@ func (v View) waiting(more *Batch) []Queued {
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // cost is the time that an experiment will take, divided by how long it has waited.
-func cost(runs time.Duration, waited int64) int64 { return seconds(min(long, runs)) << 24 / waited }
+func cost(runs time.Duration, waited int64) int64 {
+	if runs >= veryLong {
+		waited *= veryLongAging
+	}
+	return seconds(min(long, runs)) << 24 / (seconds(headStart) + waited)
+}
 
-// turn is an experiment with the number by which it is sorted; the smallest starts first.
+// turn is an experiment with the number by which it is sorted; the smallest starts first. It names the experiment by its position in the
+// unsorted queue, because values without pointers are much cheaper to move.
 type turn struct {
 	key int64
 	id  uint64
-	*Queued
+	at  int
 }
 
 func (a turn) compare(b turn) int {
@@ -101,59 +117,87 @@ func (a turn) compare(b turn) int {
 
 // orderPriority sorts the experiments of one priority: each person's by themselves, and then these lines into one. Shares are nil without fair share.
 func orderPriority(queue []*Queued, shares *Shares) {
-	var lines [][]turn
-	lineOf := map[string]int{}
-	for _, q := range queue {
-		i, known := lineOf[q.user]
-		if !known {
-			i, lineOf[q.user], lines = len(lines), len(lines), append(lines, nil)
-		}
-		lines[i] = append(lines[i], turn{cost(max(ownShort, q.Forecast.Expected), q.waited), q.ID, q})
-	}
+	unsorted, turns := slices.Clone(queue), make([]turn, len(queue))
+	lines := linesOf(unsorted, turns)
 	for _, line := range lines {
-		orderLine(line, shares)
+		orderLine(line, unsorted, shares)
 	}
 	if shares != nil {
-		singlesBeforeSweeps(lines)
+		singlesBeforeSweeps(lines, unsorted)
 	}
-	for i, t := range merge(lines) {
-		queue[i] = t.Queued
+	for i, t := range merge(lines, turns, make([]turn, len(turns))) {
+		queue[i] = unsorted[t.at]
 	}
 	applyMoves(queue)
 }
 
-// orderLine sorts the experiments of one person, and gives each the key by which it competes with those of others.
-func orderLine(line []turn, shares *Shares) {
-	slices.SortFunc(line, turn.compare)
-	order := make([]*Queued, len(line))
-	for i, t := range line {
-		order[i] = t.Queued
+// linesOf divides turns into one line for each person, and fills them.
+func linesOf(queue []*Queued, turns []turn) (lines [][]turn) {
+	var lengths []int
+	byUser, lineOf := map[string]int{}, make([]int, len(queue))
+	for i, q := range queue {
+		var known bool
+		if i > 0 && q.Batch == queue[i-1].Batch {
+			lineOf[i] = lineOf[i-1]
+		} else if lineOf[i], known = byUser[q.user]; !known {
+			lineOf[i], byUser[q.user], lengths = len(lengths), len(lengths), append(lengths, 0)
+		}
+		lengths[lineOf[i]]++
 	}
-	byPlace(order, MovedAmongOwn)
+	for _, n := range lengths {
+		lines, turns = append(lines, turns[:0:n]), turns[n:]
+	}
+	for i, q := range queue {
+		lines[lineOf[i]] = append(lines[lineOf[i]], turn{cost(max(ownShort, q.Forecast.Expected), q.waited), q.ID, i})
+	}
+	return lines
+}
+
+// orderLine sorts the experiments of one person, and gives each the key by which it competes with those of others.
+func orderLine(line []turn, queue []*Queued, shares *Shares) {
+	slices.SortFunc(line, turn.compare)
+	var moved []int
+	for _, t := range line {
+		if queue[t.at].Moved == MovedAmongOwn {
+			moved = append(moved, t.at)
+		}
+	}
+	slices.SortFunc(moved, func(a, b int) int { return comparePlaces(queue[a], queue[b]) })
 	var used, all int64 // seconds of GPU time
 	if shares != nil {
-		own := shareOf(shares.People, line[0].user)
+		own := shareOf(shares.People, queue[line[0].at].user)
 		all = 1 + int64(shares.GPUTime/1000)
 		used = 1 + all/labPart + int64(own.GPUTime/1000) + own.GPUs*seconds(turnCost)
 	}
-	for i, q := range order {
+	var project string
+	var ofProject int64
+	for i := range line {
+		t := &line[i]
+		waited := queue[t.at].waited
+		if queue[t.at].Moved == MovedAmongOwn {
+			t.at, moved = moved[0], moved[1:]
+		}
+		q := queue[t.at]
 		// A moved experiment takes the waiting time of its new place and keeps its own length, so a move gains nothing against others.
 		runs := max(short, q.Forecast.Expected)
 		if q.Forecast.Basis == BasisNone {
 			runs = short // a newcomer does not go last for lack of a history
 		}
-		key := cost(runs, line[i].waited)
-		if shares != nil {
-			key *= min(1<<35, used+int64(shareOf(shares.Projects, q.project).GPUTime/1000/projectPart))
-			used += q.Slots * seconds(turnCost)
+		t.key = cost(runs, waited)
+		if shares == nil {
+			continue
 		}
-		line[i].key, line[i].Queued = key, q
+		if i == 0 || q.project != project {
+			project, ofProject = q.project, int64(shareOf(shares.Projects, q.project).GPUTime/1000/projectPart)
+		}
+		t.key *= min(1<<35, used+ofProject)
+		used += q.Slots * seconds(turnCost)
 	}
 }
 
 // singlesBeforeSweeps puts the next run of a person who has no sweep, if it takes an hour at most, before the sweeps of others, however much that person has used.
-func singlesBeforeSweeps(lines [][]turn) {
-	isSweep := func(line []turn) bool { return len(line) >= manyRuns || line[0].Submission.Count > 1 }
+func singlesBeforeSweeps(lines [][]turn, queue []*Queued) {
+	isSweep := func(line []turn) bool { return len(line) >= manyRuns || queue[line[0].at].Submission.Count > 1 }
 	var first *turn
 	for _, line := range lines {
 		if isSweep(line) && (first == nil || line[0].key < first.key) {
@@ -161,24 +205,31 @@ func singlesBeforeSweeps(lines [][]turn) {
 		}
 	}
 	for _, line := range lines {
-		if t := &line[0]; first != nil && !isSweep(line) && t.Forecast.Expected <= unknownRun {
+		if t := &line[0]; first != nil && !isSweep(line) && queue[t.at].Forecast.Expected <= unknownRun {
 			t.key = min(t.key, first.key-1)
 		}
 	}
 }
 
-// merge takes the smaller head of two lines again and again, so each line keeps its own order.
-func merge(lines [][]turn) []turn {
+// merge takes the smaller head of two lines again and again, so each line keeps its own order. The lines lie one behind the other in turns,
+// which has the result; spare is as long.
+func merge(lines [][]turn, turns, spare []turn) []turn {
 	if len(lines) == 1 {
-		return lines[0]
+		return turns
 	}
-	a, b := merge(lines[:len(lines)/2]), merge(lines[len(lines)/2:])
-	all := make([]turn, 0, len(a)+len(b))
+	half, n := len(lines)/2, 0
+	for _, line := range lines[:half] {
+		n += len(line)
+	}
+	a, b := append(spare[:0], merge(lines[:half], turns[:n], spare)...), merge(lines[half:], turns[n:], spare[n:])
+	all := turns[:0] // it never catches up with b
 	for len(a) > 0 && len(b) > 0 {
 		if a[0].compare(b[0]) > 0 {
-			a, b = b, a
+			all, b = append(all, b[0]), b[1:]
+		} else {
+			all, a = append(all, a[0]), a[1:]
 		}
-		all, a = append(all, a[0]), a[1:]
 	}
-	return append(append(all, a...), b...)
+	copy(turns[len(all):], a)
+	return turns
 }

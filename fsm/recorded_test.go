@@ -125,6 +125,7 @@ func recordLogs(t *testing.T, version int) {
 	keep("mail password", mailPasswordLog(t))
 	keep("packing", packingLog(t))
 	keep("raise to scheduling", raisedLog(t))
+	keep("group", groupLog(t))
 	for seed := range 40 {
 		keep(fmt.Sprint("random ", seed), randomLog(seed, founded(version)))
 	}

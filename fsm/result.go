@@ -35,6 +35,8 @@ type Result struct {
 	Reservation uint64 `json:"reservation,omitempty"`
 	// Saved is the number of the report or view that was saved.
 	Saved uint64 `json:"saved,omitempty"`
+	// Group has the answer to each submission of a Group.
+	Group []Result `json:"group,omitempty"`
 }
 
 // Refused says whether the command changed nothing.

@@ -1,6 +1,9 @@
 package fsm
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // HalfLife is after how long GPU time counts half for fair share.
 const HalfLife = 7 * 24 * time.Hour
@@ -24,10 +27,16 @@ func decay(age Millis) uint64 {
 	return uint64(sum) >> min(63, age/halfLife)
 }
 
+// times multiplies by a fraction.
+func (m Millis) times(fraction uint64) Millis {
+	high, low := bits.Mul64(uint64(m), fraction)
+	return Millis(high<<33 | low/one)
+}
+
 // recent is what one GPU counts now that was held from one time to another.
 func recent(from, to, now time.Time) Millis {
 	late, early := decay(millisBetween(to, now)), decay(millisBetween(from, now))
-	return meanLife.share(late-min(late, early), one)
+	return meanLife.times(late - min(late, early))
 }
 
 // shareRow is the decayed GPU time of the attempts of a person or a project that have ended, as it stood at one time.
@@ -38,7 +47,7 @@ type shareRow struct {
 }
 
 func (r *shareRow) at(now time.Time) Millis {
-	return r.GPUTime.share(decay(millisBetween(r.At, now)), one)
+	return r.GPUTime.times(decay(millisBetween(r.At, now)))
 }
 
 func (t *tx) charge(e *Experiment, a *Attempt) {
@@ -95,19 +104,23 @@ func (v View) Shares(now time.Time) Shares {
 			s.GPUTime += used
 		}
 	}
+	var last OpenPart // neighbours are mostly of one sweep
+	var person, project *Share
 	for _, p := range v.open.all() {
 		if len(p.GPUs) == 0 {
 			continue
 		}
+		if person == nil || p.user != last.user || p.project != last.project {
+			person, project = shareOf(s.People, p.user), shareOf(s.Projects, p.project)
+		}
 		var used Millis
+		gpus := int64(len(p.GPUs))
 		if !p.startedAt.IsZero() {
-			used = recent(p.startedAt, now, now) * Millis(len(p.GPUs))
+			used = meanLife.times(one-min(one, decay(millisBetween(p.startedAt, now)))) * Millis(gpus) // recent, up to now
 		}
-		s.GPUTime += used
-		for _, of := range []*Share{shareOf(s.People, p.user), shareOf(s.Projects, p.project)} {
-			of.GPUTime += used
-			of.GPUs += int64(len(p.GPUs))
-		}
+		s.GPUTime, person.GPUTime, project.GPUTime = s.GPUTime+used, person.GPUTime+used, project.GPUTime+used
+		person.GPUs, project.GPUs = person.GPUs+gpus, project.GPUs+gpus
+		last.user, last.project = p.user, p.project
 	}
 	return v.redactShares(s)
 }

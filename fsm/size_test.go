@@ -5,6 +5,7 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -18,7 +19,7 @@ func BenchmarkEnded(b *testing.B) {
 	}{{"sweeps", 1000, 4000}, {"alone", 1, 4000}} {
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
-				l := foundedLab(b)
+				l := foundedAs(b, fsm.Newest)
 				before := heap()
 				l.live(b, c.total, c.batch)
 				b.ReportMetric(float64(heap()-before)/float64(c.total), "B/experiment")
@@ -28,12 +29,13 @@ func BenchmarkEnded(b *testing.B) {
 	}
 }
 
-// live takes experiments through their lives, so many of each submission; each has told five metrics.
+// live takes experiments through their lives, so many of each submission; each has told five metrics and published a checkpoint.
 func (l *lab) live(b *testing.B, total, batch int) {
 	for range total / batch {
 		for _, id := range l.commit(b, &fsm.Submit{Spec: sweep(batch)}).Experiments {
 			token := l.commit(b, &fsm.Assign{Experiment: id, Node: "a", GPUs: []string{"a-0"}}).Token
 			l.commit(b, &fsm.Start{Token: token, Node: "a", BootID: "boot"})
+			l.commit(b, &fsm.Publish{Token: token, Node: "a", Seq: 1, Path: "checkpoints/last.pt", Files: 1, Size: 1 << 20, Digest: digestOf(token.String())})
 			r := &fsm.Results{Epoch: 10, Epochs: 10, Fraction: 1}
 			for _, name := range []string{"loss", "acc", "val_loss", "val_acc", "lr"} {
 				r.Metrics = append(r.Metrics, fsm.Metric{Name: name, Last: fsm.Real(id) / 7, Max: fsm.Real(id) / 3})
@@ -48,7 +50,7 @@ func (l *lab) live(b *testing.B, total, batch int) {
 func BenchmarkYears(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(50)) // as nodes do
 	for b.Loop() {
-		l := foundedLab(b)
+		l := foundedAs(b, fsm.Newest)
 		before := heap()
 		l.live(b, 100_000, 1000)
 		b.ReportMetric(float64(heap()-before)/1e6, "MB")
@@ -62,6 +64,28 @@ func BenchmarkYears(b *testing.B) {
 		}
 		b.ReportMetric(had()-float64(cap(data))/1e6, "MB-restored")
 	}
+}
+
+// BenchmarkRestoreYears reads the snapshot of 100,000 experiments that have run, on all cores.
+func BenchmarkRestoreYears(b *testing.B) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as nodes do while they start
+	l := foundedAs(b, fsm.Newest)
+	l.live(b, 100_000, 1000)
+	data := snapshot(b, l.state)
+	b.SetBytes(int64(len(data)))
+	for b.Loop() {
+		if err := fsm.New().RestoreWith(bytes.NewReader(data), atOnce); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+func atOnce(tasks []func()) {
+	var all sync.WaitGroup
+	for _, do := range tasks {
+		all.Go(do)
+	}
+	all.Wait()
 }
 
 // had is how much memory the process has had from the system at most, in MB.

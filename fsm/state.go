@@ -17,13 +17,13 @@ type State struct {
 	now   atomic.Pointer[View]
 	texts texts // only Apply and Restore look at it
 
-	mu      sync.Mutex
-	changed chan struct{}
+	mu                      sync.Mutex
+	changed, membersChanged chan struct{}
 }
 
 // New gives the empty state that every log starts from.
 func New() *State {
-	s := &State{changed: make(chan struct{}), texts: texts{}}
+	s := &State{changed: make(chan struct{}), membersChanged: make(chan struct{}), texts: texts{}}
 	s.now.Store(&View{tables: newTables()})
 	return s
 }
@@ -57,7 +57,7 @@ func (s *State) Apply(index uint64, data []byte) (Result, error) {
 		t.meta.Time = toNano(t.now)
 		t.noteChanges()
 		t.noteEvents(s.View())
-		t.audit(e, r)
+		t.audit(e, r, 0)
 	}
 	s.show(index, t.tables)
 	return r, nil
@@ -72,15 +72,22 @@ func (s *State) begin(index uint64, e Entry) *tx {
 
 // show lets everybody see the state as it is after so much of the log.
 func (s *State) show(index uint64, f tables) {
-	s.now.Store(&View{tables: &f, index: index})
-	s.wake()
-}
-
-func (s *State) wake() {
+	old := s.now.Swap(&View{tables: &f, index: index})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
 	s.changed = make(chan struct{})
+	if old.nodes != f.nodes || old.meta.Version != f.meta.Version {
+		close(s.membersChanged)
+		s.membersChanged = make(chan struct{})
+	}
+}
+
+// MembersChanged is Changed for those who only look at the nodes and the state version, and need not wake up for each experiment.
+func (s *State) MembersChanged() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.membersChanged
 }
 
 // Changed gives a channel that is closed at the next Apply or Restore. Take it before the View it belongs to.
@@ -119,10 +126,10 @@ func (t *tx) run(e Entry) Result {
 	if c, founds := e.Command.(*Found); founds {
 		version = max(Oldest, c.Version) // that of the cluster which begins with it
 	}
-	if n := needs(e.Command); n > version {
-		return t.stamp(refuse(Conflict, message.New("state.version_too_low", "needed", n, "now", t.meta.version())))
+	if version < Newest && needs(e.Command) > version {
+		return t.stamp(refuse(Conflict, message.New("state.version_too_low", "needed", needs(e.Command), "now", t.meta.version())))
 	}
-	if e.Key == "" {
+	if _, grouped := e.Command.(*Group); grouped || e.Key == "" { // in a group, each submission has its own key
 		return t.stamp(e.Command.apply(t))
 	}
 	id, digest := keyID(e.By, e.Key), commandDigest(e.Command)

@@ -126,12 +126,15 @@ func (s *Spec) Program() string {
 	if end == 0 {
 		end = min(len(words), 3)
 	}
-	name := strings.ToValidUTF8(strings.Join(words[:end], " "), "\uFFFD")
-	for len(name) > maxProgram {
-		_, size := utf8.DecodeLastRuneInString(name)
-		name = name[:len(name)-size]
+	name := strings.Join(words[:end], " ")
+	if !utf8.ValidString(name) { // much faster than the repair
+		name = strings.ToValidUTF8(name, "\uFFFD")
 	}
-	return name
+	end = min(len(name), maxProgram)
+	for end < len(name) && !utf8.RuneStart(name[end]) {
+		end--
+	}
+	return name[:end]
 }
 
 // isFile says whether a word of a command looks like a file with a program, such as train.py or ./run.sh.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
@@ -55,6 +56,12 @@ func (c *Submit) apply(t *tx) Result {
 	}
 	t.meta.Experiments += uint64(count)
 	return r
+}
+
+// Size is how many bytes it has in the log.
+func (c *Submit) Size() int {
+	body, _ := json.Marshal(c) // Encode reports what cannot be written
+	return len(body)
 }
 
 func (c *Submit) count() (int, message.Message) {

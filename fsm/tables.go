@@ -48,7 +48,7 @@ type tables struct {
 	projects    sorted[string, *Project]
 	people      sorted[string, *Person]
 	sealed      sorted[SecretName, *Secret]
-	audit       sorted[uint64, *Audited]
+	audit       sorted[auditKey, *Audited]
 	keys        sorted[string, *key]
 	usage       sorted[UsageKey, *usageRow]
 
@@ -82,7 +82,7 @@ func newTables() *tables {
 		experiments: newSorted[uint64, *Experiment](number), attempts: newSorted[Token, *Attempt](Token.compare), holds: newSorted[string, *hold](text),
 		checkpoints: newSorted[checkpointKey, *Checkpoint](checkpointKey.compare), projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
-		audit:  newSorted[uint64, *Audited](number), keys: newSorted[string, *key](text),
+		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: newSorted[string, *key](text),
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, *Experiment](text),
@@ -204,7 +204,7 @@ func (f *tables) put(e *edit, record any) {
 	case *Secret:
 		f.sealed.set(e, r.SecretName, r)
 	case *Audited:
-		f.audit.set(e, r.Index, r)
+		f.audit.set(e, auditKey{r.Index, r.Position}, r)
 	case *key:
 		f.keys.set(e, r.ID, r)
 		f.keyOrder.set(e, r.Seq, r)
@@ -250,7 +250,7 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	}
 	f.experiments.set(e, r.ID, r)
 	if !r.Status.Ended() {
-		f.queue.set(e, placeOf(r), queueEntry{r, f.batches.get(r.Batch)})
+		f.queue.set(e, placeOf(r), queueEntry{r, f.batches.get(r.Batch), r.Attempts == 0 && r.Moved == NotMoved})
 	}
 	if r.Origin != "" {
 		f.origins.set(e, r.Origin, r)
@@ -296,7 +296,7 @@ func (f *tables) drop(e *edit, record any) {
 	case *Secret:
 		f.sealed.remove(e, r.SecretName)
 	case *Audited:
-		f.audit.remove(e, r.Index)
+		f.audit.remove(e, auditKey{r.Index, r.Position})
 	case *key:
 		f.keys.remove(e, r.ID)
 		f.keyOrder.remove(e, r.Seq)

@@ -26,7 +26,9 @@ func (m texts) share(s *string) {
 
 // ofBatch is for a batch that is not in the state yet.
 func (m texts) ofBatch(b *Batch) {
-	b.Program = b.Spec.Program()
+	if b.Program == "" {
+		b.Program = b.Spec.Program()
+	}
 	for _, s := range []*string{&b.User, &b.Program, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
 		m.share(s)
 	}
@@ -36,23 +38,34 @@ func (m texts) ofExperiment(e *Experiment) {
 	for _, s := range []*string{&e.Project, &e.User, (*string)(&e.Status), (*string)(&e.Class), &e.AvoidNode} {
 		m.share(s)
 	}
+	e.Message.Intern(m.share)
 }
 
 // ofResults is for results that were just told: later ones of the experiment may be read by somebody.
 func (m texts) ofResults(r *Results) {
-	for i := 0; r != nil && i < len(r.Metrics); i++ {
+	if r == nil {
+		return
+	}
+	r.Metrics = slices.Clone(r.Metrics) // a decoder leaves room for more
+	for i := range r.Metrics {
 		m.share(&r.Metrics[i].Name)
 	}
 }
 
 func (m texts) ofAttempt(a *Attempt) {
-	for _, s := range []*string{&a.Node, &a.BootID, (*string)(&a.State), (*string)(&a.Class)} {
+	for _, s := range []*string{&a.Node, &a.BootID, (*string)(&a.State), (*string)(&a.Class), &a.KitCode} {
 		m.share(s)
 	}
+	a.Message.Intern(m.share)
 	a.GPUs = slices.Clone(a.GPUs) // the record before this one has the same list, and somebody may be reading it
 	for i := range a.GPUs {
 		m.share(&a.GPUs[i])
 	}
+}
+
+func (m texts) ofCheckpoint(c *Checkpoint) {
+	m.share(&c.Node)
+	m.share(&c.Path)
 }
 
 // derived makes what a snapshot leaves out, since it follows from the rest.
@@ -72,6 +85,8 @@ func (d derived) complete(record any, index uint64) {
 		d.texts.ofExperiment(r)
 		d.texts.ofResults(r.Results)
 		d.texts.ofResults(r.Earlier)
+	case *Checkpoint:
+		d.texts.ofCheckpoint(r)
 	case *Attempt:
 		d.texts.ofAttempt(r)
 		r.Previous, d.newest[r.Experiment] = d.newest[r.Experiment], r.Token

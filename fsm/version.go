@@ -42,9 +42,10 @@ import (
 //	8  views and reports are saved for the lab;
 //	   the audit log says to what a priority was set;
 //	   a search proposes its trials one after another, and stops those that fall behind
+//	9  submissions that arrive together share an entry
 const (
 	Oldest = 1
-	Newest = 8 + testVersions
+	Newest = 9 + testVersions
 )
 
 const (
@@ -183,6 +184,9 @@ func needsOf(v reflect.Value) int {
 // Fit gives a command as a cluster of a state version takes it. What it cannot take yet is ErrNotYet; its messages are text for a
 // version that stores no codes.
 func Fit(c Command, version int) (Command, error) {
+	if version >= Newest {
+		return c, nil
+	}
 	if n := needs(c); n > version {
 		return nil, fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)
 	}

@@ -67,14 +67,14 @@ func (v View) Newest() iter.Seq[*Experiment] {
 // has moved one. Those that have ended are not found by it. In which order they start says Queue.
 func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
 	return func(yield func(*Experiment) bool) {
-		v.withStatus(s)(func(q queueEntry) bool { return yield(v.redactExperiment(q.experiment)) })
+		v.withStatus(s)(func(_ place, q queueEntry) bool { return yield(v.redactExperiment(q.experiment)) })
 	}
 }
 
-func (v View) withStatus(s Status) iter.Seq[queueEntry] {
-	return func(yield func(queueEntry) bool) {
+func (v View) withStatus(s Status) iter.Seq2[place, queueEntry] {
+	return func(yield func(place, queueEntry) bool) {
 		for at, e := range v.queue.from(place{status: s, priority: math.MaxInt, order: math.MinInt64}) {
-			if at.status != s || !yield(e) {
+			if at.status != s || !yield(at, e) {
 				return
 			}
 		}

@@ -52,6 +52,7 @@ func everyCommand() []fsm.Command {
 		&fsm.DeleteView{ID: 3, Admin: true},
 		&fsm.Found{Cluster: "c", Name: "lab", Node: node},
 		&fsm.Submit{Spec: spec, Hold: true},
+		&fsm.Group{Submissions: []fsm.Grouped{{By: "bob", Key: "k", Experiment: 3, Assistant: "codex", Submit: fsm.Submit{Spec: fsm.Spec{Project: "p"}, Hold: true}}}},
 		&fsm.Assign{Experiment: 7, Node: node.ID, GPUs: []string{"GPU-1"}},
 		&fsm.Withdraw{Token: token, Reason: message.Plain("gpu1 was last heard 4 s ago")},
 		&fsm.Start{Token: token, Node: node.ID, BootID: "boot"},

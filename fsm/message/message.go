@@ -73,6 +73,12 @@ func All(messages []Message) Message {
 	return New("words.all", "messages", messages)
 }
 
+// Intern lets share replace the message's strings by equal ones, so that many messages take the memory of one.
+func (m *Message) Intern(share func(*string)) {
+	share(&m.code)
+	share(&m.rest)
+}
+
 // Equal says whether two messages say the same.
 func (m Message) Equal(o Message) bool { return m == o }
 
@@ -125,6 +131,10 @@ func (m *Message) UnmarshalJSON(data []byte) error {
 			return fmt.Errorf("read message: %w", err)
 		}
 		*m = Plain(text)
+		return nil
+	}
+	if simple, is := readSimple(string(data)); is {
+		*m = simple
 		return nil
 	}
 	var c coded

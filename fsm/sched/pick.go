@@ -77,10 +77,13 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 		choices = append(choices, choice{v, p.misfit(q, n, v)})
 	}
 	prefer := func(a, b choice) int {
-		if c := cmp.Or(n.prefer(a.verdict, b.verdict), cmp.Compare(a.misfit, b.misfit), n.tighter(a.verdict, b.verdict)); c != 0 {
+		if c := n.prefer(a.verdict, b.verdict); c != 0 {
 			return c
 		}
-		return byName(a.machine, b.machine)
+		if a.misfit != b.misfit {
+			return cmp.Compare(a.misfit, b.misfit)
+		}
+		return cmp.Or(n.tighter(a.verdict, b.verdict), byName(a.machine, b.machine))
 	}
 	if n.nodes == 1 {
 		return []verdict{*slices.MinFunc(choices, prefer).verdict}

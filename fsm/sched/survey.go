@@ -60,11 +60,12 @@ type machine struct {
 	place int             // in the order of names
 	out   message.Message // why it takes nothing now, zero when it does
 	// silent says how long it was not heard, zero while it is heard often enough, or may be.
-	silent message.Message
-	begins map[fsm.Token]time.Duration // as Health.Begins
-	cpu    float64
-	cards  []*card
-	onCPU  []*run
+	silent   message.Message
+	begins   map[fsm.Token]time.Duration // as Health.Begins
+	cpu      float64
+	cards    []*card
+	nextCard int // see card
+	onCPU    []*run
 	// Each of slotClaims keeps one of its CPU slots, each of reservations all that it has.
 	slotClaims, reservations []*claim
 	// changes counts what was taken or claimed of it, so that an older verdict can be told from a current one.
@@ -78,6 +79,18 @@ type machine struct {
 }
 
 func (m *machine) freeSlots() int { return max(0, m.CPUSlots-len(m.onCPU)) }
+
+// card gives the card with a UUID, nil if it is gone.
+func (m *machine) card(uuid string) *card {
+	for i := range m.cards {
+		// Neighbours are mostly taken one after the other, so the search begins behind the last one found.
+		if at := (m.nextCard + i) % len(m.cards); m.cards[at].UUID == uuid {
+			m.nextCard = at + 1
+			return m.cards[at]
+		}
+	}
+	return nil
+}
 
 // hosts says whether a run has any of its slots.
 func (m *machine) hosts(r *run) bool {
@@ -130,7 +143,12 @@ func newSurvey(in Input) *survey {
 		m.addCards(h)
 		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.cards)
 	}
-	slices.SortFunc(s.machines, func(a, b *machine) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(s.machines, func(a, b *machine) int {
+		if a.Name != b.Name {
+			return strings.Compare(a.Name, b.Name)
+		}
+		return strings.Compare(a.ID, b.ID)
+	})
 	for i, m := range s.machines {
 		m.place = i
 	}
@@ -148,11 +166,19 @@ func (s *survey) addRuns() {
 	gangs := map[*fsm.Attempt]*run{}
 	s.runs = make([]*run, 0, s.cards)
 	var m *machine
+	var block []run
 	for p := range s.view.OpenParts() {
 		a := p.Attempt
-		r := gangs[a]
+		var r *run
+		if !p.Ordinary {
+			r = gangs[a]
+		}
 		if r == nil {
-			r = &run{experiment: p.Experiment, batch: p.Batch, attempt: a}
+			if len(block) == 0 {
+				block = make([]run, 1+len(s.runs)/4) // one allocation for many
+			}
+			r, block = &block[0], block[1:]
+			r.experiment, r.batch, r.attempt = p.Experiment, p.Batch, a
 			if s.runs = append(s.runs, r); !p.Ordinary {
 				r.share, r.backfill, r.stopping, r.assigned = a.Share, a.Backfill, !a.Preempting.IsZero(), a.State == fsm.AttemptAssigned
 				if len(a.Gang) > 0 {
@@ -169,8 +195,8 @@ func (s *survey) addRuns() {
 		if len(p.GPUs) == 0 {
 			m.onCPU = append(m.onCPU, r)
 		}
-		for _, c := range m.cards {
-			if slices.Contains(p.GPUs, c.UUID) {
+		for _, uuid := range p.GPUs {
+			if c := m.card(uuid); c != nil {
 				c.runs = append(c.runs, r)
 			}
 		}

@@ -40,6 +40,9 @@ type asked struct {
 func placeholders(s *fsm.Spec) []asked {
 	var all []asked
 	for _, word := range slices.Concat([]string{s.Shell}, s.Command, slices.Sorted(maps.Values(s.Env))) {
+		if !strings.Contains(word, "{") { // much cheaper than the pattern
+			continue
+		}
 		for _, m := range placeholder().FindAllStringSubmatch(word, -1) {
 			a := asked{text: m[0], key: m[1] + m[2]}
 			a.key, a.option = strings.CutPrefix(a.key, "--")
@@ -148,6 +151,9 @@ func (a *asked) isFile() bool { return !a.option && (a.key == ConfigFile || a.ke
 
 // fill puts words in place of their placeholders; write gives the text for those at an offset of the word.
 func fill(word string, values map[string][]string, write func(words []string, offset int) string) string {
+	if len(values) == 0 {
+		return word
+	}
 	var b strings.Builder
 	done := 0
 	for _, m := range placeholder().FindAllStringIndex(word, -1) {
@@ -213,7 +219,7 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 			warn(Problem{Key: blockKey + ".command", Message: message.New("config.unknown_placeholder", "key", message.Clip(a.key, 60)), Hint: message.New("config.hint_nearest_placeholder", "key", near)})
 		}
 	}
-	if slices.ContainsFunc(append([]string{s.Shell}, s.Command...), readsConfig().MatchString) {
+	if len(s.Axes) == 0 && s.Search == nil || slices.ContainsFunc(append([]string{s.Shell}, s.Command...), readsConfig().MatchString) {
 		return
 	}
 	unused := func(key string, count int) {

@@ -113,7 +113,7 @@ func positive(figure float64) float64 { return max(0.001, figure) }
 func Print(to io.Writer, rows []Row) error {
 	var b strings.Builder
 	b.WriteString("policy\tmean wait\tp95 wait\tlongest wait\tbounded slowdown\tGPU use\n")
-	const minutes = "%.0f min (%.2f)"
+	const minutes = "%.0f min (%.3f)"
 	columns := []struct {
 		format string
 		unit   float64
