@@ -58,12 +58,15 @@ type Archive struct {
 	limit    *limiter
 	full     atomic.Bool // nothing more is taken for now
 	asides   []string
+	// recalled returns once revs and tailed are filled. With years of runs that takes seconds, for which the start of a node does not wait.
+	recalled func()
 
-	mu    sync.Mutex
-	revs  map[string]rev  // how new the copies here are, by Run.key
-	fresh map[string]bool // runs whose record is not synced yet
-	taken map[string]bool // runs whose copy somebody changes
-	own   map[string]*ownRun
+	mu     sync.Mutex
+	revs   map[string]rev  // how new the copies here are, by Run.key
+	fresh  map[string]bool // runs whose record is not synced yet
+	taken  map[string]bool // runs whose copy somebody changes
+	own    map[string]*ownRun
+	tailed map[string]bool // directories that may have tails
 }
 
 // New opens the archive of a machine, which is made if it is not there. One that is too damaged to be opened is put aside, and a new one
@@ -101,14 +104,16 @@ func open(o Options) (*Archive, error) {
 	if o.Patience == 0 {
 		o.Patience = 30 * time.Minute
 	}
-	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: map[string]rev{}, taken: map[string]bool{}, fresh: map[string]bool{}, own: map[string]*ownRun{}}
+	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: map[string]rev{}, taken: map[string]bool{}, fresh: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
 	if o.Cluster != nil {
 		a.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
 		a.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
 	}
 	err = errors.Join(os.MkdirAll(a.treesDir(), 0o700), os.MkdirAll(a.runsDir(), 0o700))
 	if err == nil {
-		err = a.recall()
+		var list []runs.Ref
+		list, err = a.allRuns()
+		a.recalled = sync.OnceFunc(func() { a.recall(list) })
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())

@@ -48,6 +48,7 @@ func (a *Archive) remake() error {
 	if err := errors.Join(os.MkdirAll(a.treesDir(), 0o700), os.MkdirAll(a.runsDir(), 0o700)); err != nil {
 		return fmt.Errorf("make the archive again: %w", err)
 	}
+	a.recalled()
 	a.mu.Lock()
 	for key := range a.revs {
 		if _, err := os.Stat(filepath.Join(a.runsDir(), key)); err != nil {

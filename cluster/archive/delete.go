@@ -75,6 +75,7 @@ func (a *Archive) DeleteCopies(ctx context.Context) (int, error) {
 		if !a.deleted(run) || !a.take(run) {
 			continue
 		}
+		a.recalled()
 		a.note(keyOf(run), nil)
 		rerr := os.RemoveAll(a.runDir(run))
 		a.release(run)

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -44,13 +44,23 @@ func (a *Archive) used() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	tails, err := filepath.Glob(filepath.Join(a.runsDir(), "*", "tails", "*"))
-	if err != nil {
-		return 0, fmt.Errorf("measure the archive: %w", err)
-	}
-	for _, t := range tails {
-		if info, err := os.Stat(t); err == nil { // it may have gone just now
-			total += info.Size()
+	a.recalled()
+	a.mu.Lock()
+	dirs := slices.Collect(maps.Keys(a.tailed))
+	a.mu.Unlock()
+	for _, dir := range dirs {
+		tails, err := os.ReadDir(dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			a.mu.Lock()
+			if _, err := os.Lstat(dir); err != nil { // a tail may have come just now
+				delete(a.tailed, dir)
+			}
+			a.mu.Unlock()
+		}
+		for _, t := range tails {
+			if info, err := t.Info(); err == nil { // it may have gone just now
+				total += info.Size()
+			}
 		}
 	}
 	return total, nil

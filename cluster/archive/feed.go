@@ -27,13 +27,13 @@ func (a *Archive) feed(ctx context.Context) error {
 	fed := map[string]bool{}
 	g.Go(func() error {
 		return a.whileBusy(ctx, feedEvery, func() bool {
-			hungry := a.hungry()
+			hungry, busy := a.hungry(ctx)
 			for node := range hungry {
 				mu.Lock()
 				if !fed[node] {
 					fed[node] = true
 					g.Go(func() error {
-						err := a.feedOne(ctx, node)
+						err := a.peers.with(ctx, node, func(l *link) error { return a.feedOne(ctx, node, l) })
 						if err != nil && ctx.Err() == nil {
 							a.o.Logger.Info("growing files are not copied for now", "to", node, "error", err)
 							_ = backoff.Sleep(ctx, retryAfter)
@@ -46,28 +46,33 @@ func (a *Archive) feed(ctx context.Context) error {
 				}
 				mu.Unlock()
 			}
-			return len(hungry) > 0
+			return busy
 		})
 	})
 	return g.Wait()
 }
 
-// hungry gives the machines that should have copies of what runs here, with those runs.
-func (a *Archive) hungry() map[string][]*ownRun {
-	present, awake := a.presence.now()
+// hungry gives the machines that should have copies of the growing files here, with their runs, and says whether anything runs.
+func (a *Archive) hungry(ctx context.Context) (nodes map[string][]*ownRun, busy bool) {
 	running := a.takeUp()
-	nodes := map[string][]*ownRun{}
-	for _, o := range a.ownRuns() {
-		if !running[keyOf(o.run)] {
-			continue
-		}
+	list := slices.DeleteFunc(a.ownRuns(func(o *ownRun) bool { return running[keyOf(o.run)] && !o.young(a.o.Patience) }), func(o *ownRun) bool {
+		t, err := o.look(ctx, a, false)
+		return err != nil || !slices.ContainsFunc(t.files, func(f found) bool { return grows(f.path) && f.id.size > 0 }) && !o.fed.Load()
+	})
+	if len(list) == 0 {
+		return nil, len(running) > 0
+	}
+	present, awake := a.presence.now()
+	nodes = map[string][]*ownRun{}
+	for _, o := range list {
+		o.fed.Store(true)
 		for _, node := range keepers(keyOf(o.run), a.o.Self, present, a.o.Copies) {
 			if slices.Contains(awake, node) {
 				nodes[node] = append(nodes[node], o)
 			}
 		}
 	}
-	return nodes
+	return nodes, true
 }
 
 // fedFile is how much of a growing file another machine has.
@@ -77,13 +82,7 @@ type fedFile struct {
 }
 
 // feedOne sends what grows to one machine until nothing does.
-func (a *Archive) feedOne(ctx context.Context, node string) error {
-	l, err := a.peers.connect(ctx, node)
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	defer l.closeWith(ctx)()
+func (a *Archive) feedOne(ctx context.Context, node string, l *link) error {
 	has := map[string]map[string]fedFile{} // by run, by path
 	asked := time.Now()
 	for ctx.Err() == nil {
@@ -91,7 +90,8 @@ func (a *Archive) feedOne(ctx context.Context, node string) error {
 			clear(has)
 			asked = time.Now()
 		}
-		list := a.hungry()[node]
+		hungry, _ := a.hungry(ctx)
+		list := hungry[node]
 		if len(list) == 0 {
 			return nil
 		}

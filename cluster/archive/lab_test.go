@@ -374,7 +374,7 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 		t.Errorf("tails are left: %v", err)
 	}
 	until(t, "the run to be let go", func() error {
-		if n := len(m.ownRuns()); n > 0 {
+		if n := len(m.ownRuns(func(*ownRun) bool { return true })); n > 0 {
 			return fmt.Errorf("%d runs", n)
 		}
 		return nil

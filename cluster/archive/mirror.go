@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +30,7 @@ func (a *Archive) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return a.flushing(ctx) })
 	g.Go(func() error { return a.keepSpace(ctx) })
 	g.Go(func() error { return a.scrub(ctx) })
+	g.Go(func() error { return every(ctx, 2*idleFor, a.peers.closeUnused) })
 	return g.Wait()
 }
 
@@ -81,7 +82,9 @@ const (
 	mirrorEvery = time.Second / 4
 	// atOnce is how many runs are sent at once; more would only share the same disk and wire.
 	atOnce = 2
-	// endedEvery is in how many rounds runs are looked at that have ended.
+	// roundLimit is how long a round waits for places. Then the next one begins, in which new runs get their turn.
+	roundLimit = time.Second
+	// endedEvery is in how many rounds runs are looked at again that have ended.
 	endedEvery = 4
 	flushEvery = 10 * time.Second
 	scrubEvery = time.Minute
@@ -118,47 +121,55 @@ func (a *Archive) whileBusy(ctx context.Context, pause time.Duration, do func() 
 
 // mirror copies the runs of this machine, while they grow and once more when they have ended.
 func (a *Archive) mirror(ctx context.Context) error {
-	var work errgroup.Group
-	work.SetLimit(atOnce)
+	var work sync.WaitGroup
+	defer work.Wait()
+	places := make(chan struct{}, atOnce)
 	round, seen := 0, uint64(0)
-	err := a.whileBusy(ctx, mirrorEvery, func() (more bool) {
+	return a.whileBusy(ctx, mirrorEvery, func() (more bool) {
 		ended, now := a.o.Cluster.Made(seen) // a run may begin and end between two looks
 		a.addEnded(ended)
 		seen = now
 		running := a.takeUp()
+		list := a.ownRuns(func(o *ownRun) bool { return !running[keyOf(o.run)] || !o.young(a.o.Patience) })
+		if len(list) == 0 {
+			return len(running) > 0
+		}
 		present, awake := a.presence.now()
 		if len(awake) == 1 {
 			return false // a machine that is alone may have made thousands of runs
 		}
 		round++
-		list := a.ownRuns()
 		// Whoever has waited longest comes first: with more runs than places the newest ones would take all of them each time.
 		slices.SortStableFunc(list, func(x, y *ownRun) int { return cmp.Compare(x.looked, y.looked) })
+		late := time.After(roundLimit)
 		for _, o := range list {
 			key := keyOf(o.run)
 			over := !running[key]
 			more = true
-			if o.busy.Load() || over && (round%endedEvery != 0 || !a.o.Cluster.Over(o.run)) {
+			if o.busy.Load() || over && (o.ending && round%endedEvery != 0 || !a.o.Cluster.Over(o.run)) {
 				continue
 			}
 			to := keepers(key, a.o.Self, present, a.o.Copies)
 			if !slices.ContainsFunc(to, func(node string) bool { return slices.Contains(awake, node) }) {
 				continue
 			}
-			o.busy.Store(true)
-			if work.TryGo(func() error {
-				defer o.busy.Store(false)
-				a.bringTo(ctx, o, to, awake, over)
-				return nil
-			}) {
-				o.looked = round
-			} else {
-				o.busy.Store(false)
+			select {
+			case places <- struct{}{}:
+			case <-late:
+				return true
+			case <-ctx.Done():
+				return true
 			}
+			o.looked, o.ending = round, over
+			o.busy.Store(true)
+			work.Go(func() {
+				a.bringTo(ctx, o, to, awake, over)
+				o.busy.Store(false)
+				<-places
+			})
 		}
 		return more
 	})
-	return errors.Join(err, work.Wait())
 }
 
 // takeUp adds the runs that have begun, and gives all that run.
@@ -184,7 +195,7 @@ func (a *Archive) addOwn(run runs.Ref) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.own[keyOf(run)] == nil {
-		a.own[keyOf(run)] = &ownRun{run: run, done: map[string]uint64{}, later: map[string]time.Time{}}
+		a.own[keyOf(run)] = &ownRun{run: run, added: time.Now(), done: map[string]uint64{}, later: map[string]time.Time{}}
 	}
 }
 
@@ -201,16 +212,22 @@ func (a *Archive) lacking(run runs.Ref, node string) {
 	delete(o.done, node)
 }
 
-// ownRuns gives the runs of this machine that are being copied, the newest first.
-func (a *Archive) ownRuns() []*ownRun {
+// ownRuns gives some of the runs of this machine that are being copied, the newest first.
+func (a *Archive) ownRuns(wanted func(*ownRun) bool) (list []*ownRun) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.SortedFunc(maps.Values(a.own), func(x, y *ownRun) int {
+	for _, o := range a.own {
+		if wanted(o) {
+			list = append(list, o)
+		}
+	}
+	slices.SortFunc(list, func(x, y *ownRun) int {
 		if y.run.Token.Less(x.run.Token) {
 			return -1
 		}
 		return 1
 	})
+	return list
 }
 
 // bringTo sees to it that all who should have a run have it. One that has ended is let go then.

@@ -23,10 +23,13 @@ import (
 
 // ownRun is a run of this machine whose files are being copied.
 type ownRun struct {
-	run runs.Ref
-	// looked is the round in which it was looked at last; only mirror uses it.
+	run   runs.Ref
+	added time.Time
+	// looked is the round in which it was looked at last; only mirror uses it, as ending.
 	looked int
+	ending bool        // it was looked at after its end
 	busy   atomic.Bool // it is being brought to others
+	fed    atomic.Bool // it has had a growing file that was not empty
 
 	mu     sync.Mutex
 	tree   *tree // as it was found last
@@ -39,6 +42,12 @@ type ownRun struct {
 
 // A file that was not written to for this long is taken for whole, until it is written to again.
 const settled = 2 * time.Second
+
+// young says whether a run has only just begun. Its files are not copied yet: if it is a short one, all goes at once when it ends.
+func (o *ownRun) young(patience time.Duration) bool { return time.Since(o.added) < patience/youngShare }
+
+// youngShare of Options.Patience is 2 s.
+const youngShare = 900
 
 // grows says whether a file is one that is appended to, by its name.
 func grows(name string) bool {
@@ -186,7 +195,7 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 	if !doubt {
 		known = t.content()
 	}
-	err = a.bringAll(ctx, o.run, t, list, known, node, over)
+	err = a.send(ctx, node, func(s *sender) error { return a.bringAll(ctx, s, o.run, t, list, known, over) })
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if errors.Is(err, store.ErrDamaged) { // a file is not what it was, though nobody has written to it: read all anew
@@ -207,12 +216,7 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 }
 
 // bringAll sends files, of which some are known already, and commits what has arrived every now and then, so that a checkpoint counts before the next file is sent.
-func (a *Archive) bringAll(ctx context.Context, run runs.Ref, t *tree, list []wish, known []store.Entry, node string, over bool) error {
-	s, err := a.newSender(ctx, node)
-	if err != nil {
-		return err
-	}
-	defer s.close()
+func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree, list []wish, known []store.Entry, over bool) error {
 	theirs, err := s.begin(run)
 	if err != nil {
 		return err
@@ -282,7 +286,10 @@ func (a *Archive) bringAll(ctx context.Context, run runs.Ref, t *tree, list []wi
 			}
 			changed = append(changed, e)
 		}
-		last := i+1 == len(list) || list[i+1].order != w.order
+		if i+1 == len(list) {
+			break // the last commit follows
+		}
+		last := list[i+1].order != w.order
 		if len(changed) > 0 && (last || w.order != orderNamed && (s.sent-sent >= commitEvery || w.order == orderPublished)) {
 			sent = s.sent
 			if err := commit(false); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,6 +47,7 @@ const (
 	// downFor is how long a machine is not asked again that did not answer.
 	downFor = 5 * time.Second
 	maxIdle = 4
+	idleFor = 5 * time.Second
 )
 
 // connect opens a connection of one's own.
@@ -70,6 +72,9 @@ func (p *peers) isDown(node string) bool {
 	return time.Since(p.down[node]) < downFor
 }
 
+// errUsedUp tells with that a connection has worked, and cannot be used again.
+var errUsedUp = errors.New("the connection is used up")
+
 // with lends a connection for some questions. They may be asked a second time if an idle connection had died.
 func (p *peers) with(ctx context.Context, node string, ask func(*link) error) error {
 	for {
@@ -91,7 +96,7 @@ func (p *peers) with(ctx context.Context, node string, ask func(*link) error) er
 			return err
 		}
 		l.close()
-		if !used {
+		if !used || errors.Is(err, errUsedUp) {
 			return err
 		}
 	}
@@ -122,7 +127,20 @@ func (p *peers) putIdle(l *link) {
 		l.close()
 		return
 	}
-	p.idle[l.node] = append(p.idle[l.node], l)
+	l.idleSince, p.idle[l.node] = time.Now(), append(p.idle[l.node], l)
+}
+
+// closeUnused closes the connections that nobody has needed for a while: each has buffers on both sides, and a node may have fifty peers.
+func (p *peers) closeUnused() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for node, list := range p.idle {
+		for len(list) > 0 && time.Since(list[0].idleSince) > idleFor {
+			_ = list[0].close() // nothing was under way
+			list = slices.Delete(list, 0, 1)
+		}
+		p.idle[node] = list
+	}
 }
 
 func (p *peers) close() {

@@ -20,12 +20,13 @@ type Peer struct {
 // rank orders machines for a run or a tree, the same everywhere: by rendezvous hashing (Thaler and Ravishankar, 1998), so that a machine that
 // comes or goes moves only what it has or should have.
 func rank(key string, nodes []string) []string {
-	score := func(node string) uint64 {
+	score := make(map[string]uint64, len(nodes))
+	for _, node := range nodes {
 		d := store.Sum([]byte(key + "\x00" + node))
-		return binary.BigEndian.Uint64(d[:])
+		score[node] = binary.BigEndian.Uint64(d[:])
 	}
 	ranked := slices.Clone(nodes)
-	slices.SortFunc(ranked, func(a, b string) int { return cmp.Or(cmp.Compare(score(b), score(a)), cmp.Compare(a, b)) })
+	slices.SortFunc(ranked, func(a, b string) int { return cmp.Or(cmp.Compare(score[b], score[a]), cmp.Compare(a, b)) })
 	return ranked
 }
 

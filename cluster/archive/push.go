@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/store"
 )
@@ -15,23 +17,40 @@ type sender struct {
 	a    *Archive
 	link *link
 	pins *store.Pins
-	stop func() bool
 	sent int64 // bytes
 }
 
-// newSender connects to a machine until ctx ends or close is called.
-func (a *Archive) newSender(ctx context.Context, node string) (*sender, error) {
-	l, err := a.peers.connect(ctx, node)
-	if err != nil {
-		return nil, err
+// send lends a sender to one machine. A connection costs more than the copy of a small run, so it is kept for the next one. do is called
+// again if a kept connection had died.
+func (a *Archive) send(ctx context.Context, node string, do func(*sender) error) error {
+	var result error
+	err := a.peers.with(ctx, node, func(l *link) error {
+		if l.heard > 0 && time.Since(l.idleSince) > time.Second { // its machine may be gone, which a dial would tell sooner than a transfer
+			l.patience = dialPatience
+			if _, err := l.ask(question{Ask: askTailed}); err != nil {
+				return err
+			}
+			l.patience = 0
+		}
+		s := &sender{a: a, link: l, pins: a.store.Pin()}
+		defer s.pins.Release()
+		heard := l.heard
+		switch result = do(s); {
+		case result != nil && l.heard == heard && !errors.Is(result, fs.ErrNotExist) && !errors.Is(result, fs.ErrInvalid):
+			return result
+		case result != nil:
+			return errUsedUp // answers may still be on their way
+		}
+		l.patience = 0
+		if _, err := l.ask(question{Ask: askEnd}); err != nil {
+			return errUsedUp // an older program ends a transfer only with its connection
+		}
+		return nil
+	})
+	if errors.Is(err, errUsedUp) {
+		return result
 	}
-	return &sender{a: a, link: l, pins: a.store.Pin(), stop: l.closeWith(ctx)}, nil
-}
-
-func (s *sender) close() {
-	s.stop()
-	s.pins.Release()
-	s.link.close()
+	return err
 }
 
 // ahead is how many pieces have been asked about while an earlier one is sent: the way there and back costs nothing then.

@@ -152,6 +152,7 @@ func (a *Archive) recordOf(run runs.Ref) (*record, error) {
 
 // writeRecord replaces a record as a whole; flush makes it durable.
 func (a *Archive) writeRecord(r *record) error {
+	a.recalled()
 	data, err := r.encode()
 	if err != nil {
 		return err
@@ -236,20 +237,26 @@ func (a *Archive) check(run runs.Ref) error {
 }
 
 func (a *Archive) revOf(run runs.Ref) rev {
+	a.recalled()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.revs[keyOf(run)]
 }
 
-// recall reads all records once, at the start.
-func (a *Archive) recall() error {
-	list, err := a.allRuns()
+// recall reads what is kept of some runs. Nothing may change their copies meanwhile; see Archive.recalled.
+func (a *Archive) recall(list []runs.Ref) {
 	for _, run := range list {
-		if r, err := a.readRecord(run); err == nil { // without one there are only tails
-			a.note(keyOf(run), &rev{r.Run, r.Rev, r.Ended})
+		r, err := a.readRecord(run) // without one there are only tails
+		_, noTails := os.Lstat(a.tailsDir(run))
+		a.mu.Lock()
+		if err == nil {
+			a.revs[keyOf(run)] = rev{r.Run, r.Rev, r.Ended}
 		}
+		if noTails == nil {
+			a.tailed[a.tailsDir(run)] = true
+		}
+		a.mu.Unlock()
 	}
-	return err
 }
 
 // allRuns lists the runs of which anything is here, with no more than their names say.
@@ -281,6 +288,7 @@ func (a *Archive) keptRuns() ([]runs.Ref, error) {
 
 // take gives a run to one who changes its copy here; no two may at once.
 func (a *Archive) take(run runs.Ref) bool {
+	a.recalled()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.taken[keyOf(run)] {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 
@@ -11,19 +12,32 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
+// A repair looks at all runs. So while the machines stay the same, a round is skipped for each runsOfRound of them.
+const (
+	runsOfRound = 2000
+	mostSkipped = 19
+)
+
 // repair gives runs that have ended, and trees, to those who should have them and do not: because somebody came, left, or lost its disk.
 func (a *Archive) repair(ctx context.Context) error {
+	var before [2][]string
+	skip := 0
 	return every(ctx, a.o.Patience/60, func() {
 		present, awake := a.presence.now()
+		if skip--; skip >= 0 && slices.Equal(present, before[0]) && slices.Equal(awake, before[1]) {
+			return
+		}
 		ended, _ := a.o.Cluster.Made(0)
 		a.addEnded(ended)
 		a.adopt(ctx, present)
+		due, kept := a.dueAt(present, awake)
+		before, skip = [2][]string{present, awake}, min(kept/runsOfRound, mostSkipped)
 		has := map[string]int{} // how many of those who should have a run have all that is here
 		for _, node := range awake {
 			if node == a.o.Self {
 				continue
 			}
-			err := a.repairAt(ctx, node, present, awake, has)
+			err := a.repairAt(ctx, node, due[node], present, has)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) {
 				a.o.Logger.Info("copies are not repaired yet", "on", node, "error", err)
 			}
@@ -106,16 +120,27 @@ func (a *Archive) adoptRun(ctx context.Context, run runs.Ref) error {
 	return a.dropTails(run)
 }
 
-// repairAt brings one machine what it should have and lacks.
-func (a *Archive) repairAt(ctx context.Context, node string, present, awake []string, current map[string]int) error {
-	var due []rev
+// dueAt gives the runs here that each other machine should have, and how many are here.
+func (a *Archive) dueAt(present, awake []string) (due map[string][]rev, kept int) {
+	a.recalled()
 	a.mu.Lock()
-	for key, r := range a.revs {
-		if r.Run.Node != node && !a.deleted(r.Run) && (r.Ended || r.Run.Node == a.o.Self || !slices.Contains(awake, r.Run.Node)) && slices.Contains(keepers(key, r.Run.Node, present, a.o.Copies), node) {
-			due = append(due, r)
+	revs := maps.Clone(a.revs)
+	a.mu.Unlock()
+	due = map[string][]rev{}
+	for key, r := range revs {
+		if !a.deleted(r.Run) && (r.Ended || r.Run.Node == a.o.Self || !slices.Contains(awake, r.Run.Node)) {
+			for _, node := range keepers(key, r.Run.Node, present, a.o.Copies) {
+				if node != r.Run.Node {
+					due[node] = append(due[node], r)
+				}
+			}
 		}
 	}
-	a.mu.Unlock()
+	return due, len(revs)
+}
+
+// repairAt brings one machine what it should have and lacks.
+func (a *Archive) repairAt(ctx context.Context, node string, due []rev, present []string, current map[string]int) error {
 	const most = 500
 	for part := range slices.Chunk(due, most) {
 		q := question{Ask: askHas}
@@ -153,11 +178,11 @@ func (a *Archive) pass(ctx context.Context, run runs.Ref, node string) error {
 	if err != nil {
 		return err
 	}
-	s, err := a.newSender(ctx, node)
-	if err != nil {
-		return err
-	}
-	defer s.close()
+	return a.send(ctx, node, func(s *sender) error { return a.passRecord(ctx, s, r) })
+}
+
+func (a *Archive) passRecord(ctx context.Context, s *sender, r *record) error {
+	run, node := r.Run, s.link.node
 	theirs, err := s.begin(run)
 	if err != nil {
 		return err

@@ -23,7 +23,8 @@ import (
 const (
 	askList   = "list"   // the files of a run that the other has made or keeps
 	askRead   = "read"   // a part of one of them
-	askBegin  = "begin"  // what it has of a run; from here on the asker alone may change it, until its connection ends
+	askBegin  = "begin"  // what it has of a run; from here on the asker alone may change it, until end or the end of its connection
+	askEnd    = "end"    // the transfer is over; the connection may serve another one
 	askRecord = "record" // the whole record of a run
 	askCommit = "commit" // a new record follows; answered when all that it names is there and durable
 	askTails  = "tails"  // how much it has of growing files; tails follow
@@ -91,6 +92,13 @@ func (s *session) end() {
 	s.a.release(s.taken)
 	s.pins.Release()
 	s.link.close()
+}
+
+// reset lets go of all that a transfer has held. The writer has nothing left to do.
+func (s *session) reset() {
+	s.a.release(s.taken)
+	s.pins.Release()
+	s.taken, s.pins = runs.Ref{}, s.a.store.Pin()
 }
 
 func (s *session) fail(err error) {
@@ -314,6 +322,8 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 	case askTails:
 		a.Tails, err = s.a.tailMarks(q.Run)
 	case askTailed:
+	case askEnd:
+		s.reset()
 	case askSettle:
 		_, err = s.a.storeTails(ctx, s.taken, s.pins)
 	case askTree:

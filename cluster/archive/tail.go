@@ -20,8 +20,10 @@ import (
 // any other's. The first bytes are the file's path, since a path may be longer than a name can be.
 func (a *Archive) tailPath(run runs.Ref, path string) string {
 	d := store.Sum([]byte(path))
-	return filepath.Join(a.runDir(run), "tails", d.String()[:32])
+	return filepath.Join(a.tailsDir(run), d.String()[:32])
 }
+
+func (a *Archive) tailsDir(run runs.Ref) string { return filepath.Join(a.runDir(run), "tails") }
 
 func tailHead(path string) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(path))), path...)
@@ -56,7 +58,7 @@ func openTail(name string, flag int) (*tail, error) {
 
 // eachTail opens the tails of a run one after the other. Damaged ones are passed over.
 func (a *Archive) eachTail(run runs.Ref, each func(*tail) error) error {
-	dir := filepath.Join(a.runDir(run), "tails")
+	dir := a.tailsDir(run)
 	names, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -83,6 +85,9 @@ func (a *Archive) appendTail(run runs.Ref, path string, at int64, data []byte) e
 	if at == 0 {
 		err := os.MkdirAll(filepath.Dir(name), 0o700)
 		if err == nil {
+			a.mu.Lock()
+			a.tailed[a.tailsDir(run)] = true
+			a.mu.Unlock()
 			err = atomicfile.WriteCached(name, append(tailHead(path), data...), 0o600)
 		}
 		if err != nil {
@@ -148,7 +153,7 @@ func (a *Archive) storeTails(ctx context.Context, run runs.Ref, pins *store.Pins
 }
 
 func (a *Archive) dropTails(run runs.Ref) error {
-	if err := os.RemoveAll(filepath.Join(a.runDir(run), "tails")); err != nil {
+	if err := os.RemoveAll(a.tailsDir(run)); err != nil {
 		return fmt.Errorf("remove copies: %w", err)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (a *Archive) plant(data []byte) error {
 // repairTrees brings one machine the trees that it should have and lacks.
 func (a *Archive) repairTrees(ctx context.Context, node string, present []string) error {
 	trees, err := a.trees()
-	if err != nil {
+	if err != nil || len(trees) == 0 {
 		return err
 	}
 	q := question{Ask: askHas}
@@ -73,11 +73,11 @@ func (a *Archive) passTree(ctx context.Context, d Digest, node string) error {
 	if err != nil {
 		return fmt.Errorf("copy tree %s: %w", d, err)
 	}
-	s, err := a.newSender(ctx, node)
-	if err != nil {
-		return err
-	}
-	defer s.close()
+	return a.send(ctx, node, func(s *sender) error { return s.tree(ctx, d, data, entries) })
+}
+
+// tree sends the content of a tree, and then its listing.
+func (s *sender) tree(ctx context.Context, d Digest, data []byte, entries []store.Entry) (err error) {
 	for _, e := range entries {
 		if e.Link != "" {
 			continue

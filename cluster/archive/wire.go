@@ -137,6 +137,9 @@ type link struct {
 	head [5]byte
 	// patience is how long an answer may take, if not stall.
 	patience time.Duration
+	// heard counts the frames that have come.
+	heard     int
+	idleSince time.Time
 }
 
 func newLink(node string, conn net.Conn) *link {
@@ -183,6 +186,7 @@ func (l *link) next(patience time.Duration) (frame, int, error) {
 	if _, err := io.ReadFull(l.in, l.head[:]); err != nil {
 		return 0, 0, fmt.Errorf("hear node %s: %w", l.node, err)
 	}
+	l.heard++
 	n := binary.BigEndian.Uint32(l.head[1:])
 	if n > maxFrame {
 		return 0, 0, fmt.Errorf("hear node %s: a frame of %d bytes", l.node, n)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,13 @@ func (p *Piece) Free() {
 // Split reads content once, cuts it and hashes it, and gives it to each in order; the three go on at the same time. each owns its pieces and must free
 // them sooner or later, while it holds two others at most: there are only so many.
 func (s *Store) Split(ctx context.Context, from io.Reader, each func(*Piece) error) error {
+	small, from, err := s.readSmall(from)
+	if err != nil {
+		return err
+	}
+	if small != nil {
+		return each(small)
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	cut, hashed := make(chan *Piece, 2), make(chan *Piece, 2)
 	g.Go(func() error {
@@ -67,13 +75,28 @@ func (s *Store) Split(ctx context.Context, from io.Reader, each func(*Piece) err
 		}
 		return nil
 	})
-	err := g.Wait()
+	err = g.Wait()
 	for _, left := range []chan *Piece{cut, hashed} { // closed by now
 		for p := range left {
 			p.Free()
 		}
 	}
 	return err
+}
+
+// readSmall gives content that is less than a chunk as one hashed piece, and else a reader of all of it. Most files of short runs are so
+// small that threads and a large buffer would cost more than the work.
+func (s *Store) readSmall(from io.Reader) (*Piece, io.Reader, error) {
+	head, err := io.ReadAll(io.LimitReader(from, MinChunk))
+	switch {
+	case err != nil:
+		return nil, nil, fmt.Errorf("read content: %w", err)
+	case len(head) == MinChunk:
+		return nil, io.MultiReader(bytes.NewReader(head), from), nil
+	case len(head) == 0:
+		return &Piece{}, nil, nil
+	}
+	return &Piece{Chunks: []PieceChunk{{s.codec.sum(head), head}}}, nil, nil
 }
 
 // pass hands a piece over, or frees it when ctx ends first.
@@ -145,14 +168,19 @@ func (s *Store) Write(ctx context.Context, from io.Reader, pins *Pins) (Content,
 // Name gives what Write would, and keeps only the list of the chunks. Whoever calls it waits for the answer, so it is in nobody's way and yields to nobody.
 func (s *Store) Name(ctx context.Context, from io.Reader, pins *Pins) (Content, error) {
 	var list Lister
-	err := s.slice(ctx, from, func(p *Piece) error {
-		defer p.Free()
-		for i := range p.Chunks {
-			p.Chunks[i].Digest = s.codec.sum(p.Chunks[i].Content)
-		}
-		list.Add(p)
-		return nil
-	})
+	small, from, err := s.readSmall(from)
+	if small != nil {
+		list.Add(small)
+	} else if err == nil {
+		err = s.slice(ctx, from, func(p *Piece) error {
+			defer p.Free()
+			for i := range p.Chunks {
+				p.Chunks[i].Digest = s.codec.sum(p.Chunks[i].Content)
+			}
+			list.Add(p)
+			return nil
+		})
+	}
 	if err != nil {
 		return Content{}, err
 	}
