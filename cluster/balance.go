@@ -42,7 +42,7 @@ func (b *balancer) run(ctx context.Context) error {
 	tick := time.NewTicker(b.tuning.Balance)
 	defer tick.Stop()
 	for {
-		members := b.replica.state.Changed()
+		members := b.replica.state.MembersChanged()
 		b.step(ctx, time.Now())
 		b.reach.noteMissing(time.Now())
 		b.forgetReinstalled(ctx)

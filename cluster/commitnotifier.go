@@ -30,6 +30,7 @@ type follows struct {
 	has      uint64 // the newest entry of which both logs are known to be the same
 	hasTerm  uint64
 	knows    uint64 // the commit index that it was told
+	agreed   bool   // to the last message of raft's
 	underway int    // messages of raft's that may still tell it more
 }
 
@@ -52,7 +53,7 @@ func (t *commitNotices) sending(id raft.ServerID, to raft.ServerAddress, m *raft
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		f.underway--
-		if !agreed {
+		if f.agreed = agreed; !agreed {
 			return
 		}
 		f.has, f.hasTerm = m.PrevLogEntry, m.PrevLogTerm
@@ -67,6 +68,14 @@ func (t *commitNotices) sending(id raft.ServerID, to raft.ServerAddress, m *raft
 			}
 		}
 	}
+}
+
+// repeats says whether a message of raft's only repeats what a follower has agreed to.
+func (t *commitNotices) repeats(id raft.ServerID, m *raft.AppendEntriesRequest) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.followers[id]
+	return f != nil && f.term == m.Term && len(m.Entries) == 0 && f.has == m.PrevLogEntry && f.knows >= m.LeaderCommitIndex && f.agreed
 }
 
 // commitNotice is one tiding on its way.
@@ -98,14 +107,35 @@ func (t *commitNotices) next(term, committed, last uint64) []commitNotice {
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	pause := t.standbys.pauseFor(id)
 	if isHeartbeat(m) {
-		t.beat.wait()
+		if pause > 0 {
+			t.standbys.waitForBeat()
+		} else {
+			t.beat.wait()
+		}
 		return t.append(id, to, m, answer)
+	}
+	if pause > 0 && t.notices.repeats(id, m) && t.standbys.waitForEntry(m.PrevLogEntry) {
+		// The stand-by has answered so before, and raft comes back at once with the new entry.
+		*answer = raft.AppendEntriesResponse{Term: m.Term, LastLog: m.PrevLogEntry, Success: true}
+		return nil
 	}
 	answered := t.notices.sending(id, to, m)
 	err := t.append(id, to, m, answer)
 	answered(err == nil && answer.Success)
+	if pause > 0 && err == nil && len(m.Entries) > 0 && len(m.Entries) < maxAppendEntries { // one that catches up is not held up
+		t.standbys.sleep(pause)
+	}
 	return err
+}
+
+// send brings one message to a server.
+func (t *transport) send(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	if t.standbys.pauseFor(id) > 0 {
+		return t.standbys.send(id, to, m, answer)
+	}
+	return t.NetworkTransport.AppendEntries(id, to, m, answer)
 }
 
 // deadSoon is how soon a message fails on a connection that has died since it was used last.
@@ -118,7 +148,7 @@ func (t *transport) append(id raft.ServerID, to raft.ServerAddress, m *raft.Appe
 	defer func() { ended(answer, err, time.Now()) }()
 	for tries := 0; ; tries++ {
 		began := time.Now()
-		err = t.NetworkTransport.AppendEntries(id, to, m, answer)
+		err = t.send(id, to, m, answer)
 		if err == nil || refused(err) || tries == keptConnections || time.Since(began) > deadSoon {
 			return err
 		}
@@ -142,7 +172,7 @@ func (n *commitNotifier) tellCommits(ctx context.Context) error {
 			committed, last := n.raft.CommitIndex(), n.raft.LastIndex()
 			for _, m := range t.notices.next(n.raft.CurrentTerm(), committed, last) {
 				n.raft.waits.start(func() {
-					if err := t.NetworkTransport.AppendEntries(m.to, m.address, m.request, &raft.AppendEntriesResponse{}); err != nil {
+					if err := t.send(m.to, m.address, m.request, &raft.AppendEntriesResponse{}); err != nil {
 						n.log.Debug("tell what is committed", "to", m.to, "error", err)
 					}
 				})

@@ -15,9 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// cachedLogs is how many of the newest entries are kept in memory: what followers at the leader's heels are sent. An entry may
-// have 4 MiB, so more would cost more than they save.
-const cachedLogs = 16
+const maxAppendEntries = 256
 
 // consensus is this machine's raft server with what it stands on.
 type consensus struct {
@@ -62,8 +60,8 @@ func (o raftOptions) config(terms chan bool) *raft.Config {
 	c.ElectionTimeout = o.tuning.Heartbeat
 	c.LeaderLeaseTimeout = o.tuning.Lease // must not exceed the heartbeat timeout
 	c.CommitTimeout = o.tuning.Commit
-	c.MaxAppendEntries = 256 // entries that wait are committed by one fsync; a batch of small ones is one packet train
-	c.BatchApplyCh = true    // lets writers queue up behind the fsync; voids an enqueue timeout nobody relies on
+	c.MaxAppendEntries = maxAppendEntries // entries that wait are committed by one fsync; a batch of small ones is one packet train
+	c.BatchApplyCh = true                 // lets writers queue up behind the fsync; voids an enqueue timeout nobody relies on
 	c.SnapshotThreshold = 8192
 	c.SnapshotInterval = time.Minute
 	c.TrailingLogs = 20480                  // > 2 × threshold: a corrupt newest snapshot can be skipped, a short absence needs none
@@ -266,17 +264,13 @@ func (c *consensus) close() error {
 }
 
 // startRaft is raft.NewRaft, which panics on what it cannot read.
-func startRaft(config *raft.Config, state raft.FSM, d *raftlog.Log, dir string, trans raft.Transport, at func(step string)) (server *raft.Raft, err error) {
+func startRaft(config *raft.Config, state raft.FSM, d *raftlog.Log, dir string, trans *transport, at func(step string)) (server *raft.Raft, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = raftlog.Damage(dir, "", fmt.Errorf("%v", r))
 		}
 	}()
-	// Every heartbeat of a resting leader names its last entry: without the cache each one is read from the disk and decoded.
-	logs, err := raft.NewLogCache(cachedLogs, d.Entries)
-	if err != nil {
-		return nil, fmt.Errorf("open consensus log: %w", err)
-	}
+	logs := &recentLogs{LogStore: d.Entries, grown: trans.standbys.grown}
 	steps := &steppedLog{LogStore: logs, at: at}
 	if server, err = raft.NewRaft(config, state, steps, d.Entries, d.Snapshots, trans); err != nil {
 		if errors.Is(err, raftlog.ErrDamaged) {

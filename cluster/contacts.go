@@ -28,7 +28,14 @@ type contacts struct {
 // keepTogether looks for lost members for ever. memberlist forgets the dead, so two halves that were cut apart longer
 // than that would never find each other again by themselves.
 func (c *contacts) keepTogether(ctx context.Context) error {
-	c.rejoin(c.missing(), len(c.file.Get().Peers)+rejoinTries)
+	lost := c.missing()
+	rand.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
+	for i, p := range lost {
+		// Each answers with all that it knows, so after a few the others have been heard of.
+		if m, known := c.gossip.Member(p.ID); i < rejoinTries || !known || !m.Alive {
+			c.rejoin(lost[i:i+1], 1)
+		}
+	}
 	asked, patience := time.Now(), leaderless*c.tuning.Heartbeat
 	next := time.Now().Add(jitter(c.tuning.Rejoin))
 	for {

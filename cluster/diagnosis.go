@@ -162,7 +162,7 @@ func (m MemberStatus) closed() message.Message {
 // refusesForRoom refuses a new experiment while too few voters have room for what follows from it. Starts, ends and cancels
 // go through as long as anything does. A repeat of a submission that was taken gets its answer.
 func (p *proposals) refusesForRoom(e fsm.Entry) error {
-	if _, submits := e.Command.(*fsm.Submit); !submits || p.replica.state.View().Answered(e.By, e.Key) {
+	if !addsExperiments(p.replica.state.View(), e) {
 		return nil
 	}
 	why := p.diagnosis.OutOfSpace()
@@ -173,4 +173,15 @@ func (p *proposals) refusesForRoom(e fsm.Entry) error {
 		return &TroubleError{Kind: ErrNoLeader, Sentence: p.diagnosis.leaderless()}
 	}
 	return &TroubleError{Kind: ErrNoRoom, Sentence: why}
+}
+
+// addsExperiments says whether an entry has a submission that is no repeat.
+func addsExperiments(v fsm.View, e fsm.Entry) bool {
+	switch c := e.Command.(type) {
+	case *fsm.Submit:
+		return !v.Answered(e.By, e.Key)
+	case *fsm.Group:
+		return slices.ContainsFunc(c.Submissions, func(s fsm.Grouped) bool { return !v.Answered(s.By, s.Key) })
+	}
+	return false
 }

@@ -115,6 +115,9 @@ func (b *outbox) reportHealth(ctx context.Context) error {
 		case <-b.wake:
 			b.sendLast(leader)
 			b.sendState()
+			if changed != nil { // that report has said it, too
+				due = time.After(restReport * b.tuning.Balance)
+			}
 		case <-changed: // there may be more, so it is told a little later
 			changed, due = nil, time.After(b.tuning.Balance)
 		case <-due:

@@ -18,8 +18,12 @@ type heartbeatBatch struct {
 }
 
 // wait returns with the next beat, at once if the last one is long over.
-func (b *heartbeatBatch) wait() {
+func (b *heartbeatBatch) wait() { <-b.coming() }
+
+// coming gives a channel that is closed with the next beat.
+func (b *heartbeatBatch) coming() <-chan struct{} {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.next == nil {
 		next := make(chan struct{})
 		b.next = next
@@ -30,9 +34,7 @@ func (b *heartbeatBatch) wait() {
 			close(next)
 		})
 	}
-	next := b.next
-	b.mu.Unlock()
-	<-next
+	return b.next
 }
 
 // isHeartbeat says whether a message only says that there is a leader, by the rule that raft itself has for it.

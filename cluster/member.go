@@ -118,6 +118,7 @@ func (m *Member) enter(ctx context.Context) error {
 	}
 	switch {
 	case m.o.Join != nil:
+		m.epochs.justJoined = true
 		return m.join(ctx, *m.o.Join)
 	case m.o.Found != nil:
 		return m.found(ctx, *m.o.Found)
@@ -193,7 +194,7 @@ func (m *Member) Run(ctx context.Context) error {
 		m.detector.watchLeaderProcess, m.detector.standAlone, m.notifier.tellCommits,
 		m.keepFresh, m.noteKnown, m.contacts.keepTogether, m.reportHealth, m.announceSelf, m.keepName,
 		m.watchDisk, m.watchFiles, m.space.Run, m.stall.watchProgress,
-		m.epochs.askEpochs, m.epochs.watchEpoch,
+		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort, standbys{m.core}.adjustPatience,
 		m.watchClock, m.watchDuplicates, m.watchAddress, m.askWhetherReached,
 		func(ctx context.Context) error { return m.Lead(ctx, m.ownTerm) },
 	} {
@@ -254,7 +255,7 @@ func (m *Member) farewell(ctx context.Context) {
 // watchReplica ends the member when its replica cannot go on, or when the registry says that it was removed.
 func (m *Member) watchReplica(ctx context.Context) error {
 	for {
-		changed := m.replica.state.Changed()
+		changed := m.replica.state.MembersChanged()
 		if n := m.replica.state.View().Node(m.id); n != nil && n.Removed {
 			return ErrRemoved
 		}

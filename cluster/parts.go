@@ -84,6 +84,7 @@ func (m *Member) connect() {
 	lead.barriers, lead.forward = &barriers{commit: changes.commitBarrier}, newForwarder(where.DialPeer)
 	changes.leader, changes.barriers, changes.forward, changes.clock = lead, lead.barriers, lead.forward, m.clusterClock
 	changes.departures, changes.diagnosis, changes.epochs, changes.stall, changes.life = m.departures, about, m.epochs, m.stall, m.life
+	changes.groups = newGroupCommit(changes.commitEntry)
 	m.departures.leader, m.departures.forward, m.departures.proposals, m.departures.life = lead, lead.forward, changes, m.life
 	m.freshness.leader, m.freshness.proposals, m.freshness.clock, m.freshness.diagnosis = lead, changes, m.clusterClock, about
 	m.clusterClock.proposals = changes

@@ -35,6 +35,7 @@ type proposals struct {
 	departures *departures
 	diagnosis  *diagnosis
 	epochs     *epochs
+	groups     *groupCommit
 	stall      *stall
 	life       *life
 	at         func(step string) // see Options.At
@@ -88,6 +89,14 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	if err := p.refusesForRoom(e); err != nil {
 		return fsm.Result{}, err
 	}
+	if mayShare(e, p.replica.state.View().Version()) {
+		return p.groups.submit(ctx, e)
+	}
+	return p.commitEntry(ctx, e)
+}
+
+// commitEntry brings one entry into the log.
+func (p *proposals) commitEntry(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
 	e.At = p.clock.Now() // for a leader of an older version; others date it themselves
 	version := p.replica.state.View().Version()
 	if version < fsm.VersionOfJobs {
@@ -106,7 +115,8 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeLimit)
 	defer cancel()
-	result, err := p.retry(ctx, forwardRequest{Op: opPropose, Entry: data}, e.Key != "")
+	_, grouped := e.Command.(*fsm.Group) // all of its submissions have keys
+	result, err := p.retry(ctx, forwardRequest{Op: opPropose, Entry: data}, e.Key != "" || grouped)
 	if err == nil && p.leader.IsLeader() {
 		p.auditReport(p.id, e, result) // nobody else sees what the leader reports to itself
 	}

@@ -40,14 +40,15 @@ var ErrMovesOn = errors.New("the cluster was recovered on another machine, and t
 // epochs is what a member has to do with members that are at another epoch.
 type epochs struct {
 	core
-	dir       string
-	admission *admission
-	contacts  *contacts
-	diagnosis *diagnosis
-	fresh     *freshness
-	guard     *diskGuard
-	location  *location
-	life      *life
+	justJoined bool
+	dir        string
+	admission  *admission
+	contacts   *contacts
+	diagnosis  *diagnosis
+	fresh      *freshness
+	guard      *diskGuard
+	location   *location
+	life       *life
 
 	asked chan struct{} // closed when the members that answer at a start know no newer epoch
 
@@ -97,6 +98,10 @@ func (e *epochs) note(node string, lacks int) {
 // askEpochs looks, once after a start, whether a member knows a newer epoch. All machines of an old majority may have been switched on
 // together, and would start work before they meet the recovered cluster. The mesh tells the peer list what the others say of themselves.
 func (e *epochs) askEpochs(ctx context.Context) error {
+	if e.justJoined { // the leader that admitted it has asked
+		close(e.asked)
+		return nil
+	}
 	limited, cancel := context.WithTimeout(ctx, askEpochLimit)
 	defer cancel()
 	var asking sync.WaitGroup

@@ -91,7 +91,7 @@ func plainName(name string) string { return numbered().ReplaceAllString(name, ""
 func (r *registration) keepName(ctx context.Context) error {
 	wanted := r.self().Name
 	for {
-		changed := r.replica.state.Changed()
+		changed := r.replica.state.MembersChanged()
 		if r.nameIsFree(wanted) {
 			if err := r.Announce(ctx); err != nil {
 				r.log.Debug("take the free name", "name", wanted, "error", err)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -22,11 +24,15 @@ type replica struct {
 	applying sync.Mutex
 	ahead    uint64
 	passed   uint64
+	// replayWork is the sum of replayWork over the entries since the newest snapshot.
+	replayWork atomic.Int64
 
 	mu     sync.Mutex
 	err    error
 	broken chan struct{} // closed once err is set
 	raise  *raised
+	// wasRaised holds one when raise is new.
+	wasRaised chan struct{}
 }
 
 // applied is what one entry gave here.
@@ -36,7 +42,7 @@ type applied struct {
 }
 
 func newReplica() *replica {
-	return &replica{state: fsm.New(), broken: make(chan struct{})}
+	return &replica{state: fsm.New(), broken: make(chan struct{}), wasRaised: make(chan struct{}, 1)}
 }
 
 // Apply implements raft.FSM.
@@ -61,10 +67,15 @@ func (r *replica) Apply(l *raft.Log) any {
 func (r *replica) apply(l *raft.Log) (fsm.Result, error) {
 	before := r.state.View().Version()
 	result, err := r.state.Apply(l.Index, l.Data)
+	r.replayWork.Add(replayWork(l.Data, result))
 	if view := r.state.View(); view.Version() != before {
 		r.mu.Lock()
 		r.raise = &raised{index: l.Index, view: view, done: make(chan struct{})}
 		r.mu.Unlock()
+		select {
+		case r.wasRaised <- struct{}{}:
+		default:
+		}
 	}
 	return result, err
 }
@@ -84,7 +95,7 @@ func (r *replica) replace(fetch func(from uint64) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	if err := r.state.Restore(bytes.NewReader(data)); err != nil {
+	if err := r.state.RestoreWith(bytes.NewReader(data), onAllCores); err != nil {
 		return fmt.Errorf("take another replica: %w", err)
 	}
 	r.ahead = r.state.Index()
@@ -115,6 +126,7 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if r.passed < r.ahead {
 		return nil, errAhead
 	}
+	r.replayWork.Store(0)
 	return snapshot{r.state.View()}, nil
 }
 
@@ -127,11 +139,25 @@ func (r *replica) Restore(in io.ReadCloser) error {
 	r.applying.Lock()
 	defer r.applying.Unlock()
 	r.ahead = 0
-	if err := r.state.Restore(in); err != nil {
+	if err := r.state.RestoreWith(in, onAllCores); err != nil {
 		return fmt.Errorf("restore the state: %w", err)
 	}
 	r.passed = r.state.Index()
 	return nil
+}
+
+// onAllCores runs tasks, the first ones first, and waits for them.
+func onAllCores(tasks []func()) {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range min(len(tasks), runtime.GOMAXPROCS(0)) {
+		workers.Go(func() {
+			for i := next.Add(1); i <= int64(len(tasks)); i = next.Add(1) {
+				tasks[i-1]()
+			}
+		})
+	}
+	workers.Wait()
 }
 
 // errAhead refuses a snapshot for which raft would write down an older index than the state has: the entries between the two would be

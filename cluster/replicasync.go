@@ -58,7 +58,6 @@ func (s *replicaSync) compareReplicas(ctx context.Context) error {
 	}
 	var seen uint64
 	for {
-		changed := s.replica.state.Changed()
 		if r := s.replica.lastRaise(); r != nil && r.index > seen {
 			seen = r.index
 			sum := r.view.Digest()
@@ -69,7 +68,7 @@ func (s *replicaSync) compareReplicas(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-s.replica.wasRaised:
 		}
 	}
 }

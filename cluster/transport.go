@@ -132,6 +132,7 @@ type transport struct {
 	beat    *heartbeatBatch
 	// followers is told how every message to another server ends.
 	followers *followers
+	standbys  *standbySender
 }
 
 // book resolves server IDs; raft asks it before every dial, so an address that changed since it was written to the log
@@ -164,10 +165,17 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 		beat:    &heartbeatBatch{every: times.Heartbeat / 3},
 
 		followers: newFollowers(times),
+		standbys:  newStandbySender(w, addresses, times),
 	}
 	// A snapshot's answer comes only after the follower restored it: allow Timeout for each 64 KiB.
 	t.TimeoutScale = 64 << 10
 	return t
+}
+
+// Close implements raft.WithClose.
+func (t *transport) Close() error {
+	t.standbys.stop()
+	return t.NetworkTransport.Close()
 }
 
 // Consumer implements raft.Transport.

@@ -31,7 +31,7 @@ type Description struct {
 type Gossip struct {
 	log        *slog.Logger
 	Bound      net.Addr
-	transport  *memberlist.NetTransport
+	transport  *transport
 	list       *memberlist.Memberlist
 	queue      *memberlist.TransmitLimitedQueue
 	Health     *HealthTable
@@ -79,11 +79,10 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip address %q: %w", addr, err)
 	}
 	log = log.With("part", "gossip")
-	config := &memberlist.NetTransportConfig{BindAddrs: []string{ip.String()}, BindPort: port, Logger: newGossipLog(log)}
-	var transport *memberlist.NetTransport
+	var wire *transport
 	// A port that is free for TCP may be taken for UDP; with port 0 another try gets another port.
 	for try := 0; ; try++ {
-		if transport, err = memberlist.NewNetTransport(config); err == nil {
+		if wire, err = listen(ip, port, log); err == nil {
 			break
 		}
 		if port != 0 || try == 9 {
@@ -91,7 +90,7 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 		}
 	}
 	return &Gossip{
-		log: log, transport: transport, Bound: &net.TCPAddr{IP: ip, Port: transport.GetAutoBindPort()},
+		log: log, transport: wire, Bound: &net.TCPAddr{IP: ip, Port: wire.port()},
 		Duplicates: newDuplicateAlarms(), Health: newHealthTable(), in: make(chan []byte, 1024), members: map[string]SeenNode{}, changed: make(chan struct{}),
 		moved: map[string]string{}, MovedNews: make(chan struct{}, 1),
 	}, nil
@@ -157,7 +156,7 @@ func (g *Gossip) Open(o GossipOptions) error {
 	if config.Keyring, err = memberlist.NewKeyring(o.Cluster.GossipKeys, o.Cluster.GossipKeys[0]); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
-	config.Transport, config.Logger = movable{g.transport, g.whereNow}, newGossipLog(g.log)
+	g.transport.now, config.Transport, config.Logger = g.whereNow, g.transport, newGossipLog(g.log)
 	d := delegate{g}
 	config.Delegate, config.Events, config.Conflict, config.Alive, config.Ping = d, d, d, d, d
 	g.queue = &memberlist.TransmitLimitedQueue{NumNodes: g.count, RetransmitMult: config.RetransmitMult}
@@ -277,39 +276,13 @@ func (g *Gossip) News() <-chan struct{} {
 
 // Close says good-bye, so that the others need not suspect first, and stops. It changes no membership of the cluster.
 func (g *Gossip) Close() error {
-	if g.list == nil {
-		return g.closeUnused()
+	if g.list == nil { // as after a join that was refused
+		return g.transport.Shutdown()
 	}
 	if err := g.list.Leave(500 * time.Millisecond); err != nil {
 		g.log.Debug("say good-bye", "error", err)
 	}
 	if err := g.list.Shutdown(); err != nil {
-		return fmt.Errorf("close gossip: %w", err)
-	}
-	return nil
-}
-
-// closeUnused closes the transport where there is no memberlist, as after a join that was refused. The transport waits for
-// its listeners, and those for somebody who takes what they have heard: others may still speak to this address, for it
-// was the one of this machine before it was wiped.
-func (g *Gossip) closeUnused() error {
-	closed := make(chan struct{})
-	var drain sync.WaitGroup
-	drain.Go(func() {
-		for {
-			select {
-			case <-g.transport.PacketCh():
-			case conn := <-g.transport.StreamCh():
-				conn.Close()
-			case <-closed:
-				return
-			}
-		}
-	})
-	err := g.transport.Shutdown()
-	close(closed)
-	drain.Wait()
-	if err != nil {
 		return fmt.Errorf("close gossip: %w", err)
 	}
 	return nil

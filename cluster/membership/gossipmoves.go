@@ -41,25 +41,8 @@ func (g *Gossip) TellsOther(hostport string) bool {
 	return hostport != "" && hostport != g.told
 }
 
-// movable is memberlist's transport. memberlist keeps the first address that it hears of a node for as long as it believes it alive, and
-// takes a second one for a conflict; what a node says of itself may change. So packets to the address that memberlist believes in go to the
-// one that the node has told last.
-type movable struct {
-	*memberlist.NetTransport
-	now func(memberlist.Address) memberlist.Address
-}
-
-// WriteToAddress implements memberlist.NodeAwareTransport.
-func (m movable) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	return m.NetTransport.WriteToAddress(b, m.now(a))
-}
-
-// DialAddressTimeout implements memberlist.NodeAwareTransport.
-func (m movable) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	return m.NetTransport.DialAddressTimeout(m.now(a), timeout)
-}
-
-// whereNow gives the address of a node now for the one that memberlist believes in. Any other was meant.
+// whereNow gives the address of a node now for the one that memberlist believes in. Any other was meant. memberlist keeps the first address that
+// it hears of a node for as long as it believes it alive, and takes a second one for a conflict; what a node says of itself may change.
 func (g *Gossip) whereNow(a memberlist.Address) memberlist.Address {
 	g.mu.Lock()
 	defer g.mu.Unlock()

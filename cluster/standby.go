@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Raft treats all servers alike, but no commit and no election waits for a stand-by, a server without a vote. In a large cluster the leader
+// therefore speaks to stand-bys less often, and they wait longer for it.
+const (
+	// largeCluster is from how many servers on the leader does so. Stand-bys become patient with fewer, so that they are in time.
+	largeCluster = 2*maxVoters + 1
+	patientFrom  = largeCluster - 2
+	// A stand-by gets one heartbeat in standbyBeats, and waits as many times longer for it.
+	standbyBeats = 8
+	// idleBeats is after how many of its heartbeats a stand-by is asked again whether it has the whole log.
+	idleBeats = 4
+	// entriesPause, for each server of the cluster, lies between two messages with entries to a stand-by. So the leader sends about the same
+	// number of them a second however many there are, and each stand-by syncs its disk once for many entries.
+	entriesPause = 10 * time.Millisecond
+)
+
+// standbys is the leader's and a stand-by's side of that.
+type standbys struct{ core }
+
+// pauseFor says how long the leader lets entries gather for a server: 0 unless it is a stand-by of a large cluster. Programs before
+// fsm.VersionOfGroups do not wait longer.
+func (s standbys) pauseFor(id raft.ServerID) time.Duration {
+	servers := s.raft.servers()
+	if len(servers) < largeCluster || s.replica.state.View().Version() < fsm.VersionOfGroups ||
+		!slices.ContainsFunc(servers, func(o raft.Server) bool { return o.ID == id && o.Suffrage != raft.Voter }) {
+		return 0
+	}
+	return min(time.Duration(len(servers))*entriesPause, s.tuning.Heartbeat)
+}
+
+// adjustPatience keeps this server's timeouts fit for its role, until ctx ends.
+func (s standbys) adjustPatience(ctx context.Context) error {
+	s.raft.trans.standbys.policy.Store(&s)
+	for {
+		members := s.replica.state.MembersChanged()
+		want := s.tuning.Heartbeat
+		var again <-chan time.Time
+		if max(len(s.raft.servers()), s.members()) >= patientFrom {
+			again = time.After(standbyBeats * s.tuning.Heartbeat / 2) // nothing tells a server that it got or lost its vote
+			if !s.raft.isVoter() {
+				want *= standbyBeats
+			}
+		}
+		if c := s.raft.ReloadableConfig(); c.HeartbeatTimeout != want {
+			c.HeartbeatTimeout, c.ElectionTimeout = want, want
+			if err := s.raft.ReloadConfig(c); err != nil {
+				s.log.Warn("change how long the leader is waited for", "error", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-members:
+		case <-again:
+		}
+	}
+}
+
+func (s standbys) members() (n int) {
+	for range s.replica.state.View().Nodes() {
+		n++
+	}
+	return n
+}
+
+// standbySender is the transport's part: it holds messages to stand-bys back, and sends them.
+type standbySender struct {
+	policy    atomic.Pointer[standbys] // nil until the member runs
+	wire      *wire
+	addresses book
+	limit     time.Duration
+	beat      *heartbeatBatch
+	stopped   chan struct{}
+	stop      func()
+
+	mu    sync.Mutex
+	wires map[raft.ServerID]*standbyWire
+	last  uint64        // index of the newest entry
+	grew  chan struct{} // closed when there is a newer one
+}
+
+func newStandbySender(w *wire, addresses book, times Tuning) *standbySender {
+	s := &standbySender{
+		wire: w, addresses: addresses, limit: times.RPC, beat: &heartbeatBatch{every: standbyBeats * times.Heartbeat / 3},
+		stopped: make(chan struct{}), wires: map[raft.ServerID]*standbyWire{}, grew: make(chan struct{}),
+	}
+	s.stop = sync.OnceFunc(func() { close(s.stopped) })
+	return s
+}
+
+func (s *standbySender) pauseFor(id raft.ServerID) time.Duration {
+	if policy := s.policy.Load(); policy != nil {
+		return policy.pauseFor(id)
+	}
+	return 0
+}
+
+func (s *standbySender) grown(last uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.grew)
+	s.last, s.grew = last, make(chan struct{})
+}
+
+// waitForEntry holds back a message that says nothing new, for idleBeats at most. It says whether an entry after this one has come.
+func (s *standbySender) waitForEntry(after uint64) bool {
+	s.mu.Lock()
+	last, grew := s.last, s.grew
+	s.mu.Unlock()
+	for i := 0; i < idleBeats && last <= after; i++ {
+		select {
+		case <-grew:
+			return true
+		case <-s.stopped:
+			return false
+		case <-s.beat.coming():
+		}
+	}
+	return last > after
+}
+
+func (s *standbySender) waitForBeat() {
+	select {
+	case <-s.beat.coming():
+	case <-s.stopped:
+	}
+}
+
+func (s *standbySender) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-s.stopped:
+	}
+}
+
+func (s *standbySender) send(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	s.mu.Lock()
+	if s.wires[id] == nil {
+		s.wires[id] = &standbyWire{}
+	}
+	w := s.wires[id]
+	s.mu.Unlock()
+	dial := func() (net.Conn, error) {
+		if now, err := s.addresses.ServerAddr(id); err == nil {
+			to = now
+		}
+		return s.wire.Dial(to, s.limit)
+	}
+	return w.appendEntries(dial, s.limit, m, answer)
+}
