@@ -116,6 +116,7 @@ type attempt struct {
 	confirmed time.Duration    // CLOCK_BOOTTIME of the newest renewal before the launch
 	warm      *supervisor.Warm // will stand over it; nil once one does, or if none could be started yet
 	child     *supervisor.Warm // set if this process started the supervisor
+	dismissed bool             // child takes no further attempt; only its watcher looks at it
 	pidfd     *os.File         // set while running, if the supervisor could be identified
 	done      chan struct{}    // closed at the end
 }

@@ -2,14 +2,18 @@ package executor
 
 import (
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
 const (
-	// warmKept is how many supervisors stand by: two cards whose jobs end together need not wait for one to start.
-	warmKept = 2
+	// warmKept is how many supervisors stand by at rest, and warmMost how many while short jobs come one after the other.
+	warmKept = 1
+	warmMost = 16
+	// reuseBelow is how long a job has run at most whose supervisor gets the next one. Beside a longer job the start of a new one is nothing.
+	reuseBelow = 10 * time.Second
 	// restockAfter is how long after a launch the next ones are started: the start of the job comes first.
 	restockAfter = 250 * time.Millisecond
 )
@@ -25,6 +29,27 @@ func (r *Runner) restock() {
 			return
 		}
 		r.warm = append(r.warm, s)
+	}
+}
+
+// reuseLocked lets the supervisor of an ended attempt stand by, if it was a short job that ended by itself.
+func (r *Runner) reuseLocked(a *attempt) bool {
+	if a.exit.Reason != supervisor.ReasonExited || a.rec.Terminal != nil || a.exit.EndedAt.Sub(a.exit.StartedAt) > reuseBelow || len(r.warm) >= warmMost {
+		return false
+	}
+	r.warm = append(r.warm, a.child)
+	return true
+}
+
+// trim ends the supervisors that short jobs have left.
+func (r *Runner) trim() {
+	r.mu.Lock()
+	kept := min(warmKept, len(r.warm))
+	spare := slices.Clone(r.warm[kept:])
+	r.warm = r.warm[:kept]
+	r.mu.Unlock()
+	for _, s := range spare {
+		r.sendHome(s)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,4 +93,48 @@ func TestWarmSupervisorsEndWithTheirNode(t *testing.T) {
 	if f := b.recover()["1-1"]; f.State != Prepared {
 		t.Errorf("the attempt is %s, want prepared", f.State)
 	}
+}
+
+func TestShortJobsShareASupervisorAndNothingElse(t *testing.T) {
+	b := newBench(t)
+	const look = `ulimit -c; grep -E '^Sig(Ign|Blk)' /proc/self/status; umask; ls /proc/self/fd`
+	b.start(b.job("1-1", "sh", "-c", look+`; i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done`))
+	busy, first := b.wait("1-1"), b.life("1-1")
+	if alive, err := supervisor.Alive(b.dir("1-1")); alive || err != nil {
+		t.Errorf("an ended attempt is still locked: %v", err)
+	}
+	b.mu.Lock()
+	b.warm = append(slices.DeleteFunc(b.warm, func(s *supervisor.Warm) bool { return s == b.attempts["1-1"].child }), b.attempts["1-1"].child) // the next to be taken
+	b.mu.Unlock()
+	b.start(b.job("1-2", "sh", "-c", look+`; exec sleep 1000`))
+	second := b.life("1-2")
+	if second.Supervisor != first.Supervisor || second.Nonce == first.Nonce {
+		t.Fatalf("the second job has %+v, the first had %+v", second, first)
+	}
+	b.untilLog("1-2", b.log("1-1"))
+	if err := supervisor.SignalSupervisor(first, unix.SIGKILL); err == nil {
+		t.Error("a signal for the first attempt has hit the second")
+	}
+	// The next daemon finds it by its new nonce, and it ends with that attempt.
+	next, found := b.again()
+	if found["1-1"].State != Ended || found["1-2"].State != Running {
+		t.Fatalf("found %+v", found)
+	}
+	if err := next.Stop(t.Context(), "1-2", "enough"); err != nil {
+		t.Fatal(err)
+	}
+	if e := next.wait("1-2"); e.Reason != supervisor.ReasonStopped || e.UserTime >= busy.UserTime {
+		t.Errorf("it ended with %+v; the job before it used %v", e, busy.UserTime)
+	}
+}
+
+func TestTheSupervisorOfAStoppedJobEnds(t *testing.T) {
+	b := newBench(t)
+	b.start(b.job("1-1", "sleep", "1000"))
+	pid := b.life("1-1").Supervisor.PID
+	if err := b.Stop(t.Context(), "1-1", "enough"); err != nil {
+		t.Fatal(err)
+	}
+	b.wait("1-1")
+	until(t, "its supervisor has ended", func() bool { return unix.Kill(pid, 0) != nil })
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -65,8 +66,10 @@ func openCgroup(path, mark string) *cgroup {
 	return &cgroup{path: path}
 }
 
+var mountTable = sync.OnceValues(func() ([]byte, error) { return os.ReadFile("/proc/self/mountinfo") })
+
 func ownCgroup() (string, error) {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mountTable()
 	if err != nil {
 		return "", err
 	}

@@ -138,7 +138,7 @@ func TestRunRefusesASecondLife(t *testing.T) {
 			if err := c.spoil(dir); err != nil {
 				t.Fatal(err)
 			}
-			err := run(t.Context(), task{handover: handover{Dir: dir}}, logger(t))
+			_, err := run(t.Context(), task{handover: handover{Dir: dir}}, nil, logger(t))
 			if err == nil || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("got %v", err)
 			}

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,6 +37,9 @@ func await(line *os.File) (task, error) {
 	var n, nr int
 	for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
 		n, nr, _, _, err = unix.Recvmsg(int(line.Fd()), text, rights, unix.MSG_CMSG_CLOEXEC)
+		if errors.Is(err, unix.ECONNRESET) { // the daemon has ended before it read all
+			return task{}, io.EOF
+		}
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return task{}, fmt.Errorf("wait for an attempt: %w", err)
 		}
@@ -68,29 +72,55 @@ func placeholder(dirs string) string {
 	return word + strings.Repeat(" ", max(0, len(dirs)+1+longestToken-len(word)))
 }
 
-// showDir puts the directory into the process's command line, where people and programs look for who stands over what: the kernel shows
-// the memory in which the arguments lie. It does no harm if it fails.
+// showDir puts the directory into the process's command line, where people and programs look for who stands over what. It takes the place
+// of the last argument, which has the length of this one. It does no harm if it fails.
 func showDir(dir, argument string) error {
 	if len(dir) > len(argument) {
 		return errors.New("there is no room for it")
 	}
-	line, err := os.ReadFile("/proc/self/cmdline")
+	text := make([]byte, len(argument)) // what is left over becomes zeros
+	copy(text, dir)
+	return overwrite(text, -len(text)-1)
+}
+
+// overwrite changes the memory from which the kernel shows the process's command line and environment. The arguments lie right before the
+// environment, from whose start the offset counts.
+func overwrite(text []byte, offset int) error {
+	own, err := ownStat()
 	if err != nil {
 		return err
 	}
-	at := strings.LastIndex(string(line), argument)
-	own, err := readStat(os.Getpid())
-	if err != nil || at < 0 {
-		return errors.Join(errors.New("the arguments are not found"), err)
+	at := int64(own.environment) + int64(offset)
+	if own.arguments == 0 || at < int64(own.arguments) {
+		return errors.New("the arguments are not found")
 	}
 	memory, err := os.OpenFile("/proc/self/mem", os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	text := make([]byte, len(argument)) // what is left over becomes zeros
-	copy(text, dir)
-	_, err = memory.WriteAt(text, int64(own.arguments)+int64(at))
+	_, err = memory.WriteAt(text, at)
 	return errors.Join(err, memory.Close())
+}
+
+// wordFree, followed by a new nonce, tells the daemon that the attempt has ended and that its supervisor would take another one.
+const wordFree = "free"
+
+// offerAgain makes the process look like a supervisor that was just started, and tells the daemon. With a new nonce, nothing that was meant
+// for the last attempt can reach the next one.
+func offerAgain(line *os.File, argument string) error {
+	nonce, old := rand.Text(), os.Getenv(nonceVar)
+	if len(nonce) != len(old) || os.Environ()[0] != nonceVar+"="+old {
+		return errors.New("the nonce cannot be replaced")
+	}
+	// The last argument and the first variable are neighbours.
+	if err := overwrite([]byte(argument+"\x00"+nonceVar+"="+nonce), -len(argument)-1); err != nil {
+		return err
+	}
+	if err := os.Setenv(nonceVar, nonce); err != nil {
+		return err
+	}
+	_, err := io.WriteString(line, wordFree+" "+nonce+"\n")
+	return err
 }
 
 // ownLog has what this process says, and its stack if it ever crashes, go to the attempt's directory. A full disk must not keep a job

@@ -10,16 +10,16 @@ import (
 )
 
 // oomKills gives what is to be noted about processes that were killed because memory was full: those of the job, where its
-// cgroup counts them; else those of the whole machine, which has counted now, if the job looks like one of them.
-func (s *standing) oomKills(e Exit, now int) (own, host int) {
+// cgroup counts them; else those of the whole machine, which count gives, if the job looks like one of them.
+func (s *standing) oomKills(e Exit, count func() int) (own, host int) {
 	if n := s.group.oomKills(); n >= 0 {
 		return n, 0
 	}
 	killed := e.Signal == int(unix.SIGKILL) || e.Code == 128+int(unix.SIGKILL) // itself, or a child as its shell tells it
-	if e.Reason != ReasonExited || !killed || s.oomBefore < 0 || now <= s.oomBefore {
+	if e.Reason != ReasonExited || !killed || s.oomBefore < 0 {
 		return 0, 0
 	}
-	return 0, now - s.oomBefore
+	return 0, max(0, count()-s.oomBefore)
 }
 
 // oomKills gives the group's own count, with groups below it; -1 where memory is not counted for it.

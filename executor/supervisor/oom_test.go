@@ -44,7 +44,7 @@ func TestOOMKills(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := standing{group: c.group, oomBefore: c.before}
-			if own, host := s.oomKills(c.exit, now); own != c.own || host != c.host {
+			if own, host := s.oomKills(c.exit, func() int { return now }); own != c.own || host != c.host {
 				t.Errorf("noted %d of its own and %d of the machine, want %d and %d", own, host, c.own, c.host)
 			}
 		})

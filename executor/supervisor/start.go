@@ -1,6 +1,8 @@
 package supervisor
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,12 +19,14 @@ import (
 var ErrNoConfirmation = errors.New("supervisor ended without a word")
 
 // Warm is a supervisor that was started before there is anything to stand over: a program of this size takes longer to start than
-// all the rest of a launch. It ends by itself when this process does.
+// all the rest of a launch. For the same reason it may take one attempt after the other. Between attempts it ends when this process does.
 type Warm struct {
 	nonce   string
 	process *os.Process
-	pidfd   *os.File
-	line    *os.File // to its attempt, and back how the start went
+	line    *os.File      // to its attempt, and back how the start went
+	said    *bufio.Reader // of line
+	// confirmed gets whether Confirm has heard how the start went.
+	confirmed chan bool
 }
 
 // StandBy starts one. argv is the program with its first arguments. The nonce is that of the attempt it will get; dirs is the directory of
@@ -48,7 +52,7 @@ func StandBy(argv []string, nonce, dirs string) (*Warm, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start supervisor: %w", err), ours.Close())
 	}
-	return &Warm{nonce: nonce, process: p, pidfd: handleOf(p.Pid), line: ours}, nil
+	return &Warm{nonce: nonce, process: p, line: ours, said: bufio.NewReaderSize(ours, maxRequest), confirmed: make(chan bool, 1)}, nil
 }
 
 // Nonce is what the record of its attempt must have.
@@ -58,9 +62,6 @@ func (s *Warm) Nonce() string { return s.nonce }
 func (s *Warm) End() error {
 	_ = s.process.Kill() // somebody else may have done it
 	err := s.line.Close()
-	if s.pidfd != nil {
-		err = errors.Join(err, s.pidfd.Close())
-	}
 	if _, waitErr := s.process.Wait(); waitErr != nil {
 		err = errors.Join(err, waitErr)
 	}
@@ -94,13 +95,13 @@ func (s *Warm) Start(l Launch) error {
 	return nil
 }
 
-// Handle gives the pidfd, for Attach's uses. Nil if the kernel gave none.
-func (s *Warm) Handle() *os.File { return s.pidfd }
+// Handle gives a new pidfd, for Attach's uses; close it. Nil if the kernel gives none.
+func (s *Warm) Handle() *os.File { return handleOf(s.process.Pid) }
 
 // Reap takes the ended supervisor's exit status from the kernel. It waits if it has not ended.
 func (s *Warm) Reap() error {
 	_, err := s.process.Wait()
-	if err != nil {
+	if err = errors.Join(err, s.line.Close()); err != nil {
 		return fmt.Errorf("reap supervisor: %w", err)
 	}
 	return nil
@@ -109,17 +110,11 @@ func (s *Warm) Reap() error {
 // Confirm waits until the supervisor has said how the start went. failed is the reason if the job could not be started,
 // which is then in exit.json. An error means that nobody said anything, or that the supervisor refused.
 func (s *Warm) Confirm(ctx context.Context) (failed string, err error) {
-	defer s.line.Close()
-	stop := context.AfterFunc(ctx, func() { _ = s.line.SetReadDeadline(time.Unix(1, 0)) })
-	defer stop()
-	line, err := readLine(s.line)
-	if ctx.Err() != nil {
-		return "", fmt.Errorf("wait for supervisor: %w", ctx.Err())
+	word, rest, err := s.hear(ctx)
+	if s.confirmed <- err == nil; err != nil {
+		s.Dismiss()
+		return "", fmt.Errorf("wait for supervisor: %w", cmp.Or(ctx.Err(), ErrNoConfirmation))
 	}
-	if err != nil {
-		return "", fmt.Errorf("wait for supervisor: %w", ErrNoConfirmation)
-	}
-	word, rest, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
 	switch word {
 	case "started":
 		return "", nil
@@ -127,4 +122,43 @@ func (s *Warm) Confirm(ctx context.Context) (failed string, err error) {
 		return rest, nil
 	}
 	return "", fmt.Errorf("start job: %w: %s", ErrRefused, rest)
+}
+
+// Free waits until the attempt has ended. True says that the supervisor lives on, has let go of the attempt, and may be started again. After
+// false it ends by itself when the attempt does, which may be later. Call it once for each Start.
+func (s *Warm) Free(ctx context.Context) bool {
+	select {
+	case heard := <-s.confirmed:
+		if !heard {
+			return false
+		}
+		if word, nonce, err := s.hear(ctx); err == nil && word == wordFree {
+			s.nonce = nonce
+			return true
+		}
+	case <-ctx.Done():
+	}
+	s.Dismiss()
+	return false
+}
+
+// Dismiss tells the supervisor that no further attempt will come.
+func (s *Warm) Dismiss() {
+	_ = withFD(s.line, func(fd int) error { return unix.Shutdown(fd, unix.SHUT_WR) }) // it may be gone
+}
+
+// hear reads the supervisor's next line.
+func (s *Warm) hear(ctx context.Context) (word, rest string, err error) {
+	called := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		_ = s.line.SetReadDeadline(time.Unix(1, 0))
+		close(called)
+	})
+	line, err := s.said.ReadSlice('\n')
+	if !stop() { // the deadline must not stay for the next call
+		<-called
+		_ = s.line.SetReadDeadline(time.Time{})
+	}
+	word, rest, _ = strings.Cut(strings.TrimSpace(string(line)), " ")
+	return word, rest, err
 }

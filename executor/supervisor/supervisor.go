@@ -25,7 +25,8 @@ import (
 const patience = 10 * time.Minute
 
 // Command is the program "supervise DIR". It returns the code to exit with: 0 once the attempt has ended and is written
-// down, 1 if not, 2 for wrong usage. When a daemon has started it, it hears on a line what DIR is; 0 if it never does.
+// down, 1 if not, 2 for wrong usage. When a daemon has started it, it hears on a line what DIR is, and after that attempt perhaps the next
+// one; 0 if it never does.
 func Command(args []string, stderr io.Writer) int {
 	if len(args) != 1 {
 		fmt.Fprintln(stderr, "usage: supervise DIR (the directory of one attempt; started by the daemon, not by hand)")
@@ -34,14 +35,25 @@ func Command(args []string, stderr io.Writer) int {
 	if strings.HasPrefix(args[0], trialWord) {
 		return trialPart(args[0], stderr)
 	}
-	t := task{handover: handover{Dir: args[0]}}
-	if line := inherited(lineVar); line != nil {
-		var err error
-		if t, err = await(line); errors.Is(err, io.EOF) {
+	// Caught and dropped, not ignored: an ignored signal would stay ignored in the job.
+	dropped := make(chan os.Signal, 1)
+	signal.Notify(dropped, unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGPIPE, unix.SIGUSR1, unix.SIGUSR2)
+	defer signal.Stop(dropped)
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	line := inherited(lineVar)
+	if line == nil {
+		code, _ := supervise(task{handover: handover{Dir: args[0]}}, &closing, stderr)
+		return code
+	}
+	standingBy := strings.Clone(args[0]) // showDir writes over the argument itself
+	for {
+		t, err := await(line)
+		if errors.Is(err, io.EOF) {
 			return 0
 		}
 		if err == nil {
-			err = errors.Join(ownLog(t.Dir), showDir(t.Dir, args[0]))
+			err = errors.Join(ownLog(t.Dir), showDir(t.Dir, standingBy))
 		}
 		if err != nil {
 			fmt.Fprintln(stderr, "supervise:", err)
@@ -49,30 +61,37 @@ func Command(args []string, stderr io.Writer) int {
 		if t.Dir == "" {
 			return 1
 		}
+		if code, again := supervise(t, &closing, stderr); !again || offerAgain(line, standingBy) != nil {
+			return code
+		}
 	}
+}
+
+// supervise stands over one attempt. It gives the code to exit with, and says whether the process could take another attempt instead.
+func supervise(t task, closing *sync.WaitGroup, stderr io.Writer) (code int, again bool) {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
-	// Caught and dropped, not ignored: an ignored signal would stay ignored in the job.
-	dropped := make(chan os.Signal, 1)
-	signal.Notify(dropped, unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGPIPE, unix.SIGUSR1, unix.SIGUSR2)
-	defer signal.Stop(dropped)
-	if err := run(ctx, t, slog.New(slog.NewTextHandler(stderr, nil))); err != nil {
+	stuck, err := run(ctx, t, closing, slog.New(slog.NewTextHandler(stderr, nil)))
+	if err != nil {
 		fmt.Fprintln(stderr, "supervise:", err)
-		return 1
+		return 1, false
 	}
-	return 0
+	return 0, ctx.Err() == nil && !stuck
 }
 
 // run stands over an attempt from its start to its end and returns once exit.json is written. The end of ctx means: stop the job with
-// its own grace. It may run once per process, because it takes over the process: subreaper, umask, every child.
-func run(ctx context.Context, t task, log *slog.Logger) error {
+// its own grace. Only one may run in a process at a time, because it takes over the process: subreaper, umask, every child. Files that are
+// slow to close are left to closing. stuck says that the process could not leave the job's control group.
+func run(ctx context.Context, t task, closing *sync.WaitGroup, log *slog.Logger) (stuck bool, err error) {
 	s, err := open(t, log)
 	if err != nil {
 		confirm(t.ready, "refused", err)
-		return err
+		return false, err
 	}
 	defer s.close()
-	return s.stand(ctx, t.ready)
+	s.closing = closing
+	err = s.stand(ctx, t.ready)
+	return s.group != nil && s.group.shared, err
 }
 
 // inherited takes a descriptor over from the daemon and keeps it from the job.
@@ -96,7 +115,6 @@ func confirm(ready *os.File, word string, err error) {
 		word += " " + clip(err.Error())
 	}
 	_, _ = io.WriteString(ready, word+"\n") // the daemon may be gone, which is no concern of the job
-	ready.Close()
 }
 
 // standing is everything a supervisor holds on to.
@@ -112,6 +130,14 @@ type standing struct {
 	leaseStart time.Duration
 	// oomBefore is the machine's count of processes killed for memory when the job began; -1 if it is not known.
 	oomBefore int
+	// used is what the job's processes have used, once all have ended.
+	used    usage
+	closing *sync.WaitGroup
+}
+
+// closeLater closes an inotify instance without holding up the end of the attempt: the kernel takes 5 to 20 ms for that.
+func (s *standing) closeLater(f *os.File) {
+	s.closing.Go(func() { _ = f.Close() }) // it was only read
 }
 
 // open checks that this attempt may be started, now and by us, and opens what is needed at the end first.
@@ -215,7 +241,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		term.start()
 		work.Go(func() { s.serveTerminal(serving, term) })
 	}
-	work.Go(func() { reap(s.rec, s.group, stdio, s.log, births, deaths) })
+	work.Go(func() { reap(s.rec, s.group, stdio, s.log, &s.used, births, deaths) })
 	work.Go(func() {
 		if err := ctl.run(serving); err != nil {
 			s.log.Error("control socket", "error", err)
@@ -227,7 +253,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	}
 	s.record(b.main)
 	confirm(ready, "started", nil)
-	noCore(s.log)
+	defer noCore(s.log)()
 	j := newJob(s.rec, b.main, s.group, bell, s.log)
 	j.lease, j.out = lease, out
 	if term != nil {
@@ -304,7 +330,7 @@ func (s *standing) record(main Proc) {
 
 // writeLife fills pid.json in place, without a sync: it matters only as long as this kernel runs.
 func (s *standing) writeLife(main Proc) error {
-	own, err := readStat(os.Getpid())
+	own, err := ownStat()
 	if err != nil {
 		return fmt.Errorf("read own process: %w", err)
 	}
@@ -322,15 +348,19 @@ func (s *standing) writeLife(main Proc) error {
 }
 
 // noCore keeps the supervisor from dumping its memory. After the start, so that the job keeps its own limit.
-func noCore(log *slog.Logger) {
-	var lim unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_CORE, &lim); err != nil {
-		return
+// The function that it gives undoes it for the next job.
+func noCore(log *slog.Logger) func() {
+	var was unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_CORE, &was); err != nil {
+		return func() {}
 	}
-	lim.Cur = 0
-	if err := unix.Setrlimit(unix.RLIMIT_CORE, &lim); err != nil {
-		log.Info("turn core dumps off", "error", err)
+	set := func(to uint64) {
+		if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: to, Max: was.Max}); err != nil {
+			log.Info("set the limit of core dumps", "error", err)
+		}
 	}
+	set(0)
+	return func() { set(was.Cur) }
 }
 
 // startFailed writes down that the job never ran, where programs look and where people look.
@@ -354,12 +384,8 @@ func (s *standing) startFailed(ctx context.Context, ready, out *os.File, begun t
 // finish writes the exit record, and keeps trying on a sick disk: nobody else knows what it says.
 func (s *standing) finish(ctx context.Context, e Exit, out *os.File) error {
 	e.EndedAt = time.Now()
-	var use unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_CHILDREN, &use); err == nil {
-		e.UserTime, e.SystemTime = time.Duration(use.Utime.Nano()), time.Duration(use.Stime.Nano())
-		e.MaxRSS = use.Maxrss * 1024
-	}
-	e.OOMKills, e.HostOOMKills = s.oomKills(e, hostOOMKills())
+	e.UserTime, e.SystemTime, e.MaxRSS = s.used.user, s.used.system, s.used.memory
+	e.OOMKills, e.HostOOMKills = s.oomKills(e, hostOOMKills)
 	if out != nil {
 		if info, err := out.Stat(); err == nil {
 			e.LogSize = info.Size()

@@ -136,7 +136,7 @@ func try(log *slog.Logger) (string, error) {
 	rec := Record{Nonce: nonce, Dir: "/", Argv: append([]string{"/proc/self/exe"}, trialArguments(trialJob)...), Env: []string{"GOMAXPROCS=1"}}
 	births, deaths := make(chan birth, 1), make(chan death, 2)
 	var work sync.WaitGroup
-	work.Go(func() { reap(rec, group, out, log, births, deaths) })
+	work.Go(func() { reap(rec, group, out, log, new(usage), births, deaths) })
 	b := <-births
 	if b.err != nil {
 		work.Wait()
