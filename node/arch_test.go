@@ -40,8 +40,8 @@ var keepers = map[string]struct {
 	home []string
 	why  string
 }{
-	"github.com/hashicorp/raft":        {[]string{"cluster", "cluster/raftlog", "cluster/raftlog/raftlogtest"}, "only the cluster member knows consensus; everybody else proposes"},
-	"github.com/hashicorp/raft-boltdb": {[]string{"cluster/raftlog"}, "how the log is stored is a detail of it"},
+	"github.com/hashicorp/raft":        {[]string{"cluster", "cluster/raftlog", "cluster/raftlog/raftlogtest", "cmd/bench"}, "only the cluster member knows consensus; everybody else proposes, and the bench measures the bare library"},
+	"github.com/hashicorp/raft-boltdb": {[]string{"cluster/raftlog", "cmd/bench"}, "how the log is stored is a detail of it"},
 	"github.com/hashicorp/memberlist":  {[]string{"cluster/membership", "cluster/membership/gossiptest"}, "nothing authoritative travels by gossip"},
 	"github.com/tidwall/btree":         {[]string{"fsm"}, "how the state is kept is a detail of it"},
 	"github.com/gorilla/mux":           {[]string{"ui/api/server", "ui/api/handler"}, "routes are stated in one place; others read a path by handler.PathValue"},
@@ -180,7 +180,7 @@ func checkVars(t *testing.T, fset *token.FileSet, d *ast.GenDecl) {
 					call = types.ExprString(c.Fun)
 				}
 			}
-			if !slices.Contains([]string{"errors.New", "fmt.Errorf", "message.Err", "pattern", "strings.NewReplacer", "sync.OnceValue"}, call) {
+			if !slices.Contains([]string{"errors.New", "fmt.Errorf", "message.Err", "pattern", "strings.NewReplacer", "sync.OnceValue", "sync.OnceValues"}, call) {
 				t.Errorf("%s: package variable %s: pass it in, or make it a function", fset.Position(name.Pos()), name.Name)
 			}
 		}

@@ -97,6 +97,9 @@ func (c archiveCluster) Made(after uint64) (list []runs.Ref, now uint64) {
 		changed = v.Modified(after)
 	}
 	for e := range changed {
+		if e.Attempts == 0 {
+			continue
+		}
 		for a := range v.Attempts(e.ID) {
 			if rank := a.Rank(c.member.ID()); rank >= 0 && !a.FilesDeleted && !a.Parts()[rank].Open() {
 				list = append(list, c.own(a))

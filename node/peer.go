@@ -205,7 +205,7 @@ func (s *peerServer) orders(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 			return
 		case <-changed:
-		case <-time.After(orderKeepAlive):
+		case <-time.After(time.Until(time.Now().Truncate(orderKeepAlive).Add(orderKeepAlive))): // all streams with one wake-up
 			// An empty line tells a dead connection from a quiet one.
 			if _, err := io.WriteString(w, "\n"); err != nil || flush.Flush() != nil {
 				return

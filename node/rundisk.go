@@ -64,7 +64,9 @@ func (d *runDisk) Run(ctx context.Context) error {
 func (d *runDisk) look(ctx context.Context, v fsm.View) {
 	var due []uint64
 	for e := range v.Modified(d.seen) {
-		due = append(due, e.ID)
+		if e.Attempts > 0 {
+			due = append(due, e.ID)
+		}
 	}
 	first := d.seen == 0
 	d.seen = v.Index()

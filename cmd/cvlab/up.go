@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -107,9 +108,9 @@ func (p *program) runNode(ctx context.Context, f *nodeFlags, peer string) error 
 
 // runOnce runs one node until it ends.
 func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, then *node.Rejoin) error {
-	if os.Getenv("GOGC") == "" {
-		// The state of a large lab is most of the heap and hardly changes: half as much garbage beside it costs little time.
-		debug.SetGCPercent(50)
+	tuned := os.Getenv("GOGC") == ""
+	if tuned {
+		debug.SetGCPercent(startingPercent)
 	}
 	if err := offerExample(); err != nil {
 		return err
@@ -133,7 +134,12 @@ func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, 
 	if withParent {
 		g.Go(func() error { return endWithParent(ctx) })
 	}
-	err = g.Wait()
+	var tuning sync.WaitGroup
+	if tuned {
+		tuning.Go(func() { tuneHeap(ctx) })
+	}
+	err = g.Wait() // which ends ctx
+	tuning.Wait()
 	if err != nil && !errors.Is(err, errParentGone) {
 		return err
 	}

@@ -39,8 +39,11 @@ func (l *Leader) plan(ctx context.Context) error {
 			planned, p = in, sched.Make(in)
 		}
 		soonest := time.Now().Add(min(restMost, restShare*time.Since(made)))
-		switch changed := l.carryOut(ctx, in.View, p); {
+		commands, heldBack := l.commands(in, p)
+		switch changed := l.carryOut(ctx, commands); {
 		case changed:
+		case heldBack && len(commands) == 0:
+			sleep(ctx, planAtMost, state, nil)
 		case !p.Empty():
 			// Everything was refused. Even a refused entry wakes whoever watches the state, so waiting for a change would
 			// not wait at all, and a planner that disagrees with the state machine would fill the log.
@@ -100,11 +103,11 @@ func (l *Leader) input(c *clock, leading time.Duration) sched.Input {
 }
 
 // carryOut proposes what the plan says and tells whether any fact has changed by it.
-func (l *Leader) carryOut(ctx context.Context, v fsm.View, p sched.Plan) bool {
+func (l *Leader) carryOut(ctx context.Context, commands []fsm.Command) bool {
 	var g errgroup.Group
 	g.SetLimit(atOnce)
 	var changed atomic.Bool
-	for _, c := range l.commands(v, p) {
+	for _, c := range commands {
 		g.Go(func() error {
 			if l.propose(ctx, c) {
 				changed.Store(true)
@@ -117,13 +120,16 @@ func (l *Leader) carryOut(ctx context.Context, v fsm.View, p sched.Plan) bool {
 	return changed.Load()
 }
 
-// commands are a plan as changes of the state.
-func (l *Leader) commands(v fsm.View, p sched.Plan) []fsm.Command {
-	var list []fsm.Command
-	trials := samplers{}
+// commands are a plan as changes of the state. heldBack says that some assignments wait until others have started.
+func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, heldBack bool) {
+	v, trials := in.View, samplers{}
+	room := mayAssign(v, in.Now, len(p.Assignments))
 	for _, a := range p.Assignments {
 		if !l.mayStart(v, a.Experiment, time.Now()) {
 			continue // tried again within planAtMost
+		}
+		if heldBack = len(list) == room; heldBack {
+			break
 		}
 		c := a.Command(l.lease(v, a.Experiment))
 		c.Point = trials.point(v, a.Experiment)
@@ -144,7 +150,7 @@ func (l *Leader) commands(v fsm.View, p sched.Plan) []fsm.Command {
 	if p.Promise != nil {
 		list = append(list, p.Promise)
 	}
-	return list
+	return list, heldBack
 }
 
 func (l *Leader) propose(ctx context.Context, c fsm.Command) bool {

@@ -96,21 +96,46 @@ func Environment() []string {
 
 // FreeAddress finds a port on loopback that is free for TCP and UDP, so that a node that is killed and started again comes back under
 // the same one. It lies below the ports that the kernel gives to outgoing connections: none of them may take it meanwhile.
+// No other call finds it free for a minute, in which its node can start.
 func FreeAddress() (string, error) {
 	for range 1000 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(10_000+rand.N(22_000)))
-		tcp, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		udp, err := net.ListenPacket("udp", addr)
-		tcp.Close()
-		if err == nil {
-			udp.Close()
+		if unused(addr) && reserve(addr) == nil {
 			return addr, nil
 		}
 	}
 	return "", errors.New("find a free port: a thousand tries found none that is free for both TCP and UDP")
+}
+
+// unused listens without SO_REUSEADDR, so that a connection in TIME_WAIT counts as a use of the port.
+func unused(addr string) bool {
+	strict := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		controlErr := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0) })
+		return errors.Join(controlErr, err)
+	}}
+	tcp, err := strict.Listen(context.Background(), "tcp", addr)
+	if err != nil || tcp.Close() != nil {
+		return false
+	}
+	udp, err := net.ListenPacket("udp", addr)
+	return err == nil && udp.Close() == nil
+}
+
+// reserve leaves a connection in TIME_WAIT on the port. Servers set SO_REUSEADDR, and can listen there all the same.
+func reserve(addr string) error {
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	client, err := net.Dial("tcp", addr)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	server, err := listener.Accept()
+	if err == nil {
+		err = server.Close() // the side that closes first stays in TIME_WAIT
+	}
+	return errors.Join(err, client.Close(), listener.Close())
 }
 
 // Until waits for a condition, looking every 10 ms.

@@ -213,17 +213,27 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 
 // finish takes out of an ended attempt's files what was only brought for it, and reports how it ended.
 func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, cancelled bool) {
+	// A short job may end before this machine's replica knows it, and its results and secrets are found by the state.
+	knows, cancel := context.WithTimeout(ctx, replicaWait)
+	w.await(knows, func(v fsm.View) bool { return v.Index() >= token.Index || v.Attempt(token) != nil })
+	cancel()
 	w.stripCode(ctx, token)
 	w.dropPrevious(ctx, token, t)
 	w.dropEarlier(ctx, token)
 	w.dropAccess(ctx, token, t)
-	tail := w.outputTail(token)
+	var tail []byte
+	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
+		tail = w.outputTail(token)
+	}
 	how := classify(exit, tail, cancelled)
 	if _, s := w.specOf(token); s != nil && s.Interactive {
 		how = how.ofPerson()
 	}
 	w.report(ctx, token, w.orBrokenKit(ctx, token, how, tail))
 }
+
+// replicaWait is well above how far a replica is behind that gets its entries.
+const replicaWait = 2 * time.Second
 
 var errEnded = errors.New("the attempt has ended")
 
@@ -367,6 +377,9 @@ func (w *Worker) outputTail(token fsm.Token) []byte {
 
 // masked hides the secrets of a run in the end of its output, which everybody reads as the reason of its failure.
 func (w *Worker) masked(token fsm.Token, text []byte) []byte {
+	if len(text) == 0 {
+		return nil
+	}
 	v := w.o.Cluster.State().View()
 	a := v.Attempt(token)
 	if a == nil {
