@@ -30,17 +30,20 @@ var dist embed.FS
 
 // page is one built file, ready to be sent.
 type page struct {
-	plain, packed []byte
-	etag          string
-	kind          string
+	plain []byte
+	// packed compresses it when it is first asked for; nil where that saves nothing.
+	packed func() []byte
+	etag   string
+	kind   string
 }
 
 // Handler serves the pages. A path without a file of its own gets the one document that draws all of them, with a fresh nonce in
 // its policy each time; a name with an ending that is not there is 404, unless it is a project's. Files carry a strong ETag and are asked for every time.
 func Handler() http.Handler {
-	pages, err := load(dist)
-	manual := sync.OnceValues(loadManual) // when somebody reads it: a node starts faster without
+	// Both are made ready when somebody asks: a node starts faster without, and most nodes are never asked.
+	built, manual := sync.OnceValues(func() (map[string]page, error) { return load(dist) }), sync.OnceValues(loadManual)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		pages, err := built()
 		if err != nil {
 			http.Error(w, "the pages are damaged: build cvlab again", http.StatusInternalServerError)
 			return
@@ -86,9 +89,9 @@ func (p page) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; connect-src 'self'; frame-ancestors 'none'")
 	h.Set("Vary", "Accept-Encoding")
 	data, etag := p.plain, p.etag
-	if p.packed != nil && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") && p.packed() != nil {
 		h.Set("Content-Encoding", "gzip")
-		data, etag = p.packed, strings.TrimSuffix(p.etag, `"`)+`-gz"`
+		data, etag = p.packed(), strings.TrimSuffix(p.etag, `"`)+`-gz"`
 	}
 	h.Set("ETag", etag)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(data))
@@ -105,8 +108,8 @@ func load(files fs.FS) (map[string]page, error) {
 		if err != nil {
 			return fmt.Errorf("read page: %w", err)
 		}
-		pages[strings.TrimPrefix(name, "dist/")], err = ready(name, data)
-		return err
+		pages[strings.TrimPrefix(name, "dist/")] = ready(name, data)
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -119,8 +122,8 @@ func load(files fs.FS) (map[string]page, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write the Korean messages: %w", err)
 	}
-	pages["ko.json"], err = ready("ko.json", data)
-	return pages, err
+	pages["ko.json"] = ready("ko.json", data)
+	return pages, nil
 }
 
 // loadManual makes the manual ready: all of it in one file for each language, so that the pages can search it, and its pictures.
@@ -140,21 +143,20 @@ func loadManual() (map[string]page, error) {
 	}
 	pages := map[string]page{}
 	for name, data := range files {
-		if pages["help/"+name], err = ready(name, data); err != nil {
-			return nil, err
-		}
+		pages["help/"+name] = ready(name, data)
 	}
 	return pages, nil
 }
 
-func ready(name string, data []byte) (page, error) {
+func ready(name string, data []byte) page {
 	sum := sha256.Sum256(data)
-	p := page{plain: data, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:18]) + `"`, kind: kindOf(name)}
-	packed, err := pack(data)
-	if err == nil && len(packed) < len(data) {
-		p.packed = packed
-	}
-	return p, err
+	packed := sync.OnceValue(func() []byte {
+		if packed, err := pack(data); err == nil && len(packed) < len(data) {
+			return packed
+		}
+		return nil // it is sent as it is
+	})
+	return page{plain: data, packed: packed, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:18]) + `"`, kind: kindOf(name)}
 }
 
 func pack(data []byte) ([]byte, error) {

@@ -157,7 +157,7 @@ func (c *Client) send(ctx context.Context, path, kind string, body io.Reader, ou
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 		return err
 	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(out)
+	return decodeAnswer(resp.Body, out)
 }
 
 // patient gives a client that waits for the beginning of an answer as long as codeTime.

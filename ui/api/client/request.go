@@ -18,6 +18,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	fastjson "github.com/segmentio/encoding/json"
+
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -83,7 +85,7 @@ func (c *Client) do(ctx context.Context, q call) error {
 	if q.out == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 	} else {
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(q.out)
+		err = decodeAnswer(resp.Body, q.out)
 	}
 	if err != nil {
 		return fmt.Errorf("read answer of %s: %w", q.path, err)
@@ -331,4 +333,13 @@ func readProblem(resp *http.Response) *api.Error {
 	e.Status, e.Stale = resp.StatusCode, staleOf(resp.Header)
 	e.RetryAfter, _ = strconv.Atoi(resp.Header.Get("Retry-After"))
 	return e
+}
+
+// decodeAnswer reads JSON with the faster library. For long lists and many submissions that is most of a client's time.
+func decodeAnswer(body io.Reader, out any) error {
+	data, err := io.ReadAll(io.LimitReader(body, maxAnswer))
+	if err != nil || fastjson.Unmarshal(data, out) == nil {
+		return err
+	}
+	return json.NewDecoder(bytes.NewReader(data)).Decode(out) // which says what is wrong
 }

@@ -18,7 +18,11 @@ import (
 )
 
 func (s *Server) description(w http.ResponseWriter, r *http.Request) error {
-	return handler.Answer(w, http.StatusOK, json.RawMessage(s.openapi))
+	text, err := s.openapi()
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, json.RawMessage(text))
 }
 
 // OpenAPI gives the description of the API as OpenAPI 3.1 JSON, made from the table of routes and the Go types.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
@@ -109,26 +110,48 @@ func (s *Server) audit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	before := uint64(0)
-	if text := q.Get("cursor"); text != "" {
-		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
-			return present.BadCursor()
-		}
+	last, err := auditCursor(q.Get("cursor"))
+	if err != nil {
+		return err
 	}
 	presenter := present.New(s.View(r))
 	out := api.Audit{Entries: []api.AuditEntry{}}
+	before := last.Index
+	if last.Position > 0 {
+		before++
+	}
 	for a := range presenter.View.Audit(before) {
+		if a.Index == last.Index && a.Position >= last.Position {
+			continue
+		}
 		by := cmp.Or(presenter.NodeName(a.By), a.By)
 		if want := q.Get("user"); want != "" && by != want {
 			continue
 		}
 		if len(out.Entries) == limit {
-			out.Next = strconv.FormatUint(out.Entries[limit-1].Index, 10)
+			if out.Next = strconv.FormatUint(last.Index, 10); a.Index == last.Index {
+				out.Next += "." + strconv.Itoa(last.Position)
+			}
 			break
 		}
-		out.Entries = append(out.Entries, auditEntry(a, by))
+		out.Entries, last = append(out.Entries, auditEntry(a, by)), a
 	}
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// auditCursor gives the last line of the page before. A cursor is a log index, followed by a position if the page ended within a group.
+func auditCursor(text string) (last *fsm.Audited, err error) {
+	if last = new(fsm.Audited); text == "" {
+		return last, nil
+	}
+	index, position, within := strings.Cut(text, ".")
+	if last.Index, err = strconv.ParseUint(index, 10, 64); err == nil && within {
+		last.Position, err = strconv.Atoi(position)
+	}
+	if err != nil || last.Index == 0 || last.Position < 0 {
+		return nil, present.BadCursor()
+	}
+	return last, nil
 }
 
 func auditEntry(a *fsm.Audited, by string) api.AuditEntry {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"net/url"
 	"reflect"
@@ -183,6 +184,14 @@ func TestAuditTellsWho(t *testing.T) {
 	if e := all.Entries[1]; e.By != "bob" || e.What != "cancel" || e.Sentence != "cancelled experiment 4" || e.Refused {
 		t.Errorf("a cancel: %+v", e)
 	}
+	together := &fsm.Group{} // pages end in the middle of it
+	for i := range 8 {
+		together.Submissions = append(together.Submissions, fsm.Grouped{By: "kim", Key: fmt.Sprint(i), Submit: fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}}}})
+	}
+	if r, err := l.commit(fsm.Entry{Command: together}); err != nil || r.Refused() {
+		t.Fatal(r, err)
+	}
+	all = decoded[api.Audit](t, l.ask("GET", "/api/audit", tokenViewer, ""))
 	var paged []api.AuditEntry
 	for cursor := ""; ; {
 		page := decoded[api.Audit](t, l.ask("GET", "/api/audit?limit=3&cursor="+cursor, tokenViewer, ""))

@@ -199,7 +199,13 @@ func (s *Server) newRouter(table []route) *mux.Router {
 		if row.method == http.MethodGet && !row.stream {
 			methods = append(methods, http.MethodHead)
 		}
-		router.Path(row.path).Methods(methods...).Name(row.method + " " + row.path).Handler(s.serve(row))
+		// The router tries the pattern of one route after the other, which is slow without this first look.
+		mayMatch := func(r *http.Request, _ *mux.RouteMatch) bool { return r.URL.Path == row.path }
+		route := router.NewRoute()
+		if !strings.Contains(row.path, "{") {
+			route.MatcherFunc(mayMatch)
+		}
+		route.Path(row.path).Methods(methods...).Name(row.method + " " + row.path).Handler(s.serve(row))
 	}
 	if s.o.Pages != nil && !s.o.NoUI {
 		router.NewRoute().Name("pages").MatcherFunc(isPage).Methods(http.MethodGet, http.MethodHead).Handler(s.signin.PagesOrSignIn(s.o.Pages))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -67,7 +68,7 @@ type Server struct {
 	counters counters
 	devices  feed[[]api.Device]
 	alive    feed[[]api.Experiment]
-	openapi  []byte
+	openapi  func() ([]byte, error)
 	// assistants answers over the handler of all routes, with the token that came.
 	assistants http.Handler
 	// bodyTime is how long a request's body may take to arrive: less than handlerTime, so that a refusal can be told.
@@ -94,11 +95,7 @@ func New(o Options) (*Server, error) {
 		return devices
 	}
 	s.alive.look = s.living
-	description, err := describe(s.routes(), o.Version)
-	if err != nil {
-		return nil, err
-	}
-	s.openapi = description
+	s.openapi = sync.OnceValues(func() ([]byte, error) { return describe(s.routes(), o.Version) })
 	s.assistants = assistant.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Handler().ServeHTTP(w, r) }), o.Version)
 	s.router = s.newRouter(s.routes())
 	return s, nil
