@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // before adds a check that is made before anything is started.
@@ -49,4 +51,28 @@ func needWord(c *cobra.Command, name string, v *string, words ...string) {
 		}
 		return nil
 	})
+}
+
+// needSweep refuses a flag that is no size of a sweep.
+func needSweep(c *cobra.Command, name string, v *int) {
+	before(c, func() error { return within(name, *v, 1, fsm.MaxBatch) })
+}
+
+// needEach refuses a list with a number outside a range.
+func needEach(c *cobra.Command, name string, list *[]int, least, most int) {
+	before(c, func() error {
+		for _, n := range *list {
+			if err := within(name, n, least, most); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func within(name string, n, least, most int) error {
+	if n < least || n > most {
+		return usage("--%s %d: from %d to %d", name, n, least, most)
+	}
+	return nil
 }

@@ -66,7 +66,7 @@ func (p idlePart) watch(ctx context.Context, l *lab) {
 
 func measureAll(l *lab) (all []usageOf) {
 	for _, m := range l.nodes {
-		u, err := measureProcess(m.started.Load().Process.Pid)
+		u, err := measureFamily(m.started.Load().Process.Pid)
 		l.mustf(err, "%s", m.name)
 		all = append(all, u)
 	}

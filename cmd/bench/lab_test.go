@@ -3,9 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -112,5 +114,21 @@ func TestOneDispatchIsMeasured(t *testing.T) {
 	}
 	if acknowledged <= 0 || started <= acknowledged/2 {
 		t.Errorf("acknowledged after %v ms, started after %v ms", acknowledged, started)
+	}
+}
+
+func TestPeersAreMeasuredInTurns(t *testing.T) {
+	needs.Machine(t)
+	b := testBench(t)
+	var out bytes.Buffer
+	err := errors.Join(submitPart{b: b, clients: []int{2}, length: 100 * time.Millisecond, rounds: 1}.measure(t.Context()),
+		jobsPart{b: b, jobs: 12, rounds: 1}.measure(t.Context()), b.r.table(&out))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`bare raft [0-9.]+ \(`, `etcd [0-9.]+ \(|etcd is skipped`, `task-spooler [0-9.]+ \(|tsp is skipped`, `processor time of a job +ms +1 +[1-9]`} {
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("nothing matches %q in\n%s", want, out.String())
+		}
 	}
 }

@@ -4,7 +4,10 @@
 //	go run ./cmd/bench dispatch     submission to the start of the process, on an idle cluster
 //	go run ./cmd/bench refill       end of one job to the start of the next on the same GPU
 //	go run ./cmd/bench failover     kill -9 of the leader (or --cut of its cable) to the next acknowledged submission
-//	go run ./cmd/bench submit       submissions a second, with 1, 8 and 64 clients
+//	go run ./cmd/bench submit       submissions a second, with 1, 8 and 64 clients, and etcd's puts in turns
+//	go run ./cmd/bench jobs         jobs of true a second, and the processor time of each
+//	go run ./cmd/bench nodes        clusters of 3 to 50 nodes: joining, cost at rest, a sweep
+//	go run ./cmd/bench memory       what an experiment that has run costs each node
 //	go run ./cmd/bench idle         memory and CPU of a node at rest
 //	go run ./cmd/bench load         full load for minutes: the leader stays, processes are left alone
 //	go run ./cmd/bench mirror       a checkpoint to another node, and rsync with the same file in turns

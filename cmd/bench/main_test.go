@@ -42,6 +42,9 @@ func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {
 		{"submit --clients 1,0", "--clients 0"},
 		{"submit --clients 257", "--clients 257"},
 		{"submit --length -1s", "--length -1s"},
+		{"jobs --jobs 10001", "--jobs 10001"},
+		{"nodes --nodes 3,1", "--nodes 1"},
+		{"memory --rounds 0", "--rounds 0"},
 		{"idle --length 0s", "--length 0s"},
 		{"idle --gpus 0", "--gpus 0"},
 		{"scale --pending 10001", "--pending 10001"},
@@ -69,7 +72,7 @@ func TestHelpNamesEveryPart(t *testing.T) {
 	if code := run(nil, &out, &errs); code != 0 {
 		t.Fatalf("code %d: %s", code, errs.String())
 	}
-	for _, part := range []string{"dispatch", "refill", "failover", "submit", "idle", "scale", "faults", "all"} {
+	for _, part := range []string{"dispatch", "refill", "failover", "submit", "jobs", "nodes", "memory", "idle", "scale", "faults", "all"} {
 		if !strings.Contains(out.String(), "\n  "+part+" ") {
 			t.Errorf("%s is not in the help:\n%s", part, out.String())
 		}

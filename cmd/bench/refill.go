@@ -37,8 +37,8 @@ func (b *bench) refillCommand() *cobra.Command {
 }
 
 func (p refillPart) measure(ctx context.Context) error {
-	p.b.r.figure(row{Part: "refill", Name: "end to next start", Unit: "ms", Bars: []bar{{Of: "median", Less: 50}}})
-	p.b.r.figure(row{Part: "refill", Name: "GPUs busy", Unit: "share"})
+	p.b.r.figure(row{Part: "refill", Name: "end to next start", Unit: "ms", Bars: []bar{{Of: "median", Less: 40}}})
+	p.b.r.figure(row{Part: "refill", Name: "GPUs busy", Unit: "share", Bars: []bar{{Of: "median", AtLeast: 0.95}}})
 	dir := filepath.Join(p.b.dir, fmt.Sprintf("refill%d", p.b.labs.Load()))
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return fmt.Errorf("make the directory of marks: %w", err)
@@ -62,13 +62,17 @@ func (p refillPart) measure(ctx context.Context) error {
 	})
 }
 
+// shellStamp writes a mark like stamp. This program takes longer to start and to end than the whole gap should.
+const shellStamp = `start=${EPOCHREALTIME/[.,]/}; sleep "$1"
+printf '{"node":"%s","slot":"%s","start":%s000,"end":%s000}' "$CVLAB_NODE" "$CUDA_VISIBLE_DEVICES" "$start" "${EPOCHREALTIME/[.,]/}" >"$0"`
+
 // submit submits all jobs, a few at a time: the queue must be there before the first jobs end.
 func (p refillPart) submit(ctx context.Context, c *client.Client, dir string) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(8)
 	for i := range p.jobs {
 		g.Go(func() error {
-			argv := []string{p.b.self, "stamp", p.file(dir, i), p.length.String()}
+			argv := []string{"bash", "-c", shellStamp, p.file(dir, i), fmt.Sprint(p.length.Seconds())}
 			if _, err := c.Add(ctx, api.AddRequest{Command: argv}); err != nil {
 				return fmt.Errorf("submit job %d: %w", i+1, err)
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -12,10 +13,11 @@ import (
 
 // report collects what was measured and prints it: every repeat at once, the table at the end.
 type report struct {
-	mu     sync.Mutex
-	out    io.Writer // lines of repeats, and the table; lines may come from many at once
-	rows   []row
-	groups map[string]int // place in rows, by part and name
+	mu      sync.Mutex
+	out     io.Writer // lines of repeats, and the table; lines may come from many at once
+	rows    []row
+	groups  map[string]int // place in rows, by part and name
+	skipped []string
 }
 
 // row is one figure: its samples and, where there is one, the bar it must clear.
@@ -26,13 +28,24 @@ type row struct {
 	Summary summary   `json:"summary"`
 	Samples []float64 `json:"samples"`
 	Bars    []bar     `json:"bars,omitempty"`
+	Peers   []peer    `json:"peers,omitempty"`
 }
 
-// bar is an upper limit of one statistic of a figure.
+// peer is the same figure of another program, measured in turns with ours.
+type peer struct {
+	Name    string  `json:"name"`
+	Summary summary `json:"summary"`
+	// Ratio is our median divided by the peer's.
+	Ratio   float64 `json:"ratio"`
+	samples []float64
+}
+
+// bar is an upper or a lower limit of one statistic of a figure.
 type bar struct {
-	Of   string  `json:"of"` // "median", "p99" or "max"
-	Less float64 `json:"less_than"`
-	Met  bool    `json:"met"`
+	Of      string  `json:"of"` // "median", "p99", "max", or a peer's name for the ratio to it
+	Less    float64 `json:"less_than,omitempty"`
+	AtLeast float64 `json:"at_least,omitempty"`
+	Met     bool    `json:"met"`
 }
 
 func newReport(out io.Writer) *report { return &report{out: out, groups: map[string]int{}} }
@@ -63,6 +76,21 @@ func (r *report) add(part, name string, samples ...float64) {
 	r.rows[i].Samples = append(r.rows[i].Samples, samples...)
 }
 
+// compare adds samples of a peer to a declared figure.
+func (r *report) compare(part, name, with string, samples ...float64) {
+	f := &r.rows[r.groups[part+"/"+name]]
+	i := slices.IndexFunc(f.Peers, func(p peer) bool { return p.Name == with })
+	if i < 0 {
+		i, f.Peers = len(f.Peers), append(f.Peers, peer{Name: with})
+	}
+	f.Peers[i].samples = append(f.Peers[i].samples, samples...)
+}
+
+// skip notes what was not measured, for the end of the table.
+func (r *report) skip(format string, args ...any) {
+	r.skipped = append(r.skipped, fmt.Sprintf(format, args...))
+}
+
 // finish computes the statistics and judges the bars. Figures without samples are left out.
 func (r *report) finish() []row {
 	var out []row
@@ -71,12 +99,20 @@ func (r *report) finish() []row {
 			continue
 		}
 		f.Summary = summarize(f.Samples)
+		statistics := map[string]float64{"median": f.Summary.Median, "p99": f.Summary.P99, "max": f.Summary.Max}
+		for i := range f.Peers {
+			p := &f.Peers[i]
+			p.Summary = summarize(p.samples)
+			p.Ratio = f.Summary.Median / p.Summary.Median
+			statistics[p.Name] = p.Ratio
+		}
 		bars := f.Bars
 		f.Bars = nil
 		for _, b := range bars {
-			got := map[string]float64{"median": f.Summary.Median, "p99": f.Summary.P99, "max": f.Summary.Max}[b.Of]
-			b.Met = got < b.Less
-			f.Bars = append(f.Bars, b)
+			if got, measured := statistics[b.Of]; measured {
+				b.Met = got >= b.AtLeast && (b.Less == 0 || got < b.Less)
+				f.Bars = append(f.Bars, b)
+			}
 		}
 		out = append(out, f)
 	}
@@ -85,15 +121,26 @@ func (r *report) finish() []row {
 
 func (r *report) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "part\tmeasure\tunit\tn\tmin\tmedian\tp99\tmax\tbar")
+	fmt.Fprintln(t, "part\tmeasure\tunit\tn\tmin\tmedian\tp99\tmax\tpeer's median (ratio)\tbar")
 	for _, f := range r.finish() {
 		s := f.Summary
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n", f.Part, f.Name, f.Unit, s.N, number(s.Min), number(s.Median), number(s.P99), number(s.Max), words(f.Bars))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", f.Part, f.Name, f.Unit, s.N, number(s.Min), number(s.Median), number(s.P99), number(s.Max), ratios(f.Peers), words(f.Bars))
+	}
+	for _, line := range r.skipped {
+		_, _ = fmt.Fprintln(t, line) // Flush has the error
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("print table: %w", err)
 	}
 	return nil
+}
+
+func ratios(peers []peer) string {
+	var out []string
+	for _, p := range peers {
+		out = append(out, fmt.Sprintf("%s %s (%.2f)", p.Name, number(p.Summary.Median), p.Ratio))
+	}
+	return strings.Join(out, ", ")
 }
 
 func words(bars []bar) string {
@@ -103,7 +150,11 @@ func words(bars []bar) string {
 		if b.Met {
 			verdict = "met"
 		}
-		out = append(out, fmt.Sprintf("%s < %s: %s", b.Of, number(b.Less), verdict))
+		limit := "< " + number(b.Less)
+		if b.Less == 0 {
+			limit = "≥ " + number(b.AtLeast)
+		}
+		out = append(out, fmt.Sprintf("%s %s: %s", b.Of, limit, verdict))
 	}
 	return strings.Join(out, ", ")
 }
@@ -124,10 +175,11 @@ func (r *report) json(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	out := struct {
-		Cores   int    `json:"cores"`
-		Go      string `json:"go"`
-		Figures []row  `json:"figures"`
-	}{runtime.NumCPU(), runtime.Version(), r.finish()}
+		Cores   int      `json:"cores"`
+		Go      string   `json:"go"`
+		Figures []row    `json:"figures"`
+		Skipped []string `json:"skipped,omitempty"`
+	}{runtime.NumCPU(), runtime.Version(), r.finish(), r.skipped}
 	if err := e.Encode(out); err != nil {
 		return fmt.Errorf("print JSON: %w", err)
 	}

@@ -20,8 +20,8 @@ func TestTableSaysWhichBarIsMissed(t *testing.T) {
 	if err := filled().table(&out); err != nil {
 		t.Fatal(err)
 	}
-	const want = `part      measure  unit  n  min   median  p99   max   bar
-failover  client   ms    3  20.0  30.0    1200  1200  median < 150: met, p99 < 1200: MISSED, max < 1000: MISSED
+	const want = `part      measure  unit  n  min   median  p99   max   peer's median (ratio)  bar
+failover  client   ms    3  20.0  30.0    1200  1200                         median < 150: met, p99 < 1200: MISSED, max < 1000: MISSED
 `
 	if got := out.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -60,5 +60,22 @@ func TestJSONHoldsEverySample(t *testing.T) {
 	}
 	if got.Cores < 1 || len(got.Figures) != 1 || len(got.Figures[0].Samples) != 3 || !strings.Contains(out.String(), `"less_than": 1000`) {
 		t.Errorf("got %s", out.String())
+	}
+}
+
+func TestRatioStandsBesideAFigure(t *testing.T) {
+	r := newReport(&bytes.Buffer{})
+	r.figure(row{Part: "submit", Name: "rate", Bars: []bar{{Of: "etcd", AtLeast: 1}, {Of: "consul", AtLeast: 1}, {Of: "median", AtLeast: 150}}})
+	r.add("submit", "rate", 100, 150, 200)
+	r.compare("submit", "rate", "etcd", 300)
+	r.skip("consul is skipped")
+	var out bytes.Buffer
+	if err := r.table(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"etcd 300 (0.50)", "etcd ≥ 1.00: MISSED, median ≥ 150: met\n", "consul is skipped"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in\n%s", want, out.String())
+		}
 	}
 }

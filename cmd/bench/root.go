@@ -38,7 +38,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		SilenceErrors: true, SilenceUsage: true,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage("there is no part %q: dispatch, refill, failover, submit, idle, load, mirror, follow, scale, search, faults, sim or all", args[0])
+				return usage("there is no part %q: dispatch, refill, failover, submit, jobs, nodes, memory, idle, load, mirror, follow, scale, search, faults, sim or all", args[0])
 			}
 			return nil
 		},
@@ -55,7 +55,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	f.IntVar(&b.gpus, "gpus", 2, "simulated GPUs of each node")
 	f.StringArrayVar(&b.nodeArgs, "node-arg", nil, "one more argument for every node, such as -v; may be repeated")
 	f.StringVar(&b.program, "program", "", "measure this cvlab instead of building one")
-	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.followCommand(), b.scaleCommand(), b.searchCommand(), b.faultsCommand(), b.simCommand(), b.allCommand())
+	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.jobsCommand(), b.nodesCommand(), b.memoryCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.followCommand(), b.scaleCommand(), b.searchCommand(), b.faultsCommand(), b.simCommand(), b.allCommand())
 	return root
 }
 
@@ -137,6 +137,16 @@ func (b *bench) build(ctx context.Context) error {
 	return nil
 }
 
+// findPeer gives the path of a program that is measured beside cvlab. Without it, it says what is skipped and gives "".
+func (b *bench) findPeer(program, debianPackage string) string {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		b.r.skip("%s is skipped, because it is not installed: apt install %s", program, debianPackage)
+		return ""
+	}
+	return path
+}
+
 // withLab gives f a fresh cluster, and ends it afterwards whatever happens.
 func (b *bench) withLab(ctx context.Context, nodes int, h *hosts, f func(context.Context, *lab)) (err error) {
 	dir := filepath.Join(b.dir, "lab"+strconv.FormatInt(b.labs.Add(1), 10))
@@ -163,8 +173,11 @@ func (b *bench) allCommand() *cobra.Command {
 			dispatchPart{b: b, n: 12, on: onAny}.measure,
 			refillPart{b: b, nodes: 3, jobs: 60, length: refillLength}.measure,
 			failoverPart{b: b, n: 4}.measure,
-			submitPart{b: b, clients: []int{1, 8, 64}, length: shortLength}.measure,
-			idlePart{b: b, nodes: []int{1, 3}, length: idleShort, settle: idleSettle}.measure,
+			submitPart{b: b, clients: []int{1, 8, 64}, length: shortLength, rounds: 3}.measure,
+			jobsPart{b: b, jobs: 1000, rounds: 3}.measure,
+			nodesPart{b: b, nodes: []int{3, 10, 25, 50}, length: 2 * idleShort}.measure,
+			memoryPart{b: b, jobs: 2000, rounds: 3}.measure,
+			idlePart{b: b, nodes: []int{1}, length: idleShort, settle: idleSettle}.measure,
 			scalePart{b: b, experiments: scaleShort, imported: scaleRuns, pending: scaleSweep, rounds: 4, short: true}.measure,
 		} {
 			if err := f(ctx); err != nil {

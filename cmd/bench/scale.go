@@ -49,11 +49,9 @@ func (b *bench) scaleCommand() *cobra.Command {
 	c.Flags().IntVar(&p.imported, "imported", 2000, "how many of them are imported runs, with an attempt, files and results")
 	c.Flags().IntVar(&p.pending, "pending", scaleSweep, "experiments that wait")
 	c.Flags().IntVar(&p.rounds, "rounds", 12, "how often submissions are compared")
+	needSweep(c, "pending", &p.pending)
 	needPositive(c, "rounds", &p.rounds)
 	before(c, func() error {
-		if p.pending < 1 || p.pending > scaleSweep {
-			return usage("--pending %d: from 1 to %d", p.pending, scaleSweep)
-		}
 		if p.imported < 1 || p.imported > p.experiments {
 			return usage("--imported %d: from 1 to --experiments", p.imported)
 		}
@@ -152,8 +150,8 @@ func (s *scaled) bulk(ctx context.Context, c *client.Client, action string, swee
 // queue compares submissions with and without a long queue, in turns: what else the computer does is shared by both.
 func (s *scaled) queue(ctx context.Context) {
 	leads, _ := s.lab.leader(ctx)
-	clients := s.lab.crowd(leads, 8)
-	sweep := s.sweep(ctx, clients[0], s.pending, true)
+	c, clients := s.lab.client(leads), s.lab.crowd(leads, 8)
+	sweep := s.sweep(ctx, c, s.pending, true)
 	name := fmt.Sprintf("a submission with %d waiting, of one with none", s.pending)
 	s.b.r.figure(row{Part: "scale", Name: name, Unit: "%", Bars: []bar{{Of: "median", Less: 100 / 0.9}}})
 	// The queue stands held, released, released, held, held …: what else the computer does falls on both alike.
@@ -164,7 +162,7 @@ func (s *scaled) queue(ctx context.Context) {
 			took, whole := s.lab.rate(ctx, clients, scaleWrites)
 			rate[waits] = float64(len(took)) / whole.Seconds()
 			if j == 0 {
-				s.bulk(ctx, clients[0], [2]string{"release", "hold"}[waits], sweep)
+				s.bulk(ctx, c, [2]string{"release", "hold"}[waits], sweep)
 			}
 		}
 		s.b.r.add("scale", name, 100*rate[0]/rate[1])
@@ -172,7 +170,7 @@ func (s *scaled) queue(ctx context.Context) {
 	}
 	s.waiting = s.pending
 	if s.rounds%2 == 0 { // else they wait already
-		s.bulk(ctx, clients[0], "release", sweep)
+		s.bulk(ctx, c, "release", sweep)
 	}
 }
 
@@ -269,11 +267,7 @@ func (s *scaled) dumped(index uint64) bool {
 // restart kills each node once, and tells how long it takes from its start to a list of all.
 func (s *scaled) restart(ctx context.Context) {
 	name := s.size() + ": restart to the first list"
-	less := 5000.0
-	if s.ended <= scaleSweep {
-		less = 1000
-	}
-	s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms", Bars: []bar{{Of: "median", Less: less}}})
+	s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms", Bars: []bar{{Of: "median", Less: 1500}}})
 	s.b.r.figure(row{Part: "scale", Name: name + ", CPU", Unit: "ms"})
 	for _, m := range s.lab.nodes {
 		before, err := s.lab.see(ctx, m)

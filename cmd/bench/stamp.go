@@ -61,7 +61,7 @@ func writeMark(path string, m mark) error {
 // readMark reads a mark; there is none yet when ok is false.
 func readMark(path string) (m mark, ok bool, err error) {
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // a shell makes the file before it writes
 		return m, false, nil
 	}
 	if err != nil {

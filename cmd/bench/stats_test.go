@@ -83,7 +83,7 @@ func TestGapsAreCountedOnEachSlot(t *testing.T) {
 
 func TestProcessStatIsReadPastAnyName(t *testing.T) {
 	const tail = " S 1 2 2 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 9 0 12345 1000000 5000 18446744073709551615"
-	want := usageOf{cpu: 3 * time.Second, rss: 20.48}
+	want := usageOf{cpu: 3 * time.Second, rss: 20.48, parent: 1}
 	for _, name := range []string{"(cvlab)", "(a) b (c))", "(1 2 3)"} {
 		got, err := parseStat("77 "+name+tail, 4096)
 		if err != nil || got != want {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type submitPart struct {
 	b       *bench
 	clients []int
 	length  time.Duration // of each point
+	rounds  int
 }
 
 // Lengths of a point, and of what is thrown away before it.
@@ -29,27 +31,29 @@ const (
 
 func (b *bench) submitCommand() *cobra.Command {
 	p := submitPart{b: b}
-	c := b.part("submit", "Acknowledged submissions a second and their latency, to the leader and to a follower",
+	c := b.part("submit", "Acknowledged submissions a second and their latency, to the leader and to a follower; etcd and bare raft in turns",
 		func(ctx context.Context) error { return p.measure(ctx) })
 	c.Flags().IntSliceVar(&p.clients, "clients", []int{1, 8, 64}, "numbers of clients, each with one connection and one submission under way")
-	c.Flags().DurationVar(&p.length, "length", 4*time.Second, "how long each number of clients is measured")
+	c.Flags().DurationVar(&p.length, "length", shortLength, "how long each number of clients is measured")
 	needLonger(c, "length", &p.length)
-	before(c, func() error {
-		for _, n := range p.clients {
-			if n < 1 || n > 256 {
-				return usage("--clients %d: from 1 to 256", n)
-			}
-		}
-		return nil
-	})
+	c.Flags().IntVar(&p.rounds, "rounds", 3, "how often each is measured, in turns with etcd and the bare library")
+	needPositive(c, "rounds", &p.rounds)
+	needEach(c, "clients", &p.clients, 1, 256)
 	return c
 }
 
+// recordSize is about how many bytes a submission has in the log, and exactly how many the peers get.
+const recordSize = 1024
+
+// write is a client that makes one durable write.
+type write func(context.Context) error
+
 func (p submitPart) measure(ctx context.Context) error {
+	etcdProgram := p.b.findPeer("etcd", "etcd-server")
 	for _, n := range p.clients {
 		for _, target := range []string{"leader", "follower"} {
-			// A fresh cluster each time: the submissions of one point stay in the queue and must not slow the next.
-			err := p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) { p.point(ctx, l, n, target) })
+			// Fresh clusters each time: the submissions of one point stay in the queue and must not slow the next.
+			err := p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) { p.point(ctx, l, n, target, etcdProgram) })
 			if err != nil {
 				return err
 			}
@@ -58,32 +62,73 @@ func (p submitPart) measure(ctx context.Context) error {
 	return nil
 }
 
-func (p submitPart) point(ctx context.Context, l *lab, n int, target string) {
+// contender is cvlab or a peer, with its clients.
+type contender struct {
+	name    string
+	clients []write
+}
+
+func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgram string) {
 	m, others := l.leader(ctx)
 	if target == "follower" {
 		m = others[0]
 	}
-	took, whole := l.rate(ctx, l.crowd(m, n), p.length)
+	all := []contender{{"cvlab", l.crowd(m, n)}}
+	if etcdProgram != "" {
+		e, err := startEtcd(ctx, etcdProgram, l.o.dir)
+		l.must(err)
+		defer e.end()
+		url, err := e.member(ctx, target == "leader")
+		l.must(err)
+		peer := contender{name: "etcd"}
+		for range n {
+			peer.clients = append(peer.clients, e.putter(url))
+		}
+		all = append(all, peer)
+	}
+	if target == "leader" { // the library does not forward
+		bare, err := startBareRaft(ctx, l.o.dir)
+		l.must(err)
+		defer func() { l.fail(bare.end()) }()
+		all = append(all, contender{"bare raft", slices.Repeat([]write{bare.write}, n)})
+	}
 	name := fmt.Sprintf("%d clients, %s", n, target)
-	rate := float64(len(took)) / whole.Seconds()
-	p.b.r.figure(row{Part: "submit", Name: name + ": rate", Unit: "1/s"})
-	p.b.r.figure(row{Part: "submit", Name: name + ": latency", Unit: "ms"})
-	p.b.r.add("submit", name+": rate", rate)
-	p.b.r.add("submit", name+": latency", millis(took)...)
-	s := summarize(millis(took))
-	p.b.r.line("submit: %-22s %6.0f a second, p50 %.1f ms, p99 %.1f ms", name, rate, s.Median, s.P99)
+	rates, latencies := row{Part: "submit", Name: name + ": rate", Unit: "1/s"}, row{Part: "submit", Name: name + ": latency", Unit: "ms"}
+	switch {
+	case n == 1:
+		latencies.Bars = []bar{{Of: "etcd", Less: 1.5}}
+	case n >= 64:
+		rates.Bars = []bar{{Of: "etcd", AtLeast: 1}}
+	}
+	p.b.r.figure(rates)
+	p.b.r.figure(latencies)
+	for range p.rounds {
+		for i, c := range all {
+			took, whole := l.rate(ctx, c.clients, p.length)
+			rate, s := float64(len(took))/whole.Seconds(), summarize(millis(took))
+			p.b.r.line("submit: %-22s %-10s %6.0f a second, p50 %.1f ms, p99 %.1f ms", name, c.name, rate, s.Median, s.P99)
+			if i == 0 {
+				p.b.r.add("submit", rates.Name, rate)
+				p.b.r.add("submit", latencies.Name, millis(took)...)
+			} else {
+				p.b.r.compare("submit", rates.Name, c.name, rate)
+				p.b.r.compare("submit", latencies.Name, c.name, millis(took)...)
+			}
+		}
+	}
 }
 
 // crowd gives n clients of one node.
-func (l *lab) crowd(m *member, n int) (clients []*client.Client) {
+func (l *lab) crowd(m *member, n int) (clients []write) {
 	for range n {
-		clients = append(clients, l.client(m))
+		c := l.client(m)
+		clients = append(clients, func(ctx context.Context) error { return submitRecord(ctx, c) })
 	}
 	return clients
 }
 
 // rate is saturate after a warm-up.
-func (l *lab) rate(ctx context.Context, clients []*client.Client, length time.Duration) ([]time.Duration, time.Duration) {
+func (l *lab) rate(ctx context.Context, clients []write, length time.Duration) ([]time.Duration, time.Duration) {
 	_, _, err := saturate(ctx, clients, warmUpLength)
 	l.must(err)
 	took, whole, err := saturate(ctx, clients, length)
@@ -93,7 +138,7 @@ func (l *lab) rate(ctx context.Context, clients []*client.Client, length time.Du
 
 // saturate lets every client submit one after the other for the time given. It gives how long each submission took that
 // was begun in that time, and how long it was until the last of them was acknowledged.
-func saturate(ctx context.Context, clients []*client.Client, length time.Duration) ([]time.Duration, time.Duration, error) {
+func saturate(ctx context.Context, clients []write, length time.Duration) ([]time.Duration, time.Duration, error) {
 	took := make([][]time.Duration, len(clients))
 	began := time.Now()
 	g, ctx := errgroup.WithContext(ctx)
@@ -101,7 +146,7 @@ func saturate(ctx context.Context, clients []*client.Client, length time.Duratio
 		g.Go(func() error {
 			for time.Since(began) < length {
 				t := time.Now()
-				if err := submitRecord(ctx, c); err != nil {
+				if err := c(ctx); err != nil {
 					return fmt.Errorf("submit: %w", err)
 				}
 				took[i] = append(took[i], time.Since(t))

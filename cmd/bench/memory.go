@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+)
+
+// memoryPart measures what an experiment that has really run costs each node for ever.
+type memoryPart struct {
+	b            *bench
+	jobs, rounds int
+}
+
+// shortTraining writes a curve of five metrics and a checkpoint.
+const shortTraining = `printf 'step,loss,acc,val_loss,val_acc,lr\n1,2,0.1,2.1,0.1,0.01\n2,1,0.5,1.2,0.4,0.01\n' >metrics.csv
+echo $$ >"$CVLAB_CKPT_DIR/.last" && mv "$CVLAB_CKPT_DIR/.last" "$CVLAB_CKPT_DIR/last.pt"`
+
+func (b *bench) memoryCommand() *cobra.Command {
+	p := memoryPart{b: b}
+	c := b.part("memory", "Growth of three nodes for each experiment that has run with a curve and a checkpoint",
+		func(ctx context.Context) error { return p.measure(ctx) })
+	c.Flags().IntVar(&p.jobs, "jobs", 2000, "jobs of one round")
+	c.Flags().IntVar(&p.rounds, "rounds", 3, "rounds that are measured, after one that fills the caches")
+	needSweep(c, "jobs", &p.jobs)
+	needPositive(c, "rounds", &p.rounds)
+	return c
+}
+
+func (p memoryPart) measure(ctx context.Context) error {
+	const own, all = "own memory of a node for each run", "the same with mapped files"
+	p.b.r.figure(row{Part: "memory", Name: own, Unit: "KiB", Bars: []bar{{Of: "max", Less: 2}}})
+	p.b.r.figure(row{Part: "memory", Name: all, Unit: "KiB"})
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
+		var first, last []usageOf
+		for round := range 1 + p.rounds {
+			l.runSweep(ctx, p.jobs, "sh", "-c", shortTraining)
+			l.waitQuiet(ctx)
+			if last = measureAll(l); round == 0 {
+				first = last
+			}
+			p.b.r.line("memory: after %d runs the nodes have %.1f, %.1f and %.1f MB of their own", (round+1)*p.jobs, last[0].own, last[1].own, last[2].own)
+		}
+		toKiB := 1e6 / 1024 / float64(p.rounds*p.jobs)
+		for i := range last {
+			p.b.r.add("memory", own, (last[i].own-first[i].own)*toKiB)
+			p.b.r.add("memory", all, (last[i].rss-first[i].rss)*toKiB)
+		}
+	})
+}
