@@ -80,7 +80,7 @@ func TestOrderOfTheQueue(t *testing.T) {
 		}, []uint64{7, 2, 3, 4, 5, 6}},
 		{"a person's shorter run goes first, unless the longer one has waited long", func(l *lab) {
 			l.submitFor("ana", 1, 4*time.Hour)
-			l.now = l.now.Add(24 * time.Hour)
+			l.now = l.now.Add(72 * time.Hour)
 			l.submitFor("ana", 1, 2*time.Hour)
 			l.submitFor("ana", 1, time.Hour)
 		}, []uint64{1, 3, 2}},
