@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"time"
+	"unique"
 )
 
 // Basis says what a forecast rests on.
@@ -50,6 +51,8 @@ type Forecaster struct {
 	families map[family]*runTimes
 	// beyondSweep has the nearest family of each program, with a GPU and without.
 	beyondSweep [2]map[family]*runTimes
+	// ofWorkload has the nearest family of what is no sweep.
+	ofWorkload map[unique.Handle[workload]]*runTimes
 	// last is what was found last: neighbours in the queue mostly share their batch.
 	lastBatch *Batch
 	last      *runTimes
@@ -65,7 +68,7 @@ type runTimes struct {
 
 // Forecaster gives one for this view.
 func (v View) Forecaster() *Forecaster {
-	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}}
+	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, ofWorkload: map[unique.Handle[workload]]*runTimes{}}
 }
 
 // nearest gives the closest family of a batch that has enough runs, nil for none.
@@ -130,16 +133,29 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 			before = f.view.worked(f.view.Attempt(saved[0].Token))
 		}
 	}
-	return f.byHistory(b, before).within(&b.Spec, 0)
+	return f.nearest(b).left(b.Spec.TimeLimit, before).within(b.Spec.TimeLimit, 0)
+}
+
+// queued is Waiting, mostly without reading the experiment or its batch.
+func (f *Forecaster) queued(q *queueEntry) Forecast {
+	if q.tried || q.inSweep {
+		return f.Waiting(q.experiment, q.batch)
+	}
+	times, known := f.ofWorkload[q.workload]
+	if !known {
+		times = f.nearest(q.batch)
+		f.ofWorkload[q.workload] = times
+	}
+	return times.left(q.timeLimit, 0).within(q.timeLimit, 0)
 }
 
 // Running says how much longer an open attempt will run.
 func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
 	ran := a.Age(now)
 	if left, known := a.Pace.left(ran); known {
-		return left.within(&b.Spec, ran)
+		return left.within(b.Spec.TimeLimit, ran)
 	}
-	return f.byHistory(b, ran+f.view.workedBefore(a)).within(&b.Spec, ran)
+	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workedBefore(a)).within(b.Spec.TimeLimit, ran)
 }
 
 // Age is how long an open attempt has run.
@@ -150,17 +166,16 @@ func (a *Attempt) Age(now time.Time) time.Duration {
 	return min(longestRun, max(0, now.Sub(a.StartedAt)))
 }
 
-// byHistory forecasts from the earlier runs that took longer than this one has worked. Where they had time limits and this one has one,
+// left forecasts from the earlier runs that took longer than this one has worked. Where they had time limits and this one has one,
 // it goes by the part of the limit that they used: people know which of their runs are long, and each leaves a margin of their own.
-func (f *Forecaster) byHistory(b *Batch, worked time.Duration) Forecast {
+func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	guess := max(unknownRun, worked) // run times have a heavy tail: what has run long runs about as long again
 	unknown := Forecast{Low: guess / 10, Expected: guess, High: 10 * guess}
-	times := f.nearest(b)
 	if times == nil {
 		return unknown
 	}
 	samples, unit := times.ran, time.Millisecond
-	if limit := min(longestRun, time.Duration(b.Spec.TimeLimit)); limit >= time.Second && len(times.ofLimit) >= times.basis.enough() {
+	if limit := min(longestRun, time.Duration(timeLimit)); limit >= time.Second && len(times.ofLimit) >= times.basis.enough() {
 		samples, unit = times.ofLimit, limit/million
 	}
 	passed, _ := slices.BinarySearch(samples, Millis(worked/unit))
@@ -189,7 +204,7 @@ func (p *Pace) left(ran time.Duration) (Forecast, bool) {
 	needs := min(toMillis(longestRun), (p.Newest.After-p.First.After)*rest/seen)
 	spread := (needs * min(50, 10+2*rest/seen) / 100).duration()
 	left := (p.Newest.After + needs).duration() - ran
-	if left <= 0 { // it overruns, as in byHistory
+	if left <= 0 { // it overruns, as in runTimes.left
 		over := max(-left, spread, time.Second)
 		return Forecast{Expected: over, High: 10 * over, Basis: BasisProgress}, true
 	}
@@ -197,10 +212,10 @@ func (p *Pace) left(ran time.Duration) (Forecast, bool) {
 }
 
 // within cuts a forecast off at the time limit, which is also the forecast when nothing else is known.
-func (f Forecast) within(s *Spec, ran time.Duration) Forecast {
+func (f Forecast) within(timeLimit Duration, ran time.Duration) Forecast {
 	most := longestRun
-	if s.TimeLimit > 0 {
-		most = min(most, max(0, time.Duration(s.TimeLimit)-ran))
+	if timeLimit > 0 {
+		most = min(most, max(0, time.Duration(timeLimit)-ran))
 		if f.Basis == BasisNone {
 			return Forecast{Low: most / 10, Expected: most, High: most, Basis: BasisLimit}
 		}

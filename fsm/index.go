@@ -1,16 +1,54 @@
 package fsm
 
-import "time"
+import (
+	"slices"
+	"time"
+	"unique"
+)
 
 // A plan reads a few fields of every experiment that waits or runs. Fetching thousands of large records from all over the memory would take
 // most of its time, so the indexes of the queue and of open attempts have these fields at hand.
 
-// queueEntry is an experiment that has not ended.
+// workload is whose an experiment is and what it runs. Its handle is compared and looked up without reading these texts.
+type workload struct {
+	user, project, program string
+	onCPU, interactive     bool
+}
+
+func workloadOf(e *Experiment, b *Batch) unique.Handle[workload] {
+	return unique.Make(workload{e.User, e.Project, b.Program, b.Spec.Device.Kind == DeviceCPU, b.Spec.Interactive})
+}
+
+// queueEntry is an experiment that has not ended. Only of a pending one are all fields set.
 type queueEntry struct {
 	experiment *Experiment
 	batch      *Batch
-	// untouched says that it has had no attempt and was not moved. Such experiments of one batch and priority differ only in their numbers.
-	untouched bool
+
+	workload  unique.Handle[workload]
+	batchID   uint64
+	created   int64 // seconds since 1970
+	timeLimit Duration
+	slots     int32
+	moved     Moved
+	// tried says that it has had an attempt, and ordinary is as in Queued.
+	tried, inSweep, ordinary bool
+}
+
+func newQueueEntry(e *Experiment, b *Batch) queueEntry {
+	s := &b.Spec
+	return queueEntry{
+		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Unix(), timeLimit: s.TimeLimit,
+		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, tried: e.Attempts > 0, inSweep: b.Count > 1,
+		ordinary: s.Device.Kind != DeviceCPU && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
+	}
+}
+
+func (f *tables) queueEntry(e *Experiment) queueEntry {
+	b := f.batches.get(e.Batch)
+	if b == nil || e.Status != Pending { // a damaged snapshot may lack the batch, and is refused only at its end
+		return queueEntry{experiment: e}
+	}
+	return newQueueEntry(e, b)
 }
 
 // OpenPart is what an open attempt holds on one machine.
@@ -22,15 +60,33 @@ type OpenPart struct {
 	// Ordinary says that it has started on one machine, with a slot of its own that was kept for nobody, and is not being preempted.
 	Ordinary bool
 
-	user, project string
-	startedAt     time.Time
+	// Throttled says that its batch has max_parallel.
+	Throttled bool
+
+	workload  unique.Handle[workload]
+	startedAt time.Time
+	// inventory is the first GPU of the node's list in which all of its GPUs were found, else nil.
+	inventory *GPU
 }
+
+// Within says whether all its GPUs are known to be among those that a node has now. It says no after the node has told another inventory.
+func (p *OpenPart) Within(n *Node) bool { return len(n.GPUs) > 0 && p.inventory == &n.GPUs[0] }
 
 func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: a.StartedAt}
 	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero()
-	if e := f.experiments.get(a.Experiment); e != nil { // a damaged snapshot may lack it, and is refused only at its end
-		p.Batch, p.user, p.project = f.batches.get(e.Batch), e.User, e.Project
+	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
+		if p.Batch = f.batches.get(e.Batch); p.Batch != nil {
+			p.workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
+		}
+	}
+	if n := f.nodes.get(node); n != nil && len(p.GPUs) > 0 {
+		lacks := func(uuid string) bool {
+			return !slices.ContainsFunc(n.GPUs, func(g GPU) bool { return g.UUID == uuid })
+		}
+		if !slices.ContainsFunc(p.GPUs, lacks) {
+			p.inventory = &n.GPUs[0]
+		}
 	}
 	return p
 }
@@ -49,22 +105,21 @@ type Queued struct {
 	// Slots is how many GPUs or CPU slots it needs at once.
 	Slots int64
 
-	user, project string
-	waited        int64 // seconds
+	workload unique.Handle[workload]
+	waited   int64 // seconds
 }
 
-// fill copies the fields of the experiment and its submission.
-func (q *Queued) fill(now time.Time) {
-	e, s := q.Experiment, &q.Submission.Spec
-	q.ID, q.Batch, q.Priority, q.Moved, q.user, q.project = e.ID, e.Batch, e.Priority, e.Moved, e.User, e.Project
-	q.Slots, q.waited = int64(max(1, s.Device.Count)*max(1, s.Device.Nodes)), max(0, now.Unix()-e.CreatedAt.Unix())
-	q.Ordinary = s.Device.Kind != DeviceCPU && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0
+// fill sets all but the forecast.
+func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
+	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
+	q.Ordinary, q.Slots, q.workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
+}
+
+func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {
+	q := Queued{Forecast: f.Waiting(e, b)}
+	q.fill(placeOf(e), new(newQueueEntry(e, b)), f.view.Time())
+	return q
 }
 
 // Queued gives any experiment as it would stand in the queue.
-func (v View) Queued(e *Experiment) *Queued {
-	q := &Queued{Experiment: e, Submission: v.Batch(e.Batch)}
-	q.fill(v.Time())
-	q.Forecast = v.Forecaster().Waiting(e, q.Submission)
-	return q
-}
+func (v View) Queued(e *Experiment) *Queued { return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch))) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"time"
+	"unique"
 )
 
 // The constants of the order. sched/DESIGN.md says why they have these values.
@@ -65,27 +66,24 @@ func (v View) ordered(more *Batch) []*Queued {
 
 // waiting gives the pending experiments by priority and place, and then those of one more batch.
 func (v View) waiting(more *Batch) []Queued {
-	count := 0
-	for range v.withStatus(Pending) {
-		count++
-	}
-	all, now, forecasts := make([]Queued, 0, count), v.Time(), v.Forecaster()
-	add := func(e *Experiment, b *Batch) {
-		all = append(all, Queued{Experiment: e, Submission: b, Forecast: forecasts.Waiting(e, b)})
-		all[len(all)-1].fill(now)
-	}
-	var before queueEntry
-	for at, q := range v.withStatus(Pending) {
-		if last := len(all) - 1; q.untouched && before.untouched && q.batch == before.batch && at.priority == all[last].Priority {
-			all = append(all, all[last])
-			all[last+1].Experiment, all[last+1].ID = q.experiment, at.id
-		} else {
-			add(q.experiment, q.batch)
+	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
+	i, ofBatch := 0, uint64(0) // the batch whose forecast the one before has
+	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
+		if i == len(all) {
+			return false
 		}
-		before = q
-	}
+		if all[i].fill(at, &q, now); q.batchID == ofBatch && !q.tried {
+			all[i].Forecast = all[i-1].Forecast
+		} else {
+			all[i].Forecast = forecasts.queued(&q)
+		}
+		if i, ofBatch = i+1, q.batchID; q.tried {
+			ofBatch = 0
+		}
+		return true
+	})
 	for i := 0; more != nil && i < more.Count; i++ {
-		add(newExperiment(more, i, now), more)
+		all = append(all, forecasts.queuedOf(newExperiment(more, i, now), more))
 	}
 	return all
 }
@@ -117,10 +115,17 @@ func (a turn) compare(b turn) int {
 
 // orderPriority sorts the experiments of one priority: each person's by themselves, and then these lines into one. Shares are nil without fair share.
 func orderPriority(queue []*Queued, shares *Shares) {
-	unsorted, turns := slices.Clone(queue), make([]turn, len(queue))
-	lines := linesOf(unsorted, turns)
-	for _, line := range lines {
-		orderLine(line, unsorted, shares)
+	unsorted, turns := slices.Clone(queue), make([]turn, 0, len(queue))
+	slices.SortFunc(unsorted, func(a, b *Queued) int { return cmp.Compare(a.ID, b.ID) }) // only moved ones are out of this order
+	var lines [][]turn
+	for _, own := range byPerson(unsorted) {
+		slices.Sort(own)
+		for _, r := range own {
+			turns = append(turns, turn{at: r.position()})
+		}
+		line := turns[len(turns)-len(own):]
+		setKeys(line, unsorted, shares)
+		lines = append(lines, line)
 	}
 	if shares != nil {
 		singlesBeforeSweeps(lines, unsorted)
@@ -131,31 +136,37 @@ func orderPriority(queue []*Queued, shares *Shares) {
 	applyMoves(queue)
 }
 
-// linesOf divides turns into one line for each person, and fills them.
-func linesOf(queue []*Queued, turns []turn) (lines [][]turn) {
-	var lengths []int
-	byUser, lineOf := map[string]int{}, make([]int, len(queue))
+// ownRank orders the experiments of one person by cost, and then by position. Plain numbers sort several times as fast as structs.
+type ownRank uint64
+
+func ownRankOf(q *Queued, position int) ownRank {
+	return ownRank(cost(max(ownShort, q.Forecast.Expected), q.waited))<<32 | ownRank(position)
+}
+
+func (r ownRank) position() int { return int(uint32(r)) }
+
+// byPerson gives the ranks of each person's experiments.
+func byPerson(queue []*Queued) (lines [][]ownRank) {
+	byUser, byWorkload := map[string]int{}, map[unique.Handle[workload]]int{}
+	line := 0
 	for i, q := range queue {
-		var known bool
-		if i > 0 && q.Batch == queue[i-1].Batch {
-			lineOf[i] = lineOf[i-1]
-		} else if lineOf[i], known = byUser[q.user]; !known {
-			lineOf[i], byUser[q.user], lengths = len(lengths), len(lengths), append(lengths, 0)
+		if i == 0 || q.workload != queue[i-1].workload {
+			var known bool
+			if line, known = byWorkload[q.workload]; !known {
+				user := q.workload.Value().user
+				if line, known = byUser[user]; !known {
+					line, byUser[user], lines = len(lines), len(lines), append(lines, nil)
+				}
+				byWorkload[q.workload] = line
+			}
 		}
-		lengths[lineOf[i]]++
-	}
-	for _, n := range lengths {
-		lines, turns = append(lines, turns[:0:n]), turns[n:]
-	}
-	for i, q := range queue {
-		lines[lineOf[i]] = append(lines[lineOf[i]], turn{cost(max(ownShort, q.Forecast.Expected), q.waited), q.ID, i})
+		lines[line] = append(lines[line], ownRankOf(q, i))
 	}
 	return lines
 }
 
-// orderLine sorts the experiments of one person, and gives each the key by which it competes with those of others.
-func orderLine(line []turn, queue []*Queued, shares *Shares) {
-	slices.SortFunc(line, turn.compare)
+// setKeys gives each of one person's experiments the key by which it competes with those of others.
+func setKeys(line []turn, queue []*Queued, shares *Shares) {
 	var moved []int
 	for _, t := range line {
 		if queue[t.at].Moved == MovedAmongOwn {
@@ -165,15 +176,16 @@ func orderLine(line []turn, queue []*Queued, shares *Shares) {
 	slices.SortFunc(moved, func(a, b int) int { return comparePlaces(queue[a], queue[b]) })
 	var used, all int64 // seconds of GPU time
 	if shares != nil {
-		own := shareOf(shares.People, queue[line[0].at].user)
+		own := shareOf(shares.People, queue[line[0].at].workload.Value().user)
 		all = 1 + int64(shares.GPUTime/1000)
 		used = 1 + all/labPart + int64(own.GPUTime/1000) + own.GPUs*seconds(turnCost)
 	}
-	var project string
+	var last unique.Handle[workload]
 	var ofProject int64
 	for i := range line {
 		t := &line[i]
 		waited := queue[t.at].waited
+		t.id = queue[t.at].ID
 		if queue[t.at].Moved == MovedAmongOwn {
 			t.at, moved = moved[0], moved[1:]
 		}
@@ -187,8 +199,8 @@ func orderLine(line []turn, queue []*Queued, shares *Shares) {
 		if shares == nil {
 			continue
 		}
-		if i == 0 || q.project != project {
-			project, ofProject = q.project, int64(shareOf(shares.Projects, q.project).GPUTime/1000/projectPart)
+		if q.workload != last {
+			last, ofProject = q.workload, int64(shareOf(shares.Projects, q.workload.Value().project).GPUTime/1000/projectPart)
 		}
 		t.key *= min(1<<35, used+ofProject)
 		used += q.Slots * seconds(turnCost)

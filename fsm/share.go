@@ -3,6 +3,7 @@ package fsm
 import (
 	"math/bits"
 	"time"
+	"unique"
 )
 
 // HalfLife is after how long GPU time counts half for fair share.
@@ -82,7 +83,7 @@ type Shares struct {
 	GPUTime Millis
 }
 
-func shareOf(all map[string]*Share, name string) *Share {
+func shareOf[K comparable](all map[K]*Share, name K) *Share {
 	s := all[name]
 	if s == nil {
 		s = &Share{}
@@ -104,23 +105,22 @@ func (v View) Shares(now time.Time) Shares {
 			s.GPUTime += used
 		}
 	}
-	var last OpenPart // neighbours are mostly of one sweep
-	var person, project *Share
+	running := map[unique.Handle[workload]]*Share{}
 	for _, p := range v.open.all() {
 		if len(p.GPUs) == 0 {
 			continue
 		}
-		if person == nil || p.user != last.user || p.project != last.project {
-			person, project = shareOf(s.People, p.user), shareOf(s.Projects, p.project)
-		}
-		var used Millis
+		sum := shareOf(running, p.workload)
 		gpus := int64(len(p.GPUs))
-		if !p.startedAt.IsZero() {
-			used = meanLife.times(one-min(one, decay(millisBetween(p.startedAt, now)))) * Millis(gpus) // recent, up to now
+		if sum.GPUs += gpus; !p.startedAt.IsZero() {
+			sum.GPUTime += meanLife.times(one-min(one, decay(millisBetween(p.startedAt, now)))) * Millis(gpus) // recent, up to now
 		}
-		s.GPUTime, person.GPUTime, project.GPUTime = s.GPUTime+used, person.GPUTime+used, project.GPUTime+used
-		person.GPUs, project.GPUs = person.GPUs+gpus, project.GPUs+gpus
-		last.user, last.project = p.user, p.project
+	}
+	for w, sum := range running { // sums are the same in any order
+		s.GPUTime += sum.GPUTime
+		for _, share := range []*Share{shareOf(s.People, w.Value().user), shareOf(s.Projects, w.Value().project)} {
+			share.GPUTime, share.GPUs = share.GPUTime+sum.GPUTime, share.GPUs+sum.GPUs
+		}
 	}
 	return v.redactShares(s)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"math"
 	"strings"
 )
 
@@ -73,6 +74,8 @@ type tables struct {
 	keyOrder sorted[uint64, *key]
 	// collecting has the notification of each channel that still takes events.
 	collecting sorted[string, *Notification]
+	// pending counts the experiments of that status.
+	pending int
 }
 
 func newTables() *tables {
@@ -149,6 +152,9 @@ type place struct {
 }
 
 func placeOf(e *Experiment) place { return place{e.Status, e.Priority, e.Order(), e.ID} }
+
+// firstOf comes before all places of a status.
+func firstOf(s Status) place { return place{status: s, priority: math.MaxInt, order: math.MinInt64} }
 
 func (a place) compare(b place) int {
 	return cmp.Or(strings.Compare(string(a.status), string(b.status)), cmp.Compare(b.priority, a.priority), cmp.Compare(a.order, b.order), cmp.Compare(a.id, b.id))
@@ -245,12 +251,20 @@ func (f *tables) noLongerCollecting(e *edit, r *Notification) {
 }
 
 func (f *tables) putExperiment(e *edit, r *Experiment) {
-	if old := f.experiments.get(r.ID); old != nil && !old.Status.Ended() && placeOf(old) != placeOf(r) {
-		f.queue.remove(e, placeOf(old))
+	if old := f.experiments.get(r.ID); old != nil && !old.Status.Ended() {
+		if placeOf(old) != placeOf(r) {
+			f.queue.remove(e, placeOf(old))
+		}
+		if old.Status == Pending {
+			f.pending--
+		}
+	}
+	if r.Status == Pending {
+		f.pending++
 	}
 	f.experiments.set(e, r.ID, r)
 	if !r.Status.Ended() {
-		f.queue.set(e, placeOf(r), queueEntry{r, f.batches.get(r.Batch), r.Attempts == 0 && r.Moved == NotMoved})
+		f.queue.set(e, placeOf(r), f.queueEntry(r))
 	}
 	if r.Origin != "" {
 		f.origins.set(e, r.Origin, r)

@@ -67,14 +67,8 @@ func (v View) Newest() iter.Seq[*Experiment] {
 // has moved one. Those that have ended are not found by it. In which order they start says Queue.
 func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
 	return func(yield func(*Experiment) bool) {
-		v.withStatus(s)(func(_ place, q queueEntry) bool { return yield(v.redactExperiment(q.experiment)) })
-	}
-}
-
-func (v View) withStatus(s Status) iter.Seq2[place, queueEntry] {
-	return func(yield func(place, queueEntry) bool) {
-		for at, e := range v.queue.from(place{status: s, priority: math.MaxInt, order: math.MinInt64}) {
-			if at.status != s || !yield(at, e) {
+		for at, e := range v.queue.from(firstOf(s)) {
+			if at.status != s || !yield(v.redactExperiment(e.experiment)) {
 				return
 			}
 		}
@@ -134,13 +128,17 @@ func (v View) Open(node string) iter.Seq[*Attempt] {
 }
 
 // OpenParts walks the open parts of all attempts, in the order of their nodes' IDs.
-func (v View) OpenParts() iter.Seq[OpenPart] {
+func (v View) OpenParts() iter.Seq[OpenPart] { return v.OpenPartsOn("") }
+
+// OpenPartsOn walks those of one node, or of all for "".
+func (v View) OpenPartsOn(node string) iter.Seq[OpenPart] {
 	return func(yield func(OpenPart) bool) {
-		v.open.all()(func(_ openKey, p OpenPart) bool {
-			if v.Restricted() {
+		restricted := v.Restricted()
+		v.open.from(openKey{node: node})(func(k openKey, p OpenPart) bool {
+			if restricted {
 				p.Attempt, p.Batch = v.redactAttempt(p.Attempt), v.redactBatch(p.Batch)
 			}
-			return yield(p)
+			return (node == "" || k.node == node) && yield(p)
 		})
 	}
 }

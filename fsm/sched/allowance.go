@@ -38,6 +38,12 @@ func (s *survey) newAllowances() allowances {
 			used[fsm.Subject{User: r.batch.User}] += r.gpus
 			used[fsm.Subject{Project: r.batch.Spec.ProjectName()}] += r.gpus
 		}
+		for part := range s.view.OpenParts() {
+			if m := s.byID[part.Node]; m != nil && m.full {
+				used[fsm.Subject{User: part.Batch.User}] += int64(len(part.GPUs))
+				used[fsm.Subject{Project: part.Batch.Spec.ProjectName()}] += int64(len(part.GPUs))
+			}
+		}
 		return allowances{used: used, of: map[fsm.Subject]*allowance{}}
 	}
 	return allowances{}
@@ -111,7 +117,7 @@ func (p *pass) possible(n *need) bool {
 	if !n.judged {
 		fit := 0
 		for i := 0; i < len(p.machines) && fit < n.nodes; i++ {
-			if m := p.machines[i]; n.barredBy(m.reservations) == nil && n.judge(m).fits() {
+			if m := p.machines[i]; n.barredBy(m.reservations) == nil && p.judge(n, m).fits() {
 				fit++
 			}
 		}

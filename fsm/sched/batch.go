@@ -26,7 +26,7 @@ func (b *batch) full() bool { return b.spec.MaxParallel > 0 && len(b.running) >=
 
 func (p *pass) needOf(b *batch, q *fsm.Queued) *need {
 	e, entries := q.Experiment, p.entriesOf(q)
-	if e.Attempts == 0 && b.need != nil && b.need.entries == entries {
+	if (q.Ordinary || e.Attempts == 0) && b.need != nil && b.need.entries == entries {
 		return b.need
 	}
 	k := p.keyOf(b.spec)
@@ -77,7 +77,10 @@ func newNeed(v fsm.View, k needKey, spec *fsm.Spec) *need {
 	if k.gpus > 0 {
 		n.indexes = indexesOf(spec.Device)
 	}
-	if named := v.FindNode(k.node); k.node != "" && named != nil {
+	if k.node == "" {
+		return n
+	}
+	if named := v.FindNode(k.node); named != nil {
 		n.nodeID = named.ID
 	}
 	return n

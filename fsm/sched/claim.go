@@ -153,7 +153,7 @@ func (p *pass) claimReservations() {
 }
 
 func (p *pass) evict(m *machine, c *claim) {
-	runs := slices.Clone(m.onCPU)
+	runs := slices.Clone(p.load(m).onCPU)
 	for _, card := range m.cards {
 		runs = append(runs, card.runs...)
 	}

@@ -182,7 +182,7 @@ func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
 	s := survey{view: v, hasGPU: len(n.GPUs) > 0}
 	need := newNeed(v, s.keyOf(spec), spec)
 	m := &machine{Node: n}
-	m.addCards(Health{})
+	m.addCards()
 	if !need.unfit(m).IsZero() {
 		return false
 	}

@@ -202,7 +202,7 @@ func (p *pass) soonestOfAll(q *fsm.Queued, n *need) []seat {
 	}
 	var verdicts []verdict
 	for _, m := range slices.SortedStableFunc(slices.Values(p.machines), func(a, b *machine) int { return cmp.Compare(b.room, a.room) }) {
-		if v := n.judge(m); v.fits() && n.barredBy(m.reservations) == nil {
+		if v := p.judge(n, m); v.fits() && n.barredBy(m.reservations) == nil {
 			if verdicts = append(verdicts, v); len(verdicts) == n.nodes+keepAmong {
 				break
 			}

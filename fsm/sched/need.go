@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -31,7 +30,7 @@ type need struct {
 	// noRoom is set once preemption was found not to help.
 	noRoom bool
 	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
-	offers []*verdict
+	offers []*offer
 }
 
 type needKey struct {
@@ -127,6 +126,8 @@ func (n *need) standing(c *card) standing {
 	switch {
 	case c.state != StateOK:
 		return unwell
+	case c.tier != tierForeign && c.free >= n.memory && c.plain():
+		return usable
 	case len(c.runs) > 0 && !n.fitsBeside(c):
 		return held
 	case c.tier == tierForeign && (c.shared || c.free < max(n.room(c), c.total/2)):
@@ -187,9 +188,6 @@ type verdict struct {
 	give   []*card // those of them that can be given now, best first
 	// judged is machine.changes at that time, and cpuSlots how many of those it could give.
 	judged, cpuSlots int
-	// busyUntil is survey.busyUntil of the machine, once timed is set.
-	busyUntil time.Duration
-	timed     bool
 }
 
 // fits says whether the machine can take it now or later.
@@ -229,8 +227,8 @@ func (v verdict) has(n *need) int {
 }
 
 // judge compares one machine with a need, leaving what the need avoids to the caller.
-func (n *need) judge(m *machine) verdict {
-	v := verdict{machine: m, judged: m.changes}
+func (s *survey) judge(n *need, m *machine) verdict {
+	v := verdict{machine: s.load(m), judged: m.changes}
 	if v.unfit = n.unfit(m); !v.fits() {
 		return v
 	}

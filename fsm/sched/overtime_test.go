@@ -290,7 +290,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 	for _, c := range []struct {
 		name        string
 		sweep, free int
-	}{{"sweeps of 100, 8 GPUs free", 100, 8}, {"single runs, 8 GPUs free", 1, 8}, {"sweeps of 100, all free", 100, 8000}} {
+	}{{"sweeps of 100, 8 GPUs free", 100, 8}, {"single runs, 8 GPUs free", 1, 8}, {"sweeps of 100, all free", 100, 8000}, {"single runs, all free", 1, 8000}} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorld(b)
 			for i := range 1000 {

@@ -45,7 +45,9 @@ func (w *waiting) of(n *need) *int {
 // pass goes once through the queue.
 type pass struct {
 	*survey
-	plan    Plan
+	plan Plan
+	// most is at how many assignments the walk ends; 0 for no end.
+	most    int
 	batches map[uint64]*batch
 	needs   map[needKey]*need
 	// lastBatch and lastNeed were seen last: neighbours in the queue mostly share them.
@@ -128,6 +130,9 @@ func (p *pass) walk(queue []*fsm.Queued) {
 		if p.watch[q.ID] {
 			p.outcomes[q.ID] = o
 		}
+		if p.most > 0 && len(p.plan.Assignments) == p.most {
+			return
+		}
 	}
 	p.makePromise()
 }
@@ -141,7 +146,10 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 	if q.Ordinary && p.hasGPU && p.freeCards == 0 && q.Priority < fsm.Urgent && (p.keeping || q.Slots == 1 && !p.packed) && p.oldest.Queued != nil && q.ID > p.oldest.ID {
 		return true
 	}
-	b := p.batches[q.Batch]
+	b := p.lastBatch
+	if b == nil || b.id != q.Batch {
+		b = p.batches[q.Batch]
+	}
 	return b != nil && b.stuck && (q.Ordinary || q.Attempts == 0) && q.Priority == b.spec.Priority
 }
 
@@ -166,7 +174,7 @@ func (p *pass) hindrance(q *fsm.Queued, b *batch) cause {
 		return neverStarts
 	case len(b.parents) > 0:
 		return afterParents
-	case q.NotBefore.After(p.now):
+	case !q.Ordinary && q.NotBefore.After(p.now):
 		return notYet
 	case b.full():
 		return enoughSiblings
@@ -184,7 +192,7 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 		p.wake(q.NotBefore)
 	case noSlot:
 		p.place(q, &o)
-		b.stuck = (o.cause == noSlot || o.cause == atLimit) && q.Attempts == 0 && q.Priority == b.spec.Priority
+		b.stuck = (o.cause == noSlot || o.cause == atLimit) && (q.Ordinary || q.Attempts == 0) && q.Priority == b.spec.Priority
 	}
 	return o
 }

@@ -9,13 +9,29 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// grade orders cards that can be given: idle ones, those on which nobody would preempt it, then the most free memory in whole GiB.
-func (n *need) grade(a, b *card) int {
-	if a.plain() && b.plain() && a.tier == b.tier && a.free == b.free {
-		return 0
+// score packs criteria into one number, the weightiest first; a smaller score is better. A plan for a large cluster compares machines a
+// hundred thousand times, and one number is far cheaper to compare than the cards behind it.
+type score uint64
+
+// then adds a criterion of so many bits that decides among equals.
+func (s score) then(value uint64, bits int) score { return s<<bits | score(min(value, 1<<bits-1)) }
+
+// thenMost adds one of which more is better.
+func (s score) thenMost(value uint64, bits int) score {
+	return s.then(1<<bits-1-min(value, 1<<bits-1), bits)
+}
+
+// unless adds a drawback.
+func (s score) unless(drawback bool) score {
+	if drawback {
+		return s.then(1, 1)
 	}
-	return cmp.Or(cmp.Compare(a.rank(), b.rank()), compareBool(n.atRisk(a), n.atRisk(b)), cmp.Compare(len(a.runs), len(b.runs)),
-		cmp.Compare((b.free+gib/2)/gib, (a.free+gib/2)/gib))
+	return s.then(0, 1)
+}
+
+// grade adds how good a card is that can be given: idle, one on which nobody would preempt it, then the most free memory in whole GiB.
+func (n *need) grade(s score, c *card) score {
+	return s.then(uint64(c.rank()), 2).unless(n.atRisk(c)).then(uint64(len(c.runs)), 8).thenMost((c.free+gib/2)/gib, 32)
 }
 
 func (n *need) atRisk(c *card) bool {
@@ -23,14 +39,21 @@ func (n *need) atRisk(c *card) bool {
 }
 
 // better is grade, and then the free memory exactly. Cards of one machine are compared in the order of their indexes by a stable sort.
-func (n *need) better(a, b *card) int { return cmp.Or(n.grade(a, b), cmp.Compare(b.free, a.free)) }
+func (n *need) better(a, b *card) int {
+	if a.tier != b.tier || !a.plain() || !b.plain() {
+		if c := cmp.Compare(n.grade(0, a), n.grade(0, b)); c != 0 {
+			return c
+		}
+	}
+	return cmp.Compare(b.free, a.free)
+}
 
 // judgeAll judges all machines, and rules out the one to avoid, and those that fail such work, as long as others could serve.
 func (s *survey) judgeAll(n *need) []verdict {
 	verdicts := make([]verdict, 0, len(s.machines))
 	others := 0
 	for _, m := range s.machines {
-		v := n.judge(m)
+		v := s.judge(n, m)
 		if v.fits() && m.ID != n.avoid && n.faults[m.ID] == nil {
 			others++
 		}
@@ -62,36 +85,60 @@ func (s *survey) judgeAll(n *need) []verdict {
 // shortlist is among how many of the best machines, beyond those that it needs, an experiment chooses by its run time.
 const shortlist = 15
 
+// offer is a machine that can take a need now.
+type offer struct {
+	verdict
+	// score says how well. Among equals, an experiment goes by misfit, then by the least surplus, then by name.
+	score   score
+	surplus int64
+	// busyUntil is survey.busyUntil of the machine, once timed is set.
+	busyUntil time.Duration
+	timed     bool
+}
+
+func (n *need) offerOf(v verdict) offer {
+	o := offer{verdict: v, surplus: int64(len(v.give))}
+	if n.avoids() {
+		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid)
+	}
+	switch o.score = o.score.unless(!n.owns(v.machine)); n.gpus {
+	case 0:
+		o.score = o.score.thenMost(uint64(v.cpuSlots), 24).then(uint64(max(0, v.cpu)*(1<<30)), 32)
+	case 1:
+		o.score, o.surplus = n.grade(o.score, v.give[0]), -int64(v.give[0].free)
+	default:
+		// The worst card that would be used decides: four idle cards beat three idle and a foreign one. Then they go where fewest are left over,
+		// which leaves the roomier machine whole for the next large experiment.
+		worst := v.give[n.gpus-1]
+		o.score = o.score.then(uint64(worst.tier), 2).unless(n.atRisk(worst))
+	}
+	return o
+}
+
 // pick gives the machines that take an experiment now, in the order of their names; nil if not as many can as it needs.
 func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 	offers := p.bestOffers(n, n.nodes+shortlist)
 	if len(offers) < n.nodes {
 		return nil
 	}
-	type choice struct {
-		*verdict
-		misfit time.Duration
-	}
-	choices := make([]choice, 0, shortlist+1)
-	for _, v := range offers {
-		choices = append(choices, choice{v, p.misfit(q, n, v)})
-	}
-	prefer := func(a, b choice) int {
-		if c := n.prefer(a.verdict, b.verdict); c != 0 {
-			return c
+	prefer := func(a, b *offer) int {
+		if a.score != b.score {
+			return cmp.Compare(a.score, b.score)
 		}
-		if a.misfit != b.misfit {
-			return cmp.Compare(a.misfit, b.misfit)
+		if x, y := p.misfit(q, n, a), p.misfit(q, n, b); x != y {
+			return cmp.Compare(x, y)
 		}
-		return cmp.Or(n.tighter(a.verdict, b.verdict), byName(a.machine, b.machine))
+		if a.surplus != b.surplus {
+			return cmp.Compare(a.surplus, b.surplus)
+		}
+		return byName(a.machine, b.machine)
 	}
 	if n.nodes == 1 {
-		return []verdict{*slices.MinFunc(choices, prefer).verdict}
+		return []verdict{slices.MinFunc(offers, prefer).verdict}
 	}
-	slices.SortFunc(choices, prefer)
 	var best []verdict
-	for _, c := range choices[:n.nodes] {
-		best = append(best, *c.verdict)
+	for _, o := range slices.SortedFunc(slices.Values(offers), prefer)[:n.nodes] {
+		best = append(best, o.verdict)
 	}
 	slices.SortFunc(best, func(a, b verdict) int { return byName(a.machine, b.machine) })
 	return best
@@ -99,100 +146,74 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 
 // bestOffers gives at most so many of the best machines that can take a need now. All are judged once, and then only those again that have
 // changed: within a pass a machine can only get worse.
-func (p *pass) bestOffers(n *need, most int) []*verdict {
+func (p *pass) bestOffers(n *need, most int) []*offer {
 	if n.offers == nil || n.avoids() {
 		n.offers = p.offers(n)
 	}
 	for i := 0; i < min(most, len(n.offers)); {
-		v := n.offers[i]
-		if v.judged == v.changes {
+		o := n.offers[i]
+		if o.judged == o.changes {
 			i++
 			continue
 		}
-		if *v = n.judge(v.machine); !v.enough(n) {
+		v := p.judge(n, o.machine)
+		if !v.enough(n) {
 			copy(n.offers[1:], n.offers[:i])
 			n.offers = n.offers[1:]
 			continue
 		}
-		for j := i; j+1 < len(n.offers) && n.prefer(n.offers[j], n.offers[j+1]) > 0; j++ {
+		*o = n.offerOf(v)
+		for j := i; j+1 < len(n.offers) && o.score > n.offers[j+1].score; j++ {
 			n.offers[j], n.offers[j+1] = n.offers[j+1], n.offers[j]
 		}
 	}
 	return n.offers[:min(most, len(n.offers))]
 }
 
-func (p *pass) offers(n *need) []*verdict {
-	var verdicts []verdict
+func (p *pass) offers(n *need) []*offer {
+	var all []offer
+	add := func(v verdict) {
+		if v.enough(n) {
+			all = append(all, n.offerOf(v))
+		}
+	}
 	if n.avoids() || n.gpus == 0 {
-		verdicts = p.judgeAll(n)
+		for _, v := range p.judgeAll(n) {
+			add(v)
+		}
 	} else {
 		p.withRoom = slices.DeleteFunc(p.withRoom, func(m *machine) bool { return m.room == 0 })
-		verdicts = make([]verdict, 0, len(p.withRoom))
+		all = make([]offer, 0, len(p.withRoom))
 		for _, m := range p.withRoom {
 			if m.room >= n.gpus {
-				verdicts = append(verdicts, n.judge(m))
+				add(p.judge(n, m))
 			}
 		}
 	}
-	offers := make([]*verdict, 0, len(verdicts))
-	for i := range verdicts {
-		if verdicts[i].enough(n) {
-			offers = append(offers, &verdicts[i])
-		}
+	offers := make([]*offer, len(all))
+	for i := range all {
+		offers[i] = &all[i]
 	}
-	slices.SortStableFunc(offers, func(a, b *verdict) int { return cmp.Or(n.prefer(a, b), n.tighter(a, b)) })
+	slices.SortStableFunc(offers, func(a, b *offer) int { return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.surplus, b.surplus)) })
 	return offers
 }
 
 func byName(a, b *machine) int { return cmp.Compare(a.place, b.place) }
 
-// prefer compares two machines that can both take the need; negative means a.
-func (n *need) prefer(a, b *verdict) int {
-	if n.avoids() {
-		if c := cmp.Or(compareBool(n.faults[a.ID] != nil, n.faults[b.ID] != nil), compareBool(a.ID == n.avoid, b.ID == n.avoid)); c != 0 {
-			return c
-		}
-	}
-	if c := compareBool(n.owns(b.machine), n.owns(a.machine)); c != 0 {
-		return c
-	}
-	switch n.gpus {
-	case 0:
-		return cmp.Or(cmp.Compare(b.cpuSlots, a.cpuSlots), cmp.Compare(a.cpu, b.cpu))
-	case 1:
-		return n.grade(a.give[0], b.give[0])
-	}
-	// The worst card that would be used decides: four idle cards beat three idle and a foreign one.
-	x, y := a.give[n.gpus-1], b.give[n.gpus-1]
-	if x.plain() && y.plain() {
-		return cmp.Compare(x.tier, y.tier)
-	}
-	return cmp.Or(cmp.Compare(x.tier, y.tier), compareBool(n.atRisk(x), n.atRisk(y)))
-}
-
 // misfit says how badly an experiment's end fits that of the work on a machine. Runs that end together leave a whole machine free for a
 // large one, while one long run on each machine blocks them all. Best is to end just before the others, and next to end soon after them.
-func (p *pass) misfit(q *fsm.Queued, n *need, v *verdict) time.Duration {
+func (p *pass) misfit(q *fsm.Queued, n *need, o *offer) time.Duration {
 	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || p.limits.NoGrouping {
 		return 0
 	}
-	if !v.timed {
-		v.busyUntil, v.timed = p.busyUntil(v.machine), true
+	if !o.timed {
+		o.busyUntil, o.timed = p.busyUntil(o.machine), true
 	}
-	longer := p.at + q.Forecast.Expected - v.busyUntil
+	longer := p.at + q.Forecast.Expected - o.busyUntil
 	if longer > 0 {
 		return never + longer
 	}
 	return -longer
-}
-
-// tighter decides between machines that are otherwise equal. Several GPUs go where fewest are left over, which leaves the roomier machine
-// whole for the next large experiment.
-func (n *need) tighter(a, b *verdict) int {
-	if n.gpus == 1 {
-		return cmp.Compare(b.give[0].free, a.give[0].free)
-	}
-	return cmp.Compare(len(a.give), len(b.give))
 }
 
 func compareBool(a, b bool) int {
@@ -207,13 +228,14 @@ func compareBool(a, b bool) int {
 
 // take books the slots of an experiment in the survey.
 func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
-	r := &run{experiment: q.ID, batch: q.Submission, gpus: n.gpusAtOnce(), start: p.at}
+	r := p.newRun()
+	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), p.at
 	p.setEnd(r, p.at, q.Forecast)
-	p.runs = append(p.runs, r)
 	slots, entered := make([]fsm.Slot, len(on)), unrestricted
 	for i, v := range on {
 		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil
 		v.changes++
+		slots[i].GPUs = slices.Grow(slots[i].GPUs, n.gpus)
 		if n.gpus == 0 {
 			for _, c := range v.slotClaims {
 				if e := n.entry(c); e != barred && v.freeSlots() <= len(v.slotClaims) {

@@ -30,7 +30,7 @@ func (p *pass) honor(q *fsm.Queued) {
 	} else {
 		for _, id := range p.promise.Nodes {
 			if m := p.byID[id]; m != nil {
-				verdicts = append(verdicts, n.judge(m))
+				verdicts = append(verdicts, p.judge(n, m))
 			}
 		}
 	}

@@ -150,11 +150,17 @@ func (p *Plan) Empty() bool {
 	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions) == 0 && p.Promise == nil
 }
 
+// MostAssignments is how many a plan has at most. Carrying them out takes far longer than the next plan, which goes on from there.
+const MostAssignments = 500
+
 // Make plans once over all waiting experiments. It never gives a card, a share of one, or a CPU slot twice.
-func Make(in Input) Plan {
-	p := newSurvey(in).newPass()
+func Make(in Input) Plan { return surveyOf(in, true).makePlan() }
+
+func (s *survey) makePlan() Plan {
+	p := s.newPass()
+	p.most = MostAssignments
 	p.withdraw()
 	p.excuse()
-	p.walk(in.View.Queue())
+	p.walk(s.view.Queue())
 	return p.plan
 }

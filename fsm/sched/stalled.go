@@ -92,7 +92,7 @@ func (p *pass) substitute(a *fsm.Attempt) bool {
 	n := p.needOf(p.batchOf(q.Submission), q)
 	stalled, others := p.stalledBy(a), 0
 	for _, m := range p.machines {
-		if m != stalled && n.judge(m).fits() {
+		if m != stalled && p.judge(n, m).fits() {
 			others++
 		}
 	}

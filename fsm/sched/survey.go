@@ -1,7 +1,6 @@
 package sched
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -63,6 +62,9 @@ type machine struct {
 	silent   message.Message
 	begins   map[fsm.Token]time.Duration // as Health.Begins
 	cpu      float64
+	reported []GPUHealth
+	// full says that its cards and runs are not loaded; see survey.load.
+	full     bool
 	cards    []*card
 	nextCard int // see card
 	onCPU    []*run
@@ -108,7 +110,9 @@ type survey struct {
 	byID       map[string]*machine
 	cards      int
 	runs       []*run
-	hasGPU     bool // see View.HasGPUs
+	gangs      map[*fsm.Attempt]*run
+	spareRuns  []run // one allocation for many
+	hasGPU     bool  // see View.HasGPUs
 	packing    bool
 	faults     []*Fault
 	forecasts  *fsm.Forecaster
@@ -119,11 +123,14 @@ type survey struct {
 	ended  map[uint64]bool
 }
 
-func newSurvey(in Input) *survey {
+// newSurvey loads all machines.
+func newSurvey(in Input) *survey { return surveyOf(in, false) }
+
+func surveyOf(in Input, skipFull bool) *survey {
 	v := in.View
 	s := &survey{
 		view: v, now: in.Now, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
-		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), actual: expected,
+		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), actual: expected, gangs: map[*fsm.Attempt]*run{},
 	}
 	if t := v.Time(); t.After(s.now) {
 		s.now = t
@@ -131,7 +138,7 @@ func newSurvey(in Input) *survey {
 	s.began = s.now
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs}
 		switch {
 		case heard && h.Heard > s.limits.MaxHeard:
 			m.silent = heardAgo(h)
@@ -140,9 +147,9 @@ func newSurvey(in Input) *survey {
 		case !heard && in.Leading > s.limits.MaxHeard:
 			m.silent = message.New("plan.node_not_heard_by_leader")
 		}
-		m.addCards(h)
-		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.cards)
+		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.GPUs)
 	}
+	s.loadAll(skipFull)
 	slices.SortFunc(s.machines, func(a, b *machine) int {
 		if a.Name != b.Name {
 			return strings.Compare(a.Name, b.Name)
@@ -152,66 +159,12 @@ func newSurvey(in Input) *survey {
 	for i, m := range s.machines {
 		m.place = i
 	}
-	s.addRuns()
 	s.faults = Faults(v, s.now)
 	for _, f := range s.faults {
 		m := s.byID[f.Node.ID]
 		m.tries = m.tries || f.tried(v)
 	}
 	return s
-}
-
-// addRuns puts the open attempts on their cards and CPU slots.
-func (s *survey) addRuns() {
-	gangs := map[*fsm.Attempt]*run{}
-	s.runs = make([]*run, 0, s.cards)
-	var m *machine
-	var block []run
-	for p := range s.view.OpenParts() {
-		a := p.Attempt
-		var r *run
-		if !p.Ordinary {
-			r = gangs[a]
-		}
-		if r == nil {
-			if len(block) == 0 {
-				block = make([]run, 1+len(s.runs)/4) // one allocation for many
-			}
-			r, block = &block[0], block[1:]
-			r.experiment, r.batch, r.attempt = p.Experiment, p.Batch, a
-			if s.runs = append(s.runs, r); !p.Ordinary {
-				r.share, r.backfill, r.stopping, r.assigned = a.Share, a.Backfill, !a.Preempting.IsZero(), a.State == fsm.AttemptAssigned
-				if len(a.Gang) > 0 {
-					gangs[a] = r
-				}
-			}
-		}
-		r.gpus += int64(len(p.GPUs))
-		if m == nil || m.ID != p.Node {
-			if m = s.byID[p.Node]; m == nil {
-				continue
-			}
-		}
-		if len(p.GPUs) == 0 {
-			m.onCPU = append(m.onCPU, r)
-		}
-		for _, uuid := range p.GPUs {
-			if c := m.card(uuid); c != nil {
-				c.runs = append(c.runs, r)
-			}
-		}
-	}
-	// A machine that has joined again under a new ID has the same cards, and its old self may still hold them.
-	for _, m := range s.machines {
-		for _, c := range m.cards {
-			if len(c.runs) > 0 {
-				continue
-			}
-			for _, a := range s.view.Holders(c.UUID) {
-				c.runs = append(c.runs, s.runs[slices.IndexFunc(s.runs, func(r *run) bool { return r.attempt == a })])
-			}
-		}
-	}
 }
 
 // outOfService says why a machine takes nothing, if it does not.
@@ -235,37 +188,4 @@ func (s *survey) outOfService(n *fsm.Node, h Health, heard bool) message.Message
 
 func heardAgo(h Health) message.Message {
 	return message.New("plan.node_last_heard", "ago", seconds(h.Heard))
-}
-
-// notReported is the state of a card of which its machine says nothing.
-const notReported = "not reported"
-
-func (m *machine) addCards(h Health) {
-	all, cards, runs := make([]card, len(m.GPUs)), make([]*card, len(m.GPUs)), make([]*run, len(m.GPUs))
-	for i := range m.GPUs {
-		g, c := &m.GPUs[i], &all[i]
-		c.GPU, c.on, c.total, c.state, c.runs = g, m, g.Memory, notReported, runs[i:i:i+1]
-		at := i // machines report their cards in the order of the inventory
-		if i >= len(h.GPUs) || h.GPUs[i].UUID != g.UUID {
-			at = slices.IndexFunc(h.GPUs, func(x GPUHealth) bool { return x.UUID == g.UUID })
-		}
-		if at >= 0 {
-			c.measure(&h.GPUs[at])
-		}
-		cards[i], m.hasInstances = c, m.hasInstances || c.instance()
-	}
-	slices.SortStableFunc(cards, func(a, b *card) int { return cmp.Compare(a.Index, b.Index) })
-	m.cards = cards
-}
-
-func (c *card) measure(h *GPUHealth) {
-	c.state, c.foreignUser, c.astray = cmp.Or(h.State, "without a state"), h.ForeignUser, h.Astray
-	c.total, c.shared = cmp.Or(h.MemoryTotal, c.Memory), h.Shared
-	c.free = c.total - min(h.MemoryUsed, c.total)
-	switch {
-	case h.Foreign:
-		c.tier = tierForeign
-	case h.Utilization > idleUse || h.MemoryUsed > c.total/100*idleMemory && !h.Shared:
-		c.tier = tierInUse
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strconv"
 	"testing"
 	"time"
@@ -130,11 +131,21 @@ func (w *world) carry(assignments []sched.Assignment) {
 	}
 }
 
+// plan makes a plan, and checks that leaving out full machines has not changed it.
+func (w *world) plan() sched.Plan {
+	w.t.Helper()
+	p := sched.Make(w.input())
+	if whole := sched.MakeWithAllLoaded(w.input()); !reflect.DeepEqual(p, whole) {
+		w.t.Fatalf("the plan is %+v, and with all machines loaded %+v", p, whole)
+	}
+	return p
+}
+
 // settle carries plans out and starts what they assign, until nothing is left to do at this moment.
 func (w *world) settle() {
 	w.t.Helper()
 	for range 50 {
-		p := sched.Make(w.input())
+		p := w.plan()
 		if p.Empty() {
 			return
 		}
