@@ -15,7 +15,7 @@ const (
 	ownShort = time.Minute
 	short    = 15 * time.Minute
 	// Above long, runs count as equally long.
-	long = 8 * time.Hour
+	long = 16 * time.Hour
 	// The wait of a run above veryLong counts veryLongAging times. Such runs would else all be left for last, while GPUs stand idle beside them.
 	veryLong      = 30 * time.Hour
 	veryLongAging = 3
