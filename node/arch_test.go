@@ -32,7 +32,7 @@ var layers = map[string]int{
 	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
 	"node/search":       1,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
-	"fsm/channel": -1, "fsm/message": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1,
+	"fsm/channel": -1, "fsm/message": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1, "node/timerslack": -1,
 }
 
 // keepers says which package alone may import a library, and why.
@@ -45,7 +45,7 @@ var keepers = map[string]struct {
 	"github.com/hashicorp/memberlist":  {[]string{"cluster/membership", "cluster/membership/gossiptest"}, "nothing authoritative travels by gossip"},
 	"github.com/tidwall/btree":         {[]string{"fsm"}, "how the state is kept is a detail of it"},
 	"github.com/gorilla/mux":           {[]string{"ui/api/server", "ui/api/handler"}, "routes are stated in one place; others read a path by handler.PathValue"},
-	"github.com/NVIDIA/go-nvml":        {[]string{"node/gpu"}, "cgo stays in one file"},
+	"github.com/NVIDIA/go-nvml":        {[]string{"node/gpu"}, "the driver is called in one file"},
 	"github.com/evanw/esbuild":         {[]string{"ui/build", "ui/browser"}, "the program serves what was built before"},
 	"github.com/yuin/goldmark":         {[]string{"ui/docs"}, "pages of the manual are made in one place"},
 	"github.com/chromedp":              {[]string{"ui/browser"}, "only tests drive a browser"},
