@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // cgroup is a control group (version 2) of the job alone. Its one use here is that the kernel can kill all of it at once,
@@ -166,6 +168,9 @@ func (c *cgroup) remove() {
 	}
 	if c.dir != nil {
 		c.dir.Close()
+	}
+	if unix.Rmdir(c.path) == nil { // most jobs make no groups of their own
+		return
 	}
 	for range 50 {
 		for _, dir := range slices.Backward(c.dirs()) {

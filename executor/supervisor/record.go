@@ -276,7 +276,7 @@ func unseal(data []byte, v any) error {
 	if string(data[cut:]) != sealOf(data[:cut]) {
 		return fmt.Errorf("%w: checksum", ErrDamaged)
 	}
-	return decodeStrict(data[:cut], v)
+	return decodeStrict(bytes.TrimRight(data[:cut], " "), v)
 }
 
 func unsealBlock(data []byte, v any) error {

@@ -37,9 +37,10 @@ const (
 
 	// What is kept is of use only when the disk is full. Nobody fills one faster than fillRate (bytes a second), so there is time until
 	// then: 50 ms with 1 GB free, and at most 10 s, for a user's own limit is not seen from here.
-	fillRate = 20e9
-	mostLook = 50 * time.Millisecond
-	restLook = 10 * time.Second
+	fillRate      = 20e9
+	mostLook      = 50 * time.Millisecond
+	restLook      = 10 * time.Second
+	firstRoomLook = 200 * time.Millisecond
 )
 
 func newOutputRoom(out *os.File, path string, log *slog.Logger) *outputRoom {
@@ -54,6 +55,10 @@ func newOutputRoom(out *os.File, path string, log *slog.Logger) *outputRoom {
 
 // run looks until ctx ends, when nobody writes any more. It has a goroutine of its own: a disk that hangs must not keep the lease from being enforced.
 func (r *outputRoom) run(ctx context.Context) {
+	// Most short jobs have ended before a roomy disk could fill up.
+	if r.pause() >= firstRoomLook && backoff.Sleep(ctx, firstRoomLook) != nil {
+		return
+	}
 	for !r.off {
 		if err := r.look(); err != nil {
 			r.log.Warn("keep room for the output", "error", err)

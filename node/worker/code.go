@@ -305,7 +305,7 @@ func (w *Worker) installedFor(as *account.Account, digest string) string {
 const installedDir = "venv"
 
 // dropInstalled deletes what was installed for people's code that nobody needs any more.
-func (w *Worker) dropInstalled(needed map[string]bool) error {
+func (w *Worker) dropInstalled(needed func(digest string) bool) error {
 	people, err := filepath.Glob(filepath.Join(w.ownDir(0), "..", "*")) // the pattern is right
 	for _, dir := range people {
 		root, openErr := os.OpenRoot(dir) // whatever its owner puts there, nothing outside of it is deleted
@@ -318,7 +318,7 @@ func (w *Worker) dropInstalled(needed map[string]bool) error {
 			err = errors.Join(err, installed.Close())
 		}
 		for _, e := range entries {
-			if !needed[e.Name()] {
+			if !needed(e.Name()) {
 				err = errors.Join(err, root.RemoveAll(installedDir+"/"+e.Name()))
 			}
 		}
@@ -338,23 +338,33 @@ func (w *Worker) stripCode(ctx context.Context, token fsm.Token) {
 	}
 }
 
-// dropCode deletes unpacked code when the last experiment with it has ended. The attempt itself has.
-func (w *Worker) dropCode(ctx context.Context, ended fsm.Token) {
+// neededCode gives the digests of the code that attempts other than one may need.
+func (w *Worker) neededCode(ended fsm.Token) map[string]bool {
 	needed := map[string]bool{}
 	v := w.o.Cluster.State().View()
-	for e := range v.Experiments() {
-		if e.Status == fsm.Pending || e.Status == fsm.Running || e.Status == fsm.Held {
-			needed[v.Spec(e).Code] = true
+	var batch uint64
+	for _, status := range []fsm.Status{fsm.Pending, fsm.Running, fsm.Held} {
+		for e := range v.ByStatus(status) {
+			if e.Batch != batch {
+				batch, needed[v.Spec(e).Code] = e.Batch, true
+			}
 		}
 	}
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	for token, t := range w.tasks {
 		if token != ended {
 			needed[t.about.code] = true // which this replica may not know yet
 		}
 	}
-	w.mu.Unlock()
-	if err := errors.Join(w.code.drop(func(digest string) bool { return needed[digest] }), w.dropInstalled(needed)); err != nil {
+	return needed
+}
+
+// dropCode deletes unpacked code when the last experiment with it has ended. The attempt itself has.
+func (w *Worker) dropCode(ctx context.Context, ended fsm.Token) {
+	codes := sync.OnceValue(func() map[string]bool { return w.neededCode(ended) }) // most machines have no code unpacked
+	needed := func(digest string) bool { return codes()[digest] }
+	if err := errors.Join(w.code.drop(needed), w.dropInstalled(needed)); err != nil {
 		w.o.Logger.WarnContext(ctx, "unpacked code stays", "error", err)
 	}
 }

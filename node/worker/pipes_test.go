@@ -17,7 +17,7 @@ func TestCleaningUpWaitsForNoPipe(t *testing.T) {
 	write(t, unused, "")
 	for pipe, clean := range map[string]func() error{
 		code: func() error { return w.code.strip("digest", code) },
-		filepath.Join(w.ownDir(1000), installedDir): func() error { return w.dropInstalled(nil) },
+		filepath.Join(w.ownDir(1000), installedDir): func() error { return w.dropInstalled(func(string) bool { return false }) },
 	} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(pipe), 0o700), syscall.Mkfifo(pipe, 0o600)); err != nil {
 			t.Fatal(err)

@@ -55,6 +55,11 @@ func (c *column) append(points []Point) error {
 	for _, p := range points {
 		data = putPoint(data, p)
 	}
+	if c.n == 0 { // a run without metrics has no directory
+		if err := os.MkdirAll(c.dir, 0o700); err != nil {
+			return fmt.Errorf("store series: %w", err)
+		}
+	}
 	if err := appendFile(c.path(0), data); err != nil {
 		return fmt.Errorf("store series: %w", err)
 	}

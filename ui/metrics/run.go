@@ -39,9 +39,6 @@ type Run struct {
 // Open takes up the metrics of an attempt with its columns in cache. Columns that are damaged are
 // made anew by the next Update.
 func Open(files Files, cache string) (*Run, error) {
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		return nil, fmt.Errorf("open metrics: %w", err)
-	}
 	r := &Run{files: files, cache: cache, sources: map[string]*source{}, columns: map[int]*column{}}
 	if err := r.load(); err != nil {
 		return r, r.forget()
@@ -52,7 +49,7 @@ func Open(files Files, cache string) (*Run, error) {
 // forget drops all columns, so that everything is read again.
 func (r *Run) forget() error {
 	r.sources, r.columns, r.next = map[string]*source{}, map[int]*column{}, 0
-	if err := errors.Join(os.RemoveAll(r.cache), os.MkdirAll(r.cache, 0o700)); err != nil {
+	if err := os.RemoveAll(r.cache); err != nil {
 		return fmt.Errorf("drop damaged metrics: %w", err)
 	}
 	return nil
@@ -111,7 +108,7 @@ func (r *Run) save() error {
 	}
 	data = append(fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(data)), data...)
 	// Not synced: what a power cut takes is read again from the run's files.
-	if err := atomicfile.WriteCached(r.indexPath(), data, 0o600); err != nil {
+	if err := errors.Join(os.MkdirAll(r.cache, 0o700), atomicfile.WriteCached(r.indexPath(), data, 0o600)); err != nil {
 		return fmt.Errorf("save metrics: %w", err)
 	}
 	return nil
@@ -182,7 +179,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
 	same := old != nil && old.Size == f.Size && old.Mtime == f.Modified.UnixNano() && old.Identity == identity
-	if same && (!complete || old.Complete) || printed && old != nil && old.Offset >= maxPrinted {
+	if same && (!complete || old.Complete) || printed && (old == nil && f.Size == 0 || old != nil && old.Offset >= maxPrinted) {
 		return false, nil
 	}
 	s, anew, rows := old, false, 0
