@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	fastjson "github.com/segmentio/encoding/json"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -107,7 +108,11 @@ func (p *peers) postJSON(ctx context.Context, node, path string, v, answer any) 
 
 func readAnswer(resp *http.Response, node, path string, v any) error {
 	defer resp.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 64<<20)).Decode(v); err != nil {
+	data, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	if err == nil && fastjson.Unmarshal(data, v) != nil { // the reasons of a long queue are megabytes
+		err = json.Unmarshal(data, v)
+	}
+	if err != nil {
 		return fmt.Errorf("ask node %s for %s: %w", node, path, err)
 	}
 	return nil
@@ -330,7 +335,13 @@ func (s *peerServer) reasons(w http.ResponseWriter, r *http.Request) {
 		}
 		ids = append(ids, id)
 	}
-	answer(w, s.machines.localReasons(ids))
+	// Written by hand, because encoding/json would read all that it is handed once more.
+	data := []byte{'{'}
+	for id, reason := range s.machines.localReasons(ids) {
+		data = append(reason.AppendJSON(append(strconv.AppendUint(append(data, '"'), id, 10), `":`...)), ',')
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(append(bytes.TrimSuffix(data, []byte{','}), '}')) // the asking node asks again
 }
 
 func (s *peerServer) why(w http.ResponseWriter, r *http.Request) {

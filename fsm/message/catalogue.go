@@ -26,6 +26,8 @@ var files embed.FS
 
 // Catalogue makes texts of messages.
 type Catalogue struct {
+	// inner has the texts of messages that were arguments; nil unless it comes from ForMany.
+	inner     map[Message]string
 	language  Language
 	templates map[string]template // by code; the area "words" has the words
 }
@@ -43,6 +45,13 @@ func (l Language) catalogue() *Catalogue {
 
 // In gives the text in a language.
 func (m Message) In(l Language) string { return l.catalogue().Text(m) }
+
+// ForMany gives a catalogue for one goroutine that says many messages with the same messages inside, such as the reasons of a long queue.
+func (l Language) ForMany() *Catalogue {
+	c := *l.catalogue()
+	c.inner = map[Message]string{}
+	return &c
+}
 
 // NewCatalogue makes a catalogue of templates by code.
 func NewCatalogue(l Language, source map[string]string) *Catalogue {

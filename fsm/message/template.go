@@ -102,7 +102,13 @@ func (c *Catalogue) text(v any, between string) string {
 	case string:
 		return v
 	case Message:
-		return c.Text(v)
+		text, known := c.inner[v]
+		if !known {
+			if text = c.Text(v); c.inner != nil {
+				c.inner[v] = text
+			}
+		}
+		return text
 	case Word:
 		if t, known := c.templates["words."+string(v)]; known && len(t) == 1 {
 			return t[0].text

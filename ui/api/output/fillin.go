@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/present"
 )
@@ -25,7 +26,7 @@ func (s *Handlers) reasons(ctx context.Context, v fsm.View, shown []api.Experime
 	if len(ids) == 0 {
 		return
 	}
-	why := s.Waiting.Reasons(ctx, ids)
+	why, english := s.Waiting.Reasons(ctx, ids), message.English.ForMany()
 	for i := range shown {
 		x := &shown[i]
 		if x.Status != fsm.Pending || x.Hidden {
@@ -35,6 +36,8 @@ func (s *Handlers) reasons(ctx context.Context, v fsm.View, shown []api.Experime
 		if !planned {
 			reason = present.NotPlanned()
 		}
-		x.Reason = x.Codes.Say("reason", v.Redact(reason))
+		reason = v.Redact(reason)
+		x.Codes.Set("reason", reason)
+		x.Reason = english.Text(reason)
 	}
 }

@@ -159,13 +159,32 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 	if after != nil {
 		rows = slices.DeleteFunc(rows, func(b row) bool { return order(after.Key, after.ID, b) >= 0 })
 	}
-	slices.SortFunc(rows, func(a, b row) int { return order(a.key, a.e.ID, b) })
+	if turn < 0 {
+		slices.Reverse(rows) // most keys grow with the number
+	}
+	rows = smallest(rows, q.Limit+1, func(a, b row) int { return order(a.key, a.e.ID, b) })
 	if len(rows) <= q.Limit {
 		return rows, ""
 	}
 	rows = rows[:q.Limit]
 	last := rows[len(rows)-1]
 	return rows, cursor{Sort: q.Sort, Key: last.key, ID: last.e.ID}.encode()
+}
+
+// smallest gives the first n rows in sorted order, and overwrites the others. For a page of a long list, most rows are compared only once.
+func smallest(rows []row, n int, order func(a, b row) int) []row {
+	kept, cut := rows[:0], false
+	for _, r := range rows {
+		if cut && order(r, kept[n-1]) > 0 {
+			continue
+		}
+		if kept = append(kept, r); len(kept) == 2*n {
+			slices.SortFunc(kept, order)
+			kept, cut = kept[:n], true
+		}
+	}
+	slices.SortFunc(kept, order)
+	return kept[:min(n, len(kept))]
 }
 
 // cursor is where the next page begins: after the row with this key and number, in this order.
