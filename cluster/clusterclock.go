@@ -22,7 +22,7 @@ type clusterClock struct {
 }
 
 // Now is the cluster's time, whatever this machine's own clock says.
-func (c *clusterClock) Now() time.Time { return c.readClocks().Now.UTC() }
+func (c *clusterClock) Now() time.Time { return c.clocks.Now(c.clockState()).UTC() }
 
 // Ends is when something ends that is good for a time from now on. State that is dated ahead would else say that it has ended already.
 func (c *clusterClock) Ends(life time.Duration) time.Time {
@@ -33,16 +33,18 @@ func (c *clusterClock) Ends(life time.Duration) time.Time {
 	return now.Add(life).UTC()
 }
 
-func (c *clusterClock) readClocks() membership.Reading {
-	v, members := c.replica.state.View(), 0
+func (c *clusterClock) readClocks() membership.Reading { return c.clocks.Read(c.clockState()) }
+
+// clockState gives how many members there are, and the state's time.
+func (c *clusterClock) clockState() (members int, dated time.Time) {
+	v := c.replica.state.View()
 	for range v.Nodes() {
 		members++
 	}
-	var dated time.Time
 	if members > 0 {
 		dated = v.Time()
 	}
-	return c.clocks.Read(members, dated)
+	return members, dated
 }
 
 // stamp dates an entry. No other machine's clock, and not this one's alone, says when something happens in the cluster.

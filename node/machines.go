@@ -28,6 +28,7 @@ type machines struct {
 	logger *slog.Logger
 	kept   planCache[map[string]sched.Kept]
 	spans  planCache[map[string][]api.Span]
+	health healthCache
 }
 
 // healthSource is the cluster member as machines needs it.
@@ -68,12 +69,14 @@ func (m *machines) Health() map[string]sched.Health {
 	heard := map[string]sched.Health{}
 	for _, h := range m.member.Health() {
 		n := v.Node(h.Node)
-		b, err := decodeHealthReport(h.Payload)
-		if n == nil || n.Removed || err != nil {
+		if n == nil || n.Removed {
 			continue
 		}
-		health := b.schedHealth(n, h.Heard)
-		health.Unreached = !m.member.Follows(h.Node)
+		health, err := m.health.of(n, h.Payload)
+		if err != nil {
+			continue
+		}
+		health.Heard, health.Unreached = h.Heard, !m.member.Follows(h.Node)
 		heard[h.Node] = health
 	}
 	return heard

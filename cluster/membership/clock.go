@@ -82,30 +82,40 @@ func (c *Clocks) Read(members int, dated time.Time) Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	moment, own := time.Now(), c.Wall().Round(0)
-	shown := map[string]time.Time{"": own}
+	var r Reading
+	r.Now, r.Certain = c.agreed(moment, own, members, dated)
+	r.Ahead = map[string]time.Duration{"": own.Sub(r.Now)}
+	for node, s := range c.others {
+		r.Ahead[node] = s.now(moment).Round(0).Sub(r.Now)
+	}
+	return r
+}
+
+// Now is the time of Read alone. Every request asks for it.
+func (c *Clocks) Now(members int, dated time.Time) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, _ := c.agreed(time.Now(), c.Wall().Round(0), members, dated)
+	return now
+}
+
+func (c *Clocks) agreed(moment, own time.Time, members int, dated time.Time) (now time.Time, certain bool) {
+	all := append(make([]time.Time, 0, 1+len(c.others)), own)
 	for node, s := range c.others {
 		if moment.Sub(s.at) > clockMemory {
 			delete(c.others, node)
 			continue
 		}
-		shown[node] = s.now(moment).Round(0)
+		all = append(all, s.now(moment).Round(0))
 	}
 	if !c.certain.at.IsZero() {
 		dated = c.certain.now(moment)
 	}
-	r := Reading{Ahead: map[string]time.Duration{}}
-	all := make([]time.Time, 0, len(shown))
-	for _, t := range shown {
-		all = append(all, t)
+	now, certain = agree(own, all, dated)
+	if certain = certain && 2*len(all) > members; certain {
+		c.certain = sighting{now, moment}
 	}
-	r.Now, r.Certain = agree(own, all, dated)
-	if r.Certain = r.Certain && 2*len(all) > members; r.Certain {
-		c.certain = sighting{r.Now, moment}
-	}
-	for node, t := range shown {
-		r.Ahead[node] = t.Sub(r.Now)
-	}
-	return r
+	return now, certain
 }
 
 // agree gives the time that most clocks show, or else that of the one nearest to what is expected.

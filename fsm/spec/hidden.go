@@ -87,6 +87,9 @@ func addressesIn(text string, notify []string) []credential.Found {
 
 // inConfig finds the values that a config gives to settings whose names say what they are. A config that cannot be read has none.
 func inConfig(text string) []credential.Found {
+	if text == "" { // of a plain command
+		return nil
+	}
 	root, err := read(text)
 	if err != nil || root == nil {
 		return nil

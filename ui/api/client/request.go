@@ -163,6 +163,11 @@ func (c *Client) ask(ctx context.Context, try int, q call, body []byte) reply {
 	if q.once {
 		most = 1
 	}
+	if most == 1 { // nobody else can be asked, so no goroutine is needed
+		server, e := c.server(try)
+		resp, sent, err := c.once(ctx, e, q, body)
+		return reply{server, 0, resp, sent, err}
+	}
 	replies := make(chan reply, most)
 	var asking sync.WaitGroup
 	var ends []context.CancelFunc

@@ -10,6 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	fastjson "github.com/segmentio/encoding/json"
+
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -166,8 +168,12 @@ func readAdd(r *http.Request) (api.AddRequest, string, error) {
 		e.Problems = []api.Problem{handler.ProblemAt(data, int64(invalidAt(data)), message.New("api.not_utf8"))}
 		return q, "", e
 	}
-	if err := handler.DecodeJSON(data, &q); err != nil {
-		return q, "", err
+	// The faster library reads first. What it refuses is read again, for a message that says where the mistake is.
+	if rest, err := fastjson.Parse(data, &q, fastjson.DisallowUnknownFields); err != nil || len(rest) > 0 {
+		q = api.AddRequest{}
+		if err := handler.DecodeJSON(data, &q); err != nil {
+			return q, "", err
+		}
 	}
 	key, err := keyOf(r, q.Key)
 	return q, key, err
