@@ -1,96 +1,165 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/node/processes"
 )
 
-// bareRaft is three servers of hashicorp/raft on raft-boltdb in this process. They have no API, no encryption and no state, so they show what
-// the libraries alone cost.
+// bareRaft is three processes in which net/http hands each request's body to hashicorp/raft on raft-boltdb. They have no accounts, no JSON,
+// no encryption and no state, so they show what the libraries alone cost.
 type bareRaft struct {
-	servers []*raft.Raft
-	closers []io.Closer
-	leader  *raft.Raft
+	running []*processes.Process
+	lines   []io.Closer // a server ends when its standard input does
+	clients []*http.Client
+	leader  string // URL
 }
 
-func startBareRaft(ctx context.Context, dir string) (_ *bareRaft, err error) {
+// startBareRaft starts this program three times as bareRaftServer.
+func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err error) {
 	b := &bareRaft{}
 	defer func() {
 		if err != nil {
-			err = errors.Join(fmt.Errorf("start bare raft: %w", err), b.end())
+			b.end()
+			err = fmt.Errorf("start bare raft: %w", err)
 		}
 	}()
-	var members raft.Configuration
-	for i := range 3 {
-		id := fmt.Sprint("raft", i)
-		address, err := b.add(id, filepath.Join(dir, id+".db"))
+	addresses := make([]string, 6) // three for clients, three for raft
+	for i := range addresses {
+		if addresses[i], err = processes.FreeAddress(); err != nil {
+			return nil, err
+		}
+	}
+	for i, api := range addresses[:3] {
+		name := filepath.Join(dir, "raft"+strconv.Itoa(i))
+		cmd := exec.Command(self, append([]string{"bare-raft", name + ".db", api, addresses[3+i]}, addresses[3:]...)...)
+		line, err := cmd.StdinPipe()
 		if err != nil {
 			return nil, err
 		}
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: address})
-	}
-	if err := b.servers[0].BootstrapCluster(members).Error(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, leaderLimit)
-	defer cancel()
-	return b, processes.Until(ctx, "a leader", func() (bool, error) {
-		if i := slices.IndexFunc(b.servers, func(s *raft.Raft) bool { return s.State() == raft.Leader }); i >= 0 {
-			b.leader = b.servers[i]
+		p, err := processes.Start(cmd, name+".log")
+		if err != nil {
+			return nil, err
 		}
-		return b.leader != nil, nil
+		b.running, b.lines = append(b.running, p), append(b.lines, line)
+	}
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	try, turn := b.writer(), 0
+	return b, processes.Until(ctx, "a leader", func() (bool, error) {
+		b.leader, turn = "http://"+addresses[turn%3], turn+1
+		return try(ctx) == nil, nil
 	})
 }
 
-// add starts a server with those settings of package cluster that matter for speed.
-func (b *bareRaft) add(id, file string) (raft.ServerAddress, error) {
+// writer gives a client with one connection to the leader.
+func (b *bareRaft) writer() write {
+	c := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
+	b.clients = append(b.clients, c)
+	record := make([]byte, recordSize)
+	return func(ctx context.Context) error {
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.leader, bytes.NewReader(record))
+		if err != nil {
+			return fmt.Errorf("write to bare raft: %w", err)
+		}
+		text, resp, err := fetch(c, req)
+		if err != nil {
+			return fmt.Errorf("write to bare raft: %w", err)
+		}
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("write to bare raft: %s", text)
+		}
+		return nil
+	}
+}
+
+func (b *bareRaft) end() {
+	for _, c := range b.clients {
+		c.CloseIdleConnections()
+	}
+	for i, p := range b.running {
+		_, _ = b.lines[i].Close(), p.Kill() // it may have ended by itself
+	}
+}
+
+// bareRaftServer is the program "bare-raft FILE API-ADDRESS RAFT-ADDRESS MEMBER…".
+func bareRaftServer(args []string, stderr io.Writer) int {
+	if len(args) < 4 {
+		_, _ = fmt.Fprintln(stderr, "usage: bench bare-raft FILE API-ADDRESS RAFT-ADDRESS MEMBER…")
+		return 2
+	}
+	server, err := newBareRaft(args[0], args[2], args[3:])
+	if err == nil {
+		err = serveBareRaft(server, args[1])
+	}
+	if err != nil {
+		_, _ = fmt.Fprintln(stderr, "bare-raft:", err)
+		return 1
+	}
+	return 0
+}
+
+// newBareRaft starts a server with those settings of package cluster that matter for speed. It lasts as long as the process.
+func newBareRaft(file, own string, members []string) (*raft.Raft, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{Path: file, BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	b.closers = append(b.closers, store)
-	wire, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, 3*time.Second, io.Discard)
+	wire, err := raft.NewTCPTransport(own, nil, 3, 3*time.Second, io.Discard)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	b.closers = append(b.closers, wire)
 	cache, err := raft.NewLogCache(256, store)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	c := raft.DefaultConfig()
-	c.LocalID, c.LogOutput, c.LogLevel, c.MaxAppendEntries, c.BatchApplyCh, c.SnapshotInterval = raft.ServerID(id), io.Discard, "OFF", 256, true, time.Hour
-	server, err := raft.NewRaft(c, noState{}, cache, store, raft.NewDiscardSnapshotStore(), wire)
-	if err != nil {
-		return "", err
+	c.LocalID, c.LogOutput, c.LogLevel, c.MaxAppendEntries, c.BatchApplyCh, c.SnapshotInterval = raft.ServerID(own), io.Discard, "OFF", 256, true, time.Hour
+	var all raft.Configuration
+	for _, m := range members {
+		all.Servers = append(all.Servers, raft.Server{ID: raft.ServerID(m), Address: raft.ServerAddress(m)})
 	}
-	b.servers = append(b.servers, server)
-	return wire.LocalAddr(), nil
+	snapshots := raft.NewDiscardSnapshotStore()
+	if err := raft.BootstrapCluster(c, cache, store, snapshots, wire, all); err != nil {
+		return nil, err
+	}
+	return raft.NewRaft(c, noState{}, cache, store, snapshots, wire)
 }
 
-func (b *bareRaft) write(context.Context) error {
-	return b.leader.Apply(make([]byte, recordSize), 0).Error()
-}
-
-func (b *bareRaft) end() (err error) {
-	for _, s := range b.servers {
-		err = errors.Join(err, s.Shutdown().Error())
+// serveBareRaft answers until the standard input ends.
+func serveBareRaft(server *raft.Raft, address string) error {
+	api := &http.Server{Addr: address, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		record, err := io.ReadAll(r.Body)
+		if err == nil {
+			err = server.Apply(record, 0).Error()
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	})}
+	var serving errgroup.Group
+	serving.Go(api.ListenAndServe)
+	_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end, too
+	_ = api.Close()
+	if err := serving.Wait(); !errors.Is(err, http.ErrServerClosed) {
+		return err
 	}
-	for _, c := range b.closers {
-		err = errors.Join(err, c.Close())
-	}
-	return err
+	return nil
 }
 
 // noState is a raft.FSM that forgets every entry.

@@ -47,6 +47,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && args[0] == "witness" {
 		return witness(args[1:], stdout, stderr)
 	}
+	if len(args) > 0 && args[0] == "bare-raft" {
+		return bareRaftServer(args[1:], stderr)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := newRoot(stdout, stderr)

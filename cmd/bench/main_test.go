@@ -24,6 +24,9 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "witness" {
 		os.Exit(witness(os.Args[2:], os.Stdout, os.Stderr))
 	}
+	if len(os.Args) > 1 && os.Args[1] == "bare-raft" {
+		os.Exit(bareRaftServer(os.Args[2:], os.Stderr))
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -87,10 +86,14 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 		all = append(all, peer)
 	}
 	if target == "leader" { // the library does not forward
-		bare, err := startBareRaft(ctx, l.o.dir)
+		bare, err := startBareRaft(ctx, p.b.self, l.o.dir)
 		l.must(err)
-		defer func() { l.fail(bare.end()) }()
-		all = append(all, contender{"bare raft", slices.Repeat([]write{bare.write}, n)})
+		defer bare.end()
+		peer := contender{name: "bare raft"}
+		for range n {
+			peer.clients = append(peer.clients, bare.writer())
+		}
+		all = append(all, peer)
 	}
 	name := fmt.Sprintf("%d clients, %s", n, target)
 	rates, latencies := row{Part: "submit", Name: name + ": rate", Unit: "1/s"}, row{Part: "submit", Name: name + ": latency", Unit: "ms"}
