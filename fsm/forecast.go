@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-	"unique"
 )
 
 // Basis says what a forecast rests on.
@@ -51,11 +50,17 @@ type Forecaster struct {
 	families map[family]*runTimes
 	// beyondSweep has the nearest family of each program, with a GPU and without.
 	beyondSweep [2]map[family]*runTimes
-	// ofWorkload has the nearest family of what is no sweep.
-	ofWorkload map[unique.Handle[workload]]*runTimes
+	// singles has the forecasts of first attempts that are in no sweep.
+	singles map[single]Forecast
 	// last is what was found last: neighbours in the queue mostly share their batch.
 	lastBatch *Batch
 	last      *runTimes
+}
+
+// single is all that the forecast of a first attempt outside a sweep depends on.
+type single struct {
+	workload  Workload
+	timeLimit Duration
 }
 
 // runTimes is the history of a family, sorted.
@@ -68,7 +73,7 @@ type runTimes struct {
 
 // Forecaster gives one for this view.
 func (v View) Forecaster() *Forecaster {
-	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, ofWorkload: map[unique.Handle[workload]]*runTimes{}}
+	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]Forecast{}}
 }
 
 // nearest gives the closest family of a batch that has enough runs, nil for none.
@@ -141,12 +146,13 @@ func (f *Forecaster) queued(q *queueEntry) Forecast {
 	if q.tried || q.inSweep {
 		return f.Waiting(q.experiment, q.batch)
 	}
-	times, known := f.ofWorkload[q.workload]
+	key := single{q.workload, q.timeLimit}
+	forecast, known := f.singles[key]
 	if !known {
-		times = f.nearest(q.batch)
-		f.ofWorkload[q.workload] = times
+		forecast = f.Waiting(q.experiment, q.batch)
+		f.singles[key] = forecast
 	}
-	return times.left(q.timeLimit, 0).within(q.timeLimit, 0)
+	return forecast
 }
 
 // Running says how much longer an open attempt will run.

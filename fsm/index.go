@@ -9,13 +9,15 @@ import (
 // A plan reads a few fields of every experiment that waits or runs. Fetching thousands of large records from all over the memory would take
 // most of its time, so the indexes of the queue and of open attempts have these fields at hand.
 
-// workload is whose an experiment is and what it runs. Its handle is compared and looked up without reading these texts.
+// Workload is equal for experiments of one person, project and program. It is compared and looked up without reading these texts.
+type Workload = unique.Handle[workload]
+
 type workload struct {
 	user, project, program string
 	onCPU, interactive     bool
 }
 
-func workloadOf(e *Experiment, b *Batch) unique.Handle[workload] {
+func workloadOf(e *Experiment, b *Batch) Workload {
 	return unique.Make(workload{e.User, e.Project, b.Program, b.Spec.Device.Kind == DeviceCPU, b.Spec.Interactive})
 }
 
@@ -24,7 +26,7 @@ type queueEntry struct {
 	experiment *Experiment
 	batch      *Batch
 
-	workload  unique.Handle[workload]
+	workload  Workload
 	batchID   uint64
 	created   int64 // seconds since 1970
 	timeLimit Duration
@@ -62,9 +64,9 @@ type OpenPart struct {
 
 	// Throttled says that its batch has max_parallel.
 	Throttled bool
+	Workload  Workload
 
-	workload  unique.Handle[workload]
-	startedAt time.Time
+	startedAt nanotime
 	// inventory is the first GPU of the node's list in which all of its GPUs were found, else nil.
 	inventory *GPU
 }
@@ -73,11 +75,11 @@ type OpenPart struct {
 func (p *OpenPart) Within(n *Node) bool { return len(n.GPUs) > 0 && p.inventory == &n.GPUs[0] }
 
 func (f *tables) openPart(a *Attempt, node string) OpenPart {
-	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: a.StartedAt}
+	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: toNano(a.StartedAt)}
 	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero()
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
 		if p.Batch = f.batches.get(e.Batch); p.Batch != nil {
-			p.workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
+			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
 		}
 	}
 	if n := f.nodes.get(node); n != nil && len(p.GPUs) > 0 {
@@ -103,16 +105,16 @@ type Queued struct {
 	// Ordinary says that it asks for GPUs, has had no attempt, and depends on no other experiment.
 	Ordinary bool
 	// Slots is how many GPUs or CPU slots it needs at once.
-	Slots int64
+	Slots    int64
+	Workload Workload
 
-	workload unique.Handle[workload]
-	waited   int64 // seconds
+	waited int64 // seconds
 }
 
 // fill sets all but the forecast.
 func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
-	q.Ordinary, q.Slots, q.workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
+	q.Ordinary, q.Slots, q.Workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
 }
 
 func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {

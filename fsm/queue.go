@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-	"unique"
 )
 
 // The constants of the order. sched/DESIGN.md says why they have these values.
@@ -147,17 +146,17 @@ func (r ownRank) position() int { return int(uint32(r)) }
 
 // byPerson gives the ranks of each person's experiments.
 func byPerson(queue []*Queued) (lines [][]ownRank) {
-	byUser, byWorkload := map[string]int{}, map[unique.Handle[workload]]int{}
+	byUser, byWorkload := map[string]int{}, map[Workload]int{}
 	line := 0
 	for i, q := range queue {
-		if i == 0 || q.workload != queue[i-1].workload {
+		if i == 0 || q.Workload != queue[i-1].Workload {
 			var known bool
-			if line, known = byWorkload[q.workload]; !known {
-				user := q.workload.Value().user
+			if line, known = byWorkload[q.Workload]; !known {
+				user := q.Workload.Value().user
 				if line, known = byUser[user]; !known {
 					line, byUser[user], lines = len(lines), len(lines), append(lines, nil)
 				}
-				byWorkload[q.workload] = line
+				byWorkload[q.Workload] = line
 			}
 		}
 		lines[line] = append(lines[line], ownRankOf(q, i))
@@ -176,11 +175,11 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 	slices.SortFunc(moved, func(a, b int) int { return comparePlaces(queue[a], queue[b]) })
 	var used, all int64 // seconds of GPU time
 	if shares != nil {
-		own := shareOf(shares.People, queue[line[0].at].workload.Value().user)
+		own := shareOf(shares.People, queue[line[0].at].Workload.Value().user)
 		all = 1 + int64(shares.GPUTime/1000)
 		used = 1 + all/labPart + int64(own.GPUTime/1000) + own.GPUs*seconds(turnCost)
 	}
-	var last unique.Handle[workload]
+	var last Workload
 	var ofProject int64
 	for i := range line {
 		t := &line[i]
@@ -199,8 +198,8 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 		if shares == nil {
 			continue
 		}
-		if q.workload != last {
-			last, ofProject = q.workload, int64(shareOf(shares.Projects, q.workload.Value().project).GPUTime/1000/projectPart)
+		if q.Workload != last {
+			last, ofProject = q.Workload, int64(shareOf(shares.Projects, q.Workload.Value().project).GPUTime/1000/projectPart)
 		}
 		t.key *= min(1<<35, used+ofProject)
 		used += q.Slots * seconds(turnCost)

@@ -3,7 +3,6 @@ package fsm
 import (
 	"math/bits"
 	"time"
-	"unique"
 )
 
 // HalfLife is after how long GPU time counts half for fair share.
@@ -105,15 +104,15 @@ func (v View) Shares(now time.Time) Shares {
 			s.GPUTime += used
 		}
 	}
-	running := map[unique.Handle[workload]]*Share{}
+	running, nanos := map[Workload]*Share{}, toNano(now)
 	for _, p := range v.open.all() {
 		if len(p.GPUs) == 0 {
 			continue
 		}
-		sum := shareOf(running, p.workload)
+		sum := shareOf(running, p.Workload)
 		gpus := int64(len(p.GPUs))
-		if sum.GPUs += gpus; !p.startedAt.IsZero() {
-			sum.GPUTime += meanLife.times(one-min(one, decay(millisBetween(p.startedAt, now)))) * Millis(gpus) // recent, up to now
+		if sum.GPUs += gpus; p.startedAt != 0 {
+			sum.GPUTime += meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus) // recent, up to now
 		}
 	}
 	for w, sum := range running { // sums are the same in any order

@@ -26,25 +26,27 @@ func (a *allowance) room(gpus int64, experiment uint64) bool {
 type allowances struct {
 	used map[fsm.Subject]int64
 	of   map[fsm.Subject]*allowance
+	// stopped has the allowances of each workload that was found at a limit.
+	stopped map[fsm.Workload][]*allowance
 	// last is what was found last, for a person in a project: neighbours in the queue mostly share both.
 	last          []*allowance
 	user, project string
 }
 
 func (s *survey) newAllowances() allowances {
-	for range s.view.Limits() {
+	if s.notLoaded != nil {
 		used := map[fsm.Subject]int64{}
+		add := func(b *fsm.Batch, gpus int64) {
+			used[fsm.Subject{User: b.User}] += gpus
+			used[fsm.Subject{Project: b.Spec.ProjectName()}] += gpus
+		}
 		for _, r := range s.runs {
-			used[fsm.Subject{User: r.batch.User}] += r.gpus
-			used[fsm.Subject{Project: r.batch.Spec.ProjectName()}] += r.gpus
+			add(r.batch, r.gpus)
 		}
-		for part := range s.view.OpenParts() {
-			if m := s.byID[part.Node]; m != nil && m.full {
-				used[fsm.Subject{User: part.Batch.User}] += int64(len(part.GPUs))
-				used[fsm.Subject{Project: part.Batch.Spec.ProjectName()}] += int64(len(part.GPUs))
-			}
+		for _, h := range s.notLoaded { // sums are the same in any order
+			add(h.batch, h.gpus)
 		}
-		return allowances{used: used, of: map[fsm.Subject]*allowance{}}
+		return allowances{used: used, of: map[fsm.Subject]*allowance{}, stopped: map[fsm.Workload][]*allowance{}}
 	}
 	return allowances{}
 }
@@ -83,6 +85,17 @@ func (b *batch) overLimit(n *need, experiment uint64) *allowance {
 		}
 	}
 	return nil
+}
+
+// usedUp says whether an experiment that needs GPUs is certain to find a limit used up, and has nothing to reserve there.
+func (s *allowances) usedUp(q *fsm.Queued) (full bool) {
+	for _, a := range s.stopped[q.Workload] {
+		if q.Slots > 1 && a.reservedFor == 0 {
+			return false
+		}
+		full = full || !a.room(1, q.ID)
+	}
+	return full
 }
 
 // use counts an experiment that gets its slots.

@@ -18,6 +18,9 @@ func (s *survey) loadAll(skipFull bool) {
 		m := s.byID[parts[0].Node]
 		if m != nil && skipFull && fills(parts, m) {
 			m.full = true
+			for i := range parts {
+				s.countNotLoaded(&parts[i], 1)
+			}
 			return
 		}
 		if m != nil {
@@ -45,6 +48,24 @@ func (s *survey) loadAll(skipFull bool) {
 	}
 }
 
+// holding is how many GPUs a workload holds, with one of its batches.
+type holding struct {
+	batch *fsm.Batch
+	gpus  int64
+}
+
+func (s *survey) countNotLoaded(p *fsm.OpenPart, sign int64) {
+	if s.notLoaded == nil {
+		return
+	}
+	h := s.notLoaded[p.Workload]
+	if h == nil {
+		h = &holding{batch: p.Batch}
+		s.notLoaded[p.Workload] = h
+	}
+	h.gpus += sign * int64(len(p.GPUs))
+}
+
 // fills says whether attempts hold all cards of a machine, and matter to a plan in no other way.
 func fills(parts []fsm.OpenPart, m *machine) bool {
 	held := 0
@@ -64,6 +85,7 @@ func (s *survey) load(m *machine) *machine {
 		m.full = false
 		m.addCards()
 		for p := range s.view.OpenPartsOn(m.ID) {
+			s.countNotLoaded(&p, -1)
 			s.addPart(&p, m)
 		}
 	}

@@ -290,7 +290,11 @@ func BenchmarkLargeCluster(b *testing.B) {
 	for _, c := range []struct {
 		name        string
 		sweep, free int
-	}{{"sweeps of 100, 8 GPUs free", 100, 8}, {"single runs, 8 GPUs free", 1, 8}, {"sweeps of 100, all free", 100, 8000}, {"single runs, all free", 1, 8000}} {
+		limit       int64 // GPUs of a person
+	}{
+		{"sweeps of 100, 8 GPUs free", 100, 8, 0}, {"single runs, 8 GPUs free", 1, 8, 0}, {"single runs, 8 GPUs free, all at a limit", 1, 8, 500},
+		{"sweeps of 100, all free", 100, 8000, 0}, {"single runs, all free", 1, 8000, 0},
+	} {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorld(b)
 			for i := range 1000 {
@@ -307,6 +311,9 @@ func BenchmarkLargeCluster(b *testing.B) {
 			submit(10_000, 1, 1, 2, 1, 4, 1, 8)
 			for i := range c.free {
 				w.end(uint64(1+i*8000/c.free), fsm.ClassCompleted)
+			}
+			if c.limit > 0 {
+				w.do(&fsm.SetLimit{Limit: fsm.Limit{GPUs: &c.limit}})
 			}
 			for in := w.input(); b.Loop(); {
 				sched.Make(in)

@@ -137,13 +137,16 @@ func (p *pass) walk(queue []*fsm.Queued) {
 	p.makePromise()
 }
 
-// hopeless says whether looking at an experiment would change nothing: no card is left and others come first for what is kept, or another of
-// its batch has found no slot or a limit used up. That is nearly all of a long queue.
+// hopeless says whether looking at an experiment would change nothing: no card is left and others come first for what is kept, a limit is used up,
+// or another of its batch has found no slot. That is nearly all of a long queue.
 func (p *pass) hopeless(q *fsm.Queued) bool {
 	if q == p.promised {
 		return false
 	}
 	if q.Ordinary && p.hasGPU && p.freeCards == 0 && q.Priority < fsm.Urgent && (p.keeping || q.Slots == 1 && !p.packed) && p.oldest.Queued != nil && q.ID > p.oldest.ID {
+		return true
+	}
+	if q.Ordinary && p.hasGPU && p.allowances.usedUp(q) {
 		return true
 	}
 	b := p.lastBatch
@@ -203,6 +206,7 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	if o.over = o.overLimit(n, q.ID); o.over != nil {
 		o.cause, o.need, o.ahead = atLimit, n, o.over.waiting
 		o.over.waiting++
+		p.allowances.stopped[q.Workload] = o.allowances
 		if n.large() {
 			p.reserve(o.batch, n, q.ID)
 		}

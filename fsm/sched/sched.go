@@ -154,13 +154,12 @@ func (p *Plan) Empty() bool {
 const MostAssignments = 500
 
 // Make plans once over all waiting experiments. It never gives a card, a share of one, or a CPU slot twice.
-func Make(in Input) Plan { return surveyOf(in, true).makePlan() }
+func Make(in Input) Plan { return surveyOf(in, true).newPass().makePlan() }
 
-func (s *survey) makePlan() Plan {
-	p := s.newPass()
+func (p *pass) makePlan() Plan {
 	p.most = MostAssignments
 	p.withdraw()
 	p.excuse()
-	p.walk(s.view.Queue())
+	p.walk(p.view.Queue())
 	return p.plan
 }

@@ -111,13 +111,15 @@ type survey struct {
 	cards      int
 	runs       []*run
 	gangs      map[*fsm.Attempt]*run
-	spareRuns  []run // one allocation for many
-	hasGPU     bool  // see View.HasGPUs
-	packing    bool
-	faults     []*Fault
-	forecasts  *fsm.Forecaster
-	promise    *fsm.Promise
-	overdueAt  time.Time
+	// notLoaded counts the GPUs of full machines by workload; nil while the lab has no limits.
+	notLoaded map[fsm.Workload]*holding
+	spareRuns []run // one allocation for many
+	hasGPU    bool  // see View.HasGPUs
+	packing   bool
+	faults    []*Fault
+	forecasts *fsm.Forecaster
+	promise   *fsm.Promise
+	overdueAt time.Time
 	// In a look ahead, actual says how long runs really take, and ended has the experiments that have completed.
 	actual func(fsm.Forecast) time.Duration
 	ended  map[uint64]bool
@@ -148,6 +150,10 @@ func surveyOf(in Input, skipFull bool) *survey {
 			m.silent = message.New("plan.node_not_heard_by_leader")
 		}
 		s.machines, s.byID[n.ID], s.cards = append(s.machines, m), m, s.cards+len(m.GPUs)
+	}
+	for range v.Limits() {
+		s.notLoaded = map[fsm.Workload]*holding{}
+		break
 	}
 	s.loadAll(skipFull)
 	slices.SortFunc(s.machines, func(a, b *machine) int {

@@ -131,12 +131,12 @@ func (w *world) carry(assignments []sched.Assignment) {
 	}
 }
 
-// plan makes a plan, and checks that leaving out full machines has not changed it.
+// plan makes a plan, and checks that its shortcuts have not changed it.
 func (w *world) plan() sched.Plan {
 	w.t.Helper()
 	p := sched.Make(w.input())
-	if whole := sched.MakeWithAllLoaded(w.input()); !reflect.DeepEqual(p, whole) {
-		w.t.Fatalf("the plan is %+v, and with all machines loaded %+v", p, whole)
+	if whole := sched.MakeWithoutShortcuts(w.input()); !reflect.DeepEqual(p, whole) {
+		w.t.Fatalf("the plan is %+v, and without shortcuts %+v", p, whole)
 	}
 	return p
 }
