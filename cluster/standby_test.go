@@ -25,10 +25,14 @@ func TestStandbysOfALargeCluster(t *testing.T) {
 	}
 	eventually(t, "only stand-bys are patient", rightRoles(all))
 	leader, others := leaderOf(t, all)
-	standby := others[slices.IndexFunc(others, patient)]
-	if leader.member.raft.trans.standbys.pauseFor(raft.ServerID(standby.member.ID())) == 0 {
-		t.Error("the leader treats a stand-by like a voter")
-	}
+	var standby *machine
+	eventually(t, "the leader lets entries gather for a stand-by", func() bool { // on a busy machine votes may still move
+		i := slices.IndexFunc(others, func(m *machine) bool {
+			return patient(m) && leader.member.raft.trans.standbys.pauseFor(raft.ServerID(m.member.ID())) > 0
+		})
+		standby = others[max(0, i)]
+		return i >= 0
+	})
 	for i := range 3 {
 		if id := submit(t, standby, fmt.Sprint("k", i)); standby.member.State().View().Experiment(id) == nil {
 			t.Errorf("a stand-by does not have its own submission %d", id)

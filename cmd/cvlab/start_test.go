@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -9,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -42,6 +47,13 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 			return err == nil && len(q.Experiments) == 4 && q.Counts[fsm.Running] == 3
 		})
 	}
+	// A node notes how far it is some milliseconds after a change, and without a leader it goes no further.
+	l.eventually(30*time.Second, first.name+" to note its whole log as applied", func() bool {
+		var noted raftlog.LastIndex
+		text, _ := os.ReadFile(filepath.Join(first.dir, "raft", "watermark"))
+		body, _, _ := mesh.Unseal(text)
+		return json.Unmarshal(body, &noted) == nil && noted.Applied == noted.Last
+	})
 	for _, m := range l.machines {
 		m.kill()
 	}
