@@ -32,7 +32,8 @@ func (w *standbyWire) appendEntries(dial func() (net.Conn, error), limit time.Du
 		if err != nil {
 			return err
 		}
-		format := &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+		format := &codec.MsgpackHandle{}
+		format.TimeNotBuiltin = true
 		w.conn, w.out = conn, bufio.NewWriter(conn)
 		w.enc, w.dec = codec.NewEncoder(w.out, format), codec.NewDecoder(bufio.NewReader(conn), format)
 	}

@@ -19,7 +19,8 @@ func TestMain(m *testing.M) {
 	if nodetest.Supervise(os.Args[1:]) {
 		return
 	}
-	goleak.VerifyTestMain(m)
+	// memberlist does not wait for a probe that is under way; it ends within a second.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
 func TestExperimentSurvivesItsLeader(t *testing.T) {
