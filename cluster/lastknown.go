@@ -11,7 +11,7 @@ const (
 	// knownSync is how long after a change the note is on the disk, for a power cut; for the end of the process it is there after knownPause.
 	knownSync = 5 * time.Second
 	// knownPause lets one note serve many entries.
-	knownPause = 50 * time.Millisecond
+	knownPause = 10 * time.Millisecond
 )
 
 // noteKnown keeps beside the log how far the replica is, so that this node knows the state again after a start without a leader.
@@ -29,6 +29,7 @@ func (f *freshness) noteKnown(ctx context.Context) error {
 			f.note()
 			return nil
 		case <-changed:
+			f.note() // the first change after a rest is noted at once
 			pauseFor(ctx, knownPause)
 		case <-turned:
 		case <-time.After(knownTick):
