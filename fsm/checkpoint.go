@@ -127,15 +127,7 @@ func (v View) Checkpoints(experiment uint64) []*Checkpoint {
 	if v.Hides(experiment) {
 		return nil
 	}
-	var list []*Checkpoint
-	for at, c := range v.checkpoints.down(checkpointKey{experiment: experiment + 1}) {
-		if at.experiment == experiment {
-			list = append(list, c)
-		} else if at.experiment < experiment {
-			break
-		}
-	}
-	return list
+	return v.checkpoints.of(experiment)
 }
 
 // written says when a checkpoint was written; zero if that is forgotten.

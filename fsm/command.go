@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // Command is one change of the state. Its Kind is its name in the log and never changes once released.
@@ -228,14 +230,14 @@ const stampField = `"at":"`
 // Decode reads an entry strictly. Every failure wraps ErrUnknownCommand.
 func Decode(data []byte) (Entry, error) {
 	var env envelope
-	if err := decodeStrict(data, &env); err != nil {
+	if err := fastjson.Strict(data, &env); err != nil {
 		return Entry{}, fmt.Errorf("%w (envelope: %w)", ErrUnknownCommand, err)
 	}
 	c := newCommand(env.Kind)
 	if c == nil {
 		return Entry{}, fmt.Errorf("%w (kind %q)", ErrUnknownCommand, env.Kind)
 	}
-	if err := decodeStrict(env.Body, c); err != nil {
+	if err := fastjson.Strict(env.Body, c); err != nil {
 		return Entry{}, fmt.Errorf("%w (body of %q: %w)", ErrUnknownCommand, env.Kind, err)
 	}
 	return Entry{By: env.By, At: env.At, Key: env.Key, Experiment: env.Experiment, Assistant: env.Assistant, Command: c}, nil

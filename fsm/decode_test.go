@@ -9,13 +9,15 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // agree demands that both decoders make the same of what encoding/json has written.
 func agree(t *testing.T, data []byte, fresh func() any) {
 	t.Helper()
 	value := fresh()
-	if decodeStandard(data, value) != nil {
+	if fastjson.StrictStandard(data, value) != nil {
 		return
 	}
 	written, err := json.Marshal(value)
@@ -23,7 +25,7 @@ func agree(t *testing.T, data []byte, fresh func() any) {
 		return
 	}
 	fast, standard := fresh(), fresh()
-	if a, b := decodeStrict(written, fast), decodeStandard(written, standard); (a == nil) != (b == nil) {
+	if a, b := fastjson.Strict(written, fast), fastjson.StrictStandard(written, standard); (a == nil) != (b == nil) {
 		t.Fatalf("%s: %v, but encoding/json says %v", written, a, b)
 	}
 	// A number that is not one never equals itself, so then the texts decide.
@@ -37,7 +39,7 @@ func agree(t *testing.T, data []byte, fresh func() any) {
 func agreeOnEntry(t *testing.T, data []byte) {
 	t.Helper()
 	agree(t, data, func() any { return new(envelope) })
-	if env := new(envelope); decodeStandard(data, env) == nil && newCommand(env.Kind) != nil {
+	if env := new(envelope); fastjson.StrictStandard(data, env) == nil && newCommand(env.Kind) != nil {
 		agree(t, env.Body, func() any { return newCommand(env.Kind) })
 	}
 }

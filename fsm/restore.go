@@ -11,6 +11,8 @@ import (
 	"hash"
 	"io"
 	"slices"
+
+	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // ErrDamagedSnapshot marks a snapshot that is cut off, changed, or from a program that this one cannot read.
@@ -148,7 +150,7 @@ func (r *snapshotReader) fill(b *block) error {
 
 func readHeader(line []byte) (uint64, error) {
 	var h snapshotHeader
-	if err := decodeStrict(line, &h); err != nil {
+	if err := fastjson.Strict(line, &h); err != nil {
 		return 0, fmt.Errorf("%w: header: %w", ErrDamagedSnapshot, err)
 	}
 	if h.Format != snapshotFormat {
@@ -188,18 +190,12 @@ func readLine(in *bufio.Reader, b []byte) ([]byte, error) {
 // same gives the record that is known already, if it says the same as one that was read: a replica that was away for long is sent
 // a snapshot of which it has nearly all, and would else have all of it twice.
 func (f *tables) same(record any, body []byte) any {
-	var known any
-	switch r := record.(type) {
-	case *Experiment:
-		if k := f.experiments.get(r.ID); k != nil && k.ModifyIndex == r.ModifyIndex {
-			known = k
-		}
-	case *Attempt:
-		if k := f.attempts.get(r.Token); k != nil && k.Previous == r.Previous {
-			known = k
-		}
+	e, is := record.(*Experiment) // the other large tables take much less
+	if !is {
+		return record
 	}
-	if known == nil {
+	known := f.experiments.get(e.ID)
+	if known == nil || known.ModifyIndex != e.ModifyIndex {
 		return record
 	}
 	if text, err := json.Marshal(known); err != nil || !bytes.Equal(text, body) {
@@ -220,7 +216,7 @@ func readRecord(line []byte) (record any, body []byte, err error) {
 	if record == nil {
 		return nil, nil, fmt.Errorf("table %q is not known", table)
 	}
-	if err := decodeStrict(body, record); err != nil {
+	if err := fastjson.Strict(body, record); err != nil {
 		return nil, nil, fmt.Errorf("record of %s: %w", table, err)
 	}
 	return record, body, nil

@@ -80,11 +80,6 @@ func TestRestoreKeepsWhatIsKnown(t *testing.T) {
 		if e.ID != 3 && v.Experiment(e.ID) != e {
 			t.Errorf("experiment %d is there twice", e.ID)
 		}
-		for a := range old.Attempts(e.ID) {
-			if v.Attempt(a.Token) != a {
-				t.Errorf("attempt %s is there twice", a.Token)
-			}
-		}
 	}
 	if v.Experiment(3).Notes != "ünïcode" {
 		t.Errorf("experiment 3 has notes %q of after the snapshot", v.Experiment(3).Notes)

@@ -43,9 +43,9 @@ type tables struct {
 	access      sorted[string, *Access]
 	batches     sorted[uint64, *Batch]
 	experiments sorted[uint64, *Experiment]
-	attempts    sorted[Token, *Attempt]
+	attempts    attemptTable
 	holds       sorted[string, *hold]
-	checkpoints sorted[checkpointKey, *Checkpoint]
+	checkpoints checkpointTable
 	projects    sorted[string, *Project]
 	people      sorted[string, *Person]
 	sealed      sorted[SecretName, *Secret]
@@ -82,8 +82,8 @@ func newTables() *tables {
 	text, number := strings.Compare, cmp.Compare[uint64]
 	return &tables{
 		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: newSorted[uint64, *Batch](number),
-		experiments: newSorted[uint64, *Experiment](number), attempts: newSorted[Token, *Attempt](Token.compare), holds: newSorted[string, *hold](text),
-		checkpoints: newSorted[checkpointKey, *Checkpoint](checkpointKey.compare), projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
+		experiments: newSorted[uint64, *Experiment](number), attempts: attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
+		checkpoints: checkpointTable{newSorted[uint64, *checkpointList](number)}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
 		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: newSorted[string, *key](text),
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
@@ -170,18 +170,6 @@ func (a openKey) compare(b openKey) int {
 	return cmp.Or(strings.Compare(a.node, b.node), a.token.compare(b.token))
 }
 
-type checkpointKey struct {
-	experiment uint64
-	token      Token
-	seq        uint64
-}
-
-func (a checkpointKey) compare(b checkpointKey) int {
-	return cmp.Or(cmp.Compare(a.experiment, b.experiment), a.token.compare(b.token), cmp.Compare(a.seq, b.seq))
-}
-
-func keyOf(c *Checkpoint) checkpointKey { return checkpointKey{c.Experiment, c.Token, c.Seq} }
-
 // put puts a record in, in the place of the one with its ID.
 func (f *tables) put(e *edit, record any) {
 	switch r := record.(type) {
@@ -202,7 +190,7 @@ func (f *tables) put(e *edit, record any) {
 	case *hold:
 		f.holds.set(e, r.GPU, r)
 	case *Checkpoint:
-		f.checkpoints.set(e, keyOf(r), r)
+		f.checkpoints.set(e, r)
 	case *Project:
 		f.projects.set(e, r.Name, r)
 	case *Person:
@@ -272,10 +260,10 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 }
 
 func (f *tables) putAttempt(e *edit, r *Attempt) {
-	for k := range openKeys(f.attempts.get(r.Token)) {
+	for k := range openKeys(f.attempts.open(r.Token)) {
 		f.open.remove(e, k)
 	}
-	f.attempts.set(e, r.Token, r)
+	f.attempts.set(e, r)
 	for k := range openKeys(r) {
 		f.open.set(e, k, f.openPart(r, k.node))
 	}
@@ -306,7 +294,7 @@ func (f *tables) drop(e *edit, record any) {
 	case *hold:
 		f.holds.remove(e, r.GPU)
 	case *Checkpoint:
-		f.checkpoints.remove(e, keyOf(r))
+		f.checkpoints.remove(e, r)
 	case *Secret:
 		f.sealed.remove(e, r.SecretName)
 	case *Audited:
@@ -340,19 +328,19 @@ func (f *tables) drop(e *edit, record any) {
 // never change, so equal states give equal bytes.
 func (f *tables) each(yield func(table string, record any) bool) {
 	_ = yield(tableMeta, &f.meta) &&
-		rows(tableNodes, f.nodes, yield) && rows(tableAccess, f.access, yield) && rows(tableBatches, f.batches, yield) &&
-		rows(tableExperiments, f.experiments, yield) && rows(tableAttempts, f.attempts, yield) && rows(tableHolds, f.holds, yield) &&
-		rows(tableCheckpoints, f.checkpoints, yield) && rows(tableProjects, f.projects, yield) && rows(tableAudit, f.audit, yield) &&
-		rows(tableKeys, f.keys, yield) && rows(tablePeople, f.people, yield) && rows(tableSecrets, f.sealed, yield) &&
-		rows(tableSubscriptions, f.subscriptions, yield) && rows(tableNotifications, f.notifications, yield) &&
-		rows(tableLimits, f.limits, yield) &&
-		rows(tableUsage, f.usage, yield) &&
-		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
-		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield)
+		rows(tableNodes, f.nodes.all(), yield) && rows(tableAccess, f.access.all(), yield) && rows(tableBatches, f.batches.all(), yield) &&
+		rows(tableExperiments, f.experiments.all(), yield) && rows(tableAttempts, f.attempts.all(), yield) && rows(tableHolds, f.holds.all(), yield) &&
+		rows(tableCheckpoints, f.checkpoints.all(), yield) && rows(tableProjects, f.projects.all(), yield) && rows(tableAudit, f.audit.all(), yield) &&
+		rows(tableKeys, f.keys.all(), yield) && rows(tablePeople, f.people.all(), yield) && rows(tableSecrets, f.sealed.all(), yield) &&
+		rows(tableSubscriptions, f.subscriptions.all(), yield) && rows(tableNotifications, f.notifications.all(), yield) &&
+		rows(tableLimits, f.limits.all(), yield) &&
+		rows(tableUsage, f.usage.all(), yield) &&
+		rows(tableShares, f.shares.all(), yield) && rows(tableHistories, f.histories.all(), yield) && rows(tableReservations, f.reservations.all(), yield) &&
+		rows(tableReports, f.reports.all(), yield) && rows(tableSavedViews, f.savedViews.all(), yield)
 }
 
-func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {
-	for _, r := range m.all() {
+func rows[K, V any](table string, all iter.Seq2[K, V], yield func(string, any) bool) bool {
+	for _, r := range all {
 		if !yield(table, r) {
 			return false
 		}

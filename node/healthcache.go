@@ -34,7 +34,7 @@ func (c *healthCache) of(n *fsm.Node, payload []byte) (sched.Health, error) {
 	if c.byNode == nil {
 		c.byNode = map[string]cachedHealth{}
 	}
-	health := report.schedHealth(n, 0)
+	health := report.schedHealth(n)
 	c.byNode[n.ID] = cachedHealth{n, payload, health}
 	return health, nil
 }

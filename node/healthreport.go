@@ -12,11 +12,10 @@ import (
 	"strings"
 	"time"
 
-	fastjson "github.com/segmentio/encoding/json"
-
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/gpu"
@@ -233,8 +232,8 @@ func decodeHealthReport(data []byte) (healthReport, error) {
 }
 
 // schedHealth puts a health report into the planner's words, naming GPUs by the UUIDs of the registry.
-func (b healthReport) schedHealth(n *fsm.Node, heard time.Duration) sched.Health {
-	h := sched.Health{Node: n.ID, Heard: heard, CPU: b.CPU / 100, Unable: b.Unable}
+func (b healthReport) schedHealth(n *fsm.Node) sched.Health {
+	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable}
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}
 	}

@@ -97,7 +97,7 @@ func FuzzDecodeHealthReport(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if h := b.schedHealth(&n, time.Second); len(h.GPUs) != len(n.GPUs) {
+		if h := b.schedHealth(&n); len(h.GPUs) != len(n.GPUs) {
 			t.Errorf("%d GPUs", len(h.GPUs))
 		}
 		d := device(fsm.New().View(), &n, membership.Health{Node: nodeA, Payload: data}, true)
@@ -115,16 +115,16 @@ func FuzzDecodeHealthReport(f *testing.F) {
 func TestSchedHealth(t *testing.T) {
 	n := machine(nodeA, "a")
 	b := healthReport{CPU: 50, GPUs: []gpuReport{{Index: 1, Used: 100, Total: 1000, Utilization: 7, Foreign: []processReport{{User: "ana"}, {User: "bob"}}}}}
-	want := sched.Health{Node: nodeA, Heard: 2 * time.Second, CPU: 0.5, GPUs: []sched.GPUHealth{
+	want := sched.Health{Node: nodeA, CPU: 0.5, GPUs: []sched.GPUHealth{
 		{UUID: "GPU-a0", State: sched.StateLost, MemoryTotal: 24 << 30}, // of the inventory, and not spoken of
 		{UUID: "GPU-a1", State: sched.StateOK, MemoryUsed: 100 * mib, MemoryTotal: 1000 * mib, Utilization: 7, Foreign: true, ForeignUser: "ana"},
 	}}
-	if diff := cmp.Diff(want, b.schedHealth(&n, 2*time.Second)); diff != "" {
+	if diff := cmp.Diff(want, b.schedHealth(&n)); diff != "" {
 		t.Error(diff)
 	}
 	for state, word := range map[gpu.State]string{"": sched.StateOK, gpu.Suspect: sched.StateSuspect, gpu.Bad: sched.StateBad, gpu.Lost: sched.StateLost} {
 		b := healthReport{GPUs: []gpuReport{{Index: 0, State: state}}}
-		if got := b.schedHealth(&n, 0).GPUs[0].State; got != word {
+		if got := b.schedHealth(&n).GPUs[0].State; got != word {
 			t.Errorf("%q became %q, want %q", state, got, word)
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"strconv"
 	"time"
 
-	fastjson "github.com/segmentio/encoding/json"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -109,8 +109,8 @@ func (p *peers) postJSON(ctx context.Context, node, path string, v, answer any) 
 func readAnswer(resp *http.Response, node, path string, v any) error {
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
-	if err == nil && fastjson.Unmarshal(data, v) != nil { // the reasons of a long queue are megabytes
-		err = json.Unmarshal(data, v)
+	if err == nil {
+		err = fastjson.Unmarshal(data, v) // the reasons of a long queue are megabytes
 	}
 	if err != nil {
 		return fmt.Errorf("ask node %s for %s: %w", node, path, err)

@@ -22,7 +22,7 @@ func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h := heard.schedHealth(&fsm.Node{}, 0); h.Unable.String() != n.unable.String() {
+	if h := heard.schedHealth(&fsm.Node{}); h.Unable.String() != n.unable.String() {
 		t.Errorf("the planner hears %q", h.Unable)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // Version is the format of the records and of the control messages. A reader refuses what is newer.
@@ -296,13 +296,8 @@ func blankBlock() []byte {
 
 // decodeStrict reads exactly one JSON value without unknown fields.
 func decodeStrict(data []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
+	if err := fastjson.Strict(data, v); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: more than one value", ErrDamaged)
 	}
 	return nil
 }

@@ -18,8 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	fastjson "github.com/segmentio/encoding/json"
-
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -343,8 +342,8 @@ func readProblem(resp *http.Response) *api.Error {
 // decodeAnswer reads JSON with the faster library. For long lists and many submissions that is most of a client's time.
 func decodeAnswer(body io.Reader, out any) error {
 	data, err := io.ReadAll(io.LimitReader(body, maxAnswer))
-	if err != nil || fastjson.Unmarshal(data, out) == nil {
+	if err != nil {
 		return err
 	}
-	return json.NewDecoder(bytes.NewReader(data)).Decode(out) // which says what is wrong
+	return fastjson.Unmarshal(data, out)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -17,16 +18,30 @@ import (
 	"github.com/deveronica/cvlab/ui/api/handler"
 )
 
-// This file writes lists of experiments as encoding/json would, but faster: a page may ask for 10,000 of them each time it opens.
-// A test compares the two.
+// This file writes experiments as encoding/json would, but faster: a page may ask for 10,000 of them each time it opens, and scripts submit
+// thousands. A test compares the two.
+
+var (
+	queueWriter = sync.OnceValue(func() writer { return writerOf(reflect.TypeFor[api.Queue]()) })
+	addedWriter = sync.OnceValue(func() writer { return writerOf(reflect.TypeFor[api.Added]()) })
+)
 
 // answerQueue writes a Queue.
 func answerQueue(w http.ResponseWriter, q api.Queue) error {
-	data, err := writerOf(reflect.TypeFor[api.Queue]())(make([]byte, 0, 1024*len(q.Experiments)+1024), reflect.ValueOf(&q).Elem())
+	return answerExperiments(w, http.StatusOK, queueWriter(), &q, len(q.Experiments))
+}
+
+// answerAdded writes the answer to a submission.
+func answerAdded(w http.ResponseWriter, added api.Added) error {
+	return answerExperiments(w, http.StatusCreated, addedWriter(), &added, len(added.Experiments))
+}
+
+func answerExperiments(w http.ResponseWriter, status int, write writer, pointer any, experiments int) error {
+	data, err := write(make([]byte, 0, 1024*experiments+1024), reflect.ValueOf(pointer).Elem())
 	if err != nil {
 		return err
 	}
-	return handler.AnswerJSON(w, http.StatusOK, data)
+	return handler.AnswerJSON(w, status, data)
 }
 
 // writer appends a value to a text.
@@ -140,20 +155,20 @@ func writeStruct(t reflect.Type) writer {
 	type field struct {
 		begin string // its name
 		index int
-		omit  bool // while it is zero
+		omit  func(reflect.Value) bool // nil for one that is always written
 		write writer
 	}
 	var fields []field
 	for i := range t.NumField() {
 		if name, options, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); name != "-" && t.Field(i).IsExported() {
-			fields = append(fields, field{`"` + name + `":`, i, strings.Contains(options, "omit"), writerOf(t.Field(i).Type)})
+			fields = append(fields, field{`"` + name + `":`, i, omitted(t.Field(i).Type, options), writerOf(t.Field(i).Type)})
 		}
 	}
 	return func(b []byte, v reflect.Value) (_ []byte, err error) {
 		next := byte('{')
 		for i := range fields {
 			f, value := &fields[i], v.Field(fields[i].index)
-			if f.omit && value.IsZero() {
+			if f.omit != nil && f.omit(value) {
 				continue
 			}
 			if b, err = f.write(append(append(b, next), f.begin...), value); err != nil {
@@ -161,8 +176,22 @@ func writeStruct(t reflect.Type) writer {
 			}
 			next = ','
 		}
+		if next == '{' {
+			b = append(b, next)
+		}
 		return append(b, '}'), nil
 	}
+}
+
+// omitted gives the test by which a field with these options is left out.
+func omitted(t reflect.Type, options string) func(reflect.Value) bool {
+	switch {
+	case options == "omitempty" && (t.Kind() == reflect.Slice || t.Kind() == reflect.Map):
+		return func(v reflect.Value) bool { return v.Len() == 0 }
+	case options != "":
+		return reflect.Value.IsZero
+	}
+	return nil
 }
 
 // simple says whether JSON writes the text as it is.

@@ -34,4 +34,18 @@ func TestQueueIsWrittenAsJSON(t *testing.T) {
 	if err := answerQueue(w, q); err != nil || w.Body.String() != string(want)+"\n" {
 		t.Errorf("%v\ngot  %s\nwant %s", err, w.Body, want)
 	}
+	job := &api.UpstreamJob{UID: "1", StartedAt: new("now"), Progress: 0.5, CurrentMetrics: map[string]any{"b": 1.5, "a<": nil}, Tags: []string{}}
+	for _, added := range []api.Added{
+		{}, {Experiments: []api.Experiment{{Tags: []string{}}}, Warnings: []api.Problem{}, Job: &api.UpstreamJob{}},
+		{Experiments: q.Experiments, Sweep: &n, Job: job, Warnings: []api.Problem{{Line: 2, Message: "한", Hint: "h", Codes: full.Codes}, {}}, Index: 3},
+	} {
+		want, err := json.Marshal(added)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := httptest.NewRecorder()
+		if err := answerAdded(w, added); err != nil || w.Body.String() != string(want)+"\n" {
+			t.Errorf("%v\ngot  %s\nwant %s", err, w.Body, want)
+		}
+	}
 }

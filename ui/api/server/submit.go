@@ -10,9 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	fastjson "github.com/segmentio/encoding/json"
-
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -88,7 +87,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 		}
 	}
 	w.Header().Set("Location", api.QueuePath(res.Experiments[0], ""))
-	return handler.Answer(w, http.StatusCreated, out)
+	return answerAdded(w, out)
 }
 
 // previewed is how many experiments a preview shows in full.
@@ -168,8 +167,7 @@ func readAdd(r *http.Request) (api.AddRequest, string, error) {
 		e.Problems = []api.Problem{handler.ProblemAt(data, int64(invalidAt(data)), message.New("api.not_utf8"))}
 		return q, "", e
 	}
-	// The faster library reads first. What it refuses is read again, for a message that says where the mistake is.
-	if rest, err := fastjson.Parse(data, &q, fastjson.DisallowUnknownFields); err != nil || len(rest) > 0 {
+	if fastjson.Strict(data, &q) != nil { // read again, for a message that says where the mistake is
 		q = api.AddRequest{}
 		if err := handler.DecodeJSON(data, &q); err != nil {
 			return q, "", err
