@@ -1,8 +1,10 @@
 package archive
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/archive/store"
@@ -28,7 +30,8 @@ func (s *session) begin(run runs.Ref) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{Rev: r.Rev, Ended: r.Ended}, nil
+	_, err = os.Lstat(s.a.tailsDir(run))
+	return answer{Rev: r.Rev, Ended: r.Ended, NoTails: errors.Is(err, fs.ErrNotExist)}, nil
 }
 
 // commit writes a new record of the run. A copy never points to what is not there. It is not synced at once, as little as the original is by its

@@ -226,7 +226,7 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 		return err
 	}
 	own.put(known...)
-	if over {
+	if over && !s.noTails {
 		s.link.patience = time.Hour // a log may have very many bytes
 		if _, err := s.link.ask(question{Ask: askSettle}); err != nil {
 			return err
@@ -239,7 +239,7 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 	old := own.Ended // what is removed from an old run is not removed elsewhere
 	theirs.Omitted, own.Omitted = t.omitted, t.omitted
 	var changed []store.Entry
-	commit := func(end bool) error {
+	commit := func(last, end bool) error {
 		own.put(changed...)
 		theirs.put(changed...)
 		changed = nil
@@ -254,7 +254,7 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 		if err := a.writeRecord(own); err != nil {
 			return err
 		}
-		return s.commit(theirs)
+		return s.commit(theirs, last)
 	}
 	if i := slices.IndexFunc(t.published, func(m manifest) bool { return m.whole }); i >= 0 && t.published[i].kept {
 		done, err := a.keepStill(run, &t.published[i])
@@ -292,12 +292,12 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 		last := list[i+1].order != w.order
 		if len(changed) > 0 && (last || w.order != orderNamed && (s.sent-sent >= commitEvery || w.order == orderPublished)) {
 			sent = s.sent
-			if err := commit(false); err != nil {
+			if err := commit(false, false); err != nil {
 				return err
 			}
 		}
 	}
-	return errors.Join(commit(skipped == nil), skipped)
+	return errors.Join(commit(true, skipped == nil), skipped)
 }
 
 const (
@@ -313,7 +313,7 @@ func (s *sender) begin(run runs.Ref) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if has.Rev == 0 {
+	if s.noTails = has.NoTails; has.Rev == 0 {
 		return &record{Run: run}, nil
 	}
 	data, err := s.link.askData(question{Ask: askRecord, Run: run}, frameData)
@@ -323,12 +323,14 @@ func (s *sender) begin(run runs.Ref) (*record, error) {
 	return decodeRecord(data)
 }
 
-func (s *sender) commit(r *record) error {
+// commit replaces the other machine's record. last says that the transfer ends with it.
+func (s *sender) commit(r *record, last bool) error {
 	data, err := r.encode()
 	if err != nil {
 		return err
 	}
-	_, err = s.link.ask(question{Ask: askCommit}, data)
+	done, err := s.link.ask(question{Ask: askCommit, Last: last}, data)
+	s.released = done.Released
 	return err
 }
 

@@ -18,6 +18,8 @@ type sender struct {
 	link *link
 	pins *store.Pins
 	sent int64 // bytes
+	// noTails and released are what the other machine has answered to begin and to the last commit.
+	noTails, released bool
 }
 
 // send lends a sender to one machine. A connection costs more than the copy of a small run, so it is kept for the next one. do is called
@@ -41,7 +43,9 @@ func (a *Archive) send(ctx context.Context, node string, do func(*sender) error)
 		case result != nil:
 			return errUsedUp // answers may still be on their way
 		}
-		l.patience = 0
+		if l.patience = 0; s.released {
+			return nil
+		}
 		if _, err := l.ask(question{Ask: askEnd}); err != nil {
 			return errUsedUp // an older program ends a transfer only with its connection
 		}
@@ -62,6 +66,9 @@ const (
 	freshFrom = 3
 	askEvery  = 16
 )
+
+// askFrom is the size in bytes below which sending a file costs less than asking whether it is lacking.
+const askFrom = 1 << 10
 
 // stream reads content once, and sends what the other machine lacks while the rest is read and hashed.
 func (s *sender) stream(ctx context.Context, from io.Reader) (store.Content, error) {
@@ -87,7 +94,8 @@ func (s *sender) stream(ctx context.Context, from io.Reader) (store.Content, err
 			return nil
 		}
 		digests := list.Add(p)
-		if pieces++; fresh >= freshFrom && pieces%askEvery != 0 {
+		tiny := pieces == 0 && len(p.Chunks) == 1 && len(p.Chunks[0].Content) < askFrom
+		if pieces++; tiny || fresh >= freshFrom && pieces%askEvery != 0 {
 			defer p.Free()
 			if err := s.send(ctx, s.a.store.Pack(p.Chunks, slices.Repeat([]bool{true}, len(p.Chunks)))); err != nil || len(asked) == 0 {
 				return err

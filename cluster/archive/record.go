@@ -184,7 +184,9 @@ func (a *Archive) note(key string, r *rev) {
 		return
 	}
 	a.revs[key] = *r
-	a.fresh[key] = true
+	if r.Run.Node != a.o.Self { // the record of an own run only saves work: it is made again from the files
+		a.fresh[key] = true
+	}
 }
 
 // flush makes durable what has arrived: first the chunks, then the records that name them.

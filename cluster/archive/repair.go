@@ -209,5 +209,5 @@ func (a *Archive) passRecord(ctx context.Context, s *sender, r *record) error {
 		}
 	}
 	a.o.Logger.Info("a run was copied to another machine", "token", run.Token, "to", node, "bytes", s.sent)
-	return s.commit(r)
+	return s.commit(r, true)
 }

@@ -318,7 +318,10 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 	case askRecord:
 		data, err = os.ReadFile(filepath.Join(s.a.runDir(q.Run), "record"))
 	case askCommit:
-		a, err = s.commit(rest)
+		if a, err = s.commit(rest); err == nil && q.Last {
+			s.reset()
+			a.Released = true
+		}
 	case askTails:
 		a.Tails, err = s.a.tailMarks(q.Run)
 	case askTailed:

@@ -76,7 +76,7 @@ func (w *walker) look(ctx context.Context, name string, below []string, seen boo
 		return errEnough
 	}
 	w.looks--
-	info, err := w.dir.stat(name)
+	info, err := w.dir.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // deleted meanwhile

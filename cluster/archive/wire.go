@@ -60,6 +60,9 @@ type question struct {
 	Wait    bool   `json:"wait,omitempty"`
 	Version string `json:"version,omitempty"`
 
+	// Last says of a commit that the transfer ends with it. A machine that knows this says Released, and needs no end.
+	Last bool `json:"last,omitempty"`
+
 	Digests []Digest   `json:"digests,omitempty"`
 	Runs    []runs.Ref `json:"runs,omitempty"`
 }
@@ -86,6 +89,9 @@ type answer struct {
 	Tails map[string]mark `json:"tails,omitempty"` // what it has of each growing file
 	Has   []bool          `json:"has,omitempty"`
 	Revs  []rev           `json:"revs,omitempty"`
+	// NoTails says at a begin that there is nothing to settle. Released answers question.Last. Older machines say neither.
+	NoTails  bool `json:"no_tails,omitempty"`
+	Released bool `json:"released,omitempty"`
 }
 
 var (
