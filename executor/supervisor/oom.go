@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,6 +33,19 @@ func (c *cgroup) oomKills() int {
 
 // hostOOMKills gives the kernel's count since the boot, -1 if it has none (Linux before 4.13).
 func hostOOMKills() int { return counter("/proc/vmstat", "oom_kill") }
+
+// recentCount is a count of hostOOMKills that may be a second old. The kernel takes as long to list its counters as to start a short job.
+type recentCount struct {
+	n  int
+	at time.Time
+}
+
+func (c *recentCount) get(now time.Time, count func() int) int {
+	if now.Sub(c.at) > time.Second {
+		c.n, c.at = count(), now
+	}
+	return c.n
+}
 
 // counter reads one "NAME NUMBER" line of a kernel's file, -1 if it is not there.
 func counter(path, name string) int {

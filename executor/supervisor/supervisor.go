@@ -39,11 +39,11 @@ func Command(args []string, stderr io.Writer) int {
 	dropped := make(chan os.Signal, 1)
 	signal.Notify(dropped, unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGPIPE, unix.SIGUSR1, unix.SIGUSR2)
 	defer signal.Stop(dropped)
-	var closing sync.WaitGroup
-	defer closing.Wait()
+	var p resources
+	defer p.closing.Wait()
 	line := inherited(lineVar)
 	if line == nil {
-		code, _ := supervise(task{handover: handover{Dir: args[0]}}, &closing, stderr)
+		code, _ := supervise(task{handover: handover{Dir: args[0]}}, &p, stderr)
 		return code
 	}
 	standingBy := strings.Clone(args[0]) // showDir writes over the argument itself
@@ -61,17 +61,23 @@ func Command(args []string, stderr io.Writer) int {
 		if t.Dir == "" {
 			return 1
 		}
-		if code, again := supervise(t, &closing, stderr); !again || offerAgain(line, standingBy) != nil {
+		if code, again := supervise(t, &p, stderr); !again || offerAgain(line, standingBy) != nil {
 			return code
 		}
 	}
 }
 
+// resources are what a supervisor keeps from one attempt to the next.
+type resources struct {
+	closing  sync.WaitGroup // of files that are slow to close
+	oomKills recentCount
+}
+
 // supervise stands over one attempt. It gives the code to exit with, and says whether the process could take another attempt instead.
-func supervise(t task, closing *sync.WaitGroup, stderr io.Writer) (code int, again bool) {
+func supervise(t task, p *resources, stderr io.Writer) (code int, again bool) {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
-	stuck, err := run(ctx, t, closing, slog.New(slog.NewTextHandler(stderr, nil)))
+	stuck, err := run(ctx, t, p, slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
 		fmt.Fprintln(stderr, "supervise:", err)
 		return 1, false
@@ -80,16 +86,16 @@ func supervise(t task, closing *sync.WaitGroup, stderr io.Writer) (code int, aga
 }
 
 // run stands over an attempt from its start to its end and returns once exit.json is written. The end of ctx means: stop the job with
-// its own grace. Only one may run in a process at a time, because it takes over the process: subreaper, umask, every child. Files that are
-// slow to close are left to closing. stuck says that the process could not leave the job's control group.
-func run(ctx context.Context, t task, closing *sync.WaitGroup, log *slog.Logger) (stuck bool, err error) {
+// its own grace. Only one may run in a process at a time, because it takes over the process: subreaper, umask, every child.
+// stuck says that the process could not leave the job's control group.
+func run(ctx context.Context, t task, p *resources, log *slog.Logger) (stuck bool, err error) {
 	s, err := open(t, log)
 	if err != nil {
 		confirm(t.ready, "refused", err)
 		return false, err
 	}
 	defer s.close()
-	s.closing = closing
+	s.kept = p
 	err = s.stand(ctx, t.ready)
 	return s.group != nil && s.group.shared, err
 }
@@ -131,13 +137,13 @@ type standing struct {
 	// oomBefore is the machine's count of processes killed for memory when the job began; -1 if it is not known.
 	oomBefore int
 	// used is what the job's processes have used, once all have ended.
-	used    usage
-	closing *sync.WaitGroup
+	used usage
+	kept *resources
 }
 
 // closeLater closes an inotify instance without holding up the end of the attempt: the kernel takes 5 to 20 ms for that.
 func (s *standing) closeLater(f *os.File) {
-	s.closing.Go(func() { _ = f.Close() }) // it was only read
+	s.kept.closing.Go(func() { _ = f.Close() }) // it was only read
 }
 
 // open checks that this attempt may be started, now and by us, and opens what is needed at the end first.
@@ -205,7 +211,7 @@ func (s *standing) close() {
 // stand is the whole life: prepare, start, confirm, wait, write down.
 func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	begun := time.Now()
-	s.oomBefore = hostOOMKills()
+	s.oomBefore = s.kept.oomKills.get(begun, hostOOMKills)
 	lease := s.lease()
 	if lease.Over(Boottime()) {
 		return s.startFailed(ctx, ready, nil, begun, errLeaseOver)

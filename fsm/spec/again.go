@@ -54,7 +54,7 @@ func alone(s *fsm.Spec, ordinal int) (string, error) {
 	if !s.Chosen(ordinal) {
 		return "", refuse(Problem{Message: message.New("search.not_chosen"), Hint: message.New("search.hint_not_chosen")})
 	}
-	r, err := chosen(s, ordinal)
+	r, err := new(Grid).chosen(s, ordinal)
 	if err != nil {
 		return "", fmt.Errorf("read the config of experiment %d of its batch: %w", ordinal, err)
 	}

@@ -125,7 +125,7 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 	if len(all) == 0 {
 		return nil, nil
 	}
-	r, err := chosen(s, ordinal)
+	r, err := new(Grid).chosen(s, ordinal)
 	if err != nil {
 		return nil, err
 	}

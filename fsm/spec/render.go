@@ -29,18 +29,49 @@ type Handed struct {
 // one combination of the sweep, without the cvlab: block, and with device replaced. All else stays as it was written. A spec
 // without a config gives "". It fails on an ordinal out of range and on a spec that did not come from this package.
 func Render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
+	return new(Grid).Render(s, ordinal, d)
+}
+
+// Grid remembers the config that it has read last, so that the experiments of a sweep share that work. The zero value is ready. It serves one
+// goroutine at a time.
+type Grid struct {
+	text  string
+	root  *value
+	whole bool // nothing in it is swept
+	axes  []axis
+}
+
+func (g *Grid) read(text string) (err error) {
+	if g.root != nil && g.text == text {
+		return nil
+	}
+	next := Grid{text: text}
+	if next.root, err = load(text); err != nil {
+		return err
+	}
+	if next.whole = readBlock(next.root, &report{}).whole; !next.whole {
+		if next.axes, err = axesOf(next.root); err != nil {
+			return err
+		}
+	}
+	*g = next
+	return nil
+}
+
+// Render is the function Render.
+func (g *Grid) Render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
 	if s.Config == "" {
 		return "", nil
 	}
-	text, err := render(s, ordinal, d)
+	text, err := g.render(s, ordinal, d)
 	if err != nil {
 		return "", fmt.Errorf("write the config of experiment %d of its batch: %w", ordinal, err)
 	}
 	return text, nil
 }
 
-func render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
-	r, err := chosen(s, ordinal)
+func (g *Grid) render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
+	r, err := g.chosen(s, ordinal)
 	if err != nil {
 		return "", err
 	}
@@ -56,15 +87,15 @@ type pick struct {
 }
 
 // chosen reads the config of a spec again and gives its data with the choices of one experiment.
-func chosen(s *fsm.Spec, ordinal int) (*renderer, error) {
+func (g *Grid) chosen(s *fsm.Spec, ordinal int) (*renderer, error) {
 	if s.Search != nil {
 		return chosenTrial(s, ordinal)
 	}
-	root, picks, err := chosenOfGrid(s, ordinal)
+	root, picks, err := g.choose(s, ordinal)
 	return &renderer{text: s.Config, root: root, picks: picks, kit: s.NeedsKit()}, err
 }
 
-func chosenOfGrid(s *fsm.Spec, ordinal int) (*value, []pick, error) {
+func (g *Grid) choose(s *fsm.Spec, ordinal int) (*value, []pick, error) {
 	n := 1
 	for _, a := range s.Axes {
 		if len(a.Values) == 0 || n > MaxSweep/len(a.Values) {
@@ -75,19 +106,11 @@ func chosenOfGrid(s *fsm.Spec, ordinal int) (*value, []pick, error) {
 	if ordinal < 0 || ordinal >= n {
 		return nil, nil, fmt.Errorf("the batch has only %d experiments", n)
 	}
-	root, err := load(s.Config)
-	if err != nil {
-		return nil, nil, err
+	if err := g.read(s.Config); err != nil || g.whole {
+		return g.root, nil, err
 	}
-	if b := readBlock(root, &report{}); b.whole {
-		return root, nil, nil
-	}
-	axes, err := axesOf(root)
-	if err != nil {
-		return nil, nil, err
-	}
-	picks, err := pickFrom(axes, s, ordinal)
-	return root, picks, err
+	picks, err := pickFrom(g.axes, s, ordinal)
+	return g.root, picks, err
 }
 
 func pickFrom(axes []axis, s *fsm.Spec, ordinal int) ([]pick, error) {

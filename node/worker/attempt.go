@@ -213,10 +213,7 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 
 // finish takes out of an ended attempt's files what was only brought for it, and reports how it ended.
 func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, cancelled bool) {
-	// A short job may end before this machine's replica knows it, and its results and secrets are found by the state.
-	knows, cancel := context.WithTimeout(ctx, replicaWait)
-	w.await(knows, func(v fsm.View) bool { return v.Index() >= token.Index || v.Attempt(token) != nil })
-	cancel()
+	w.awaitAttempt(ctx, token)
 	w.stripCode(ctx, token)
 	w.dropPrevious(ctx, token, t)
 	w.dropEarlier(ctx, token)
@@ -230,6 +227,14 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 		how = how.ofPerson()
 	}
 	w.report(ctx, token, w.orBrokenKit(ctx, token, how, tail))
+}
+
+// awaitAttempt waits until this machine's replica knows an attempt. A short job may end before that, and its checkpoints, results and secrets
+// are found by the state.
+func (w *Worker) awaitAttempt(ctx context.Context, token fsm.Token) {
+	ctx, cancel := context.WithTimeout(ctx, replicaWait)
+	defer cancel()
+	w.await(ctx, func(v fsm.View) bool { return v.Index() >= token.Index || v.Attempt(token) != nil })
 }
 
 // replicaWait is well above how far a replica is behind that gets its entries.

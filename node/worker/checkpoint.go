@@ -76,6 +76,7 @@ func (w *Worker) publish(ctx context.Context, token fsm.Token, ended <-chan stru
 		select {
 		case <-ended:
 			over = true
+			w.awaitAttempt(ctx, token)
 			timer := time.AfterFunc(lastLook, stop)
 			defer timer.Stop()
 		default:

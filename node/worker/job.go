@@ -76,10 +76,20 @@ func (w *Worker) addSecrets(env map[string]string, o Order) error {
 	return nil
 }
 
+// config gives the text of an attempt's config. The next attempt is mostly of the same sweep, whose lists may have thousands of values.
+func (w *Worker) config(o Order) (string, error) {
+	grid, kept := w.grids.Get().(*spec.Grid)
+	if !kept {
+		grid = new(spec.Grid)
+	}
+	defer w.grids.Put(grid)
+	return grid.Render(&o.Spec, o.Experiment.Ordinal, spec.Handed{CPU: len(o.Attempt.GPUs) == 0})
+}
+
 func (w *Worker) argv(o Order, dir string) ([]string, error) {
 	s := &o.Spec
 	if s.Config != "" {
-		text, err := spec.Render(s, o.Experiment.Ordinal, spec.Handed{CPU: len(o.Attempt.GPUs) == 0})
+		text, err := w.config(o)
 		if err != nil {
 			return nil, fmt.Errorf("write the config: %w", err)
 		}

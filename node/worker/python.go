@@ -6,10 +6,13 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
@@ -26,6 +29,9 @@ func (w *Worker) writePython() (string, error) {
 	entries, err := pythonFiles.ReadDir("python")
 	if err != nil {
 		return "", err
+	}
+	if w.pythonSeen != nil && slices.Equal(w.pythonSeen, stampsOf(dir, entries)) {
+		return dir, nil
 	}
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // for the runs of all people
 		return "", fmt.Errorf("make the directory for Python: %w", err)
@@ -44,7 +50,24 @@ func (w *Worker) writePython() (string, error) {
 			return "", err
 		}
 	}
+	w.pythonSeen = stampsOf(dir, entries)
 	return dir, nil
+}
+
+// stampsOf changes when anything is done to a directory or to the files named; nil if one is missing.
+func stampsOf(dir string, files []fs.DirEntry) (stamps []archive.Stamp) {
+	paths := []string{dir}
+	for _, f := range files {
+		paths = append(paths, filepath.Join(dir, f.Name()))
+	}
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil
+		}
+		stamps = append(stamps, archive.StampOf(info))
+	}
+	return stamps
 }
 
 // PythonDir is the directory of those files, below the node's own.

@@ -236,3 +236,20 @@ except ImportError as error:
 		})
 	}
 }
+
+func TestWhatPythonReadsIsRestoredForTheNextRun(t *testing.T) {
+	w := bareWorker(t, Kit{})
+	dir, err := w.writePython()
+	must(t, err)
+	path := filepath.Join(dir, "sitecustomize.py")
+	want, err := os.ReadFile(path)
+	must(t, err)
+	for _, spoil := range []func() error{func() error { return os.WriteFile(path, nil, 0o644) }, func() error { return os.RemoveAll(dir) }} {
+		must(t, spoil())
+		_, err = w.writePython()
+		must(t, err)
+		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%d bytes, %v; want %d", len(got), err, len(want))
+		}
+	}
+}

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
@@ -132,9 +133,11 @@ type Worker struct {
 	baseLock sync.Mutex
 	base     map[string]string // what Options.Login gave
 
-	pythonLock sync.Mutex // held while the files are written that Python reads
-	waysLock   sync.Mutex // held while directories are opened for people to pass
-	nodeClosed bool       // the rest of the node's directory is closed to them
+	pythonLock sync.Mutex      // held while the files are written that Python reads
+	pythonSeen []archive.Stamp // of the files for Python when they were found right; under pythonLock
+	grids      sync.Pool       // of *spec.Grid
+	waysLock   sync.Mutex      // held while directories are opened for people to pass
+	nodeClosed bool            // the rest of the node's directory is closed to them
 	people     people
 }
 
