@@ -11,7 +11,7 @@ const (
 	// knownSync is how long after a change the note is on the disk, for a power cut; for the end of the process it is there after knownPause.
 	knownSync = 5 * time.Second
 	// knownPause lets one note serve many entries.
-	knownPause = 10 * time.Millisecond
+	knownPause = 50 * time.Millisecond
 )
 
 // noteKnown keeps beside the log how far the replica is, so that this node knows the state again after a start without a leader.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -38,21 +39,23 @@ type lab struct {
 	// fail is asked before and after each proposal; an error before means that nothing was applied.
 	before, after func(n int) error
 	barriers      int
-	ahead         time.Duration // of the cluster's time
-	leader        string
-	fresh         cluster.Freshness
-	freshened     chan struct{}
-	trouble       string
-	output        map[fsm.Token][]byte
-	outputOfB     string // of rank 1, on gpu2
-	outputErr     error
-	devices       []api.Device
-	series        map[fsm.Token][]api.MetricSeries
-	files         map[fsm.Token]fstest.MapFS // run directories
-	uploads       map[string][]byte          // by SHA-256; what is not whole yet too
-	snapshots     map[string]api.CodeSnapshot
-	asked         int // reads of output
-	killed        []string
+	// arrives commits what the replica gets only with the next Barrier.
+	arrives   atomic.Pointer[func()]
+	ahead     time.Duration // of the cluster's time
+	leader    string
+	fresh     cluster.Freshness
+	freshened chan struct{}
+	trouble   string
+	output    map[fsm.Token][]byte
+	outputOfB string // of rank 1, on gpu2
+	outputErr error
+	devices   []api.Device
+	series    map[fsm.Token][]api.MetricSeries
+	files     map[fsm.Token]fstest.MapFS // run directories
+	uploads   map[string][]byte          // by SHA-256; what is not whole yet too
+	snapshots map[string]api.CodeSnapshot
+	asked     int // reads of output
+	killed    []string
 }
 
 const (
@@ -155,6 +158,9 @@ func (l *lab) Propose(_ context.Context, e fsm.Entry) (fsm.Result, error) {
 }
 
 func (l *lab) Barrier(context.Context) error {
+	if arrives := l.arrives.Swap(nil); arrives != nil {
+		(*arrives)()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.barriers++

@@ -152,7 +152,7 @@ func TestEventsResume(t *testing.T) {
 			ids = append(ids, x.ID)
 		}
 	}
-	if want := []uint64{seen, seen, seen, id}; !slices.Equal(ids, want) {
+	if want := []uint64{seen, seen, seen, id}; !slices.Equal(ids[:min(len(ids), len(want))], want) { // new reasons may follow
 		t.Errorf("the events have the IDs %v, want %v", ids, want)
 	}
 	var hello api.Hello

@@ -96,3 +96,40 @@ func TestWithoutALeaderTheLastKnownStateIsLabelled(t *testing.T) {
 		t.Errorf("another machine has a leader: %v, %+v", err, told)
 	}
 }
+
+func TestWhatAnotherNodeHasJustMadeIsKnown(t *testing.T) {
+	l := newLab(t)
+	token, access := signin.NewUserToken("dana", fsm.Viewer, time.Time{})
+	l.arrives.Store(new(func() { l.apply(&fsm.Grant{Access: access}) }))
+	if w := l.ask("GET", "/api/queue", token, ""); w.Code != http.StatusOK {
+		t.Errorf("a new token: %d %s", w.Code, w.Body)
+	}
+	l.arrives.Store(new(func() { l.submit("ana", fsm.Spec{Project: "cats"}) }))
+	if w := l.ask("GET", "/api/queue/1", token, ""); w.Code != http.StatusOK {
+		t.Errorf("a new experiment: %d %s", w.Code, w.Body)
+	}
+	if w := l.ask("GET", "/api/queue/2", token, ""); w.Code != http.StatusNotFound {
+		t.Errorf("a number that nobody has: %d %s", w.Code, w.Body)
+	}
+}
+
+func TestWithoutALeaderAnUnknownExperimentMayBeNew(t *testing.T) {
+	l := newLab(t)
+	l.submit("ana", fsm.Spec{Project: "cats"})
+	l.setFresh(cluster.Stale)
+	for path, want := range map[string]int{"/api/queue/0": http.StatusNotFound, "/api/queue/1": http.StatusOK, "/api/queue/2": http.StatusServiceUnavailable} {
+		if w := l.ask("GET", path, tokenAna, ""); w.Code != want {
+			t.Errorf("%s: %d %s, want %d", path, w.Code, w.Body, want)
+		}
+	}
+}
+
+func TestWrongTokensStopReachingTheLeader(t *testing.T) {
+	l := newLab(t)
+	for range 50 {
+		l.ask("GET", "/api/queue", "cvu_wrong-wrong-wrong", "")
+	}
+	if l.barriers > 11 {
+		t.Errorf("the leader was asked %d times", l.barriers)
+	}
+}

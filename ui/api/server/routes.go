@@ -252,6 +252,10 @@ func (s *Server) serve(row route) http.Handler {
 				s.Refuse(w, r, err)
 				return
 			}
+			if err := s.awaitExperiment(r, row); err != nil {
+				s.Refuse(w, r, err)
+				return
+			}
 		}
 		if r.Method == http.MethodGet && row.role != signin.Anyone {
 			if err := s.stampRead(ctx, w, r, row.always); err != nil {

@@ -118,6 +118,12 @@ func (s *Handlers) identify(r *http.Request) handler.Caller {
 		// Not counted: a browser sends an old cookie with everything, and must not lock its own sign-in by that.
 		return handler.Caller{Refused: api.NewError(http.StatusUnauthorized, message.New("api.session_ended"), message.New("api.sign_in_again"))}
 	}
+	if strings.HasPrefix(text, userPrefix) && !s.failed.refuses(AddressOf(r)) { // it may have been made on another node a moment ago
+		s.CatchUpWithLeader(r.Context())
+		if c := s.holder(text, kind); c.Access != nil {
+			return c
+		}
+	}
 	return handler.Caller{Refused: s.failed.add(AddressOf(r), message.New("api.token_unknown"))}
 }
 

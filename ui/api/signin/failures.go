@@ -65,6 +65,14 @@ func (f *failures) add(address string, why message.Message) *api.Error {
 	return api.NewError(http.StatusUnauthorized, why, message.New("api.check_token"))
 }
 
+// refuses says whether an address has shown too many wrong tokens of late.
+func (f *failures) refuses(address string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	x := f.by[address]
+	return x != nil && time.Now().Before(x.until)
+}
+
 // makeRoom forgets what is over, and when that is not enough, whoever failed longest ago.
 func (f *failures) makeRoom(now time.Time) {
 	if len(f.by) < failPeople {

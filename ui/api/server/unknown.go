@@ -1,0 +1,28 @@
+package server
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api/handler"
+)
+
+// awaitExperiment keeps a node from saying that an experiment does not exist when it has only not heard of it yet: the experiment may have been
+// submitted through another node a moment ago, or just before a power cut.
+func (s *Server) awaitExperiment(r *http.Request, row route) error {
+	if !strings.HasPrefix(row.path, "/api/queue/{id:") && !strings.HasPrefix(row.path, "/api/sweeps/{id:") {
+		return nil
+	}
+	id, err := strconv.ParseUint(handler.PathValue(r, "id"), 10, 64)
+	if err != nil || id == 0 || s.Cluster.State().View().Experiment(id) != nil {
+		return nil
+	}
+	if now, _ := s.Cluster.Freshness(); now == cluster.Stale {
+		return handler.NotReady(message.New("start.experiment", "experiment", id))
+	}
+	s.CatchUpWithLeader(r.Context())
+	return nil
+}
