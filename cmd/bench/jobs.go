@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/backoff"
@@ -26,7 +28,7 @@ type jobsPart struct {
 
 func (b *bench) jobsCommand() *cobra.Command {
 	p := jobsPart{b: b}
-	c := b.part("jobs", "Jobs of true a second, from their submission to their ends, and the processor time of each; task-spooler in turns",
+	c := b.part("jobs", "Jobs of true a second, from their submission to their ends, and the processor time of each; task-spooler and bare raft in turns",
 		func(ctx context.Context) error { return p.measure(ctx) })
 	c.Flags().IntVar(&p.jobs, "jobs", 1000, "jobs of one round")
 	c.Flags().IntVar(&p.rounds, "rounds", 3, "how often they are run")
@@ -41,6 +43,9 @@ func (p jobsPart) measure(ctx context.Context) error {
 	p.b.r.figure(row{Part: "jobs", Name: cost, Unit: "ms", Bars: []bar{{Of: "median", Less: 12}}})
 	spooler := p.b.findPeer("tsp", peer)
 	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
+		bare, err := startBareRaft(ctx, p.b.self, l.o.dir)
+		l.must(err)
+		defer bare.end()
 		for range p.rounds {
 			before := measureAll(l)
 			took := l.runSweep(ctx, p.jobs, "true")
@@ -54,6 +59,9 @@ func (p jobsPart) measure(ctx context.Context) error {
 			p.b.r.add("jobs", cost, ms(own+children)/n)
 			p.b.r.line("jobs: %d in %v, %.0f a second; each took %.1f ms in the nodes, and %.1f ms in its supervisor and itself",
 				p.jobs, took.Round(time.Millisecond), n/took.Seconds(), ms(own)/n, ms(children)/n)
+			took, err = bare.runJobs(ctx, p.jobs, len(l.nodes)*l.o.gpus)
+			l.must(err)
+			p.b.r.compare("jobs", rate, "bare raft", n/took.Seconds())
 			if spooler != "" {
 				took, err := spool(ctx, spooler, l.o.dir, p.jobs, len(l.nodes)*l.o.gpus)
 				l.must(err)
@@ -126,6 +134,30 @@ func (l *lab) waitQuiet(ctx context.Context) {
 		}
 		return true
 	})
+}
+
+// runJobs does the least that a replicated queue must do for jobs of true, and gives the time for all: one entry each for the assignment, the start
+// and the end, and the process. It has no supervisor, and writes no file.
+func (b *bareRaft) runJobs(ctx context.Context, jobs, slots int) (time.Duration, error) {
+	var taken atomic.Int64
+	began := time.Now()
+	g, ctx := errgroup.WithContext(ctx)
+	for range slots {
+		commit := b.writer()
+		run := func(ctx context.Context) error { return exec.CommandContext(ctx, "true").Run() }
+		g.Go(func() error {
+			for taken.Add(1) <= int64(jobs) {
+				for _, step := range []write{commit, commit, run, commit} {
+					if err := step(ctx); err != nil {
+						return fmt.Errorf("run jobs on bare raft: %w", err)
+					}
+				}
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	return time.Since(began), err
 }
 
 // spool runs jobs of true through a task-spooler of its own, and gives the time until the last one has ended.

@@ -1,17 +1,21 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // submitPart measures how many submissions a cluster of three takes, each durable before it is acknowledged.
@@ -121,11 +125,26 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 	}
 }
 
-// crowd gives n clients of one node.
+// crowd gives n clients of one node. Like those of the peers, they send prepared bytes and only read the answer. Each submission has a key of its own.
 func (l *lab) crowd(m *member, n int) (clients []write) {
+	token, err := node.ReadToken(m.dir)
+	l.must(err)
+	body, err := json.Marshal(heldRecord())
+	l.must(err)
 	for range n {
-		c := l.client(m)
-		clients = append(clients, func(ctx context.Context) error { return submitRecord(ctx, c) })
+		c := &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}, Timeout: 10 * time.Second}
+		clients = append(clients, func(ctx context.Context) error {
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+m.http+"/api/queue/add", bytes.NewReader(body))
+			if err != nil {
+				return err
+			}
+			req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}, api.HeaderKey: {rand.Text()}}
+			text, resp, err := fetch(c, req)
+			if err == nil && resp.StatusCode != http.StatusCreated {
+				err = fmt.Errorf("%s: %s", resp.Status, text)
+			}
+			return err
+		})
 	}
 	return clients
 }
@@ -169,8 +188,7 @@ func saturate(ctx context.Context, clients []write, length time.Duration) ([]tim
 	return all, whole, err
 }
 
-// submitRecord submits a held experiment whose record in the log is about 1 KiB.
-func submitRecord(ctx context.Context, c *client.Client) error {
-	_, err := c.Add(ctx, api.AddRequest{Command: []string{"true", strings.Repeat("x", 700)}, Hold: true})
-	return err
+// heldRecord is a submission that starts nothing, and has about 1 KiB in the log.
+func heldRecord() api.AddRequest {
+	return api.AddRequest{Command: []string{"true", strings.Repeat("x", 700)}, Hold: true}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(startingPercent))
+	defer debug.SetGCPercent(debug.SetGCPercent(restingPercent))
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var tuning sync.WaitGroup
