@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// attemptTable has all attempts by their tokens. They stay for ever, so those that have ended are packed into a quarter of the memory.
+// attemptTable has all attempts by their tokens. They stay for ever, so those that have ended are packed into a fifth of the memory.
 type attemptTable struct {
 	stored sorted[Token, storedAttempt]
 }
@@ -48,13 +48,12 @@ type packedAttempt struct {
 	setting                  unique.Handle[attemptSetting]
 	experiment               uint64
 	previous                 Token
-	number, port             int
+	number                   int
 	diskBytes, endIndex      uint64
 	waited                   Millis
 	load                     GPULoad
 	assigned, started, ended nanotime
-	exitCode                 *int
-	message                  message.Message
+	message                  *message.Message // nil for none
 }
 
 // attemptSetting is what many attempts have in common.
@@ -66,8 +65,9 @@ type attemptSetting struct {
 	lease                 Duration
 	share                 uint64
 	runAs                 RunAs
+	exitCode              int
 
-	hasRunAs, diskFinal, filesDeleted, reportedIdle bool
+	hasRunAs, hasExitCode, diskFinal, filesDeleted, reportedIdle bool
 }
 
 // pack gives the smallest form from which the same attempt comes back. One with a field that packedAttempt lacks stays whole, so a new field
@@ -85,6 +85,9 @@ func pack(a *Attempt) storedAttempt {
 	if as := take(&rest.RunAs); as != nil {
 		s.runAs, s.hasRunAs = *as, true
 	}
+	if code := take(&rest.ExitCode); code != nil {
+		s.exitCode, s.hasExitCode = *code, true
+	}
 	for _, uuid := range take(&rest.GPUs) {
 		if strings.Contains(uuid, "\n") {
 			return a
@@ -92,10 +95,12 @@ func pack(a *Attempt) storedAttempt {
 		s.gpus += uuid + "\n"
 	}
 	p := &packedAttempt{
-		experiment: take(&rest.Experiment), previous: take(&rest.Previous), number: take(&rest.Number), port: take(&rest.Port),
+		experiment: take(&rest.Experiment), previous: take(&rest.Previous), number: take(&rest.Number),
 		diskBytes: take(&rest.DiskBytes), endIndex: take(&rest.EndIndex), waited: take(&rest.Waited), load: take(&rest.Load),
 		assigned: takeTime(&rest.AssignedAt), started: takeTime(&rest.StartedAt), ended: takeTime(&rest.EndedAt),
-		exitCode: take(&rest.ExitCode), message: take(&rest.Message),
+	}
+	if m := take(&rest.Message); !m.IsZero() {
+		p.message = new(m)
 	}
 	rest.Token, rest.State = Token{}, ""
 	if !reflect.ValueOf(&rest).Elem().IsZero() {
@@ -108,11 +113,17 @@ func pack(a *Attempt) storedAttempt {
 func (p *packedAttempt) unpack(t Token) *Attempt {
 	s := p.setting.Value()
 	a := &Attempt{
-		Token: t, State: AttemptEnded, Experiment: p.experiment, Previous: p.previous, Number: p.number, Port: p.port,
+		Token: t, State: AttemptEnded, Experiment: p.experiment, Previous: p.previous, Number: p.number,
 		DiskBytes: p.diskBytes, EndIndex: p.endIndex, Waited: p.waited, Load: p.load,
-		AssignedAt: p.assigned.orZero(), StartedAt: p.started.orZero(), EndedAt: p.ended.orZero(), ExitCode: p.exitCode, Message: p.message,
+		AssignedAt: p.assigned.orZero(), StartedAt: p.started.orZero(), EndedAt: p.ended.orZero(),
 		Node: s.node, BootID: s.bootID, KitCode: s.kitCode, Class: s.class, Backfill: s.backfill, Lease: s.lease, Share: s.share,
 		DiskFinal: s.diskFinal, FilesDeleted: s.filesDeleted, ReportedIdle: s.reportedIdle,
+	}
+	if p.message != nil {
+		a.Message = *p.message
+	}
+	if s.hasExitCode {
+		a.ExitCode = new(s.exitCode)
 	}
 	if s.hasRunAs {
 		a.RunAs = new(s.runAs)

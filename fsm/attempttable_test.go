@@ -55,7 +55,7 @@ func wantUnpacked(t *testing.T, a *Attempt) (packed bool) {
 }
 
 func TestEveryFieldOfAnEndedAttemptComesBack(t *testing.T) {
-	rare := []string{"Gang", "StoppedBy", "Resumed", "ResumedAt", "Anew", "Preempting", "Pace", "Lacks", "Adopted"}
+	rare := []string{"Gang", "Port", "StoppedBy", "Resumed", "ResumedAt", "Anew", "Preempting", "Pace", "Lacks", "Adopted"}
 	for field := range reflect.TypeFor[Attempt]().Fields() {
 		t.Run(field.Name, func(t *testing.T) {
 			a := &Attempt{}

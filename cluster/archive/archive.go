@@ -62,7 +62,7 @@ type Archive struct {
 	recalled func()
 
 	mu     sync.Mutex
-	revs   map[string]rev  // how new the copies here are, by Run.key
+	revs   revTable
 	fresh  map[string]bool // runs whose record is not synced yet
 	taken  map[string]bool // runs whose copy somebody changes
 	own    map[string]*ownRun
@@ -104,7 +104,7 @@ func open(o Options) (*Archive, error) {
 	if o.Patience == 0 {
 		o.Patience = 30 * time.Minute
 	}
-	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: map[string]rev{}, taken: map[string]bool{}, fresh: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
+	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: revTable{}, taken: map[string]bool{}, fresh: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
 	if o.Cluster != nil {
 		a.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
 		a.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}

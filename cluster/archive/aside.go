@@ -50,9 +50,9 @@ func (a *Archive) remake() error {
 	}
 	a.recalled()
 	a.mu.Lock()
-	for key := range a.revs {
-		if _, err := os.Stat(filepath.Join(a.runsDir(), key)); err != nil {
-			delete(a.revs, key)
+	for r := range a.revs.all() {
+		if _, err := os.Stat(a.runDir(r.Run)); err != nil {
+			a.revs.remove(r.Run)
 		}
 	}
 	a.mu.Unlock()

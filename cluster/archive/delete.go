@@ -76,7 +76,7 @@ func (a *Archive) DeleteCopies(ctx context.Context) (int, error) {
 			continue
 		}
 		a.recalled()
-		a.note(keyOf(run), nil)
+		a.noteGone(run)
 		rerr := os.RemoveAll(a.runDir(run))
 		a.release(run)
 		if rerr != nil {

@@ -135,7 +135,7 @@ func (a *Archive) readRecord(run runs.Ref) (*record, error) {
 	}
 	if err != nil {
 		a.o.Logger.Warn("what is kept of a run is damaged and put aside; it comes again from other machines", "file", name, "error", err)
-		a.note(keyOf(run), nil)
+		a.noteGone(run)
 		return nil, errors.Join(fs.ErrNotExist, os.Rename(name, name+".damaged"))
 	}
 	return r, nil
@@ -164,29 +164,8 @@ func (a *Archive) writeRecord(r *record) error {
 	if err := atomicfile.WriteCached(filepath.Join(dir, "record"), data, 0o600); err != nil {
 		return fmt.Errorf("write down a run's files: %w", err)
 	}
-	a.note(keyOf(r.Run), &rev{r.Run, r.Rev, r.Ended})
+	a.note(r)
 	return nil
-}
-
-// rev says how new a copy is.
-type rev struct {
-	Run   runs.Ref `json:"run,omitzero"`
-	Rev   int64    `json:"rev"` // 0: there is none
-	Ended bool     `json:"ended"`
-}
-
-// note remembers how new the copies here are, so that nobody reads a record to find out.
-func (a *Archive) note(key string, r *rev) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if r == nil {
-		delete(a.revs, key)
-		return
-	}
-	a.revs[key] = *r
-	if r.Run.Node != a.o.Self { // the record of an own run only saves work: it is made again from the files
-		a.fresh[key] = true
-	}
 }
 
 // flush makes durable what has arrived: first the chunks, then the records that name them.
@@ -238,13 +217,6 @@ func (a *Archive) check(run runs.Ref) error {
 	return a.writeRecord(r)
 }
 
-func (a *Archive) revOf(run runs.Ref) rev {
-	a.recalled()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.revs[keyOf(run)]
-}
-
 // recall reads what is kept of some runs. Nothing may change their copies meanwhile; see Archive.recalled.
 func (a *Archive) recall(list []runs.Ref) {
 	for _, run := range list {
@@ -252,7 +224,7 @@ func (a *Archive) recall(list []runs.Ref) {
 		_, noTails := os.Lstat(a.tailsDir(run))
 		a.mu.Lock()
 		if err == nil {
-			a.revs[keyOf(run)] = rev{r.Run, r.Rev, r.Ended}
+			a.revs.set(r)
 		}
 		if noTails == nil {
 			a.tailed[a.tailsDir(run)] = true

@@ -71,7 +71,7 @@ func (a *Archive) letGoRun(ctx context.Context, run runs.Ref, to []string) error
 	if slices.ContainsFunc(r.entries, func(e store.Entry) bool { return !e.Dropped && !have(e) }) {
 		return nil // it is needed here
 	}
-	a.note(keyOf(run), nil)
+	a.noteGone(run)
 	if err := os.RemoveAll(a.runDir(run)); err != nil {
 		return fmt.Errorf("remove a copy: %w", err)
 	}
@@ -127,9 +127,9 @@ func (a *Archive) dueAt(present, awake []string) (due map[string][]rev, kept int
 	revs := maps.Clone(a.revs)
 	a.mu.Unlock()
 	due = map[string][]rev{}
-	for key, r := range revs {
+	for r := range revs.all() {
 		if !a.deleted(r.Run) && (r.Ended || r.Run.Node == a.o.Self || !slices.Contains(awake, r.Run.Node)) {
-			for _, node := range keepers(key, r.Run.Node, present, a.o.Copies) {
+			for _, node := range keepers(keyOf(r.Run), r.Run.Node, present, a.o.Copies) {
 				if node != r.Run.Node {
 					due[node] = append(due[node], r)
 				}

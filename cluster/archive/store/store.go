@@ -228,6 +228,9 @@ func (s *Store) put(pins *Pins, chunks []Chunk) (newest uint32, err error) {
 	return s.next - 1, nil
 }
 
+// packRows ends a pack of small chunks early. The open pack's table is in memory, and the files of short runs would fill it with 300,000 rows.
+const packRows = 2048
+
 func (s *Store) putLocked(chunks []Chunk) error {
 	if s.pack == nil {
 		p, err := newPack(s.dir, s.next)
@@ -243,7 +246,7 @@ func (s *Store) putLocked(chunks []Chunk) error {
 	for _, r := range s.pack.rows[len(s.pack.rows)-len(chunks):] {
 		s.fresh[r.digest] = place{s.pack.number, r.offset}
 	}
-	if s.pack.size >= s.limit {
+	if s.pack.size >= s.limit || len(s.pack.rows) >= packRows {
 		return s.sealLocked()
 	}
 	return nil
