@@ -26,16 +26,21 @@ func replayWork(entry []byte, r fsm.Result) int64 {
 
 // keepReplayShort makes snapshots until ctx ends.
 func (c core) keepReplayShort(ctx context.Context) error {
-	for pause := snapshotLook; backoff.Sleep(ctx, pause) == nil; {
-		pause = snapshotLook
-		if c.replica.replayWork.Load() < mostReplay {
-			continue
-		}
-		began := time.Now()
+	snapshotWhenDue(ctx, c.replica.replayWork.Load, func() {
 		if err := c.raft.await(ctx, c.raft.Snapshot()); err != nil {
 			c.log.Debug("no snapshot was made", "error", err)
 		}
-		pause = max(snapshotLook, snapshotShare*time.Since(began))
-	}
+	})
 	return nil
+}
+
+func snapshotWhenDue(ctx context.Context, work func() int64, snapshot func()) {
+	for pause := snapshotLook; backoff.Sleep(ctx, pause) == nil; {
+		pause = snapshotLook
+		if work() >= mostReplay {
+			began := time.Now()
+			snapshot()
+			pause = max(snapshotLook, snapshotShare*time.Since(began))
+		}
+	}
 }

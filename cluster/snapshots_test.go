@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+func TestSnapshotsFollowLargeSweepsAndLeaveTimeBetweenThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer stop()
+		began := time.Now()
+		sweep := replayWork(make([]byte, 50_000), fsm.Result{Experiments: make([]uint64, fsm.MaxBatch)})
+		work := func() int64 {
+			if time.Since(began) < 30*time.Second {
+				return sweep
+			}
+			return 3 * sweep
+		}
+		var made []time.Duration
+		snapshotWhenDue(ctx, work, func() {
+			made = append(made, time.Since(began))
+			<-time.After(2 * time.Second)
+		})
+		if want := []time.Duration{40 * time.Second, 102 * time.Second, 164 * time.Second}; !slices.Equal(made, want) {
+			t.Errorf("snapshots after %v, want %v", made, want)
+		}
+	})
+}
