@@ -43,6 +43,17 @@ func (m attemptTable) all() iter.Seq2[Token, *Attempt] {
 	}
 }
 
+// FilesDeleted says whether an attempt's files are to be deleted. It is asked about every run again and again, so it unpacks nothing.
+func (v View) FilesDeleted(t Token) bool {
+	switch a := v.attempts.stored.get(t).(type) {
+	case *packedAttempt:
+		return a.setting.Value().filesDeleted
+	case *Attempt:
+		return a.FilesDeleted
+	}
+	return false
+}
+
 // packedAttempt has the fields that most ended attempts use.
 type packedAttempt struct {
 	setting                  unique.Handle[attemptSetting]

@@ -77,3 +77,16 @@ func TestOddValuesOfAnEndedAttemptComeBack(t *testing.T) {
 		wantUnpacked(t, &a)
 	}
 }
+
+func TestFilesDeletedOfPackedAndWholeAttempts(t *testing.T) {
+	v := View{tables: newTables()}
+	for i, a := range []Attempt{{}, {FilesDeleted: true}, {Adopted: true}, {Adopted: true, FilesDeleted: true}} {
+		a.Token, a.State = Token{1, uint64(i)}, AttemptEnded
+		if v.attempts.set(new(edit), &a); v.FilesDeleted(a.Token) != a.FilesDeleted {
+			t.Errorf("wrong for %+v", a)
+		}
+	}
+	if v.FilesDeleted(Token{2, 1}) {
+		t.Error("the files of an unknown attempt are deleted")
+	}
+}

@@ -117,8 +117,7 @@ func (c archiveCluster) own(a *fsm.Attempt) runs.Ref {
 
 // Deleted implements archive.Cluster.
 func (c archiveCluster) Deleted(run runs.Ref) bool {
-	a := c.member.State().View().Attempt(run.Token)
-	return a != nil && a.FilesDeleted
+	return c.member.State().View().FilesDeleted(run.Token)
 }
 
 // Changed implements archive.Cluster.
