@@ -139,6 +139,9 @@ func (s *source) continues(f *runs.Reader, identity string) bool {
 // probe gives the checksums of the first bytes and of those before offset.
 func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 	n := min(offset, probeSize)
+	if n == 0 { // a reader of an empty file says EOF even when nothing is asked of it
+		return 0, 0, nil
+	}
 	b := make([]byte, n)
 	if _, err := f.ReadAt(b, 0); err != nil {
 		return 0, 0, fmt.Errorf("read metrics: %w", err)
