@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // protocolJoin is open to strangers: it admits machines, and tells members who else is one.
@@ -101,7 +104,7 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	ad.location.settle(ctx, []string{j.Peer}, "")
-	conn, err := ad.mesh.DialUnknown(ctx, j.Peer, protocolJoin)
+	conn, err := ad.dialToJoin(ctx, j.Peer)
 	if err != nil {
 		return dialAdvice(j.Peer, err)
 	}
@@ -135,6 +138,17 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 		return fmt.Errorf("join %s: %w", j.Peer, err)
 	}
 	return nil
+}
+
+// dialToJoin tries again for some seconds while the peer hangs up or is busy. It does that when dozens of machines are installed at once.
+func (ad *admission) dialToJoin(ctx context.Context, peer string) (*mesh.Conn, error) {
+	for pause := 100 * time.Millisecond; ; pause *= 2 {
+		conn, err := ad.mesh.DialUnknown(ctx, peer, protocolJoin)
+		passing := slices.ContainsFunc([]error{io.EOF, syscall.ECONNRESET, syscall.EPIPE, mesh.ErrBusy}, func(e error) bool { return errors.Is(err, e) })
+		if !passing || pause > 2*time.Second || backoff.Sleep(ctx, pause) != nil {
+			return conn, err
+		}
+	}
 }
 
 func dialAdvice(addr string, err error) error {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -61,6 +62,44 @@ func TestAJoinThatIsRefusedSaysWhy(t *testing.T) {
 	}
 	if n := len(first.member.contacts.registered()); n != 2 {
 		t.Errorf("the cluster has %d members after all the refusals, want 2", n)
+	}
+}
+
+// A machine that many join at once ends handshakes that take long.
+func TestAJoinGoesOnWhenThePeerHangsUp(t *testing.T) {
+	first := newMachine(t, "first")
+	first.start(found("lab"))
+	door, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var relaying sync.WaitGroup
+	defer relaying.Wait()
+	defer func() { _ = door.Close() }()
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}
+	relaying.Go(func() {
+		for n := 0; ; n++ {
+			in, err := door.Accept()
+			if err != nil {
+				return
+			}
+			if n < 3 {
+				_ = in.Close()
+			} else if out, err := net.Dial("tcp", first.addr); err == nil {
+				relaying.Go(func() { pass(in, out) })
+				relaying.Go(func() { pass(out, in) })
+			}
+		}
+	})
+	second := newMachine(t, "second")
+	if err := second.tryStart(joining(door.Addr().String(), newToken(t, first, 1))); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.stop(); err != nil {
+		t.Error(err)
 	}
 }
 
