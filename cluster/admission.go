@@ -224,7 +224,7 @@ func (ad *admission) serveJoin(ctx context.Context, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	conn.SetDeadline(deadline)
+	_ = conn.SetDeadline(deadline) // it fails only on a closed connection, and then the write does
 	caller, ok := conn.(*mesh.Conn)
 	if !ok {
 		return
