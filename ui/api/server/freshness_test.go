@@ -118,8 +118,8 @@ func TestWithoutALeaderAnUnknownExperimentMayBeNew(t *testing.T) {
 	l.submit("ana", fsm.Spec{Project: "cats"})
 	l.setFresh(cluster.Stale)
 	for path, want := range map[string]int{"/api/queue/0": http.StatusNotFound, "/api/queue/1": http.StatusOK, "/api/queue/2": http.StatusServiceUnavailable} {
-		if w := l.ask("GET", path, tokenAna, ""); w.Code != want {
-			t.Errorf("%s: %d %s, want %d", path, w.Code, w.Body, want)
+		if w := l.ask("GET", path, tokenAna, ""); w.Code != want || w.Header().Get(api.HeaderWaitsFor) == "" {
+			t.Errorf("%s: %d %v %s, want %d with what it waits for", path, w.Code, w.Header(), w.Body, want)
 		}
 	}
 }

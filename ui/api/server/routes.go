@@ -252,7 +252,7 @@ func (s *Server) serve(row route) http.Handler {
 				s.Refuse(w, r, err)
 				return
 			}
-			if err := s.awaitExperiment(r, row); err != nil {
+			if err := s.awaitExperiment(w, r, row); err != nil {
 				s.Refuse(w, r, err)
 				return
 			}

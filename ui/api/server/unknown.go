@@ -12,7 +12,7 @@ import (
 
 // awaitExperiment keeps a node from saying that an experiment does not exist when it has only not heard of it yet: the experiment may have been
 // submitted through another node a moment ago, or just before a power cut.
-func (s *Server) awaitExperiment(r *http.Request, row route) error {
+func (s *Server) awaitExperiment(w http.ResponseWriter, r *http.Request, row route) error {
 	if !strings.HasPrefix(row.path, "/api/queue/{id:") && !strings.HasPrefix(row.path, "/api/sweeps/{id:") {
 		return nil
 	}
@@ -21,6 +21,8 @@ func (s *Server) awaitExperiment(r *http.Request, row route) error {
 		return nil
 	}
 	if now, _ := s.Cluster.Freshness(); now == cluster.Stale {
+		handler.SetAge(w, s.Cluster.Age())
+		s.stampStale(w)
 		return handler.NotReady(message.New("start.experiment", "experiment", id))
 	}
 	s.CatchUpWithLeader(r.Context())
