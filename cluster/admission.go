@@ -140,12 +140,12 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 	return nil
 }
 
-// dialToJoin tries again for some seconds while the peer hangs up or is busy. It does that when dozens of machines are installed at once.
+// dialToJoin tries again for some seconds while the peer hangs up or is busy. A peer does that when dozens of machines are installed at once.
 func (ad *admission) dialToJoin(ctx context.Context, peer string) (*mesh.Conn, error) {
 	for pause := 100 * time.Millisecond; ; pause *= 2 {
 		conn, err := ad.mesh.DialUnknown(ctx, peer, protocolJoin)
-		passing := slices.ContainsFunc([]error{io.EOF, syscall.ECONNRESET, syscall.EPIPE, mesh.ErrBusy}, func(e error) bool { return errors.Is(err, e) })
-		if !passing || pause > 2*time.Second || backoff.Sleep(ctx, pause) != nil {
+		temporary := slices.ContainsFunc([]error{io.EOF, syscall.ECONNRESET, syscall.EPIPE, mesh.ErrBusy}, func(e error) bool { return errors.Is(err, e) })
+		if !temporary || pause > 2*time.Second || backoff.Sleep(ctx, pause) != nil {
 			return conn, err
 		}
 	}
@@ -224,7 +224,7 @@ func (ad *admission) serveJoin(ctx context.Context, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	_ = conn.SetDeadline(deadline) // it fails only on a closed connection, and then the write does
+	_ = conn.SetDeadline(deadline) // it fails only on a closed connection, and then the read fails too
 	caller, ok := conn.(*mesh.Conn)
 	if !ok {
 		return

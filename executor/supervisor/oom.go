@@ -34,7 +34,7 @@ func (c *cgroup) oomKills() int {
 // hostOOMKills gives the kernel's count since the boot, -1 if it has none (Linux before 4.13).
 func hostOOMKills() int { return counter("/proc/vmstat", "oom_kill") }
 
-// recentCount is a count of hostOOMKills that may be a second old. The kernel takes as long to list its counters as to start a short job.
+// recentCount is a count of hostOOMKills that may be a second old. Short jobs share it, because the kernel is slow to list its counters.
 type recentCount struct {
 	n  int
 	at time.Time

@@ -58,7 +58,7 @@ func (g *Grid) read(text string) (err error) {
 	return nil
 }
 
-// Render is the function Render.
+// Render gives the same text as the function Render, and parses the config only if it differs from the last one.
 func (g *Grid) Render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
 	if s.Config == "" {
 		return "", nil

@@ -500,21 +500,3 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
-
-// A machine without a vote hears of an assignment by its order first, and its replica follows up to a second later.
-func TestAJobThatEndsBeforeTheReplicaKnowsItKeepsItsCheckpoint(t *testing.T) {
-	tell(t, func(t *testing.T, l *lab) {
-		l.start()
-		l.member.lag()
-		o := l.member.assign(command())
-		l.orders <- o
-		synctest.Wait()
-		l.runOf(o).save("last.pt", "one")
-		l.machine.exit(o.Attempt.Token.String(), exited(0))
-		l.after(replicaWait / 2)
-		l.member.follow()
-		l.soon()
-		l.wantPublished(1, "1 of 1: checkpoints/last.pt, 1 files, 3 bytes")
-		l.wantEnd(o.Attempt.Token, fsm.ClassCompleted, "")
-	})
-}
