@@ -111,19 +111,22 @@ func TestMovesWorkOnTheOrderThatPeopleSee(t *testing.T) {
 		l, own := foundedAs(t, fsm.Newest), rapid.Bool().Draw(t, "own")
 		for range 12 {
 			l.submitFor(rapid.SampledFrom([]string{"ana", "bob", "kim"}).Draw(t, "user"), rapid.IntRange(1, 2).Draw(t, "times"), time.Duration(rapid.IntRange(0, 4).Draw(t, "hours"))*time.Hour)
-			id := rapid.SampledFrom(l.order()).Draw(t, "moved")
+			owner := l.experiment(rapid.SampledFrom(l.order()).Draw(t, "whose")).User
 			line := func() []uint64 {
-				return slices.DeleteFunc(l.order(), func(x uint64) bool { return own && l.experiment(x).User != l.experiment(id).User })
+				return slices.DeleteFunc(l.order(), func(x uint64) bool { return own && l.experiment(x).User != owner })
 			}
-			from := slices.Index(line(), id)
-			rest := slices.Delete(line(), from, from+1)
+			before := line()
+			ids := rapid.SliceOfNDistinct(rapid.SampledFrom(before), 1, min(3, len(before)), rapid.ID).Draw(t, "moved")
+			moved := slices.DeleteFunc(line(), func(x uint64) bool { return !slices.Contains(ids, x) })
+			rest := slices.DeleteFunc(line(), func(x uint64) bool { return slices.Contains(ids, x) })
+			aheadOfFirst, aheadOfLast := slices.Index(before, moved[0]), slices.Index(before, moved[len(moved)-1])-len(moved)+1
 			to := rapid.SampledFrom([]fsm.Where{fsm.Up, fsm.Down, fsm.Top, fsm.Bottom}).Draw(t, "to")
-			at := map[fsm.Where]int{fsm.Up: max(0, from-1), fsm.Down: min(len(rest), from+1), fsm.Bottom: len(rest)}[to]
-			move := l.state.View().Move([]uint64{id}, to, 0)
+			at := map[fsm.Where]int{fsm.Up: max(0, aheadOfFirst-1), fsm.Down: min(len(rest), aheadOfLast+1), fsm.Bottom: len(rest)}[to]
+			move := l.state.View().Move(ids, to, 0)
 			move.Own = own
 			l.do(move)
-			if want := slices.Insert(rest, at, id); !slices.Equal(line(), want) {
-				t.Fatalf("%d %s in %v leads to %v, want %v", id, to, move.Queue, line(), want)
+			if want := slices.Insert(rest, at, moved...); !slices.Equal(line(), want) {
+				t.Fatalf("%v %s in %v leads to %v, want %v", ids, to, move.Queue, line(), want)
 			}
 		}
 	})

@@ -203,10 +203,17 @@ func (w *witness) started(token fsm.Token, node, boot string) {
 // moved says that those moved stand together where they were to go.
 func (w *witness) moved(v fsm.View, c *fsm.Move, r fsm.Result) {
 	var line []uint64
-	for e := range v.ByStatus(fsm.Pending) {
-		if e.Priority == v.Experiment(c.Experiments[0]).Priority {
-			line = append(line, e.ID)
+	switch {
+	case len(c.Queue) == 0: // places alone decide
+		for e := range v.ByStatus(fsm.Pending) {
+			if e.Priority == v.Experiment(c.Experiments[0]).Priority {
+				line = append(line, e.ID)
+			}
 		}
+	case v.Time().UnixNano() == w.time:
+		line = v.Move(c.Experiments, c.To, c.Before).Queue
+	default:
+		return // the computed order changes with time, so it may not be the one that the proposer saw
 	}
 	at, n := slices.Index(line, r.Experiments[0]), len(r.Experiments)
 	if at < 0 || !slices.Equal(line[at:min(at+n, len(line))], r.Experiments) {
