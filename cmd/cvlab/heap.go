@@ -4,11 +4,10 @@ package main
 
 import (
 	"context"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // A node's heap is mostly its state, which hardly changes. So little garbage is allowed beside it at rest, and more while the node is busy:
@@ -16,8 +15,8 @@ import (
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
 	busyPercent, busyGarbage       = 50, 16 << 20
-	// Up to mostGarbage, a busy node collects once in heapEvery at most.
-	mostGarbage = 128 << 20
+	// Up to mostGarbage and mostPercent, a busy node collects once in collectEvery at most. Beyond mostPercent, new pages cost more than collections.
+	mostGarbage, mostPercent, collectEvery = 256 << 20, 200, 4 * time.Second
 	// startingPercent is high because a snapshot that is read is nearly all live.
 	startingPercent = 400
 	// A node is busy if it allocates more than busyRate bytes in heapEvery.
@@ -27,25 +26,47 @@ const (
 	calmLooks = 2
 )
 
-// tuneHeap lets the heap grow while the node is busy, and gives the memory back afterwards, until ctx ends.
-func tuneHeap(ctx context.Context) {
+// nextCollection gives a channel that is closed after the next garbage collection.
+func nextCollection() <-chan struct{} {
+	collected := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected) // a pointer, because tiny values share their memory
+	return collected
+}
+
+// tuneHeap lets the heap grow while the node is busy, and gives the memory back afterwards, until ctx ends. It also looks after each
+// collection, because a burst of work would else run with the settings for rest for up to a second.
+func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 	figures := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	read := func() (allocated uint64, live int) {
 		metrics.Read(figures)
 		return figures[0].Value.Uint64(), int(max(figures[1].Value.Uint64(), 4<<20))
 	}
 	var before uint64
-	for calm := 0; backoff.Sleep(ctx, heapEvery) == nil; {
-		allocated, live := read()
-		if allocated-before > busyRate {
-			calm = 0
-			garbage := max(busyGarbage, int(min(allocated-before, mostGarbage)))
-			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
-		} else if calm++; calm == calmLooks {
-			debug.FreeOSMemory()
-			_, live = read()
-			debug.SetGCPercent(max(restingPercent, restingGarbage/(live/100)))
+	since, calm, collected := time.Now(), 0, nextCollection()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-collected:
+			collected = nextCollection()
+		case <-time.After(heapEvery - time.Since(since)):
 		}
-		before = allocated
+		allocated, live := read()
+		switch passed := time.Since(since); {
+		case allocated-before > busyRate:
+			calm = 0
+			expected := float64(allocated-before) * float64(collectEvery) / float64(max(passed, time.Millisecond))
+			garbage := max(busyGarbage, min(int(expected), mostGarbage, live/100*mostPercent))
+			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
+		case passed < heapEvery:
+			continue
+		default:
+			if calm++; calm == calmLooks {
+				debug.FreeOSMemory()
+				_, live = read()
+				debug.SetGCPercent(max(restingPercent, restingGarbage/(live/100)))
+			}
+		}
+		before, since = allocated, time.Now()
 	}
 }

@@ -20,7 +20,8 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 		var tuning sync.WaitGroup
 		defer tuning.Wait()
 		defer stop()
-		tuning.Go(func() { tuneHeap(ctx) })
+		collected := make(chan struct{})
+		tuning.Go(func() { tuneHeap(ctx, func() <-chan struct{} { return collected }) })
 		percentAfter := func(looks time.Duration) uint64 {
 			<-time.After(looks * heapEvery)
 			synctest.Wait()
@@ -30,8 +31,20 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 		}
 		runtime.KeepAlive(make([]byte, 2*busyGarbage))
 		busy := percentAfter(1)
-		if resting := percentAfter(2 * calmLooks); busy < busyPercent || resting >= busy {
+		resting := percentAfter(2 * calmLooks)
+		if busy < busyPercent || resting >= busy {
 			t.Errorf("the heap may grow by %d %% while busy, and by %d %% at rest", busy, resting)
 		}
+		runtime.KeepAlive(make([]byte, 2*busyGarbage))
+		collected <- struct{}{}
+		if burst := percentAfter(0); burst <= resting {
+			t.Errorf("after the first collection of a burst the heap may grow by %d %%, as at rest", burst)
+		}
 	})
+}
+
+func TestACollectionIsNoticed(t *testing.T) {
+	collected := nextCollection()
+	runtime.GC()
+	<-collected
 }

@@ -136,7 +136,7 @@ func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, 
 	}
 	var tuning sync.WaitGroup
 	if tuned {
-		tuning.Go(func() { tuneHeap(ctx) })
+		tuning.Go(func() { tuneHeap(ctx, nextCollection) })
 	}
 	err = g.Wait() // which ends ctx
 	tuning.Wait()
