@@ -11,20 +11,18 @@ import (
 )
 
 const (
-	// groupsAtOnce is how many entries with submissions a node has under way. What arrives meanwhile waits and shares the next one. With two,
-	// the disks write one while the processor works on the other.
-	groupsAtOnce = 2
 	// A larger submission gets an entry of its own. These bounds keep a full group below fsm.MaxEntry, and its answer below maxAnswer.
 	groupedBytes       = 16 << 10
 	groupedExperiments = 100
 )
 
-// groupCommit lets submissions that arrive together share an entry of the log. It has no timer and no goroutine: a submission that finds a
-// free turn goes at once, and else the first of those that wait commits for all.
+// groupCommit lets submissions that arrive together share an entry of the log. It has no timer and no goroutine: a submission that finds the
+// turn free goes at once, and else the first of those that wait commits for all.
 type groupCommit struct {
 	// commit brings one entry into the log.
 	commit func(context.Context, fsm.Entry) (fsm.Result, error)
-	turns  chan struct{} // one token for each entry under way
+	// turn holds one while an entry is under way. With two at once the groups are smaller, and cost more than the overlap gains.
+	turn chan struct{}
 
 	mu   sync.Mutex
 	open *waitingGroup // nil while nobody waits
@@ -32,31 +30,37 @@ type groupCommit struct {
 
 // waitingGroup is filled until its turn comes.
 type waitingGroup struct {
-	entries []fsm.Entry
+	entries []*fsm.Grouped
 	done    chan struct{} // closed once results or err is set
 	results []fsm.Result
 	err     error
 }
 
 func newGroupCommit(commit func(context.Context, fsm.Entry) (fsm.Result, error)) *groupCommit {
-	return &groupCommit{commit: commit, turns: make(chan struct{}, groupsAtOnce)}
+	return &groupCommit{commit: commit, turn: make(chan struct{}, 1)}
 }
 
-// mayShare says whether an entry may be part of a group. It needs a key, because a group is offered again when its outcome is unknown.
-func mayShare(e fsm.Entry, version int) bool {
+// asGrouped gives an entry as a part of a group, if it may be one. It needs a key, because a group is offered again when its outcome is unknown.
+func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 	c, submits := e.Command.(*fsm.Submit)
-	return submits && version >= fsm.VersionOfGroups && e.Key != "" && len(e.Key) <= fsm.MaxKey &&
-		c.Spec.Count() <= groupedExperiments && c.Size() <= groupedBytes
+	if !submits || version < fsm.VersionOfGroups || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
+		return s, false
+	}
+	size, digest := c.Measure()
+	if version < fsm.VersionOfCompression {
+		digest = nil
+	}
+	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Digest: digest, Submit: *c}, size <= groupedBytes
 }
 
 // submit gives the answer to one submission. The end of one caller's context does not end the others' entry.
-func (g *groupCommit) submit(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
+func (g *groupCommit) submit(ctx context.Context, s *fsm.Grouped) (fsm.Result, error) {
 	g.mu.Lock()
 	if g.open == nil || len(g.open.entries) == fsm.MaxGroup {
 		g.open = &waitingGroup{done: make(chan struct{})}
 	}
 	group, position := g.open, len(g.open.entries)
-	group.entries = append(group.entries, e)
+	group.entries = append(group.entries, s)
 	g.mu.Unlock()
 	if position == 0 {
 		g.send(ctx, group)
@@ -80,8 +84,8 @@ const groupPatience = 100 * time.Millisecond
 func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	defer close(group.done)
 	select {
-	case g.turns <- struct{}{}:
-		defer func() { <-g.turns }()
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
 	case <-time.After(groupPatience):
 	}
 	g.mu.Lock()
@@ -90,13 +94,15 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	}
 	g.mu.Unlock()
 	if len(group.entries) == 1 {
+		s := group.entries[0]
 		group.results = make([]fsm.Result, 1)
-		group.results[0], group.err = g.commit(ctx, group.entries[0])
+		group.results[0], group.err = g.commit(ctx, fsm.Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit})
 		return
 	}
 	c := &fsm.Group{Submissions: make([]fsm.Grouped, len(group.entries))}
-	for i, e := range group.entries {
-		c.Submissions[i] = fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Submit: *e.Command.(*fsm.Submit)}
+	for i, s := range group.entries {
+		c.Submissions[i] = *s
+		c.Compress = c.Compress || s.Digest != nil // both came with one state version
 	}
 	all, err := g.commit(context.WithoutCancel(ctx), fsm.Entry{Command: c})
 	if group.results, group.err = all.Group, err; err == nil && all.Refused() { // as a whole, such as by a state that was restored to an older version

@@ -29,13 +29,14 @@ func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 		})
 		gone, leave := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
-		for i := range groupsAtOnce + 4 {
-			ctx, key, first := t.Context(), fmt.Sprint("k", i), i == groupsAtOnce
-			if first || i == groupsAtOnce+1 {
+		for i := range 5 {
+			ctx, key, first := t.Context(), fmt.Sprint("k", i), i == 1
+			if first || i == 2 {
 				ctx = gone
 			}
 			callers.Go(func() {
-				r, err := g.submit(ctx, submission(key))
+				s, _ := asGrouped(submission(key), fsm.Newest)
+				r, err := g.submit(ctx, &s)
 				if ctx == gone && !first {
 					if !errors.Is(err, ErrUnknown) {
 						t.Errorf("a caller who left hears %v, although its submission may be made", err)
@@ -48,18 +49,19 @@ func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 		}
 		leave()
 		synctest.Wait()
-		if len(entries) != groupsAtOnce {
+		if len(entries) != 1 {
 			t.Errorf("%d entries are under way", len(entries))
 		}
 		close(proceed)
 		callers.Wait()
-		if len(entries) != groupsAtOnce+1 {
+		if len(entries) != 2 {
 			t.Errorf("there were %d entries, want one for all that waited", len(entries))
 		}
 	})
 }
 
 func TestWhatSharesNoEntry(t *testing.T) {
+	mayShare := func(e fsm.Entry, version int) bool { _, may := asGrouped(e, version); return may }
 	large := submission("k")
 	large.Command.(*fsm.Submit).Spec.Config = strings.Repeat("x", groupedBytes)
 	if !mayShare(submission("k"), fsm.Newest) {
@@ -68,6 +70,22 @@ func TestWhatSharesNoEntry(t *testing.T) {
 	if mayShare(submission("k"), fsm.VersionOfGroups-1) || mayShare(submission(""), fsm.Newest) || mayShare(large, fsm.Newest) ||
 		mayShare(fsm.Entry{Key: "k", Command: &fsm.Cancel{}}, fsm.Newest) {
 		t.Error("an old cluster, a submission without a key, a large one or another command shares one")
+	}
+}
+
+func TestGroupsFitTheStateVersion(t *testing.T) {
+	for _, version := range []int{fsm.VersionOfGroups, fsm.VersionOfCompression} {
+		var got *fsm.Group
+		g := newGroupCommit(func(_ context.Context, e fsm.Entry) (r fsm.Result, err error) {
+			got = e.Command.(*fsm.Group)
+			_, err = fsm.Fit(got, version)
+			return r, err
+		})
+		s, _ := asGrouped(submission("k"), version)
+		group := &waitingGroup{entries: []*fsm.Grouped{&s, &s}, done: make(chan struct{})}
+		if g.send(t.Context(), group); group.err != nil || got.Compress != (version == fsm.VersionOfCompression) {
+			t.Errorf("version %d: compressed: %v, %v", version, got.Compress, group.err)
+		}
 	}
 }
 

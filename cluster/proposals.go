@@ -65,7 +65,7 @@ func (p *proposals) Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error
 		}
 	}
 	result, err := p.Commit(ctx, e)
-	if err != nil {
+	if err != nil || p.replica.state.Index() >= result.Index {
 		return result, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownReplicaLimit)
@@ -89,8 +89,8 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	if err := p.refusesForRoom(e); err != nil {
 		return fsm.Result{}, err
 	}
-	if mayShare(e, p.replica.state.View().Version()) {
-		return p.groups.submit(ctx, e)
+	if s, mayShare := asGrouped(e, p.replica.state.View().Version()); mayShare {
+		return p.groups.submit(ctx, &s)
 	}
 	return p.commitEntry(ctx, e)
 }

@@ -21,7 +21,7 @@ const (
 
 // replayWork says how long an entry takes to apply, counted in small entries.
 func replayWork(entry []byte, r fsm.Result) int64 {
-	return int64(1 + len(entry)>>11 + len(r.Experiments)/16)
+	return int64(1 + len(entry)>>11 + len(r.Experiments)/16 + len(r.Group)/2)
 }
 
 // keepReplayShort makes snapshots until ctx ends.

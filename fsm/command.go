@@ -56,8 +56,10 @@ type envelope struct {
 	// Experiment came with VersionOfJobs.
 	Experiment uint64 `json:"experiment,omitempty"`
 	// Assistant came with VersionOfAssistants.
-	Assistant string          `json:"assistant,omitempty"`
-	Body      json.RawMessage `json:"body"`
+	Assistant string `json:"assistant,omitempty"`
+	// Snappy is the body of a compressed Group. It came with VersionOfCompression.
+	Snappy []byte          `json:"snappy,omitempty"`
+	Body   json.RawMessage `json:"body"`
 }
 
 // commands is the one place that gives kinds their meaning.
@@ -193,23 +195,33 @@ func newCommand(kind string) Command {
 	return nil
 }
 
-// Encode writes an entry for the log: one JSON object, readable as it stands.
+// Encode writes an entry for the log: one JSON object, readable as it stands unless it is a compressed Group.
 func Encode(e Entry) ([]byte, error) {
 	head, err := json.Marshal(envelope{Kind: e.Command.Kind(), By: e.By, At: e.At.UTC(), Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant})
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
 	}
-	body, err := json.Marshal(e.Command)
-	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
-	}
-	// As a field of the envelope, the body would be checked byte by byte once more.
-	data := slices.Concat(bytes.TrimSuffix(head, []byte("null}")), body, []byte("}"))
 	if len(e.Key) > MaxKey {
 		return nil, fmt.Errorf("encode %s: key has %d bytes, the limit is %d", e.Command.Kind(), len(e.Key), MaxKey)
 	}
-	if len(data) > MaxEntry {
-		return nil, fmt.Errorf("encode %s: %d bytes, the limit is %d", e.Command.Kind(), len(data), MaxEntry)
+	var data []byte
+	var size int
+	if err := fastjson.Lend(e.Command, func(body []byte) {
+		// As a field of the envelope, the body would be checked byte by byte once more.
+		head = bytes.TrimSuffix(head, []byte(`"body":null}`))
+		parts := [][]byte{head, []byte(`"body":`), body, []byte("}")}
+		size = len(head) + len(`"body":}`) + len(body)
+		if g, is := e.Command.(*Group); is && g.Compress {
+			if text := compressed(body); text != nil {
+				parts = [][]byte{head, []byte(`"snappy":"`), text, []byte(`"}`)}
+			}
+		}
+		data = slices.Concat(parts...)
+	}); err != nil {
+		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
+	}
+	if size > MaxEntry {
+		return nil, fmt.Errorf("encode %s: %d bytes, the limit is %d", e.Command.Kind(), size, MaxEntry)
 	}
 	return data, nil
 }
@@ -237,8 +249,19 @@ func Decode(data []byte) (Entry, error) {
 	if c == nil {
 		return Entry{}, fmt.Errorf("%w (kind %q)", ErrUnknownCommand, env.Kind)
 	}
-	if err := fastjson.Strict(env.Body, c); err != nil {
+	if err := env.readBody(c); err != nil {
 		return Entry{}, fmt.Errorf("%w (body of %q: %w)", ErrUnknownCommand, env.Kind, err)
 	}
 	return Entry{By: env.By, At: env.At, Key: env.Key, Experiment: env.Experiment, Assistant: env.Assistant, Command: c}, nil
+}
+
+func (env *envelope) readBody(c Command) error {
+	if env.Snappy == nil {
+		return fastjson.Strict(env.Body, c)
+	}
+	g, is := c.(*Group)
+	if !is || env.Body != nil {
+		return errors.New("only a group may be compressed, and it has no other body then")
+	}
+	return g.decompress(env.Snappy)
 }

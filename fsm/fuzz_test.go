@@ -25,7 +25,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(data)
 	}
 	l := livedInLab(f)
-	for _, data := range l.log {
+	for _, data := range append(l.log, encode(f, fsm.Entry{Command: scripted(8)})) {
 		f.Add(data)
 	}
 	f.Add([]byte(`{"kind":"submit","at":"0000-01-01T00:00:00Z","body":null}`))

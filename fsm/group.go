@@ -12,6 +12,9 @@ const MaxGroup = 128
 // time and log index. So one that is refused or repeated stops no other. Result.Group has their answers.
 type Group struct {
 	Submissions []Grouped `json:"submissions"`
+	// Compress lets Encode compress the entry. Submissions that arrive together mostly come from one script and differ in a few values, and
+	// the log's file writes its last entries again with each new one.
+	Compress bool `json:"-" since:"10"`
 }
 
 // Grouped is one submission of a Group, with the fields of its Entry.
@@ -20,6 +23,8 @@ type Grouped struct {
 	Key        string `json:"key,omitempty"`
 	Experiment uint64 `json:"experiment,omitempty"`
 	Assistant  string `json:"assistant,omitempty"`
+	// Digest is that of Submit.Measure. Without it, each replica encodes the submission to compute it.
+	Digest []byte `json:"digest,omitempty" since:"10"`
 	Submit
 }
 
@@ -39,7 +44,7 @@ func (c *Group) apply(t *tx) Result {
 		s := &c.Submissions[i]
 		e := Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit}
 		t.by, t.repeat = s.By, false
-		if all.Group[i] = t.run(e); !t.repeat && !all.Group[i].Refused() {
+		if all.Group[i] = t.runWith(e, s.Digest); !t.repeat && !all.Group[i].Refused() {
 			t.audit(e, all.Group[i], taken)
 			taken++
 		}

@@ -126,6 +126,7 @@ func recordLogs(t *testing.T, version int) {
 	keep("packing", packingLog(t))
 	keep("raise to scheduling", raisedLog(t))
 	keep("group", groupLog(t))
+	keep("compressed", compressedLog(t))
 	for seed := range 40 {
 		keep(fmt.Sprint("random ", seed), randomLog(seed, founded(version)))
 	}

@@ -2,12 +2,12 @@ package fsm
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -118,7 +118,10 @@ type tx struct {
 	changed []uint64
 }
 
-func (t *tx) run(e Entry) Result {
+func (t *tx) run(e Entry) Result { return t.runWith(e, nil) }
+
+// runWith is run for a command whose digest may be known.
+func (t *tx) runWith(e Entry, digest []byte) Result {
 	if t.meta.Cluster == "" && e.Command.Kind() != "found" {
 		return t.stamp(refuse(Conflict, message.New("state.cluster_not_founded")))
 	}
@@ -132,7 +135,10 @@ func (t *tx) run(e Entry) Result {
 	if _, grouped := e.Command.(*Group); grouped || e.Key == "" { // in a group, each submission has its own key
 		return t.stamp(e.Command.apply(t))
 	}
-	id, digest := keyID(e.By, e.Key), commandDigest(e.Command)
+	id := keyID(e.By, e.Key)
+	if len(digest) != digestSize {
+		digest = commandDigest(e.Command)
+	}
 	if old := t.keys.get(id); old != nil {
 		t.repeat = true
 		if string(old.Digest) != string(digest) {
@@ -172,10 +178,18 @@ func commandDigest(c Command) []byte {
 		asked.MailPassword = nil // a repeat is sealed anew, to another ciphertext
 		c = &asked
 	}
-	body, err := json.Marshal(c)
-	must(err)
-	sum := sha256.Sum256(append([]byte(c.Kind()+"\x00"), body...))
-	return sum[:16]
+	var digest []byte
+	must(fastjson.Lend(c, func(body []byte) { digest = digestOf(c.Kind(), body) }))
+	return digest
+}
+
+const digestSize = 16
+
+func digestOf(kind string, body []byte) []byte {
+	hash := sha256.New()
+	hash.Write([]byte(kind + "\x00"))
+	hash.Write(body)
+	return hash.Sum(nil)[:digestSize]
 }
 
 // How long an idempotency key is remembered: long enough for a script that was suspended over a holiday, and few enough

@@ -134,13 +134,19 @@ func (s *Spec) Program() string {
 	for end < len(name) && !utf8.RuneStart(name[end]) {
 		end--
 	}
-	return name[:end]
+	if end < len(name) {
+		return strings.Clone(name[:end]) // the state keeps it, and would keep the rest with it
+	}
+	return name
 }
 
 // isFile says whether a word of a command looks like a file with a program, such as train.py or ./run.sh.
 func isFile(word string) bool {
+	if !strings.Contains(word, ".") { // much faster than the search from the end
+		return false
+	}
 	dot := strings.LastIndexByte(word, '.')
-	return dot >= 0 && !strings.HasPrefix(word, "-") && len(word)-dot > 1 && strings.Trim(word[dot+1:], "0123456789") != ""
+	return !strings.HasPrefix(word, "-") && len(word)-dot > 1 && strings.Trim(word[dot+1:], "0123456789") != ""
 }
 
 // Excuse puts what a broken machine has failed back in the queue: each experiment once, and without spending its retries.

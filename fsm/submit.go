@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -58,10 +58,10 @@ func (c *Submit) apply(t *tx) Result {
 	return r
 }
 
-// Size is how many bytes it has in the log.
-func (c *Submit) Size() int {
-	body, _ := json.Marshal(c) // Encode reports what cannot be written
-	return len(body)
+// Measure gives how many bytes the command takes in the log, and the digest by which a repeat under its key is told from another request.
+func (c *Submit) Measure() (size int, digest []byte) {
+	_ = fastjson.Lend(c, func(body []byte) { size, digest = len(body), digestOf(c.Kind(), body) }) // Encode reports what cannot be written
+	return size, digest
 }
 
 func (c *Submit) count() (int, message.Message) {

@@ -157,7 +157,10 @@ func placeOf(e *Experiment) place { return place{e.Status, e.Priority, e.Order()
 func firstOf(s Status) place { return place{status: s, priority: math.MaxInt, order: math.MinInt64} }
 
 func (a place) compare(b place) int {
-	return cmp.Or(strings.Compare(string(a.status), string(b.status)), cmp.Compare(b.priority, a.priority), cmp.Compare(a.order, b.order), cmp.Compare(a.id, b.id))
+	if a.status != b.status {
+		return strings.Compare(string(a.status), string(b.status))
+	}
+	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.order, b.order), cmp.Compare(a.id, b.id))
 }
 
 // openKey finds an open attempt by each node with an open part.

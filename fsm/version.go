@@ -43,9 +43,10 @@ import (
 //	   the audit log says to what a priority was set;
 //	   a search proposes its trials one after another, and stops those that fall behind
 //	9  submissions that arrive together share an entry
+//	10 such an entry is compressed, and brings the digests of its submissions
 const (
 	Oldest = 1
-	Newest = 9 + testVersions
+	Newest = 10 + testVersions
 )
 
 const (

@@ -43,3 +43,17 @@ func StrictStandard(data []byte, v any) error {
 	}
 	return nil
 }
+
+// Lend gives use what json.Marshal gives, in a buffer that is used again afterwards.
+func Lend(v any, use func(encoded []byte)) error {
+	return json.NewEncoder(borrower(use)).Encode(v)
+}
+
+// borrower takes the one write of a json.Encoder, which ends with a newline.
+type borrower func([]byte)
+
+// Write implements io.Writer.
+func (b borrower) Write(line []byte) (int, error) {
+	b(line[:len(line)-1])
+	return len(line), nil
+}

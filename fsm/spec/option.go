@@ -245,30 +245,32 @@ func saidIn(field any) *value {
 			return text(strconv.FormatFloat(time.Duration(*x).Seconds(), 'f', -1, 64))
 		}
 	case *[]string:
+		if len(*x) == 0 {
+			return nil
+		}
 		list := &value{kind: yaml.SequenceNode, tag: "!!seq"}
 		for _, s := range *x {
 			list.items = append(list.items, text(s))
 		}
-		return list.orNil()
+		return list
 	case *[]uint64:
+		if len(*x) == 0 {
+			return nil
+		}
 		list := &value{kind: yaml.SequenceNode, tag: "!!seq"}
 		for _, n := range *x {
 			list.items = append(list.items, text(strconv.FormatUint(n, 10)))
 		}
-		return list.orNil()
+		return list
 	case *map[string]string:
+		if len(*x) == 0 {
+			return nil
+		}
 		table := &value{kind: yaml.MappingNode, tag: "!!map"}
 		for _, key := range slices.Sorted(maps.Keys(*x)) {
 			table.pairs = append(table.pairs, &pair{key: keyNode(key), val: text((*x)[key])})
 		}
-		return table.orNil()
+		return table
 	}
 	return nil
-}
-
-func (v *value) orNil() *value {
-	if len(v.items)+len(v.pairs) == 0 {
-		return nil
-	}
-	return v
 }
