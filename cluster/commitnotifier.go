@@ -123,6 +123,12 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *ra
 	}
 	answered := t.notices.sending(id, to, m)
 	err := t.append(id, to, m, answer)
+	if n := len(m.Entries); err == nil && answer.Success && n > 0 {
+		last := m.Entries[n-1].Index
+		if err = t.log.waitFor(last); err == nil && pause == 0 && n < maxAppendEntries {
+			t.spares.took(id, t.isCommitted(last))
+		}
+	}
 	answered(err == nil && answer.Success)
 	if pause > 0 && err == nil && len(m.Entries) > 0 && len(m.Entries) < maxAppendEntries { // one that catches up is not held up
 		t.standbys.sleep(pause)

@@ -257,10 +257,17 @@ func (c *consensus) close() error {
 	if c.log.Watch.Failure() != nil {
 		c.waits.settle(settleLimit)
 	}
-	if err := errors.Join(wireErr, raftErr, bounded("close the log", limit, c.log.Close)); err != nil {
+	if err := errors.Join(wireErr, raftErr, bounded("close the log", limit, c.closeLog)); err != nil {
 		return fmt.Errorf("close consensus: %w", err)
 	}
 	return nil
+}
+
+func (c *consensus) closeLog() error {
+	if !c.log.Entries.IsDead() { // else a write may wait for ever
+		c.trans.log.writing.Wait()
+	}
+	return c.log.Close()
 }
 
 // startRaft is raft.NewRaft, which panics on what it cannot read.
@@ -270,15 +277,18 @@ func startRaft(config *raft.Config, state raft.FSM, d *raftlog.Log, dir string, 
 			err = raftlog.Damage(dir, "", fmt.Errorf("%v", r))
 		}
 	}()
-	logs := &recentLogs{LogStore: d.Entries, grown: trans.standbys.grown}
-	steps := &steppedLog{LogStore: logs, at: at}
-	if server, err = raft.NewRaft(config, state, steps, d.Entries, d.Snapshots, trans); err != nil {
+	trans.log = &leaderLog{store: d.Entries, overlaps: trans.leadsOthers}
+	var logs raft.LogStore = &recentLogs{LogStore: trans.log, grown: trans.standbys.grown}
+	if at != nil {
+		logs = &steppedLog{LogStore: logs, trans: trans, at: at}
+	}
+	if server, err = raft.NewRaft(config, state, logs, trans.log, d.Snapshots, trans); err != nil {
 		if errors.Is(err, raftlog.ErrDamaged) {
 			return nil, err
 		}
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	d.Entries.RaftRuns()
-	steps.server.Store(server)
+	trans.server.Store(server)
 	return server, nil
 }

@@ -162,11 +162,8 @@ func (m MemberStatus) closed() message.Message {
 // refusesForRoom refuses a new experiment while too few voters have room for what follows from it. Starts, ends and cancels
 // go through as long as anything does. A repeat of a submission that was taken gets its answer.
 func (p *proposals) refusesForRoom(e fsm.Entry) error {
-	if !addsExperiments(p.replica.state.View(), e) {
-		return nil
-	}
 	why := p.diagnosis.OutOfSpace()
-	if why.IsZero() {
+	if why.IsZero() || !addsExperiments(p.replica.state.View(), e) {
 		return nil
 	}
 	if _, known := p.leader.Leader(); !known {

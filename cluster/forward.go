@@ -9,8 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -44,6 +47,32 @@ type forwardRequest struct {
 	Follow bool `json:"follow,omitempty"`
 	// Limit is how long the sender will wait, in milliseconds.
 	Limit int64 `json:"limit"`
+}
+
+// writeTo sends the request. Its entry is added as it is, because encoding/json would check it byte by byte once more.
+func (r forwardRequest) writeTo(conn net.Conn) error {
+	entry := r.Entry
+	if len(entry) == 0 {
+		return mesh.WriteFrame(conn, r)
+	}
+	r.Entry = nil
+	head, err := json.Marshal(r)
+	if err != nil {
+		return fmt.Errorf("encode request: %w", err)
+	}
+	return mesh.WriteRawFrame(conn, head[:len(head)-1], []byte(`,"entry":`), entry, []byte("}"))
+}
+
+// readFrame is mesh.ReadFrame with the faster decoder.
+func readFrame(conn net.Conn, limit int, v any) error {
+	body, err := mesh.ReadRawFrame(conn, limit)
+	if err != nil {
+		return err
+	}
+	if err := fastjson.Strict(body, v); err != nil {
+		return fmt.Errorf("decode frame: %w", err)
+	}
+	return nil
 }
 
 // What a forwarded request came to; every error of ours has its name on the wire.
@@ -156,8 +185,8 @@ func (f *forwarder) call(ctx context.Context, node string, r forwardRequest) (fo
 	r.Limit = time.Until(deadline).Milliseconds()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	var a forwardAnswer
-	if err = mesh.WriteFrame(conn, r); err == nil {
-		err = mesh.ReadFrame(conn, maxAnswer, &a)
+	if err = r.writeTo(conn); err == nil {
+		err = readFrame(conn, maxAnswer, &a)
 	}
 	if !stop() && err == nil {
 		f.drop(conn) // the answer came just before ctx closed the connection
@@ -254,7 +283,7 @@ func (p *proposals) serveForward(ctx context.Context, conn net.Conn) {
 	from := mesh.PeerID(conn)
 	for {
 		var r forwardRequest
-		if err := mesh.ReadFrame(conn, maxForward, &r); err != nil {
+		if err := readFrame(conn, maxForward, &r); err != nil {
 			return
 		}
 		a := p.answerForward(ctx, from, r)
@@ -292,6 +321,7 @@ func (p *proposals) answerForward(ctx context.Context, from string, r forwardReq
 }
 
 func (p *proposals) proposeForwarded(ctx context.Context, from string, r forwardRequest) (fsm.Result, error) {
+	p.raft.trans.spares.proposes(raft.ServerID(from))
 	// Once committed, an entry that is not understood stops every node; here it stops nobody.
 	e, err := fsm.Decode(r.Entry)
 	if err != nil {

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"sync/atomic"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -15,15 +13,17 @@ const (
 // steppedLog tells when the leader has written changes, before raft sends them on.
 type steppedLog struct {
 	raft.LogStore
-	at     func(step string)
-	server atomic.Pointer[raft.Raft] // nil while raft starts
+	trans *transport
+	at    func(step string)
 }
 
 // StoreLogs implements raft.LogStore.
 func (s *steppedLog) StoreLogs(logs []*raft.Log) error {
 	err := s.LogStore.StoreLogs(logs)
-	server := s.server.Load()
-	if s.at == nil || err != nil || server == nil || server.State() != raft.Leader {
+	if err != nil || !s.trans.leads() {
+		return err
+	}
+	if err := s.trans.log.flush(); err != nil {
 		return err
 	}
 	for _, l := range logs {

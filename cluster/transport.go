@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -133,6 +134,10 @@ type transport struct {
 	// followers is told how every message to another server ends.
 	followers *followers
 	standbys  *standbySender
+	spares    *spareVoters
+	// log is set before raft starts, and server once it runs.
+	log    *leaderLog
+	server atomic.Pointer[raft.Raft]
 }
 
 // book resolves server IDs; raft asks it before every dial, so an address that changed since it was written to the log
@@ -166,10 +171,27 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 
 		followers: newFollowers(times),
 		standbys:  newStandbySender(w, addresses, times),
+		spares:    newSpareVoters(),
 	}
 	// A snapshot's answer comes only after the follower restored it: allow Timeout for each 64 KiB.
 	t.TimeoutScale = 64 << 10
 	return t
+}
+
+func (t *transport) leads() bool {
+	server := t.server.Load()
+	return server != nil && server.State() == raft.Leader
+}
+
+// leadsOthers says whether this server leads, and needs another voter for a commit.
+func (t *transport) leadsOthers() bool {
+	return t.leads() && len(voters(t.server.Load().GetConfiguration().Configuration().Servers)) > 1
+}
+
+// isCommitted says whether this server knows an entry to be committed.
+func (t *transport) isCommitted(index uint64) bool {
+	server := t.server.Load()
+	return server != nil && index <= server.CommitIndex()
 }
 
 // Close implements raft.WithClose.

@@ -120,10 +120,11 @@ func (c *Clocks) agreed(moment, own time.Time, members int, dated time.Time) (no
 
 // agree gives the time that most clocks show, or else that of the one nearest to what is expected.
 func agree(own time.Time, all []time.Time, expected time.Time) (now time.Time, most bool) {
-	if charged := slices.DeleteFunc(slices.Clone(all), func(t time.Time) bool { return t.Before(Oldest()) }); len(charged) > 0 {
-		all = charged
+	all = slices.Clone(all)
+	slices.SortFunc(all, time.Time.Compare)
+	if charged, _ := slices.BinarySearchFunc(all, Oldest(), time.Time.Compare); charged < len(all) {
+		all = all[charged:]
 	}
-	all = slices.SortedFunc(slices.Values(all), time.Time.Compare)
 	near := func(a, b time.Time) bool { return a.Sub(b).Abs() <= ClockTolerance }
 	middle, agreed := all[(len(all)-1)/2], 0 // whatever most agree on includes the middle one
 	for _, t := range all {

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // frameHeader is the size of the length in front of a frame, in bytes, big endian.
@@ -22,11 +25,18 @@ func WriteFrame(w io.Writer, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode frame: %w", err)
 	}
-	if uint64(len(body)) > math.MaxUint32 {
-		return fmt.Errorf("encode frame of %d bytes: %w", len(body), ErrFrameTooLarge)
+	return WriteRawFrame(w, body)
+}
+
+// WriteRawFrame is WriteFrame for JSON that is encoded already, in one or more parts.
+func WriteRawFrame(w io.Writer, parts ...[]byte) error {
+	frame := slices.Concat(append([][]byte{make([]byte, frameHeader)}, parts...)...)
+	size := len(frame) - frameHeader
+	if uint64(size) > math.MaxUint32 {
+		return fmt.Errorf("encode frame of %d bytes: %w", size, ErrFrameTooLarge)
 	}
-	frame := binary.BigEndian.AppendUint32(make([]byte, 0, frameHeader+len(body)), uint32(len(body)))
-	if _, err := w.Write(append(frame, body...)); err != nil {
+	binary.BigEndian.PutUint32(frame, uint32(size))
+	if _, err := w.Write(frame); err != nil {
 		return fmt.Errorf("write frame: %w", err)
 	}
 	return nil
@@ -36,30 +46,34 @@ func WriteFrame(w io.Writer, v any) error {
 // behind the value are errors. Memory grows with the bytes that arrive, not with the length announced. The error wraps
 // io.EOF only when r ended before the frame began.
 func ReadFrame(r io.Reader, limit int, v any) error {
+	body, err := ReadRawFrame(r, limit)
+	if err != nil {
+		return err
+	}
+	if err := fastjson.StrictStandard(body, v); err != nil {
+		return fmt.Errorf("decode frame: %w", noEOF(err))
+	}
+	return nil
+}
+
+// trustedSize is how much of an announced length is allocated before the bytes arrive.
+const trustedSize = 64 << 10
+
+// ReadRawFrame is ReadFrame for callers that decode the JSON themselves.
+func ReadRawFrame(r io.Reader, limit int) ([]byte, error) {
 	var header [frameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return fmt.Errorf("read frame: %w", err)
+		return nil, fmt.Errorf("read frame: %w", err)
 	}
 	size := int64(binary.BigEndian.Uint32(header[:]))
 	if size > int64(limit) {
-		return fmt.Errorf("read frame of %d bytes, at most %d: %w", size, limit, ErrFrameTooLarge)
+		return nil, fmt.Errorf("read frame of %d bytes, at most %d: %w", size, limit, ErrFrameTooLarge)
 	}
-	var body bytes.Buffer
-	if _, err := io.CopyN(&body, r, size); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return fmt.Errorf("read frame of %d bytes: %w", size, err)
+	body := bytes.NewBuffer(make([]byte, 0, min(size, trustedSize)+bytes.MinRead))
+	if _, err := io.CopyN(body, r, size); err != nil {
+		return nil, fmt.Errorf("read frame of %d bytes: %w", size, noEOF(err))
 	}
-	d := json.NewDecoder(&body)
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return fmt.Errorf("decode frame: %w", noEOF(err))
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("decode frame: more than one value")
-	}
-	return nil
+	return body.Bytes(), nil
 }
 
 // noEOF keeps the end of a frame's body from looking like the end of the stream.
