@@ -37,7 +37,7 @@ func answerAdded(w http.ResponseWriter, added api.Added) error {
 }
 
 func answerExperiments(w http.ResponseWriter, status int, write writer, pointer any, experiments int) error {
-	data, err := write(make([]byte, 0, 1024*experiments+1024), reflect.ValueOf(pointer).Elem())
+	data, err := write(make([]byte, 0, 1024*experiments+2048), reflect.ValueOf(pointer).Elem())
 	if err != nil {
 		return err
 	}

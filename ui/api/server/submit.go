@@ -53,16 +53,15 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 	if err := maySearch(view, &c.Spec); err != nil {
 		return err
 	}
-	if user := handler.CallerOf(r).User; !view.Answered(user, key) { // a repeat only hears what it has made
-		if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil {
-			return err
-		}
+	user := handler.CallerOf(r).User
+	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) { // a repeat only hears what it has made
+		return err
 	}
 	w.Header().Set(api.HeaderKey, key)
 	lowered := lowerUrgent(s.View(r), r, &c.Spec)
-	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.nowOf(view), handler.CallerOf(r).User, &c.Spec, false)...)
+	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.nowOf(view), user, &c.Spec, false)...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
-	res, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Key: key, Command: c})
+	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
 		return err
 	}
