@@ -117,6 +117,7 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 			if i == 0 {
 				p.b.r.add("submit", rates.Name, rate)
 				p.b.r.add("submit", latencies.Name, millis(took)...)
+				l.waitQuiet(ctx) // the nodes tidy up after the load, which must not slow the next contender
 			} else {
 				p.b.r.compare("submit", rates.Name, c.name, rate)
 				p.b.r.compare("submit", latencies.Name, c.name, millis(took)...)
