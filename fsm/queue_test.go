@@ -141,3 +141,22 @@ func TestARepeatedMoveIsAnsweredAsBefore(t *testing.T) {
 		}
 	}
 }
+
+func TestPositionsFollowTheQueue(t *testing.T) {
+	l := foundedAs(t, fsm.Newest)
+	l.submitFor("ana", 3, 0)
+	before := l.state.View()
+	if before.Position(2) != 2 {
+		t.Errorf("the second of three stands at %d", before.Position(2))
+	}
+	l.submitFor("bob", 2, 0)
+	l.ok(&fsm.Hold{Experiments: []uint64{3}})
+	for id, want := range []int{0, 1, 3, 0, 2, 4, 0} {
+		if got := l.state.View().Position(uint64(id)); got != want {
+			t.Errorf("experiment %d stands at %d in %v", id, got, l.order())
+		}
+	}
+	if before.Position(2) != 2 {
+		t.Error("an earlier view has changed")
+	}
+}

@@ -37,7 +37,7 @@ func (v View) For(user string) View {
 	return v
 }
 
-func (v View) whole() View { return View{tables: v.tables, index: v.index} }
+func (v View) whole() View { return View{tables: v.tables, index: v.index, positions: v.positions} }
 
 // AliasName is what a private project is called for those who do not read it.
 func (p *Privacy) AliasName() string { return "(private " + strconv.Itoa(p.Alias) + ")" }

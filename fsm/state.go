@@ -24,7 +24,7 @@ type State struct {
 // New gives the empty state that every log starts from.
 func New() *State {
 	s := &State{changed: make(chan struct{}), membersChanged: make(chan struct{}), texts: texts{}}
-	s.now.Store(&View{tables: newTables()})
+	s.now.Store(&View{tables: newTables(), positions: new(positions)})
 	return s
 }
 
@@ -72,7 +72,7 @@ func (s *State) begin(index uint64, e Entry) *tx {
 
 // show lets everybody see the state as it is after so much of the log.
 func (s *State) show(index uint64, f tables) {
-	old := s.now.Swap(&View{tables: &f, index: index})
+	old := s.now.Swap(&View{tables: &f, index: index, positions: new(positions)})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)

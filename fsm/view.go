@@ -15,6 +15,8 @@ type View struct {
 	index uint64
 	// restriction is nil unless For has found something to hide.
 	restriction *restriction
+	// positions is nil only inside of apply, which does not go by the order of the queue.
+	positions *positions
 }
 
 // Index is at most the log index of the newest entry the view contains; a reader that follows changes starts from it.

@@ -126,7 +126,7 @@ func TestPeersAreMeasuredInTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`bare raft [0-9.]+ \(`, `etcd [0-9.]+ \(|etcd is skipped`, `task-spooler [0-9.]+ \(|tsp is skipped`, `processor time of a job +ms +1 +[1-9]`} {
+	for _, want := range []string{`bare raft [0-9.]+ \(`, `etcd [0-9.]+ \(|etcd is skipped`, `task-spooler [0-9.]+ \(|tsp is skipped`, `processor time of a job +ms +1 +[1-9]`, `not held: rate +1/s +1 +[1-9]`} {
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("nothing matches %q in\n%s", want, out.String())
 		}

@@ -150,7 +150,7 @@ func (s *scaled) bulk(ctx context.Context, c *client.Client, action string, swee
 // queue compares submissions with and without a long queue, in turns: what else the computer does is shared by both.
 func (s *scaled) queue(ctx context.Context) {
 	leads, _ := s.lab.leader(ctx)
-	c, clients := s.lab.client(leads), s.lab.crowd(leads, 8)
+	c, clients := s.lab.client(leads), s.lab.crowd(leads, 8, heldRecord())
 	sweep := s.sweep(ctx, c, s.pending, true)
 	name := fmt.Sprintf("a submission with %d waiting, of one with none", s.pending)
 	s.b.r.figure(row{Part: "scale", Name: name, Unit: "%", Bars: []bar{{Of: "median", Less: 100 / 0.9}}})
@@ -228,7 +228,7 @@ func (s *scaled) snapshots(ctx context.Context) {
 	leads, _ := s.lab.leader(ctx)
 	all, err := s.lab.see(ctx, leads)
 	s.lab.must(err)
-	clients := s.lab.crowd(leads, 8)
+	clients := s.lab.crowd(leads, 8, heldRecord())
 	s.b.r.figure(row{Part: "scale", Name: "submission while snapshots are written", Unit: "ms", Bars: []bar{{Of: "max", Less: 200}}})
 	began := time.Now()
 	added := 0

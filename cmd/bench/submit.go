@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -62,7 +64,25 @@ func (p submitPart) measure(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return p.b.withLab(ctx, 3, nil, p.waiting)
+}
+
+// waiting measures submissions that are not held. Each is planned, and is answered with its position in a queue that grows by all of them.
+func (p submitPart) waiting(ctx context.Context, l *lab) {
+	m, _ := l.leader(ctx)
+	first, err := l.client(m).Add(ctx, heldRecord())
+	l.mustf(err, "submit what the others wait for")
+	record := heldRecord()
+	record.Hold, record.After = false, []uint64{first.Experiments[0].ID}
+	n := slices.Max(p.clients)
+	name, clients := fmt.Sprintf("%d clients, leader, not held: rate", n), l.crowd(m, n, record)
+	p.b.r.figure(row{Part: "submit", Name: name, Unit: "1/s"})
+	for range p.rounds {
+		took, whole := l.rate(ctx, clients, p.length)
+		rate := float64(len(took)) / whole.Seconds()
+		p.b.r.add("submit", name, rate)
+		p.b.r.line("submit: %d clients, not held: %.0f a second, until %d waited", n, rate, l.count(ctx, m, fsm.Pending))
+	}
 }
 
 // contender is cvlab or a peer, with its clients.
@@ -76,7 +96,7 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 	if target == "follower" {
 		m = others[0]
 	}
-	all := []contender{{"cvlab", l.crowd(m, n)}}
+	all := []contender{{"cvlab", l.crowd(m, n, heldRecord())}}
 	if etcdProgram != "" {
 		e, err := startEtcd(ctx, etcdProgram, l.o.dir)
 		l.must(err)
@@ -127,10 +147,10 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 }
 
 // crowd gives n clients of one node. Like those of the peers, they send prepared bytes and only read the answer. Each submission has a key of its own.
-func (l *lab) crowd(m *member, n int) (clients []write) {
+func (l *lab) crowd(m *member, n int, record api.AddRequest) (clients []write) {
 	token, err := node.ReadToken(m.dir)
 	l.must(err)
-	body, err := json.Marshal(heldRecord())
+	body, err := json.Marshal(record)
 	l.must(err)
 	for range n {
 		c := &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}, Timeout: 10 * time.Second}

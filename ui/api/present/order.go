@@ -57,7 +57,7 @@ func (s *Presenter) queueKey(e *fsm.Experiment) string {
 	case fsm.Running:
 		return "0" + numberKey(-int64(e.Priority))
 	case fsm.Pending:
-		return waitingKey + numberKey(int64(s.position(e.ID)))
+		return waitingKey + numberKey(int64(s.View.Position(e.ID)))
 	case fsm.Held:
 		return "2" + numberKey(-int64(e.Priority))
 	}
@@ -81,17 +81,6 @@ func (s *Presenter) follow(c *cursor) {
 	default: // held or cancelled: the next one has taken its position
 		c.ID = 0
 	}
-}
-
-// position is where an experiment stands among all that wait, from 1.
-func (s *Presenter) position(id uint64) int {
-	if s.positions == nil {
-		s.positions = map[uint64]int{}
-		for i, e := range s.View.Queue() {
-			s.positions[e.ID] = i + 1
-		}
-	}
-	return s.positions[id]
 }
 
 // Lines gives the numbers of the waiting experiments in the order in which they start, such as "7,1-3,9". Only those of one text can be

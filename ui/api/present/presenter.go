@@ -14,15 +14,13 @@ import (
 
 // Presenter turns the replicated state into what people see; it holds one view, so that an answer is consistent in itself.
 type Presenter struct {
-	View    fsm.View
-	until   time.Time             // see used
-	names   map[string]string     // of nodes, by ID
-	batches map[uint64]*fsm.Batch // of 10,000 experiments, most share one; their swept values are as everybody may see them
-	specs   map[uint64]*fsm.Spec  // by batch, without secrets
-	texts   map[message.Message]string
-	// positions are those of the waiting ones, made when the first is asked for.
-	positions map[uint64]int
-	expiries  *fsm.Expiries // made when it is asked for
+	View     fsm.View
+	until    time.Time             // see used
+	names    map[string]string     // of nodes, by ID
+	batches  map[uint64]*fsm.Batch // of 10,000 experiments, most share one; their swept values are as everybody may see them
+	specs    map[uint64]*fsm.Spec  // by batch, without secrets
+	texts    map[message.Message]string
+	expiries *fsm.Expiries // made when it is asked for
 }
 
 // progressOf is how far an attempt has said to be, null when it said nothing.
@@ -121,7 +119,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	x.Codes.Set("message", e.Message)
 	s.files(e, &x)
 	if e.Status == fsm.Pending {
-		x.Position = s.position(e.ID)
+		x.Position = s.View.Position(e.ID)
 	}
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message
