@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
 	"sync"
@@ -34,7 +35,8 @@ func (c *Group) decompress(block []byte) error {
 	}
 	borrow(size, func(body []byte) {
 		if body, err = s2.Decode(body, block); err == nil {
-			err = fastjson.Strict(body, c) // it copies what it keeps
+			c.Submissions = make([]Grouped, 0, min(MaxGroup, bytes.Count(body, []byte(`"spec":{`)))) // they are large, and growing would copy them
+			err = fastjson.Strict(body, c)                                                           // it copies what it keeps
 		}
 	})
 	c.Compress = true

@@ -126,18 +126,25 @@ func (s *Spec) Program() string {
 	if end == 0 {
 		end = min(len(words), 3)
 	}
-	name := strings.Join(words[:end], " ")
-	if !utf8.ValidString(name) { // much faster than the repair
-		name = strings.ToValidUTF8(name, "\uFFFD")
+	var name strings.Builder
+	for i, word := range words[:end] {
+		if i > 0 {
+			name.WriteByte(' ')
+		}
+		if !utf8.ValidString(word) { // much faster than the repair
+			word = strings.ToValidUTF8(word, "\uFFFD")
+		}
+		// The state keeps the name, and would keep all that is written here with it.
+		if name.WriteString(word[:min(len(word), maxProgram+1)]); name.Len() > maxProgram {
+			break
+		}
 	}
-	end = min(len(name), maxProgram)
-	for end < len(name) && !utf8.RuneStart(name[end]) {
+	text := name.String()
+	end = min(len(text), maxProgram)
+	for end < len(text) && !utf8.RuneStart(text[end]) {
 		end--
 	}
-	if end < len(name) {
-		return strings.Clone(name[:end]) // the state keeps it, and would keep the rest with it
-	}
-	return name
+	return text[:end]
 }
 
 // isFile says whether a word of a command looks like a file with a program, such as train.py or ./run.sh.

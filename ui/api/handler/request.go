@@ -92,8 +92,8 @@ func ReadJSON(r *http.Request) ([]byte, error) {
 	if err := wantJSON(r); err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(r.Body)
-	if err != nil {
+	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), trustedLength)+bytes.MinRead))
+	if _, err := body.ReadFrom(r.Body); err != nil {
 		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			return nil, err
 		}
@@ -102,8 +102,11 @@ func ReadJSON(r *http.Request) ([]byte, error) {
 		}
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.request_incomplete"), message.New("api.send_again"))
 	}
-	return data, nil
+	return body.Bytes(), nil
 }
+
+// trustedLength is how much of a body's announced length is allocated before the bytes arrive.
+const trustedLength = 16 << 10
 
 // wantJSON refuses bodies that a form of another site could send, and compressed ones.
 func wantJSON(r *http.Request) error {

@@ -72,13 +72,12 @@ func isoWhen(t time.Time) *string {
 	return &text
 }
 
-// JobOf shows an experiment in the shape of cvlab-kit.
-func JobOf(presenter *present.Presenter, e *fsm.Experiment) api.UpstreamJob {
-	x := presenter.Experiment(e)
+// JobOf shows an experiment in the shape of cvlab-kit; x is the same in that of cvlab.
+func JobOf(v fsm.View, e *fsm.Experiment, x *api.Experiment) api.UpstreamJob {
 	j := api.UpstreamJob{
 		UID: strconv.FormatUint(e.ID, 10), Name: x.Name, Project: e.Project, Status: upstreamStatus(e.Status), Priority: e.Priority.String(),
 		CreatedAt: isoTime(e.CreatedAt), QueuedAt: isoTime(e.CreatedAt), StartedAt: isoWhen(e.StartedAt), CompletedAt: isoWhen(e.EndedAt),
-		RetryCount: e.Failures, MaxRetries: presenter.View.Spec(e).Retries, User: e.User, Tags: api.NonNil(e.Tags), Metadata: map[string]any{}, CurrentMetrics: map[string]any{},
+		RetryCount: e.Failures, MaxRetries: v.Spec(e).Retries, User: e.User, Tags: api.NonNil(e.Tags), Metadata: map[string]any{}, CurrentMetrics: map[string]any{},
 	}
 	if r := e.Results; r != nil {
 		j.Progress, j.CurrentMetrics = r.Fraction, lastValues(r)
@@ -120,7 +119,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		if out.Total++; out.Total > offset && len(out.Jobs) < limit {
-			out.Jobs = append(out.Jobs, JobOf(presenter, e))
+			out.Jobs = append(out.Jobs, JobOf(presenter.View, e, new(presenter.Experiment(e))))
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)

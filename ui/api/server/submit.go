@@ -79,7 +79,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 		}
 	}
 	if e := presenter.View.Experiment(res.Experiments[0]); e != nil {
-		job := kitapi.JobOf(presenter, e)
+		job := kitapi.JobOf(presenter.View, e, &out.Experiments[0])
 		out.Job = &job
 		if lists || len(res.Experiments) > 1 {
 			out.Sweep = &e.Batch
