@@ -15,8 +15,9 @@ import (
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
 	busyPercent, busyGarbage       = 50, 16 << 20
-	// Up to mostGarbage and mostPercent, a busy node collects once in collectEvery at most. Beyond mostPercent, new pages cost more than collections.
-	mostGarbage, mostPercent, collectEvery = 256 << 20, 200, 4 * time.Second
+	// Up to mostGarbage, a busy node collects once in heapEvery at most. A collection takes as long as the heap is large, so one of more than
+	// markRate bytes is collected that much less often.
+	mostGarbage, markRate = 128 << 20, 24 << 20
 	// startingPercent is high because a snapshot that is read is nearly all live.
 	startingPercent = 400
 	// A node is busy if it allocates more than busyRate bytes in heapEvery.
@@ -55,8 +56,8 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		switch passed := time.Since(since); {
 		case allocated-before > busyRate:
 			calm = 0
-			expected := float64(allocated-before) * float64(collectEvery) / float64(max(passed, time.Millisecond))
-			garbage := max(busyGarbage, min(int(expected), mostGarbage, live/100*mostPercent))
+			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
+			garbage := max(busyGarbage, int(min(rate*max(1, float64(live)/markRate), mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
