@@ -15,9 +15,9 @@ import (
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
 	busyPercent, busyGarbage       = 50, 16 << 20
-	// Up to mostGarbage, a busy node collects once in heapEvery at most. A collection takes as long as the heap is large, so one of more than
-	// markRate bytes is collected that much less often.
-	mostGarbage, markRate = 128 << 20, 24 << 20
+	// Up to mostGarbage, a busy node collects once in heapEvery at most, and less often the more it allocates beyond floodRate in that time.
+	// Garbage leaves holes between what stays, so only a flood of submissions is worth that much.
+	mostGarbage, floodRate = 128 << 20, 32 << 20
 	// startingPercent is high because a snapshot that is read is nearly all live.
 	startingPercent = 400
 	// A node is busy if it allocates more than busyRate bytes in heapEvery.
@@ -57,7 +57,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		case allocated-before > busyRate:
 			calm = 0
 			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
-			garbage := max(busyGarbage, int(min(rate*max(1, float64(live)/markRate), mostGarbage)))
+			garbage := max(busyGarbage, int(min(rate*max(1, rate/floodRate), mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
