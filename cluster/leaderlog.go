@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderLog lets a leader write entries to its own disk while the followers write them to theirs (section 10.2.1 of Ongaro's dissertation
-// on Raft). The library writes first and sends afterwards, and counts the leader's copy as soon as StoreLogs returns. So StoreLogs returns
-// early here, and these rules keep an entry from being committed before the leader's copy is durable:
+// leaderLog lets a leader write entries to its own disk while the followers write them to theirs. The library writes first and sends
+// afterwards, and counts the leader's copy as soon as StoreLogs returns. So StoreLogs returns early here, and these rules keep an entry
+// from being committed before the leader's copy is durable:
 //
 //   - The transport gives raft no follower's agreement to an entry until waitFor has returned.
 //   - A leader that is a majority by itself, or may become one by the entries at hand, writes as usual.
@@ -18,7 +18,7 @@ import (
 //     it answers the next one.
 type leaderLog struct {
 	store logAndVote
-	// overlaps says whether this server leads and needs another voter for a commit. Raft's main loop asks, so it cannot change meanwhile.
+	// overlaps says whether this server leads and needs another voter for a commit. Raft's main loop asks, so the voters cannot change meanwhile.
 	overlaps func() bool
 
 	mu      sync.Mutex
