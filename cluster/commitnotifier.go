@@ -126,7 +126,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *ra
 	if n := len(m.Entries); err == nil && answer.Success && n > 0 {
 		last := m.Entries[n-1].Index
 		if err = t.log.waitFor(last); err == nil && pause == 0 && n < maxAppendEntries {
-			t.spares.took(id, t.isCommitted(last))
+			t.spares.took(id, t.isSpare(id, string(m.ID), last))
 		}
 	}
 	answered(err == nil && answer.Success)

@@ -188,10 +188,10 @@ func (t *transport) leadsOthers() bool {
 	return t.leads() && len(voters(t.server.Load().GetConfiguration().Configuration().Servers)) > 1
 }
 
-// isCommitted says whether this server knows an entry to be committed.
-func (t *transport) isCommitted(index uint64) bool {
+// isSpare says whether entries up to last were committed before a follower had them, and whether it may lag.
+func (t *transport) isSpare(follower raft.ServerID, leader string, last uint64) bool {
 	server := t.server.Load()
-	return server != nil && index <= server.CommitIndex()
+	return server != nil && last <= server.CommitIndex() && mayLag(string(follower), leader, voters(server.GetConfiguration().Configuration().Servers))
 }
 
 // Close implements raft.WithClose.
