@@ -36,15 +36,9 @@ func answerAdded(w http.ResponseWriter, added api.Added) error {
 	return answerExperiments(w, http.StatusCreated, addedWriter(), &added, len(added.Experiments))
 }
 
-// smallAnswer is the size of the buffers that are used again. It has room for the answer to one submission.
-const smallAnswer = 16 << 10
-
-var smallAnswers = sync.Pool{New: func() any { return new([smallAnswer]byte) }}
-
 func answerExperiments(w http.ResponseWriter, status int, write writer, pointer any, experiments int) error {
-	buffer := smallAnswers.Get().(*[smallAnswer]byte)
-	defer smallAnswers.Put(buffer)
-	data, err := write(slices.Grow(buffer[:0], 1024*experiments+1024), reflect.ValueOf(pointer).Elem())
+	// The answer to one submission has its experiment twice, and often a warning.
+	data, err := write(make([]byte, 0, 1024*experiments+3072), reflect.ValueOf(pointer).Elem())
 	if err != nil {
 		return err
 	}
