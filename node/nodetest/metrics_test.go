@@ -29,6 +29,13 @@ func TestCurvesFromAnyMachine(t *testing.T) {
 			return err == nil && d.Progress != nil && d.Progress.Epoch == 1 && d.Progress.Epochs == 4 && d.Progress.Fraction == 0.125
 		})
 	}
+	showsSystemFigures := func(m *nodetest.Node) {
+		until(t, m.Name()+" to show the run's system figures", func(ctx context.Context) bool {
+			h, err := client.Get[api.History](ctx, m.Client(), api.QueuePath(id, "/system"), nil)
+			return err == nil && len(h.Times) > 0 && len(h.Memory) == len(h.Times) && h.Memory[0] > 0
+		})
+	}
+	showsSystemFigures(lab.Nodes[0]) // a run that ends in its first second has none
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -46,10 +53,7 @@ func TestCurvesFromAnyMachine(t *testing.T) {
 			d, err := m.Client().Get(ctx, id)
 			return err == nil && d.Metrics["loss"] == api.Value{Last: 2, Min: 0.25, Max: 2}
 		})
-		until(t, m.Name()+" to show the run's system figures", func(ctx context.Context) bool {
-			h, err := client.Get[api.History](ctx, m.Client(), api.QueuePath(id, "/system"), nil)
-			return err == nil && len(h.Times) > 0 && len(h.Memory) == len(h.Times) && h.Memory[0] > 0
-		})
+		showsSystemFigures(m)
 		until(t, m.Name()+" to show its history", func(ctx context.Context) bool {
 			h, err := client.Get[api.History](ctx, m.Client(), "/api/devices/"+lab.Nodes[0].Name()+"/history", nil)
 			return err == nil && len(h.Times) > 0 && h.Name == lab.Nodes[0].Name()
