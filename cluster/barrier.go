@@ -47,6 +47,9 @@ func (p *proposals) readIndex(ctx context.Context, hops int) (uint64, error) {
 		return 0, ErrNoLeader
 	}
 	if p.leader.IsLeader() {
+		if err := p.stall.reason(); err != nil {
+			return 0, err // a barrier would only add to the entries that wait
+		}
 		bound, unbind := p.stall.bind(ctx)
 		defer unbind()
 		if err := p.barriers.wait(bound); err != nil {
