@@ -24,7 +24,7 @@ type spareVoters struct {
 type spareVoter struct {
 	answered time.Time // when raft last heard that it took entries
 	proposed time.Time
-	wake     chan struct{} // closed to end its pause; nil while it has none
+	wake     chan struct{} // closed to end its latest pause; nil once it is closed
 }
 
 func newSpareVoters() *spareVoters { return &spareVoters{nodes: map[raft.ServerID]*spareVoter{}} }

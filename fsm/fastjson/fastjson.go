@@ -44,7 +44,7 @@ func StrictStandard(data []byte, v any) error {
 	return nil
 }
 
-// Lend gives use what json.Marshal gives, in a buffer that is used again afterwards.
+// Lend encodes v as json.Marshal does, and calls use with the bytes. They are not copied, so use must not keep them.
 func Lend(v any, use func(encoded []byte)) error {
 	return json.NewEncoder(borrower(use)).Encode(v)
 }
