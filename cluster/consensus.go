@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 const maxAppendEntries = 256
@@ -75,7 +76,10 @@ func (o raftOptions) config(terms chan bool) *raft.Config {
 
 // open opens the log and starts raft. The library's goroutines run from here on; close ends them.
 func (c *consensus) open(o raftOptions) (err error) {
-	d, err := raftlog.Open(raftlog.Options{Dir: o.dir, Member: o.member, Damaged: o.damaged, MakeRoom: o.room, Wrap: o.faults, Logger: o.log})
+	d, err := raftlog.Open(raftlog.Options{
+		Dir: o.dir, Member: o.member, Damaged: o.damaged, MakeRoom: o.room, Wrap: o.faults, Logger: o.log,
+		MayJournal: func() bool { return o.fsm.state.View().Version() >= fsm.VersionOfJournal },
+	})
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (f *freshness) noteKnown(ctx context.Context) error {
 		case <-time.After(knownTick):
 		case <-sync:
 			sync = nil
-			f.raft.log.Last.Sync()
+			f.raft.log.Flush()
 		}
 	}
 }

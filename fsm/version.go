@@ -44,9 +44,10 @@ import (
 //	   a search proposes its trials one after another, and stops those that fall behind
 //	9  submissions that arrive together share an entry
 //	10 such an entry is compressed, and brings the digests of its submissions
+//	11 nodes write new entries to a journal first
 const (
 	Oldest = 1
-	Newest = 10 + testVersions
+	Newest = 11 + testVersions
 )
 
 const (
@@ -79,6 +80,9 @@ const VersionOfCertificates = 5
 
 // VersionOfOrigins is from when on a browser's session knows the token that it was made with, and ends with it.
 const VersionOfOrigins = 5
+
+// VersionOfJournal is from when on nodes keep their newest entries in a file that older programs do not read.
+const VersionOfJournal = 11
 
 // ErrNewerState marks a state that an older program cannot follow: the cluster has gone on to a version of which it knows nothing.
 var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and start it again; " +

@@ -63,6 +63,8 @@ func inspect(dir string, log *slog.Logger) (inspection, error) {
 	case errors.Is(err, context.DeadlineExceeded):
 		found.skipped = true
 		log.Warn("the log is too large to be checked before it is used; it is checked as it is read", "path", path, "limit", limit)
+	case errors.Is(err, ErrDamaged):
+		return found, err
 	case err != nil:
 		return found, Damage(path, "", err)
 	}

@@ -116,8 +116,8 @@ func (w *LastIndexFile) NoteApplied(applied uint64, at time.Time) {
 	w.change(func(m *LastIndex) { m.Applied, m.At = max(m.Applied, applied), max(m.At, at.Unix()) })
 }
 
-// Sync waits until the disk has what was noted. A failure is not told: the log is on the same disk, and says more.
-func (w *LastIndexFile) Sync() { _ = w.file.Sync() }
+// sync waits until the disk has what was noted. A failure is not told: the log is on the same disk, and says more.
+func (w *LastIndexFile) sync() { _ = w.file.Sync() }
 
 // Get gives what was noted last.
 func (w *LastIndexFile) Get() LastIndex {

@@ -26,6 +26,8 @@ type Options struct {
 	Damaged func(error)
 	// MakeRoom frees space for a write that found none; false when nothing is left to free.
 	MakeRoom func() bool
+	// MayJournal says whether new entries may go to the journal. Nil means never.
+	MayJournal func() bool
 	// Wrap puts something between the checks and the file; tests put faults there. Nil outside of tests.
 	Wrap   func(Store) Store
 	Logger *slog.Logger
@@ -40,7 +42,8 @@ type Log struct {
 	// Last remembers outside of the log how far it reaches.
 	Last *LastIndexFile
 
-	bolt *raftboltdb.BoltStore
+	journal *journaledStore
+	bolt    *raftboltdb.BoltStore
 }
 
 // Open checks everything in a raft directory before any library reads it, and opens it. The error is a DamageError if this
@@ -76,17 +79,16 @@ func Open(o Options) (_ *Log, err error) {
 			err = errors.Join(err, l.bolt.Close())
 		}
 	}()
-	last, err := l.bolt.LastIndex()
-	if err != nil {
-		return nil, fmt.Errorf("open consensus log: %w", err)
+	if l.journal, err = openJournaled(l.bolt, o.Dir, o.MayJournal); err != nil {
+		return nil, err
 	}
-	l.Last, err = openLastIndex(o.Dir, bootOf(), last, func(err error) {
+	l.Last, err = openLastIndex(o.Dir, bootOf(), l.journal.stored, func(err error) {
 		o.Logger.Warn("the last-index file of the log cannot be written; the log itself is whole", "error", err)
 	})
 	if err != nil {
 		return nil, err
 	}
-	var below Store = l.bolt
+	var below Store = l.journal
 	if o.Wrap != nil {
 		below = o.Wrap(below)
 	}
@@ -104,12 +106,18 @@ func Open(o Options) (_ *Log, err error) {
 	return l, nil
 }
 
+// Flush moves the journal's entries to raft.db, and makes the last-index file durable. Watch knows of a failure.
+func (l *Log) Flush() {
+	_ = l.Entries.checked(func() error { return l.Watch.write("move entries from the journal", l.journal.flush) })
+	l.Last.sync()
+}
+
 // Close closes the log. After damage its locks may be held for ever, and the process is about to end.
 func (l *Log) Close() error {
 	if l.Entries.IsDead() {
 		return nil
 	}
-	return errors.Join(l.bolt.Close(), l.Last.close())
+	return errors.Join(l.journal.close(l.Watch.Failure() != nil), l.bolt.Close(), l.Last.close())
 }
 
 // Exists says whether a raft directory holds a log.

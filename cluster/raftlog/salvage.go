@@ -39,6 +39,9 @@ func Salvage(ctx context.Context, dir string) (*Salvaged, error) {
 	}
 	s.Term = max(s.Term, found.term)
 	if _, err := surveyLog(ctx, path, true, nil); err != nil {
+		if damage, ok := errors.AsType[*DamageError](err); ok {
+			err = fmt.Errorf("%s: %w", filepath.Base(damage.File), damage.Err)
+		}
 		s.Lost = append(s.Lost, fmt.Sprintf("the log is damaged: %v", err))
 	}
 	snapshots, err := surveySnapshots(dir, !found.adopted || found.from > 1)

@@ -19,7 +19,8 @@ import (
 
 // logSurvey is what a look at raft.db from outside has found.
 type logSurvey struct {
-	first, last uint64 // indexes of the entries, 0 for none
+	// first and last are the indexes of the newest entries without a gap, 0 for none. Older programs left a gap after a snapshot from the leader.
+	first, last uint64
 	lastTerm    uint64
 	term        uint64 // CurrentTerm; 0 if it never had one
 	from        uint64 // the first index that carries a checksum
@@ -29,7 +30,7 @@ type logSurvey struct {
 // errInUse says that somebody else has the log open.
 var errInUse = errors.New("the log is in use")
 
-// surveyLog reads a whole raft.db without trusting any byte of it. strict gives an error for the first thing that is not as
+// surveyLog reads a whole raft.db and its journal without trusting any byte of it. strict gives an error for the first thing that is not as
 // this program, or bbolt below it, would have written it. Otherwise each is given every entry that is whole, in order, and
 // what is damaged is passed over.
 func surveyLog(ctx context.Context, path string, strict bool, each func(*raft.Log)) (logSurvey, error) {
@@ -55,6 +56,9 @@ func surveyLog(ctx context.Context, path string, strict bool, each func(*raft.Lo
 		return s, err
 	}
 	if err := v.settle(); err != nil && strict {
+		return s, err
+	}
+	if err := v.journal(filepath.Dir(path)); err != nil && strict {
 		return s, err
 	}
 	if strict && s.last > 0 && s.term < s.lastTerm {
@@ -126,25 +130,36 @@ func (v *logVisitor) entry(key, value []byte) error {
 	}
 	index := binary.BigEndian.Uint64(key)
 	l, err := decodeEntry(value)
-	if err == nil {
-		from := v.s.from
-		if !v.s.adopted {
-			from = index + 1 // nothing is known: a checksum is checked where there is one
-		}
-		err = checkEntrySum(l, index, from)
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", index, err)
 	}
-	if err == nil && v.s.last > 0 && v.strict {
-		switch {
-		case index != v.s.last+1:
-			err = fmt.Errorf("the entry before it is missing; the last one is %d", v.s.last)
-		case l.Term < v.s.lastTerm:
-			err = fmt.Errorf("it is of term %d, behind one of %d", l.Term, v.s.lastTerm)
+	return v.add(index, l)
+}
+
+// journal adds the entries that follow those of raft.db.
+func (v *logVisitor) journal(dir string) error {
+	entries, err := readJournal(dir, v.s.last)
+	for _, l := range entries {
+		if bad := v.add(l.Index, l); bad != nil && err == nil {
+			err = Damage(filepath.Join(dir, journalName), "", bad)
 		}
+	}
+	return err
+}
+
+func (v *logVisitor) add(index uint64, l *raft.Log) error {
+	from := v.s.from
+	if !v.s.adopted {
+		from = index + 1 // nothing is known: a checksum is checked where there is one
+	}
+	err := checkEntrySum(l, index, from)
+	if err == nil && v.strict && l.Term < v.s.lastTerm {
+		err = fmt.Errorf("it is of term %d, behind one of %d", l.Term, v.s.lastTerm)
 	}
 	if err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)
 	}
-	if v.s.first == 0 {
+	if v.s.first == 0 || index != v.s.last+1 {
 		v.s.first = index
 	}
 	v.s.last, v.s.lastTerm = index, l.Term

@@ -17,9 +17,9 @@ import (
 )
 
 // released names the data formats that users may have on their disks: 1 is that of c9d313b, 2 that of 1d18724, 3 that of d63c536, 4 that of
-// 81c02aa, 5 that of ce42951, 6 that of ad63c7f, 7 that of d4ec04f, 8 that of 680ba84, 9 that of a877bc5. Each folder has the data directory of a stopped node with a past of every kind, a backup
+// 81c02aa, 5 that of ce42951, 6 that of ad63c7f, 7 that of d4ec04f, 8 that of 680ba84, 9 that of a877bc5, 10 that of 398bfea. Each folder has the data directory of a stopped node with a past of every kind, a backup
 // of it, and what the API answered then.
-func released() []string { return []string{"1", "2", "3", "4", "5", "6", "7", "8", "9"} }
+func released() []string { return []string{"1", "2", "3", "4", "5", "6", "7", "8", "9", "10"} }
 
 type holds struct {
 	Experiments []map[string]any  `json:"experiments"`

@@ -1,0 +1,205 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"pgregory.net/rapid"
+)
+
+// failer is what *testing.T and *rapid.T have in common.
+type failer interface {
+	Helper()
+	Fatal(args ...any)
+	Fatalf(format string, args ...any)
+}
+
+func must(t failer, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openWithJournal(dir string, member bool) (*Log, error) {
+	return Open(Options{Dir: dir, Member: member, MayJournal: func() bool { return true }, MakeRoom: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// journaledLog is an open log of ten entries, of which raft.db has only the first.
+func journaledLog(t *testing.T) (l *Log, dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	l, err := openWithJournal(dir, false)
+	must(t, err)
+	t.Cleanup(func() { must(t, l.Close()) })
+	must(t, l.Entries.SetUint64([]byte(currentTerm), 1))
+	for i := range uint64(10) {
+		must(t, l.Entries.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: bytes.Repeat([]byte{'a' + byte(i)}, 20)}))
+	}
+	if stored, err := l.bolt.LastIndex(); stored != 1 {
+		t.Fatalf("raft.db ends with entry %d, %v", stored, err)
+	}
+	return l, dir
+}
+
+// killed copies the files of an open log, which is what kill -9 leaves.
+func killed(t failer, dir, to string) string {
+	t.Helper()
+	must(t, os.CopyFS(to, os.DirFS(dir)))
+	return to
+}
+
+func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
+	base := t.TempDir()
+	rapid.Check(t, func(t *rapid.T) {
+		home, err := os.MkdirTemp(base, "")
+		must(t, err)
+		defer os.RemoveAll(home)
+		dir := filepath.Join(home, "first")
+		l, err := openWithJournal(dir, false)
+		must(t, err)
+		defer func() { must(t, l.Close()) }()
+		must(t, l.Entries.SetUint64([]byte(currentTerm), 1000))
+		var want []*raft.Log
+		term := uint64(1)
+		for range rapid.IntRange(1, 16).Draw(t, "steps") {
+			switch step := rapid.SampledFrom([]string{"store", "store", "store", "store", "overwrite", "flush", "kill", "kill"}).Draw(t, "step"); {
+			case step == "flush":
+				l.Flush()
+			case step == "overwrite" && len(want) > 0: // as a new leader does
+				keep := rapid.IntRange(0, len(want)-1).Draw(t, "keep")
+				must(t, l.Entries.DeleteRange(uint64(keep+1), uint64(len(want))))
+				want, term = want[:keep], term+1
+			case step == "kill":
+				next, err := os.MkdirTemp(home, "")
+				must(t, err)
+				dir = killed(t, dir, next)
+				must(t, l.Close())
+				l, err = openWithJournal(dir, true)
+				must(t, err)
+			default:
+				shape := rapid.SampledFrom([][2]int{{1, 0}, {1, 100}, {3, 100}, {journalEntries / 2, 1}, {1, journalSize / 2}}).Draw(t, "entries and bytes")
+				for range shape[0] {
+					want = append(want, &raft.Log{Index: uint64(len(want) + 1), Term: term, Data: bytes.Repeat([]byte{byte(len(want))}, shape[1])})
+				}
+				must(t, l.Entries.StoreLogs(want[len(want)-shape[0]:]))
+			}
+			if last, err := l.Entries.LastIndex(); last != uint64(len(want)) {
+				t.Fatalf("the log ends with entry %d instead of %d, %v", last, len(want), err)
+			}
+			for _, w := range want {
+				var got raft.Log
+				if err := l.Entries.GetLog(w.Index, &got); err != nil || got.Term != w.Term || !bytes.Equal(got.Data, w.Data) {
+					t.Fatalf("entry %d has term %d and %d bytes instead of %d and %d, %v", w.Index, got.Term, len(got.Data), w.Term, len(w.Data), err)
+				}
+			}
+		}
+	})
+}
+
+func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
+	_, dir := journaledLog(t)
+	for _, c := range []struct {
+		story    string
+		entry    string // its content is changed
+		powerCut bool
+		refusal  string
+	}{
+		{"the newest after a power cut", "j", true, ""},
+		{"the newest after kill -9", "j", false, "ends with entry 9, and had 10"},
+		{"an earlier one after a power cut", "e", true, "journal is damaged (entry 5 is missing)"},
+	} {
+		t.Run(c.story, func(t *testing.T) {
+			dir := killed(t, dir, t.TempDir())
+			path := filepath.Join(dir, journalName)
+			content, err := os.ReadFile(path)
+			must(t, err, os.WriteFile(path, bytes.Replace(content, bytes.Repeat([]byte(c.entry), 20), make([]byte, 20), 1), 0o600))
+			if c.powerCut { // the last-index file says nothing then
+				must(t, os.Remove(filepath.Join(dir, "watermark")))
+			}
+			saved, err := Salvage(t.Context(), dir)
+			if must(t, err); len(saved.Entries) != 9 {
+				t.Errorf("%d entries can be saved, want all the 9 others", len(saved.Entries))
+			}
+			l, err := openWithJournal(dir, true)
+			if c.refusal != "" {
+				if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), c.refusal) {
+					t.Fatalf("opened with %v, want %q", err, c.refusal)
+				}
+				return
+			}
+			must(t, err)
+			if last, err := l.Entries.LastIndex(); last != 9 {
+				t.Errorf("the log ends with entry %d, %v", last, err)
+			}
+			must(t, l.Close())
+		})
+	}
+}
+
+func TestAFlippedBitInTheJournalCostsAtMostItsNewestRecord(t *testing.T) {
+	l, dir := journaledLog(t)
+	content, err := os.ReadFile(filepath.Join(dir, journalName))
+	must(t, err)
+	for at := range l.journal.file.end {
+		content[at] ^= 1 << (at % 8)
+		if entries, err := parseJournal(content, 1); err == nil && len(entries) < 8 {
+			t.Fatalf("with a flipped bit in byte %d, %d of 9 entries are read without an error", at, len(entries))
+		}
+		content[at] ^= 1 << (at % 8)
+	}
+}
+
+func TestTheJournalIsNotNeededAfterAFlushOrAStop(t *testing.T) {
+	l, dir := journaledLog(t)
+	l.Flush()
+	flushed := killed(t, dir, t.TempDir())
+	must(t, os.Remove(filepath.Join(flushed, journalName)))
+	again, err := openWithJournal(flushed, true)
+	must(t, err)
+	must(t, again.Entries.StoreLog(&raft.Log{Index: 11, Term: 1}), again.Close())
+	if _, err := os.Stat(filepath.Join(flushed, journalName)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the journal is there after a stop: %v", err)
+	}
+	if found, err := surveyLog(t.Context(), filepath.Join(flushed, logFile), true, nil); found.last != 11 {
+		t.Errorf("raft.db ends with entry %d, %v", found.last, err)
+	}
+}
+
+func TestEntriesGoStraightToRaftDBWhenNoJournalCanBeMade(t *testing.T) {
+	l, dir := journaledLog(t)
+	must(t, l.Entries.DeleteRange(10, 10), os.Mkdir(filepath.Join(dir, journalName), 0o700), l.Entries.StoreLog(&raft.Log{Index: 10, Term: 1}))
+	if stored, err := l.bolt.LastIndex(); stored != 10 {
+		t.Errorf("raft.db ends with entry %d, %v", stored, err)
+	}
+}
+
+func FuzzJournal(f *testing.F) {
+	dir := f.TempDir()
+	j, err := createJournal(dir)
+	must(f, err)
+	for i := range uint64(3) {
+		_, err := j.add([]*raft.Log{{Index: i + 1, Term: 1, Data: []byte("entry")}})
+		must(f, err)
+	}
+	content, err := os.ReadFile(filepath.Join(dir, journalName))
+	must(f, err, j.file.Close())
+	f.Add(content[:j.end], uint64(1))
+	f.Fuzz(func(t *testing.T, start []byte, last uint64) {
+		content := make([]byte, journalSize)
+		copy(content, start)
+		entries, err := parseJournal(content, last)
+		for i, e := range entries {
+			if err == nil && e.Index != last+uint64(i+1) {
+				t.Fatalf("entry %d follows %d without an error", e.Index, last+uint64(i))
+			}
+		}
+	})
+}
