@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -31,4 +33,27 @@ func TestSnapshotsFollowLargeSweepsAndLeaveTimeBetweenThem(t *testing.T) {
 			t.Errorf("snapshots after %v, want %v", made, want)
 		}
 	})
+}
+
+func TestAFollowerThatCaughtUpByASnapshotStartsAgain(t *testing.T) {
+	t.Parallel()
+	leader, followers := votingLab(t, steady)
+	away := followers[0]
+	away.stop()
+	short := leader.member.raft.ReloadableConfig()
+	short.TrailingLogs = 1
+	for i := range 10 {
+		submit(t, leader, fmt.Sprint("while it is away ", i))
+	}
+	if err := errors.Join(leader.member.raft.ReloadConfig(short), leader.member.raft.Snapshot().Error()); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"after the snapshot", "after another start"} {
+		away.start(again)
+		n := submit(t, leader, key)
+		eventually(t, "it has caught up", func() bool { return away.member.State().View().Experiment(n) != nil })
+		if err := away.stop(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

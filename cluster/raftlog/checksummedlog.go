@@ -153,6 +153,12 @@ func (s *ChecksummedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raf
 
 // StoreLogs implements raft.LogStore. The entries themselves stay as they are: raft goes on using them.
 func (s *ChecksummedLog) StoreLogs(logs []*raft.Log) error {
+	if len(logs) == 0 {
+		return nil
+	}
+	if err := s.closeGap(logs[0].Index); err != nil {
+		return err
+	}
 	sealed := make([]raft.Log, len(logs))
 	list := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -161,10 +167,20 @@ func (s *ChecksummedLog) StoreLogs(logs []*raft.Log) error {
 		list[i] = &sealed[i]
 	}
 	err := s.guard(func() error { return s.Store.StoreLogs(list) })
-	if err == nil && len(logs) > 0 {
+	if err == nil {
 		s.mark.reach(logs[len(logs)-1].Index)
 	}
 	return err
+}
+
+// closeGap empties the log if the next entry does not follow it, as after a snapshot from the leader. The entries before the gap may never
+// have been committed.
+func (s *ChecksummedLog) closeGap(next uint64) error {
+	last, err := s.LastIndex()
+	if err != nil || last == 0 || next <= last+1 {
+		return err
+	}
+	return s.DeleteRange(1, last)
 }
 
 // DeleteRange implements raft.LogStore.
