@@ -126,7 +126,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *ra
 	if n := len(m.Entries); err == nil && answer.Success && n > 0 {
 		last := m.Entries[n-1].Index
 		if err = t.log.waitFor(last); err == nil && pause == 0 && n < maxAppendEntries {
-			t.spares.took(id, t.isSpare(id, string(m.ID), last))
+			t.spares.took(id, t.isCommitted(last))
 		}
 	}
 	answered(err == nil && answer.Success)
@@ -144,21 +144,11 @@ func (t *transport) send(id raft.ServerID, to raft.ServerAddress, m *raft.Append
 	return t.NetworkTransport.AppendEntries(id, to, m, answer)
 }
 
-// deadSoon is how soon a message fails on a connection that has died since it was used last.
-const deadSoon = 100 * time.Millisecond
-
-// append sends a message again when a kept connection turns out to be dead: raft itself would wait for Tuning.Commit, and every change with
-// it when this follower is needed. To send one twice does no harm.
+// append brings a message of raft's to a follower, and notes how that ends.
 func (t *transport) append(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) (err error) {
 	ended := t.followers.sending(id, m, time.Now())
 	defer func() { ended(answer, err, time.Now()) }()
-	for tries := 0; ; tries++ {
-		began := time.Now()
-		err = t.send(id, to, m, answer)
-		if err == nil || refused(err) || tries == keptConnections || time.Since(began) > deadSoon {
-			return err
-		}
-	}
+	return onLiveConnection(func() error { return t.send(id, to, m, answer) })
 }
 
 // commitNotifier tells followers of commits while this node leads.

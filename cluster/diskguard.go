@@ -139,10 +139,7 @@ func (g *diskGuard) passOn(ctx context.Context) (to string, ok bool) {
 		if !ok || ctx.Err() != nil {
 			continue
 		}
-		err := bounded("name a successor", passOnTry, func() error {
-			request := &raft.TimeoutNowRequest{RPCHeader: g.raft.trans.header(g.id)}
-			return g.raft.trans.TimeoutNow(raft.ServerID(id), address(id, hostport), request, &raft.TimeoutNowResponse{})
-		})
+		err := g.raft.trans.askToStand(g.id, raft.Server{ID: raft.ServerID(id), Address: address(id, hostport)})
 		if err == nil {
 			g.log.Info("leadership was passed on", "to", id)
 			return id, true

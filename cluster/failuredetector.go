@@ -81,8 +81,8 @@ func (d *failureDetector) redial(ctx context.Context, leader string, news <-chan
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-news:
-			return nil, err
+		case <-news: // another voter may have had its proof first, and this one may lead next
+			return d.dialLeader(ctx, leader)
 		case <-time.After(wait):
 		}
 	}

@@ -36,13 +36,6 @@ func (s *spareVoters) of(id raft.ServerID) *spareVoter {
 	return s.nodes[id]
 }
 
-// mayLag says whether a follower's log may be kept behind. The first successor's may not: it would lose its election after the leader's
-// death, and the next one would wait for a timer.
-func mayLag(follower, leader string, voters []string) bool {
-	turn, _ := turnOf(follower, leader, voters)
-	return turn != 0
-}
-
 // proposes notes that a node has forwarded a change, and ends its pause.
 func (s *spareVoters) proposes(id raft.ServerID) {
 	s.mu.Lock()

@@ -32,11 +32,3 @@ func TestOnlyASpareVoterUnderLoadIsHeldUp(t *testing.T) {
 		expect("only another node proposes", true, sparePause)
 	})
 }
-
-func TestTheFirstSuccessorNeverLags(t *testing.T) {
-	for follower, want := range map[string]bool{"b": false, "c": true, "without a vote": true} {
-		if got := mayLag(follower, "a", []string{"c", "a", "b"}); got != want {
-			t.Errorf("%s may lag behind a: %v", follower, got)
-		}
-	}
-}

@@ -124,6 +124,20 @@ func (a wireAddr) String() string { return string(a) }
 // keptConnections is how many connections to one follower are kept: for entries, heartbeats and commit notifications.
 const keptConnections = 3
 
+// deadSoon is how soon a message fails on a connection that has died since it was used last.
+const deadSoon = 100 * time.Millisecond
+
+// onLiveConnection sends a message again when a kept connection turns out to be dead, as after a restart of the other node. Raft itself would
+// wait for a timer. To send one twice does no harm.
+func onLiveConnection(send func() error) error {
+	for tries := 0; ; tries++ {
+		began := time.Now()
+		if err := send(); err == nil || refused(err) || tries == keptConnections || time.Since(began) > deadSoon {
+			return err
+		}
+	}
+}
+
 // transport is raft's network transport with a second source of messages: what this node tells itself.
 type transport struct {
 	*raft.NetworkTransport
@@ -135,6 +149,7 @@ type transport struct {
 	followers *followers
 	standbys  *standbySender
 	spares    *spareVoters
+	votes     *voteCount
 	// log is set before raft starts, and server once it runs.
 	log    *leaderLog
 	server atomic.Pointer[raft.Raft]
@@ -172,6 +187,7 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 		followers: newFollowers(times),
 		standbys:  newStandbySender(w, addresses, times),
 		spares:    newSpareVoters(),
+		votes:     newVoteCount(),
 	}
 	// A snapshot's answer comes only after the follower restored it: allow Timeout for each 64 KiB.
 	t.TimeoutScale = 64 << 10
@@ -188,10 +204,10 @@ func (t *transport) leadsOthers() bool {
 	return t.leads() && len(voters(t.server.Load().GetConfiguration().Configuration().Servers)) > 1
 }
 
-// isSpare says whether entries up to last were committed before a follower had them, and whether it may lag.
-func (t *transport) isSpare(follower raft.ServerID, leader string, last uint64) bool {
+// isCommitted says whether the entries up to last are committed.
+func (t *transport) isCommitted(last uint64) bool {
 	server := t.server.Load()
-	return server != nil && last <= server.CommitIndex() && mayLag(string(follower), leader, voters(server.GetConfiguration().Configuration().Servers))
+	return server != nil && last <= server.CommitIndex()
 }
 
 // Close implements raft.WithClose.
@@ -247,6 +263,15 @@ func (c *consensus) checkTransfer(command any) error {
 // header says who sends a message of raft's that this package makes.
 func (t *transport) header(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(t.LocalAddr())}
+}
+
+// askToStand has another server stand for election at once, by the message that raft's own leadership transfer ends with.
+func (t *transport) askToStand(from string, to raft.Server) error {
+	return bounded("name a successor", passOnTry, func() error {
+		return onLiveConnection(func() error {
+			return t.TimeoutNow(to.ID, to.Address, &raft.TimeoutNowRequest{RPCHeader: t.header(from)}, &raft.TimeoutNowResponse{})
+		})
+	})
 }
 
 // stand makes this server stand for election at once, by the message that a leader sends to its chosen successor. It

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,9 +20,10 @@ import (
 
 // failoverPart measures how long nothing can be submitted, and nothing is started, when the leader is gone.
 type failoverPart struct {
-	b   *bench
-	n   int
-	cut bool // the host is cut off; otherwise the process is killed and its host answers
+	b    *bench
+	n    int
+	load int  // clients that submit to the leader until it dies
+	cut  bool // the host is cut off; otherwise the process is killed and its host answers
 }
 
 func (b *bench) failoverCommand() *cobra.Command {
@@ -30,6 +32,7 @@ func (b *bench) failoverCommand() *cobra.Command {
 		func(ctx context.Context) error { return p.measure(ctx) })
 	c.Flags().IntVar(&p.n, "n", 20, "times the leader dies")
 	c.Flags().BoolVar(&p.cut, "cut", false, "cut the leader's host off the network instead of killing the process (root only)")
+	c.Flags().IntVar(&p.load, "load", 0, "clients that submit to the leader without a pause until it dies")
 	needPositive(c, "n", &p.n)
 	before(c, func() error {
 		if p.cut {
@@ -84,11 +87,21 @@ func (p failoverPart) measure(ctx context.Context) (err error) {
 	})
 }
 
+// loadLimit is how long the clients of --load submit at most. The leader dies in the first fifth of it.
+const loadLimit = 2 * time.Second
+
 // once lets the leader die once, measures, and makes the cluster whole again.
 func (p failoverPart) once(ctx context.Context, l *lab, number int) {
 	l.must(backoff.Sleep(ctx, between(time.Second, 3*time.Second)))
 	leads, others := l.leader(ctx)
 	a := p.askers(ctx, l, leads, others)
+	if p.load > 0 {
+		var load sync.WaitGroup
+		defer load.Wait()
+		clients := l.crowd(leads, p.load, heldRecord())
+		load.Go(func() { _, _, _ = saturate(ctx, clients, loadLimit) }) // the leader's death ends it with an error
+		l.must(backoff.Sleep(ctx, between(loadLimit/10, loadLimit/5)))
+	}
 	a.stamp, a.mark = p.b.self, filepath.Join(p.b.dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(p.name(), " ", ""), number))
 	began := time.Now()
 	if p.cut {
