@@ -66,7 +66,7 @@ func fill(dir string, record []byte) error {
 		sync bool
 	}{
 		{RecordFile, record, true},
-		{ExitFile, blankBlock(), true},
+		{ExitFile, blankBlock(), false}, // the write reserves its place; after a restart of the machine, a damaged one says the same as a blank one
 		{LifeFile, blankBlock(), false}, // counts only within this boot, so it need not survive its end
 	} {
 		file, err := writeFile(filepath.Join(dir, f.name), f.data)
@@ -175,16 +175,26 @@ func writeBlock(f *os.File, data []byte) error {
 }
 
 // Bury writes the tombstone: from now on, and after any crash, this attempt cannot be launched.
-func Bury(dir string) error {
+func Bury(dir string) error { return bury(dir, true) }
+
+// BuryEnded is Bury for an attempt with an exit record. That record is durable and refuses a launch, too, so a power cut may take the tombstone.
+func BuryEnded(dir string) error { return bury(dir, false) }
+
+func bury(dir string, sync bool) error {
 	f, err := os.OpenFile(filepath.Join(dir, TombstoneFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) { // the name is all that counts, and it may be that of a link
-		return atomicfile.SyncDir(dir)
+	if err == nil {
+		if sync {
+			err = f.Sync()
+		}
+		err = errors.Join(err, f.Close())
+	} else if errors.Is(err, fs.ErrExist) { // the name is all that counts, and it may be that of a link
+		err = nil
 	}
 	if err != nil {
 		return fmt.Errorf("write tombstone: %w", err)
 	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write tombstone: %w", err)
+	if !sync {
+		return nil
 	}
 	return atomicfile.SyncDir(dir)
 }

@@ -164,7 +164,7 @@ const calm = 100 * time.Millisecond
 func (r *renames) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, func() { _ = r.f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
-	buf := make([]byte, 64<<10)
+	buf := make([]byte, 4<<10)
 	for {
 		n, err := r.f.Read(buf)
 		if err != nil {
