@@ -22,7 +22,7 @@ type position struct {
 func (v View) Position(id uint64) int {
 	p := v.positions
 	p.once.Do(func() {
-		queue := v.whole().ordered(nil)
+		queue := v.whole().Queue()
 		p.byID = make([]position, len(queue))
 		for i, q := range queue {
 			p.byID[i] = position{q.ID, i + 1}
