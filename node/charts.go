@@ -147,9 +147,10 @@ func (c *charts) of(a *fsm.Attempt) (*opened, error) {
 
 func (c *charts) closeOldest() {
 	var oldest fsm.Token
+	var used time.Time
 	for t, o := range c.open {
-		if oldest.IsZero() || o.used.Before(c.open[oldest].used) {
-			oldest = t
+		if oldest.IsZero() || o.used.Before(used) {
+			oldest, used = t, o.used
 		}
 	}
 	delete(c.open, oldest)

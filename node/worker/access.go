@@ -10,7 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // giveAccess lets the program of an attempt ask this node in the name of its person. The token lies in a file and not in a variable, since many
@@ -24,7 +23,7 @@ func (w *Worker) giveAccess(attempt fsm.Token, dir string, env map[string]string
 		return err
 	}
 	path := filepath.Join(dir, runs.TokenFile)
-	if err := atomicfile.WriteCached(path, []byte(token+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(token+"\n"), 0o600); err != nil {
 		return fmt.Errorf("write the experiment's token: %w", err)
 	}
 	env["CVLAB_SERVER_URL"], env["CVLAB_TOKEN_FILE"] = w.o.ServerURL, path

@@ -72,6 +72,13 @@ func (w *Worker) publish(ctx context.Context, token fsm.Token, ended <-chan stru
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	for {
+		// A read that the end interrupts would only begin again, so it goes on; the time limit counts from the end.
+		select {
+		case <-ctx.Done():
+			return
+		case <-ended:
+		case <-tick.C:
+		}
 		over := false
 		select {
 		case <-ended:
@@ -84,13 +91,6 @@ func (w *Worker) publish(ctx context.Context, token fsm.Token, ended <-chan stru
 		p.look(ctx, reading, over)
 		if over || ctx.Err() != nil {
 			return
-		}
-		// A read that the end interrupts would only begin again, so it goes on; the time limit counts from the end.
-		select {
-		case <-ctx.Done():
-			return
-		case <-ended:
-		case <-tick.C:
 		}
 	}
 }
