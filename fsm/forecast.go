@@ -52,6 +52,9 @@ type Forecaster struct {
 	beyondSweep [2]map[family]*runTimes
 	// singles has the forecasts of first attempts that are in no sweep.
 	singles map[single]Forecast
+	// lastSingle is the one of them that was asked for last.
+	lastSingle   single
+	lastForecast Forecast
 	// last is what was found last: neighbours in the queue mostly share their batch.
 	lastBatch *Batch
 	last      *runTimes
@@ -147,11 +150,15 @@ func (f *Forecaster) queued(q *queueEntry) Forecast {
 		return f.Waiting(q.experiment, q.batch)
 	}
 	key := single{q.workload, q.timeLimit}
+	if key == f.lastSingle { // neighbours in the queue are mostly alike
+		return f.lastForecast
+	}
 	forecast, known := f.singles[key]
 	if !known {
 		forecast = f.Waiting(q.experiment, q.batch)
 		f.singles[key] = forecast
 	}
+	f.lastSingle, f.lastForecast = key, forecast
 	return forecast
 }
 

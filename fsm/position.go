@@ -9,8 +9,9 @@ import (
 // positions are where the waiting experiments of one View stand in its Queue. They are computed once, for whoever asks first: each of the
 // submissions that share an entry is answered with its position, and to order a long queue takes longer than all the rest of a submission.
 type positions struct {
-	once sync.Once
-	byID []position
+	buffers *sync.Pool // of *QueueBuffer, shared by the views of one State
+	once    sync.Once
+	byID    []position
 }
 
 type position struct {
@@ -22,7 +23,12 @@ type position struct {
 func (v View) Position(id uint64) int {
 	p := v.positions
 	p.once.Do(func() {
-		queue := v.whole().Queue()
+		buffer, kept := p.buffers.Get().(*QueueBuffer)
+		if !kept {
+			buffer = new(QueueBuffer)
+		}
+		defer p.buffers.Put(buffer)
+		queue := buffer.Queue(v.whole())
 		p.byID = make([]position, len(queue))
 		for i, q := range queue {
 			p.byID[i] = position{q.ID, i + 1}

@@ -1,7 +1,7 @@
 package fsm
 
-// QueueBuffer is the memory in which a queue is ordered. The planner orders the queue after each short job, and with thousands waiting that
-// would be most of the leader's garbage. The zero value is ready for use.
+// QueueBuffer is the memory in which a queue is ordered. That is done after each short job and for each submission, and with thousands waiting it
+// would be most of a node's garbage. The zero value is ready for use.
 type QueueBuffer struct {
 	all             []Queued
 	queue, unsorted []*Queued
@@ -22,7 +22,7 @@ func (b *QueueBuffer) Queue(v View) []*Queued {
 // resize gives a buffer the length n. Its content is undefined.
 func resize[T any](buffer *[]T, n int) []T {
 	if cap(*buffer) < n {
-		*buffer = make([]T, n)
+		*buffer = make([]T, n, n+n/4) // with room for a queue that grows
 	}
 	return (*buffer)[:n]
 }

@@ -14,6 +14,8 @@ import (
 // State is one replica of what all machines agree on. Apply and Restore are called by one caller at a time, in log order; View and
 // Changed by anybody at any time.
 type State struct {
+	buffers sync.Pool // see positions
+
 	now   atomic.Pointer[View]
 	texts texts // only Apply and Restore look at it
 
@@ -24,7 +26,7 @@ type State struct {
 // New gives the empty state that every log starts from.
 func New() *State {
 	s := &State{changed: make(chan struct{}), membersChanged: make(chan struct{}), texts: texts{}}
-	s.now.Store(&View{tables: newTables(), positions: new(positions)})
+	s.now.Store(&View{tables: newTables(), positions: &positions{buffers: &s.buffers}})
 	return s
 }
 
@@ -72,7 +74,7 @@ func (s *State) begin(index uint64, e Entry) *tx {
 
 // show lets everybody see the state as it is after so much of the log.
 func (s *State) show(index uint64, f tables) {
-	old := s.now.Swap(&View{tables: &f, index: index, positions: new(positions)})
+	old := s.now.Swap(&View{tables: &f, index: index, positions: &positions{buffers: &s.buffers}})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
