@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // memoryPart measures what an experiment that has really run costs each node for ever.
@@ -36,7 +39,7 @@ func (p memoryPart) measure(ctx context.Context) error {
 		for round := range 1 + p.rounds {
 			l.runSweep(ctx, p.jobs, "sh", "-c", shortTraining)
 			l.waitQuiet(ctx)
-			if last = measureAll(l); round == 0 {
+			if last = l.leastMemory(ctx); round == 0 {
 				first = last
 			}
 			p.b.r.line("memory: after %d runs the nodes have %.1f, %.1f and %.1f MB of their own", (round+1)*p.jobs, last[0].own, last[1].own, last[2].own)
@@ -47,4 +50,20 @@ func (p memoryPart) measure(ctx context.Context) error {
 			p.b.r.add("memory", all, (last[i].rss-first[i].rss)*toKiB)
 		}
 	})
+}
+
+// leastMemory gives each node's usage when it had the least memory during some seconds of rest. A node gives garbage back only some time after its
+// last work, and a first reading from before that would hide its growth.
+func (l *lab) leastMemory(ctx context.Context) []usageOf {
+	const readings = 15 // a second apart; the archive's last work comes 10 s after a run
+	least := measureAll(l)
+	for range readings {
+		l.must(backoff.Sleep(ctx, time.Second))
+		for i, now := range measureAll(l) {
+			if now.own < least[i].own {
+				least[i] = now
+			}
+		}
+	}
+	return least
 }

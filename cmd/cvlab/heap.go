@@ -14,8 +14,8 @@ import (
 // a small heap would else be collected dozens of times a second.
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
-	busyPercent, busyGarbage       = 50, 16 << 20
-	// Up to mostGarbage, a busy node collects once in heapEvery at most, and less often the more it allocates beyond floodRate in that time.
+	busyPercent, busyGarbage       = 50, 8 << 20
+	// A node that allocates floodRate in heapEvery may keep that much garbage. The allowance goes with the square of the rate, up to mostGarbage.
 	// Garbage leaves holes between what stays, so only a flood of submissions is worth that much.
 	mostGarbage, floodRate = 128 << 20, 32 << 20
 	// startingPercent is high because a snapshot that is read is nearly all live.
@@ -57,7 +57,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		case allocated-before > busyRate:
 			calm = 0
 			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
-			garbage := max(busyGarbage, int(min(rate*max(1, rate/floodRate), mostGarbage)))
+			garbage := max(busyGarbage, int(min(rate*rate/floodRate, mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
