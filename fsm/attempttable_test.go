@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// notZero sets a value of any type that an attempt has.
+// notZero sets a value of any type that a record has.
 func notZero(t *testing.T, v reflect.Value) {
 	switch p := v.Addr().Interface().(type) {
 	case *time.Time:
@@ -31,6 +31,11 @@ func notZero(t *testing.T, v reflect.Value) {
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		notZero(t, v.Elem())
+	case v.CanFloat():
+		v.SetFloat(0.5)
+	case v.Kind() == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
 		notZero(t, v.Index(0))

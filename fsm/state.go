@@ -208,8 +208,8 @@ func (t *tx) remember(k *key) {
 	t.put(k)
 	t.meta.Keys++
 	for range 4 {
-		oldest := t.keyOrder.first()
-		if oldest == nil || t.meta.Keys <= keyCount && toNano(t.now)-oldest.At < nanotime(keyLife) {
+		oldest := t.keys.bySeq.first()
+		if oldest == nil || t.meta.Keys <= keyCount && toNano(t.now)-oldest.at < nanotime(keyLife) {
 			return
 		}
 		t.drop(oldest)

@@ -41,7 +41,7 @@ type tables struct {
 	meta        meta
 	nodes       sorted[string, *Node]
 	access      sorted[string, *Access]
-	batches     sorted[uint64, *Batch]
+	batches     batchTable
 	experiments sorted[uint64, *Experiment]
 	attempts    attemptTable
 	holds       sorted[string, *hold]
@@ -50,7 +50,7 @@ type tables struct {
 	people      sorted[string, *Person]
 	sealed      sorted[SecretName, *Secret]
 	audit       sorted[auditKey, *Audited]
-	keys        sorted[string, *key]
+	keys        keyTable
 	usage       sorted[UsageKey, *usageRow]
 
 	limits        sorted[Subject, *Limit]
@@ -67,11 +67,10 @@ type tables struct {
 	refusals sorted[uint64, *Audited]
 
 	// Other orders of the same records. What has ended is in no queue.
-	queue    sorted[place, queueEntry]
-	origins  sorted[string, *Experiment]
-	open     sorted[openKey, OpenPart]
-	secrets  sorted[string, *Access]
-	keyOrder sorted[uint64, *key]
+	queue   sorted[place, queueEntry]
+	origins sorted[string, *Experiment]
+	open    sorted[openKey, OpenPart]
+	secrets sorted[string, *Access]
 	// collecting has the notification of each channel that still takes events.
 	collecting sorted[string, *Notification]
 	// pending counts the experiments of that status.
@@ -81,15 +80,15 @@ type tables struct {
 func newTables() *tables {
 	text, number := strings.Compare, cmp.Compare[uint64]
 	return &tables{
-		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: newSorted[uint64, *Batch](number),
+		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: batchTable{stored: newSorted[uint64, storedBatch](number)},
 		experiments: newSorted[uint64, *Experiment](number), attempts: attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
 		checkpoints: checkpointTable{newSorted[uint64, *checkpointList](number)}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
-		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: newSorted[string, *key](text),
+		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[string, *packedKey](text), newSorted[uint64, *packedKey](number)},
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, *Experiment](text),
-		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text), keyOrder: newSorted[uint64, *key](number),
+		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text),
 		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
 		reports: newSorted[uint64, *Report](number), savedViews: newSorted[uint64, *SavedView](number),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
@@ -134,15 +133,6 @@ type meta struct {
 	SavedViews uint64 `json:"views,omitempty"`
 }
 
-// key remembers the answer to an entry that carried an idempotency key.
-type key struct {
-	ID     string   `json:"id"` // user and key
-	Seq    uint64   `json:"seq"`
-	Digest []byte   `json:"digest"` // of kind and body: the same key for another request is refused
-	At     nanotime `json:"at"`
-	Result Result   `json:"result"`
-}
-
 // place is where an experiment stands that has not ended: of each status, greater priority first, then by place.
 type place struct {
 	status   Status
@@ -185,7 +175,7 @@ func (f *tables) put(e *edit, record any) {
 		f.access.set(e, r.ID, r)
 		f.secrets.set(e, string(r.Secret), r)
 	case *Batch:
-		f.batches.set(e, r.ID, r)
+		f.batches.set(e, r)
 	case *Experiment:
 		f.putExperiment(e, r)
 	case *Attempt:
@@ -203,8 +193,7 @@ func (f *tables) put(e *edit, record any) {
 	case *Audited:
 		f.audit.set(e, auditKey{r.Index, r.Position}, r)
 	case *key:
-		f.keys.set(e, r.ID, r)
-		f.keyOrder.set(e, r.Seq, r)
+		f.keys.set(e, r)
 	case *Limit:
 		f.limits.set(e, r.Subject, r)
 	case *usageRow:
@@ -302,9 +291,8 @@ func (f *tables) drop(e *edit, record any) {
 		f.sealed.remove(e, r.SecretName)
 	case *Audited:
 		f.audit.remove(e, auditKey{r.Index, r.Position})
-	case *key:
-		f.keys.remove(e, r.ID)
-		f.keyOrder.remove(e, r.Seq)
+	case *packedKey:
+		f.keys.remove(e, r)
 	case *Limit:
 		f.limits.remove(e, r.Subject)
 	case *usageRow:

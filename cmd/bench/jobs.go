@@ -89,6 +89,11 @@ func (l *lab) runSweep(ctx context.Context, jobs int, command ...string) time.Du
 	config := fmt.Sprintf("project: short\nfold: %s\nseed: %s\ncvlab:\n  command: [%s]\n  gpus: 1\n", numbers(folds), numbers(jobs/folds), strings.Join(words, ", "))
 	_, err := c.Add(ctx, api.AddRequest{Config: config})
 	l.mustf(err, "submit a sweep")
+	return l.waitCompleted(ctx, leads, began)
+}
+
+// waitCompleted waits until all experiments have completed, and gives the time since began.
+func (l *lab) waitCompleted(ctx context.Context, leads *member, began time.Time) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
 	defer cancel()
 	for l.count(ctx, leads, fsm.Pending, fsm.Running) > 0 {

@@ -2,17 +2,20 @@ package main
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // memoryPart measures what an experiment that has really run costs each node for ever.
 type memoryPart struct {
 	b            *bench
 	jobs, rounds int
+	alone        bool
 }
 
 // shortTraining writes a curve of five metrics and a checkpoint.
@@ -25,6 +28,7 @@ func (b *bench) memoryCommand() *cobra.Command {
 		func(ctx context.Context) error { return p.measure(ctx) })
 	c.Flags().IntVar(&p.jobs, "jobs", 2000, "jobs of one round")
 	c.Flags().IntVar(&p.rounds, "rounds", 3, "rounds that are measured, after one that fills the caches")
+	c.Flags().BoolVar(&p.alone, "alone", false, "submit each job by itself, and not all as one sweep")
 	needSweep(c, "jobs", &p.jobs)
 	needPositive(c, "rounds", &p.rounds)
 	return c
@@ -37,7 +41,7 @@ func (p memoryPart) measure(ctx context.Context) error {
 	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
 		var first, last []usageOf
 		for round := range 1 + p.rounds {
-			l.runSweep(ctx, p.jobs, "sh", "-c", shortTraining)
+			p.run(ctx, l)
 			l.waitQuiet(ctx)
 			if last = l.leastMemory(ctx); round == 0 {
 				first = last
@@ -50,6 +54,20 @@ func (p memoryPart) measure(ctx context.Context) error {
 			p.b.r.add("memory", all, (last[i].rss-first[i].rss)*toKiB)
 		}
 	})
+}
+
+func (p memoryPart) run(ctx context.Context, l *lab) {
+	if !p.alone {
+		l.runSweep(ctx, p.jobs, "sh", "-c", shortTraining)
+		return
+	}
+	leads, _ := l.leader(ctx)
+	c, began := l.client(leads), time.Now()
+	for i := range p.jobs {
+		_, err := c.Add(ctx, api.AddRequest{Command: []string{"sh", "-c", shortTraining, strconv.Itoa(i)}})
+		l.mustf(err, "submit a job")
+	}
+	l.waitCompleted(ctx, leads, began)
 }
 
 // leastMemory gives each node's usage when it had the least memory during some seconds of rest. A node gives garbage back only some time after its
