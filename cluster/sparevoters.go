@@ -15,7 +15,7 @@ const (
 )
 
 // spareVoters lets a voter that the last commit did not need write its entries in batches, while entries follow each other closely. Each
-// write takes two syncs, however little it has. A node that proposes changes is never held up, because it waits for its own replica.
+// write takes a sync, however little it has. A node that proposes changes is never held up, because it waits for its own replica.
 type spareVoters struct {
 	mu    sync.Mutex
 	nodes map[raft.ServerID]*spareVoter

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 )
 
 // bench is one run of this program.
@@ -134,7 +135,17 @@ func (b *bench) build(ctx context.Context) error {
 	if err := c.Run(); err != nil {
 		return fmt.Errorf("build cvlab: %w", err)
 	}
-	return nil
+	return dropFromCache(b.program)
+}
+
+// dropFromCache has a program read from the disk, as after a boot. The kernel caches a file that was just written in pieces of up to 2 MiB, and
+// counts each piece that a process touches as its resident memory.
+func dropFromCache(program string) error {
+	f, err := os.Open(program)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
 // findPeer gives the path of a program that is measured beside cvlab. Without it, it says what is skipped and gives "".

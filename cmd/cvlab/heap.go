@@ -64,6 +64,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		default:
 			if calm++; calm == calmLooks {
 				debug.FreeOSMemory()
+				releaseProgramPages()
 				_, live = read()
 				debug.SetGCPercent(max(restingPercent, restingGarbage/(live/100)))
 			}
