@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/node/atomicfile"
@@ -55,45 +54,30 @@ func Create(dir string, rec Record) error {
 	return atomicfile.SyncDir(parent)
 }
 
+// fill syncs only the record; Linux's file systems make the name of a new file durable with it. The write of exit.json reserves its place, and
+// after a restart of the machine a damaged one says the same as a blank one. pid.json counts only within this boot.
 func fill(dir string, record []byte) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	var syncs errgroup.Group // together: a disk makes all of it durable in hardly more time than one
-	for _, f := range []struct {
-		name string
-		data []byte
-		sync bool
-	}{
-		{RecordFile, record, true},
-		{ExitFile, blankBlock(), false}, // the write reserves its place; after a restart of the machine, a damaged one says the same as a blank one
-		{LifeFile, blankBlock(), false}, // counts only within this boot, so it need not survive its end
-	} {
-		file, err := writeFile(filepath.Join(dir, f.name), f.data)
-		if err != nil {
-			return errors.Join(err, syncs.Wait())
+	for _, name := range []string{ExitFile, LifeFile} {
+		if err := writeFile(filepath.Join(dir, name), blankBlock(), false); err != nil {
+			return err
 		}
-		syncs.Go(func() (err error) {
-			if f.sync {
-				err = file.Sync()
-			}
-			return errors.Join(err, file.Close())
-		})
 	}
-	syncs.Go(func() error { return atomicfile.SyncDir(dir) })
-	return syncs.Wait()
+	return writeFile(filepath.Join(dir, RecordFile), record, true)
 }
 
-// writeFile makes a file that is not there. It is still open, to be synced.
-func writeFile(path string, data []byte) (*os.File, error) {
+// writeFile makes a file that is not there.
+func writeFile(path string, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if _, err := f.Write(data); err != nil {
-		return nil, errors.Join(err, f.Close())
+	if _, err = f.Write(data); err == nil && sync {
+		err = f.Sync()
 	}
-	return f, nil
+	return errors.Join(err, f.Close())
 }
 
 // ReadRecord reads attempt.json of the directory.
