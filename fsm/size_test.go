@@ -48,7 +48,7 @@ func (l *lab) live(b *testing.B, total, batch int) {
 // BenchmarkYears says what 100,000 ended experiments take: the state itself, and the most that the process has had from the system
 // after it has written a snapshot, and after it has read one while the old state is still there. Run it alone, since that never shrinks.
 func BenchmarkYears(b *testing.B) {
-	defer debug.SetGCPercent(debug.SetGCPercent(50)) // as nodes do
+	defer debug.SetGCPercent(debug.SetGCPercent(30)) // as nodes do
 	for b.Loop() {
 		l := foundedAs(b, fsm.Newest)
 		before := heap()

@@ -312,7 +312,7 @@ func (p *peers) readOrders(ctx context.Context, leader string, changed <-chan st
 				continue
 			}
 			var o worker.Order
-			if err := json.Unmarshal(line, &o); err != nil {
+			if err := fastjson.Unmarshal(line, &o); err != nil {
 				return fmt.Errorf("read orders: %w", err)
 			}
 			select {

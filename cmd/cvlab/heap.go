@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -14,10 +15,10 @@ import (
 // a small heap would else be collected dozens of times a second.
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
-	busyPercent, busyGarbage       = 50, 8 << 20
-	// A node that allocates floodRate in heapEvery may keep that much garbage. The allowance goes with the square of the rate, up to mostGarbage.
+	busyPercent, busyGarbage       = 30, 8 << 20
+	// A node that allocates floodRate in heapEvery may keep that much garbage. The allowance goes with the cube of the rate, up to mostGarbage.
 	// Garbage leaves holes between what stays, so only a flood of submissions is worth that much.
-	mostGarbage, floodRate = 128 << 20, 32 << 20
+	mostGarbage, floodRate = 128 << 20, 40 << 20
 	// startingPercent is high because a snapshot that is read is nearly all live.
 	startingPercent = 400
 	// A node is busy if it allocates more than busyRate bytes in heapEvery.
@@ -25,6 +26,8 @@ const (
 	heapEvery = time.Second
 	// calmLooks without work come before memory is given back, which takes a whole collection.
 	calmLooks = 2
+	// A smallHeap is collected in a few milliseconds.
+	smallHeap = 64 << 20
 )
 
 // nextCollection gives a channel that is closed after the next garbage collection.
@@ -57,12 +60,15 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		case allocated-before > busyRate:
 			calm = 0
 			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
-			garbage := max(busyGarbage, int(min(rate*rate/floodRate, mostGarbage)))
+			garbage := max(busyGarbage, int(min(floodRate*math.Pow(rate/floodRate, 3), mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
 		default:
 			if calm++; calm == calmLooks {
+				if live < smallHeap {
+					runtime.GC() // what pools keep takes two collections to go
+				}
 				debug.FreeOSMemory()
 				releaseProgramPages()
 				_, live = read()
