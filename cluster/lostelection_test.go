@@ -68,7 +68,9 @@ func TestAVoteRequestReachesAVoterThatWasRestarted(t *testing.T) {
 		}
 	}
 	ask() // its connection is kept
-	to.stop()
+	if err := to.stop(); err != nil {
+		t.Fatal(err)
+	}
 	to.start(again)
 	ask()
 }

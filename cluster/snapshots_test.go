@@ -39,7 +39,9 @@ func TestAFollowerThatCaughtUpByASnapshotStartsAgain(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, steady)
 	away := followers[0]
-	away.stop()
+	if err := away.stop(); err != nil {
+		t.Fatal(err)
+	}
 	short := leader.member.raft.ReloadableConfig()
 	short.TrailingLogs = 1
 	for i := range 10 {
