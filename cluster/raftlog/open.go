@@ -79,6 +79,10 @@ func Open(o Options) (_ *Log, err error) {
 			err = errors.Join(err, l.bolt.Close())
 		}
 	}()
+	// A process that was killed may have left its last transaction in the kernel's cache only, and the journal is about to be removed.
+	if err := l.bolt.Sync(); err != nil {
+		return nil, fmt.Errorf("open consensus log: %w", openError(path, err))
+	}
 	if l.journal, err = openJournaled(l.bolt, o.Dir, o.MayJournal); err != nil {
 		return nil, err
 	}
