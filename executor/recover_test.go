@@ -298,6 +298,28 @@ func TestReboot(t *testing.T) {
 	}
 }
 
+func TestAPowerCutMayTakeTheBlankExitRecord(t *testing.T) {
+	b := newBench(t)
+	left := map[string]func(path string) error{
+		"1-1": os.Remove,
+		"1-2": func(path string) error { return os.Truncate(path, 0) },
+		"1-3": func(path string) error { return os.WriteFile(path, make([]byte, supervisor.BlockSize), 0o600) },
+		"1-4": func(path string) error { return os.WriteFile(path, []byte("damaged"), 0o600) },
+	}
+	for token, leave := range left {
+		if err := errors.Join(b.Prepare(t.Context(), b.job(token, "true")), leave(filepath.Join(b.dir(token), supervisor.ExitFile))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, found := b.again(func(o *Options) { o.BootID = "another boot" })
+	for token := range left {
+		f := found[token]
+		if f.State != Lost || !strings.Contains(f.Exit.Message, "restarted") || strings.Contains(f.Exit.Message, "cannot be read") != (token == "1-4") {
+			t.Errorf("%s: %+v", token, f)
+		}
+	}
+}
+
 func TestQuarantine(t *testing.T) {
 	b := newBench(t)
 	b.start(b.job("1-9", "true"))

@@ -131,7 +131,7 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 	if err == nil {
 		err = fmt.Errorf("exit record of attempt %s in the directory of %s", exit.Token, rec.Token)
 	}
-	if !errors.Is(err, supervisor.ErrBlank) {
+	if !errors.Is(err, supervisor.ErrBlank) && (rec.BootID == r.opts.BootID || !supervisor.ExitNeverStored(dir)) {
 		why = message.Decode(why).String() + "; its exit record cannot be read: " + err.Error()
 		r.keepDamaged(dir)
 	}

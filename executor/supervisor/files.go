@@ -55,7 +55,7 @@ func Create(dir string, rec Record) error {
 }
 
 // fill syncs only the record; Linux's file systems make the name of a new file durable with it. The write of exit.json reserves its place, and
-// after a restart of the machine a damaged one says the same as a blank one. pid.json counts only within this boot.
+// a power cut may take it (see ExitNeverStored). pid.json counts only within this boot.
 func fill(dir string, record []byte) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -85,6 +85,12 @@ func ReadRecord(dir string) (Record, error) { return read(dir, RecordFile, maxRe
 
 // ReadExit reads exit.json of the directory: ErrBlank before the end.
 func ReadExit(dir string) (Exit, error) { return read(dir, ExitFile, BlockSize, DecodeExit) }
+
+// ExitNeverStored says whether exit.json is missing, empty or all zeros. A power cut leaves it so if the blank one had not reached the disk.
+func ExitNeverStored(dir string) bool {
+	data, err := readLimited(filepath.Join(dir, ExitFile), BlockSize)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.Trim(data, "\x00")) == 0
+}
 
 // ReadLife reads pid.json of the directory: ErrBlank before the launch.
 func ReadLife(dir string) (Life, error) { return read(dir, LifeFile, BlockSize, DecodeLife) }
