@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -60,7 +59,8 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		case allocated-before > busyRate:
 			calm = 0
 			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
-			garbage := max(busyGarbage, int(min(floodRate*math.Pow(rate/floodRate, 3), mostGarbage)))
+			load := rate / floodRate
+			garbage := max(busyGarbage, int(min(floodRate*load*load*load, mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
