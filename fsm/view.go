@@ -214,7 +214,7 @@ func (v View) SessionsFrom(token string) iter.Seq[*Access] {
 
 // Answered says whether a change of this user with this idempotency key was made: a repeat only answers what it gave.
 func (v View) Answered(user, idempotency string) bool {
-	return idempotency != "" && v.keys.get(keyID(user, idempotency)) != nil
+	return idempotency != "" && v.keys.byID.get(keyID(user, idempotency)) != nil
 }
 
 // AllAccess walks the tokens in the order of their IDs.
