@@ -40,7 +40,7 @@ func (v View) Modified(after uint64) iter.Seq[*Experiment] {
 		for _, c := range v.changes.from(after + 1) {
 			for _, id := range c.Experiments {
 				// One that was changed again comes with its newest change.
-				if e := v.Experiment(id); e.ModifyIndex == c.Index && !yield(e) {
+				if v.experiments.summary(id).modifyIndex == c.Index && !yield(v.Experiment(id)) {
 					return
 				}
 			}
@@ -49,12 +49,19 @@ func (v View) Modified(after uint64) iter.Seq[*Experiment] {
 }
 
 func (v View) modifiedLongAgo(after uint64) iter.Seq[*Experiment] {
-	var list []*Experiment
-	for e := range v.Experiments() {
+	type modified struct{ index, id uint64 }
+	var list []modified
+	for e := range v.whole().Scan() {
 		if e.ModifyIndex > after {
-			list = append(list, e)
+			list = append(list, modified{e.ModifyIndex, e.ID})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b *Experiment) int { return cmp.Compare(a.ModifyIndex, b.ModifyIndex) })
-	return slices.Values(list)
+	slices.SortStableFunc(list, func(a, b modified) int { return cmp.Compare(a.index, b.index) })
+	return func(yield func(*Experiment) bool) {
+		for _, m := range list {
+			if !yield(v.Experiment(m.id)) {
+				return
+			}
+		}
+	}
 }

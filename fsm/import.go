@@ -76,5 +76,5 @@ func (c *Import) apply(t *tx) Result {
 
 // ByOrigin gives the experiment that was made of a run from elsewhere, nil if there is none.
 func (v View) ByOrigin(origin string) *Experiment {
-	return v.redactExperiment(v.origins.get(origin))
+	return v.Experiment(v.origins.get(origin))
 }

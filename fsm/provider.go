@@ -145,7 +145,7 @@ func (v View) Knows(name string) bool {
 			return true
 		}
 	}
-	for e := range v.Newest() {
+	for e := range v.ScanNewest() {
 		if e.User == name {
 			return true
 		}

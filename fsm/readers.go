@@ -79,10 +79,14 @@ func (c *SetReaders) apply(t *tx) Result {
 	}
 	t.put(&p)
 	// Its runs look different to somebody now, and event streams and waiting reads go by the index of the last change.
-	for _, e := range slices.Collect(t.view().Experiments()) {
+	var ids []uint64
+	for e := range t.view().Scan() {
 		if e.Project == p.Name {
-			t.putExperiment(t.experiment(e.ID))
+			ids = append(ids, e.ID)
 		}
+	}
+	for _, id := range ids {
+		t.putExperiment(t.experiment(id))
 	}
 	t.dropUnreadableEvents()
 	return ok()
@@ -103,7 +107,7 @@ func (t *tx) notOwner(p *Project) message.Message {
 		}
 		return message.Message{}
 	}
-	for e := range t.view().Experiments() {
+	for e := range t.view().Scan() {
 		if e.Project == p.Name && e.User != t.by {
 			return message.New("state.project_shared", "project", p.Name, "user", e.User)
 		}

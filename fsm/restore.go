@@ -34,7 +34,7 @@ func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 	if err != nil {
 		return err
 	}
-	known, f, e := s.now.Load().tables, newTables(), new(edit)
+	f, e := newTables(), new(edit)
 	d := derived{texts: texts{}, newest: map[uint64]Token{}}
 	// In each round one block is read, the one before it is decoded, and the one before that is put into the tables.
 	reading, decoding, storing := &block{}, &block{}, &block{}
@@ -43,7 +43,7 @@ func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 			func() {
 				for i, line := range storing.lines {
 					d.complete(line.record, index)
-					f.put(e, known.same(line.record, line.body))
+					f.put(e, line.record)
 					storing.lines[i].record = nil
 				}
 			},
@@ -75,10 +75,10 @@ type block struct {
 }
 
 type snapshotLine struct {
-	number     int
-	text, body []byte
-	record     any
-	err        error
+	number int
+	text   []byte
+	record any
+	err    error
 }
 
 func decodeLines(lines []snapshotLine) {
@@ -87,7 +87,7 @@ func decodeLines(lines []snapshotLine) {
 		if l.err = readVersion(l.text); l.err != nil {
 			return
 		}
-		if l.record, l.body, l.err = readRecord(l.text); l.err != nil {
+		if l.record, l.err = readRecord(l.text); l.err != nil {
 			l.err = fmt.Errorf("%w: line %d: %w", ErrDamagedSnapshot, l.number, l.err)
 		}
 	}
@@ -187,37 +187,20 @@ func readLine(in *bufio.Reader, b []byte) ([]byte, error) {
 	}
 }
 
-// same gives the record that is known already, if it says the same as one that was read: a replica that was away for long is sent
-// a snapshot of which it has nearly all, and would else have all of it twice.
-func (f *tables) same(record any, body []byte) any {
-	e, is := record.(*Experiment) // the other large tables take much less
-	if !is {
-		return record
-	}
-	known := f.experiments.get(e.ID)
-	if known == nil || known.ModifyIndex != e.ModifyIndex {
-		return record
-	}
-	if text, err := json.Marshal(known); err != nil || !bytes.Equal(text, body) {
-		return record
-	}
-	return known
-}
-
-// readRecord gives the record of a line, and its text.
-func readRecord(line []byte) (record any, body []byte, err error) {
+// readRecord gives the record of a line.
+func readRecord(line []byte) (any, error) {
 	rest, begins := bytes.CutPrefix(line, []byte(lineBegin))
 	table, rest, named := bytes.Cut(rest, []byte(lineRecord))
 	body, ends := bytes.CutSuffix(rest, []byte(lineEnd))
 	if !begins || !named || !ends {
-		return nil, nil, errors.New("it is no record of a table")
+		return nil, errors.New("it is no record of a table")
 	}
-	record = newRecord(string(table))
+	record := newRecord(string(table))
 	if record == nil {
-		return nil, nil, fmt.Errorf("table %q is not known", table)
+		return nil, fmt.Errorf("table %q is not known", table)
 	}
 	if err := fastjson.Strict(body, record); err != nil {
-		return nil, nil, fmt.Errorf("record of %s: %w", table, err)
+		return nil, fmt.Errorf("record of %s: %w", table, err)
 	}
-	return record, body, nil
+	return record, nil
 }

@@ -63,11 +63,10 @@ func TestRestoreGivesTheSame(t *testing.T) {
 	}
 }
 
-// Who reads a snapshot of what he knows does not have it twice; what has changed since is as the snapshot says.
-func TestRestoreKeepsWhatIsKnown(t *testing.T) {
+func TestRestoreUndoesWhatCameAfterTheSnapshot(t *testing.T) {
 	l := livedInLab(t)
 	data := snapshot(t, l.state)
-	want, old := digest(l.state), l.state.View()
+	want := digest(l.state)
 	l.ok(&fsm.Annotate{Experiments: []uint64{3}, Notes: ptr("later")})
 	if err := l.state.Restore(bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
@@ -75,11 +74,6 @@ func TestRestoreKeepsWhatIsKnown(t *testing.T) {
 	v := l.state.View()
 	if digest(l.state) != want {
 		t.Errorf("digest %s, want %s", digest(l.state), want)
-	}
-	for e := range old.Experiments() {
-		if e.ID != 3 && v.Experiment(e.ID) != e {
-			t.Errorf("experiment %d is there twice", e.ID)
-		}
 	}
 	if v.Experiment(3).Notes != "ünïcode" {
 		t.Errorf("experiment 3 has notes %q of after the snapshot", v.Experiment(3).Notes)

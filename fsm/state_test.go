@@ -119,7 +119,7 @@ func TestViewOrders(t *testing.T) {
 	for e := range v.ByStatus(fsm.Pending) {
 		queue = append(queue, e.ID)
 	}
-	for e := range v.Newest() {
+	for e := range v.ScanNewest() {
 		newest = append(newest, e.ID)
 	}
 	for e := range v.Modified(3) {

@@ -42,7 +42,7 @@ type tables struct {
 	nodes       sorted[string, *Node]
 	access      sorted[string, *Access]
 	batches     batchTable
-	experiments sorted[uint64, *Experiment]
+	experiments experimentTable
 	attempts    attemptTable
 	holds       sorted[string, *hold]
 	checkpoints checkpointTable
@@ -68,7 +68,7 @@ type tables struct {
 
 	// Other orders of the same records. What has ended is in no queue.
 	queue   sorted[place, queueEntry]
-	origins sorted[string, *Experiment]
+	origins sorted[string, uint64]
 	open    sorted[openKey, OpenPart]
 	secrets sorted[string, *Access]
 	// collecting has the notification of each channel that still takes events.
@@ -81,13 +81,14 @@ func newTables() *tables {
 	text, number := strings.Compare, cmp.Compare[uint64]
 	return &tables{
 		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: batchTable{stored: newSorted[uint64, storedBatch](number)},
-		experiments: newSorted[uint64, *Experiment](number), attempts: attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
+		experiments: experimentTable{newSorted[uint64, storedExperiment](number)},
+		attempts:    attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
 		checkpoints: checkpointTable{newSorted[uint64, *checkpointList](number)}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
 		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[string, *packedKey](text), newSorted[uint64, *packedKey](number)},
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
-		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, *Experiment](text),
+		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),
 		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text),
 		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
 		reports: newSorted[uint64, *Report](number), savedViews: newSorted[uint64, *SavedView](number),
@@ -231,7 +232,7 @@ func (f *tables) noLongerCollecting(e *edit, r *Notification) {
 }
 
 func (f *tables) putExperiment(e *edit, r *Experiment) {
-	if old := f.experiments.get(r.ID); old != nil && !old.Status.Ended() {
+	if old := f.experiments.open(r.ID); old != nil {
 		if placeOf(old) != placeOf(r) {
 			f.queue.remove(e, placeOf(old))
 		}
@@ -242,12 +243,12 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	if r.Status == Pending {
 		f.pending++
 	}
-	f.experiments.set(e, r.ID, r)
+	f.experiments.set(e, r)
 	if !r.Status.Ended() {
 		f.queue.set(e, placeOf(r), f.queueEntry(r))
 	}
 	if r.Origin != "" {
-		f.origins.set(e, r.Origin, r)
+		f.origins.set(e, r.Origin, r.ID)
 	}
 }
 
@@ -316,11 +317,11 @@ func (f *tables) drop(e *edit, record any) {
 }
 
 // each walks all records that a snapshot has, with the names of their tables. The order of the tables and that of IDs within them
-// never change, so equal states give equal bytes.
+// never change, so equal states give equal bytes. A record is valid only until the next one.
 func (f *tables) each(yield func(table string, record any) bool) {
 	_ = yield(tableMeta, &f.meta) &&
 		rows(tableNodes, f.nodes.all(), yield) && rows(tableAccess, f.access.all(), yield) && rows(tableBatches, f.batches.all(), yield) &&
-		rows(tableExperiments, f.experiments.all(), yield) && rows(tableAttempts, f.attempts.all(), yield) && rows(tableHolds, f.holds.all(), yield) &&
+		rows(tableExperiments, scan(f.experiments.stored.all()), yield) && rows(tableAttempts, f.attempts.all(), yield) && rows(tableHolds, f.holds.all(), yield) &&
 		rows(tableCheckpoints, f.checkpoints.all(), yield) && rows(tableProjects, f.projects.all(), yield) && rows(tableAudit, f.audit.all(), yield) &&
 		rows(tableKeys, f.keys.all(), yield) && rows(tablePeople, f.people.all(), yield) && rows(tableSecrets, f.sealed.all(), yield) &&
 		rows(tableSubscriptions, f.subscriptions.all(), yield) && rows(tableNotifications, f.notifications.all(), yield) &&

@@ -35,7 +35,7 @@ const keepCode = 30 * 24 * time.Hour
 // neededCode gives the shipped code of all that waits, runs, or has ended lately.
 func neededCode(v fsm.View, now time.Time) map[archive.Digest]bool {
 	needed := map[archive.Digest]bool{}
-	for e := range v.Experiments() {
+	for e := range v.Scan() {
 		if e.Status.Ended() && now.Sub(e.EndedAt) > keepCode {
 			continue
 		}
@@ -92,7 +92,7 @@ func (c archiveCluster) Running() []runs.Ref {
 // Made implements archive.Cluster.
 func (c archiveCluster) Made(after uint64) (list []runs.Ref, now uint64) {
 	v := c.member.State().View()
-	changed := v.Experiments()
+	changed := v.Scan()
 	if after > 0 {
 		changed = v.Modified(after)
 	}

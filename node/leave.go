@@ -68,7 +68,7 @@ func (n *Node) mayLeave() error {
 	for range v.Nodes() {
 		members++
 	}
-	for range v.Experiments() {
+	for range v.Scan() {
 		experiments++
 	}
 	if members < 2 {

@@ -45,19 +45,18 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	}
 	x.Sweep = b.ID
 	x.Metric, x.Goal = s.View.Objective(b)
-	var best, completed *fsm.Experiment
+	var bestID, completedID uint64
 	bestScore := math.NaN()
-	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
-		e := s.View.Experiment(id)
+	for e := range s.View.ScanBatch(b) {
 		countTrial(x, b.Spec.Search, e)
 		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
-			best, bestScore = e, score
+			bestID, bestScore = e.ID, score
 		}
 		if e.Status == fsm.Completed {
-			completed = e
+			completedID = e.ID
 		}
 	}
-	switch {
+	switch best, completed := s.View.Experiment(bestID), s.View.Experiment(completedID); {
 	case best != nil:
 		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal)}
 	case completed != nil && (x.Method != string(fsm.SearchRandom) || b.Spec.Search.Stop != ""):

@@ -99,6 +99,15 @@ func BenchmarkQueue(b *testing.B) {
 	for _, c := range asks {
 		measure(c)
 	}
+	for name, answer := range map[string]func(http.ResponseWriter, *http.Request) error{"projects": srv.listProjects, "sweeps": srv.listSweeps} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if err := answer(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 	apply(&fsm.SetReaders{Project: "p"})
 	measure(ask{"all hidden", "limit=10000"})
 	measure(ask{"page hidden", "limit=200"})

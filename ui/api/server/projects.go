@@ -84,7 +84,7 @@ const activeDays = 30
 type summary struct {
 	api.Project
 	users       map[string]bool
-	experiments []*fsm.Experiment
+	experiments []uint64
 	presenter   *present.Presenter
 	expiries    *fsm.Expiries
 }
@@ -92,7 +92,7 @@ type summary struct {
 // projects sums up the experiments by project, the one with the newest experiment first; only one of them when named.
 func projects(view fsm.View, only string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
-	for e := range view.Experiments() {
+	for e := range view.Scan() {
 		if e.Hidden || only != "" && e.Project != only {
 			continue
 		}
@@ -128,7 +128,7 @@ func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
 
 func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	p.Experiments++
-	p.experiments = append(p.experiments, e)
+	p.experiments = append(p.experiments, e.ID)
 	p.Counts[e.Status]++
 	p.LastAt = e.CreatedAt
 	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
@@ -153,19 +153,22 @@ const maxRecords = 50
 
 // rank fills in what depends on the metric that the project is compared by.
 func (p *summary) rank(now time.Time) {
-	reported := analysis.Reported(p.experiments)
+	experiments := p.presenter.View.ScanThese(p.experiments)
+	reported := analysis.Reported(experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
 	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
-	var latest *fsm.Experiment
+	var latestID uint64
+	var latestEnd time.Time
 	var open *fsm.Batch
-	best := math.NaN()
-	for i, e := range p.experiments {
+	best, earlier := math.NaN(), 0
+	for e := range experiments {
 		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
 			best = v
-			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: i, Value: v})
+			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: earlier, Value: v})
 		}
-		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && (latest == nil || !e.EndedAt.Before(latest.EndedAt)) {
-			latest = e
+		earlier++
+		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && !e.EndedAt.Before(latestEnd) {
+			latestID, latestEnd = e.ID, e.EndedAt
 		}
 		if !e.Status.Ended() && (open == nil || open.ID != e.Batch) {
 			if b := p.presenter.View.Batch(e.Batch); isSweep(b) {
@@ -181,7 +184,7 @@ func (p *summary) rank(now time.Time) {
 		}
 		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
 	}
-	if latest != nil {
+	if latest := p.presenter.View.Experiment(latestID); latest != nil {
 		p.Latest = &api.Latest{
 			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(analysis.Value(latest, p.Ranking)), EndedAt: latest.EndedAt,
 		}
