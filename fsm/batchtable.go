@@ -3,11 +3,10 @@ package fsm
 import (
 	"iter"
 	"reflect"
-	"slices"
 )
 
 // batchTable has all submissions by their numbers. They stay for ever, and people submit thousands that differ only in what they run.
-// Such a one is packed into a seventh of the memory: it names an earlier one as its model, and has only the differences.
+// Such a one is packed: it names an earlier one as its model, and has only the lines in which its config or command differs.
 type batchTable struct {
 	stored sorted[uint64, storedBatch]
 	// models are the latest single submissions that had no model themselves, newest first.
@@ -20,28 +19,71 @@ type storedBatch interface{ unpack(id uint64) *Batch }
 func (b *Batch) unpack(uint64) *Batch { return b }
 
 type packedBatch struct {
-	model                        *Batch
-	program, name, config, shell string
-	command                      []string
+	model *Batch
+	// deltas has one for each of the texts, and then one for each word of the command.
+	deltas string
+}
+
+// texts are the fields in which a packed batch may differ from its model, besides its number and command.
+func (b *Batch) texts() [4]*string {
+	return [...]*string{&b.Program, &b.Spec.Name, &b.Spec.Config, &b.Spec.Shell}
+}
+
+// word gives one of the command, "" past its end.
+func (b *Batch) word(i int) string {
+	if i < len(b.Spec.Command) {
+		return b.Spec.Command[i]
+	}
+	return ""
 }
 
 func (p *packedBatch) unpack(id uint64) *Batch {
-	b := *p.model
-	b.ID, b.Program, b.Spec.Name, b.Spec.Config, b.Spec.Shell, b.Spec.Command = id, p.program, p.name, p.config, p.shell, p.command
+	b, deltas := *p.model, p.deltas
+	b.ID, b.Spec.Command = id, nil
+	for _, text := range b.texts() {
+		*text, deltas = applyDelta(*text, deltas)
+	}
+	if deltas != "" {
+		b.Spec.Command = make([]string, 0, len(p.model.Spec.Command))
+	}
+	for i := 0; deltas != ""; i++ {
+		var word string
+		word, deltas = applyDelta(p.model.word(i), deltas)
+		b.Spec.Command = append(b.Spec.Command, word)
+	}
 	return &b
 }
+
+// appendDeltas appends those from a model to b. It also gives the length of the texts that they stand for.
+func (b *Batch) appendDeltas(deltas []byte, model *Batch) (_ []byte, whole int) {
+	bases := model.texts()
+	for i, text := range b.texts() {
+		deltas, whole = appendDelta(deltas, *bases[i], *text), whole+len(*text)
+	}
+	for i, word := range b.Spec.Command {
+		deltas, whole = appendDelta(deltas, model.word(i), word), whole+len(word)
+	}
+	return deltas, whole
+}
+
+// smallDeltas is about what a Batch takes without its texts. Deltas up to this size are never a reason to store a new model.
+const smallDeltas = 512
 
 // pack gives the smallest form from which the same batch comes back. A sweep stays whole, because each of its experiments reads it.
 func (m *batchTable) pack(b *Batch) storedBatch {
 	if b.Count != 1 {
 		return b
 	}
+	buffer := make([]byte, 0, smallDeltas)
 	for _, model := range m.models {
 		if model == nil || model.User != b.User || model.Spec.Project != b.Spec.Project {
 			continue
 		}
-		p := &packedBatch{model, b.Program, b.Spec.Name, b.Spec.Config, b.Spec.Shell, slices.Clone(b.Spec.Command)} // a decoder leaves room for more
-		if reflect.DeepEqual(p.unpack(b.ID), b) {
+		var whole int
+		if buffer, whole = b.appendDeltas(buffer[:0], model); len(buffer) > max(smallDeltas, whole/2) {
+			continue
+		}
+		if p := (&packedBatch{model, string(buffer)}); reflect.DeepEqual(p.unpack(b.ID), b) {
 			return p
 		}
 		break // a person who changes the options each time should not cost a comparison with each model

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -46,6 +47,30 @@ func TestEveryFieldOfAnAnswerSurvivesPacking(t *testing.T) {
 		}
 		if got := packKey(new(k)).unpack(); !reflect.DeepEqual(*got, k) {
 			t.Errorf("with %s, %+v comes back as %+v", field.Name, k, *got)
+		}
+	}
+}
+
+// People take turns with two configs, and change a line or two of them each time.
+func TestEditedConfigsTakeOnlyTheirEdits(t *testing.T) {
+	config := func(family string, run int) string {
+		text := fmt.Sprintf("name: %s_%d\n", family, run)
+		for i := range 100 {
+			text += fmt.Sprintf("%s_option_%d: %d\n", family, i, i)
+			if i == 50 && run%3 == 0 {
+				text += "added: true\n"
+			}
+		}
+		return text + fmt.Sprintf("seed: %d", run)
+	}
+	table := batchTable{stored: newSorted[uint64, storedBatch](cmp.Compare[uint64])}
+	for run := 1; run <= 20; run++ {
+		b := Batch{ID: uint64(run), Count: 1, Spec: Spec{Config: config([]string{"vit", "resnet"}[run%2], run), Command: []string{"python", "", "a", "b"}[:1+run%4]}}
+		if table.set(new(edit), new(b)); !reflect.DeepEqual(*table.get(b.ID), b) {
+			t.Errorf("%+v comes back as %+v", b, *table.get(b.ID))
+		}
+		if p, packed := table.stored.get(b.ID).(*packedBatch); packed != (run > 2) || packed && len(p.deltas) > 80 {
+			t.Errorf("run %d is stored as %+v", run, table.stored.get(b.ID))
 		}
 	}
 }

@@ -2,9 +2,11 @@ package fsm_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"testing"
 
@@ -29,10 +31,12 @@ func BenchmarkEnded(b *testing.B) {
 	}
 }
 
-// live takes experiments through their lives, so many of each submission; each has told five metrics and published a checkpoint.
+// live takes experiments through their lives, so many of each submission, whose configs of 2 KB differ in one line. Each has told five metrics and published a checkpoint.
 func (l *lab) live(b *testing.B, total, batch int) {
-	for range total / batch {
-		for _, id := range l.commit(b, &fsm.Submit{Spec: sweep(batch)}).Experiments {
+	for i := range total / batch {
+		spec := sweep(batch)
+		spec.Config = fmt.Sprintf("run: %d\n%s", i, strings.Repeat("# an option and its value\n", 80))
+		for _, id := range l.commit(b, &fsm.Submit{Spec: spec}).Experiments {
 			token := l.commit(b, &fsm.Assign{Experiment: id, Node: "a", GPUs: []string{"a-0"}}).Token
 			l.commit(b, &fsm.Start{Token: token, Node: "a", BootID: "boot"})
 			l.commit(b, &fsm.Publish{Token: token, Node: "a", Seq: 1, Path: "checkpoints/last.pt", Files: 1, Size: 1 << 20, Digest: digestOf(token.String())})
