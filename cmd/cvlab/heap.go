@@ -25,6 +25,8 @@ const (
 	heapEvery = time.Second
 	// calmLooks without work come before memory is given back, which takes a whole collection.
 	calmLooks = 2
+	// It is given back once more after lateLooks, when the copies of the last runs are done and idle connections are closed.
+	lateLooks = 12
 	// A smallHeap is collected in a few milliseconds.
 	smallHeap = 64 << 20
 )
@@ -45,6 +47,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		return figures[0].Value.Uint64(), int(max(figures[1].Value.Uint64(), 4<<20))
 	}
 	var before uint64
+	var rate float64 // bytes in heapEvery
 	since, calm, collected := time.Now(), 0, nextCollection()
 	for {
 		select {
@@ -58,14 +61,16 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		switch passed := time.Since(since); {
 		case allocated-before > busyRate:
 			calm = 0
-			rate := float64(allocated-before) * float64(heapEvery) / float64(max(passed, time.Millisecond))
+			// A moving average, because a short burst, such as a snapshot, is no flood.
+			rate = (rate + float64(allocated-before)) * float64(heapEvery) / float64(heapEvery+passed)
 			load := rate / floodRate
 			garbage := max(busyGarbage, int(min(floodRate*load*load*load, mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
 			continue
 		default:
-			if calm++; calm == calmLooks {
+			rate = 0
+			if calm++; calm == calmLooks || calm == lateLooks {
 				if live < smallHeap {
 					runtime.GC() // what pools keep takes two collections to go
 				}
