@@ -16,7 +16,11 @@ const protocolLiveness = "pulse"
 
 // serveLiveness holds the connection open; the peer never writes.
 func serveLiveness(_ context.Context, conn net.Conn) {
-	_, _ = io.Copy(io.Discard, conn) // any end is the end
+	for buffer := make([]byte, 1); ; { // io.Discard would hold 8 KiB for each node
+		if _, err := conn.Read(buffer); err != nil {
+			return // any end is the end
+		}
+	}
 }
 
 // failureDetector finds out at once that the leader's process is gone, and then has the voters stand for election in turn.

@@ -29,8 +29,9 @@ const (
 	maxAnswer = 1 << 20
 	// maxCalls bounds the connections to the leader. More callers wait; raft batches what arrives together anyway.
 	maxCalls = 64
-	// maxIdle connections are kept between calls.
-	maxIdle = 16
+	// maxIdle connections are kept between calls, and only one after idleLife without a call: each takes about 30 KB of the leader's memory.
+	maxIdle  = 16
+	idleLife = 3 * time.Second
 )
 
 const (
@@ -152,6 +153,9 @@ type forwarder struct {
 	idle  map[string][]net.Conn
 	busy  map[net.Conn]string
 	dials map[*dialling]struct{}
+	// lastCall is when one ended; surplus has a value after a call has left more than one idle connection.
+	lastCall time.Time
+	surplus  chan struct{}
 	// leader is the node that keepOnly named last; "" before, and once the member stops.
 	leader string
 }
@@ -163,7 +167,10 @@ type dialling struct {
 }
 
 func newForwarder(dial func(ctx context.Context, node, protocol string) (net.Conn, error)) *forwarder {
-	return &forwarder{dial: dial, calls: make(chan struct{}, maxCalls), idle: map[string][]net.Conn{}, busy: map[net.Conn]string{}, dials: map[*dialling]struct{}{}}
+	return &forwarder{
+		dial: dial, calls: make(chan struct{}, maxCalls), surplus: make(chan struct{}, 1),
+		idle: map[string][]net.Conn{}, busy: map[net.Conn]string{}, dials: map[*dialling]struct{}{},
+	}
 }
 
 // call asks a node. Before the request was written nothing can have happened; afterwards only an answer tells.
@@ -234,7 +241,13 @@ func (f *forwarder) give(node string, conn net.Conn) {
 	_, ours := f.busy[conn]
 	delete(f.busy, conn)
 	if ours && len(f.idle[node]) < maxIdle {
-		f.idle[node] = append(f.idle[node], conn)
+		f.idle[node], f.lastCall = append(f.idle[node], conn), time.Now()
+		if len(f.idle[node]) > 1 {
+			select {
+			case f.surplus <- struct{}{}:
+			default:
+			}
+		}
 		f.mu.Unlock()
 		return
 	}
@@ -247,6 +260,46 @@ func (f *forwarder) drop(conn net.Conn) {
 	delete(f.busy, conn)
 	f.mu.Unlock()
 	conn.Close()
+}
+
+// closeSurplus closes all idle connections but one when calls have paused, until ctx ends.
+func (f *forwarder) closeSurplus(ctx context.Context) error {
+	var due <-chan time.Time
+	for {
+		surplus := f.surplus
+		if due != nil {
+			surplus = nil // a busy node would wake this for every call
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-surplus:
+			due = time.After(idleLife)
+		case <-due:
+			conns, wait := f.takeSurplus()
+			for _, conn := range conns {
+				_ = conn.Close() // nothing waits to be sent
+			}
+			if due = nil; wait > 0 {
+				due = time.After(wait)
+			}
+		}
+	}
+}
+
+// takeSurplus takes the connections that are to be closed, or says how long it is too early for that.
+func (f *forwarder) takeSurplus() (conns []net.Conn, wait time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if wait = idleLife - time.Since(f.lastCall); wait > 0 {
+		return nil, wait
+	}
+	for node, idle := range f.idle {
+		if older := len(idle) - 1; older > 0 {
+			conns, f.idle[node] = append(conns, idle[:older]...), []net.Conn{idle[older]}
+		}
+	}
+	return conns, 0
 }
 
 // keepOnly closes the connections to everybody but the leader. Calls under way to a former leader end at once, instead

@@ -160,24 +160,24 @@ func (m *member) kill() error { return m.started.Load().Kill() }
 
 // client makes a client that asks m first and then the others given, with the token of m's own machine.
 func (l *lab) client(m *member, others ...*member) *client.Client {
-	c, err := l.clientFor(0, m, others...)
+	c, err := l.clientFor(l.o.http, 0, m, others...)
 	l.must(err)
 	return c
 }
 
 // once makes a client that asks m and does not repeat.
 func (l *lab) once(m *member) *client.Client {
-	c, err := l.clientFor(1, m)
+	c, err := l.clientFor(l.o.http, 1, m)
 	l.must(err)
 	return c
 }
 
-func (l *lab) clientFor(retry time.Duration, m *member, others ...*member) (*client.Client, error) {
+func (l *lab) clientFor(via *http.Client, retry time.Duration, m *member, others ...*member) (*client.Client, error) {
 	token, err := node.ReadToken(m.dir)
 	if err != nil {
 		return nil, err
 	}
-	o := client.Options{URL: "http://" + m.http, Token: token, RetryFor: retry, HTTP: l.o.http}
+	o := client.Options{URL: "http://" + m.http, Token: token, RetryFor: retry, HTTP: via}
 	for _, f := range others {
 		o.Fallback = append(o.Fallback, client.Address{URL: "http://" + f.http})
 	}
@@ -200,7 +200,7 @@ func (l *lab) asker() *http.Client {
 func (l *lab) see(ctx context.Context, m *member) (api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	c, err := l.clientFor(1, m)
+	c, err := l.clientFor(l.asker(), 1, m) // a connection for each look would count as the node's memory
 	if err != nil {
 		return api.ClusterStatus{}, err
 	}
