@@ -46,11 +46,12 @@ func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 }
 
 func (f *tables) queueEntry(e *Experiment) queueEntry {
-	b := f.batches.get(e.Batch)
-	if b == nil || e.Status != Pending { // a damaged snapshot may lack the batch, and is refused only at its end
-		return queueEntry{experiment: e}
+	if e.Status == Pending {
+		if b := f.batches.get(e.Batch); b != nil { // a damaged snapshot may lack the batch, and is refused only at its end
+			return newQueueEntry(e, b)
+		}
 	}
-	return newQueueEntry(e, b)
+	return queueEntry{experiment: e}
 }
 
 // OpenPart is what an open attempt holds on one machine.

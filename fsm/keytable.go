@@ -1,8 +1,13 @@
 package fsm
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"iter"
 	"reflect"
+	"slices"
+	"strings"
 )
 
 // key remembers the answer to an entry that carried an idempotency key.
@@ -14,10 +19,25 @@ type key struct {
 	Result Result   `json:"result"`
 }
 
-// keyTable has the keys by their IDs, and in the order in which they are forgotten.
+// keyTable has the keys by the hashes of their IDs, and in the order in which they are forgotten.
 type keyTable struct {
-	byID  sorted[string, *packedKey]
-	bySeq sorted[uint64, *packedKey]
+	byHash sorted[keyHash, *packedKey]
+	bySeq  sorted[uint64, *packedKey]
+}
+
+// keyHash stands for an ID in the tree, where a comparison with the ID itself would be a cache miss. It has 128 bits, so two IDs never share one by chance.
+type keyHash struct{ high, low uint64 }
+
+func hashKey(id string) keyHash {
+	sum := sha256.Sum256([]byte(id))
+	return keyHash{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+func (a keyHash) compare(b keyHash) int {
+	if a.high != b.high {
+		return cmp.Compare(a.high, b.high)
+	}
+	return cmp.Compare(a.low, b.low)
 }
 
 // packedKey is the key of a change of one experiment, in a quarter of the memory.
@@ -52,20 +72,24 @@ func (p *packedKey) unpack() *key {
 
 func (m *keyTable) set(e *edit, k *key) {
 	p := packKey(k)
-	m.byID.set(e, k.ID, p)
+	m.byHash.set(e, hashKey(k.ID), p)
 	m.bySeq.set(e, k.Seq, p)
 }
 
 func (m *keyTable) remove(e *edit, p *packedKey) {
-	m.byID.remove(e, p.id)
+	m.byHash.remove(e, hashKey(p.id))
 	m.bySeq.remove(e, p.seq)
 }
 
-func (m keyTable) get(id string) *key { return m.byID.get(id).unpack() }
+func (m keyTable) get(id string) *key { return m.byHash.get(hashKey(id)).unpack() }
 
 // all walks them by their IDs.
 func (m keyTable) all() iter.Seq2[string, *key] {
 	return func(yield func(string, *key) bool) {
-		m.byID.all()(func(id string, p *packedKey) bool { return yield(id, p.unpack()) })
+		for _, p := range slices.SortedFunc(values(m.byHash.all()), func(a, b *packedKey) int { return strings.Compare(a.id, b.id) }) {
+			if !yield(p.id, p.unpack()) {
+				return
+			}
+		}
 	}
 }

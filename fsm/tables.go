@@ -85,7 +85,7 @@ func newTables() *tables {
 		attempts:    attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
 		checkpoints: checkpointTable{newSorted[uint64, *checkpointList](number)}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
-		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[string, *packedKey](text), newSorted[uint64, *packedKey](number)},
+		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[keyHash, *packedKey](keyHash.compare), newSorted[uint64, *packedKey](number)},
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),

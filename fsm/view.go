@@ -45,6 +45,9 @@ func (v View) Experiment(id uint64) *Experiment {
 // Batch gives the submission an experiment belongs to, nil if there is none.
 func (v View) Batch(id uint64) *Batch { return v.redactBatch(v.batches.get(id)) }
 
+// Submissions counts the batches.
+func (v View) Submissions() int { return v.batches.stored.tree.Len() }
+
 // Spec gives what an experiment asks for.
 func (v View) Spec(e *Experiment) *Spec {
 	b := v.Batch(e.Batch)
@@ -199,7 +202,7 @@ func (v View) SessionsFrom(token string) iter.Seq[*Access] {
 
 // Answered says whether a change of this user with this idempotency key was made: a repeat only answers what it gave.
 func (v View) Answered(user, idempotency string) bool {
-	return idempotency != "" && v.keys.byID.get(keyID(user, idempotency)) != nil
+	return idempotency != "" && v.keys.byHash.get(hashKey(keyID(user, idempotency))) != nil
 }
 
 // AllAccess walks the tokens in the order of their IDs.
