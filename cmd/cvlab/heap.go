@@ -15,9 +15,9 @@ import (
 const (
 	restingPercent, restingGarbage = 10, 4 << 20 // of the live heap, and bytes at least
 	busyPercent, busyGarbage       = 30, 8 << 20
-	// A node that allocates floodRate in heapEvery may keep that much garbage. The allowance goes with the cube of the rate, up to mostGarbage.
-	// Garbage leaves holes between what stays, so only a flood of submissions is worth that much.
-	mostGarbage, floodRate = 128 << 20, 40 << 20
+	// A node that allocates floodRate in heapEvery, or applies floodSubmissions, may keep floodRate of garbage. The allowance goes with the cube of
+	// the rate, up to mostGarbage. Garbage leaves holes between what stays, so only a flood is worth that much.
+	mostGarbage, floodRate, floodSubmissions = 128 << 20, 40 << 20, 1800
 	// startingPercent is high because a snapshot that is read is nearly all live.
 	startingPercent = 400
 	// A node is busy if it allocates more than busyRate bytes in heapEvery.
@@ -40,7 +40,7 @@ func nextCollection() <-chan struct{} {
 
 // tuneHeap lets the heap grow while the node is busy, and gives the memory back afterwards, until ctx ends. It also looks after each
 // collection, because a burst of work would else run with the settings for rest for up to a second.
-func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
+func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}, submissions func() int) {
 	figures := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	read := func() (allocated uint64, live int) {
 		metrics.Read(figures)
@@ -48,6 +48,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 	}
 	var before uint64
 	var rate float64 // bytes in heapEvery
+	submittedBefore := submissions()
 	since, calm, collected := time.Now(), 0, nextCollection()
 	for {
 		select {
@@ -58,12 +59,14 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 		case <-time.After(heapEvery - time.Since(since)):
 		}
 		allocated, live := read()
+		submitted := submissions()
 		switch passed := time.Since(since); {
 		case allocated-before > busyRate:
 			calm = 0
 			// A moving average, because a short burst, such as a snapshot, is no flood.
 			rate = (rate + float64(allocated-before)) * float64(heapEvery) / float64(heapEvery+passed)
-			load := rate / floodRate
+			submitRate := float64(submitted-submittedBefore) * float64(heapEvery) / float64(max(passed, heapEvery/20))
+			load := max(rate/floodRate, submitRate/floodSubmissions)
 			garbage := max(busyGarbage, int(min(floodRate*load*load*load, mostGarbage)))
 			debug.SetGCPercent(max(busyPercent, garbage/(live/100)))
 		case passed < heapEvery:
@@ -80,6 +83,6 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}) {
 				debug.SetGCPercent(max(restingPercent, restingGarbage/(live/100)))
 			}
 		}
-		before, since = allocated, time.Now()
+		before, submittedBefore, since = allocated, submitted, time.Now()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,7 +22,10 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 		defer tuning.Wait()
 		defer stop()
 		collected := make(chan struct{})
-		tuning.Go(func() { tuneHeap(ctx, func() <-chan struct{} { return collected }) })
+		var submissions atomic.Int64
+		tuning.Go(func() {
+			tuneHeap(ctx, func() <-chan struct{} { return collected }, func() int { return int(submissions.Load()) })
+		})
 		percentAfter := func(looks time.Duration) uint64 {
 			<-time.After(looks * heapEvery)
 			synctest.Wait()
@@ -37,8 +41,14 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 		}
 		runtime.KeepAlive(make([]byte, 2*busyGarbage))
 		collected <- struct{}{}
-		if burst := percentAfter(0); burst <= resting {
+		burst := percentAfter(0)
+		if burst <= resting {
 			t.Errorf("after the first collection of a burst the heap may grow by %d %%, as at rest", burst)
+		}
+		runtime.KeepAlive(make([]byte, 2*busyGarbage))
+		submissions.Add(2 * floodSubmissions)
+		if flood := percentAfter(1); flood <= 2*burst {
+			t.Errorf("the heap may grow by %d %% in a flood of submissions, and by %d %% in another burst", flood, burst)
 		}
 	})
 }

@@ -136,7 +136,7 @@ func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, 
 	}
 	var tuning sync.WaitGroup
 	if tuned {
-		tuning.Go(func() { tuneHeap(ctx, nextCollection) })
+		tuning.Go(func() { tuneHeap(ctx, nextCollection, func() int { return n.Member().State().View().Submissions() }) })
 	}
 	err = g.Wait() // which ends ctx
 	tuning.Wait()
