@@ -8,7 +8,7 @@ import (
 // batchTable has all submissions by their numbers. They stay for ever, and people submit thousands that differ only in what they run.
 // Such a one is packed: it names an earlier one as its model, and has only the lines in which its config or command differs.
 type batchTable struct {
-	stored sorted[uint64, storedBatch]
+	stored dense[storedBatch]
 	// models are the latest single submissions that had no model themselves, newest first.
 	models [8]*Batch
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -15,7 +14,7 @@ func TestEveryFieldOfASubmissionSurvivesPacking(t *testing.T) {
 			if field.Name == "Spec" {
 				continue
 			}
-			table := batchTable{stored: newSorted[uint64, storedBatch](cmp.Compare[uint64])}
+			table := batchTable{stored: newDense[storedBatch]()}
 			table.set(new(edit), &Batch{ID: 1, Count: 1})
 			b := &Batch{ID: 2, Count: 1}
 			notZero(t, reflect.ValueOf(part(b)).Elem().FieldByIndex(field.Index))
@@ -63,7 +62,7 @@ func TestEditedConfigsTakeOnlyTheirEdits(t *testing.T) {
 		}
 		return text + fmt.Sprintf("seed: %d", run)
 	}
-	table := batchTable{stored: newSorted[uint64, storedBatch](cmp.Compare[uint64])}
+	table := batchTable{stored: newDense[storedBatch]()}
 	for run := 1; run <= 20; run++ {
 		b := Batch{ID: uint64(run), Count: 1, Spec: Spec{Config: config([]string{"vit", "resnet"}[run%2], run), Command: []string{"python", "", "a", "b"}[:1+run%4]}}
 		if table.set(new(edit), new(b)); !reflect.DeepEqual(*table.get(b.ID), b) {

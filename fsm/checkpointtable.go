@@ -11,7 +11,7 @@ import (
 // checkpointTable has the checkpoints of each experiment as a list, newest first. Most experiments have one, and a key for each checkpoint would
 // take more memory than the checkpoint itself.
 type checkpointTable struct {
-	lists sorted[uint64, *checkpointList]
+	lists dense[*checkpointList]
 }
 
 // checkpointList is never changed: older views share it.

@@ -2,12 +2,11 @@ package fsm
 
 import (
 	"iter"
-	"math"
 )
 
 // experimentTable has all experiments by their numbers. They stay for ever, so those that have ended are packed.
 type experimentTable struct {
-	stored sorted[uint64, storedExperiment]
+	stored dense[storedExperiment]
 }
 
 // storedExperiment is an *Experiment or a *packedExperiment.
@@ -80,7 +79,7 @@ func (v View) Scan() iter.Seq[*Experiment] {
 
 // ScanNewest is Scan from the newest number down.
 func (v View) ScanNewest() iter.Seq[*Experiment] {
-	return v.redactExperiments(values(scan(v.experiments.stored.down(math.MaxUint64))))
+	return v.redactExperiments(values(scan(v.experiments.stored.backward())))
 }
 
 // ScanBatch is Scan for the experiments of one submission.

@@ -22,7 +22,7 @@ type key struct {
 // keyTable has the keys by the hashes of their IDs, and in the order in which they are forgotten.
 type keyTable struct {
 	byHash sorted[keyHash, *packedKey]
-	bySeq  sorted[uint64, *packedKey]
+	bySeq  dense[*packedKey]
 }
 
 // keyHash stands for an ID in the tree, where a comparison with the ID itself would be a cache miss. It has 128 bits, so two IDs never share one by chance.

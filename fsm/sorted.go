@@ -22,7 +22,6 @@ type tree[T any] interface {
 	Set(T) (T, bool)
 	Delete(T) (T, bool)
 	Min() (T, bool)
-	Len() int
 	Scan(func(T) bool)
 	Ascend(T, func(T) bool)
 	Descend(T, func(T) bool)

@@ -80,12 +80,12 @@ type tables struct {
 func newTables() *tables {
 	text, number := strings.Compare, cmp.Compare[uint64]
 	return &tables{
-		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: batchTable{stored: newSorted[uint64, storedBatch](number)},
-		experiments: experimentTable{newSorted[uint64, storedExperiment](number)},
+		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: batchTable{stored: newDense[storedBatch]()},
+		experiments: experimentTable{newDense[storedExperiment]()},
 		attempts:    attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
-		checkpoints: checkpointTable{newSorted[uint64, *checkpointList](number)}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
+		checkpoints: checkpointTable{newDense[*checkpointList]()}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
-		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[keyHash, *packedKey](keyHash.compare), newSorted[uint64, *packedKey](number)},
+		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[keyHash, *packedKey](keyHash.compare), newDense[*packedKey]()},
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),

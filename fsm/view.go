@@ -46,7 +46,7 @@ func (v View) Experiment(id uint64) *Experiment {
 func (v View) Batch(id uint64) *Batch { return v.redactBatch(v.batches.get(id)) }
 
 // Submissions counts the batches.
-func (v View) Submissions() int { return v.batches.stored.tree.Len() }
+func (v View) Submissions() int { return v.batches.stored.size }
 
 // Spec gives what an experiment asks for.
 func (v View) Spec(e *Experiment) *Spec {
