@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/deveronica/cvlab/node/mappedpages"
 )
 
 // A node's heap is mostly its state, which hardly changes. So little garbage is allowed beside it at rest, and more while the node is busy:
@@ -78,7 +80,7 @@ func tuneHeap(ctx context.Context, nextCollection func() <-chan struct{}, submis
 					runtime.GC() // what pools keep takes two collections to go
 				}
 				debug.FreeOSMemory()
-				releaseProgramPages()
+				mappedpages.Release("/proc/self/exe") // work touches most of the program, and a node at rest needs a small part of it
 				_, live = read()
 				debug.SetGCPercent(max(restingPercent, restingGarbage/(live/100)))
 			}

@@ -1,10 +1,9 @@
-//go:build linux
-
-package main
+package mappedpages
 
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,15 +12,18 @@ import (
 // addressRange is a mapping of this process.
 type addressRange struct{ start, end uintptr }
 
-// releaseProgramPages unmaps the pages of the program's file. A start or a burst of work touches most of the program, and a node at rest needs
-// a small part of it. The kernel maps again what is used, from its cache, and may reclaim the rest before the memory of experiments.
-func releaseProgramPages() {
-	program, err := os.Readlink("/proc/self/exe")
+// Release unmaps the unchanged pages of a file. The caller must keep the file's mappings from moving meanwhile: other memory at their
+// addresses would be lost.
+func Release(path string) {
+	file, err := filepath.Abs(path)
+	if err == nil {
+		file, err = filepath.EvalSymlinks(file)
+	}
 	smaps, readErr := os.ReadFile("/proc/self/smaps")
 	if err != nil || readErr != nil {
 		return // the pages stay, which does no harm
 	}
-	for _, r := range unchangedMappings(string(smaps), program) {
+	for _, r := range unchangedMappings(string(smaps), file) {
 		_, _, _ = unix.Syscall(unix.SYS_MADVISE, r.start, r.end-r.start, unix.MADV_DONTNEED)
 	}
 }

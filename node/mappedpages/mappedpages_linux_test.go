@@ -1,13 +1,11 @@
-//go:build linux
-
-package main
+package mappedpages
 
 import (
 	"slices"
 	"testing"
 )
 
-func TestOnlyUnchangedPagesOfTheProgramAreReleased(t *testing.T) {
+func TestOnlyUnchangedPagesOfTheFileAreReleased(t *testing.T) {
 	mapping := func(head, anonymous, swap string) string {
 		return head + "\nRss:  64 kB\nAnonymous:  " + anonymous + " kB\nSwap:  " + swap + " kB\nVmFlags: rd mr\n"
 	}
