@@ -70,18 +70,19 @@ func (p memoryPart) run(ctx context.Context, l *lab) {
 	l.waitCompleted(ctx, leads, began)
 }
 
-// leastMemory gives each node's usage when it had the least memory during some seconds of rest. A node gives garbage back only some time after its
-// last work, and a first reading from before that would hide its growth.
+// leastMemory gives each node's least own memory during some seconds of rest. A node gives garbage back only some time after its last work, and a
+// first reading from before that would hide its growth. It adds the median of the mapped files, which a node releases for a moment.
 func (l *lab) leastMemory(ctx context.Context) []usageOf {
 	const readings = 15 // a second apart; the archive's last work comes 10 s after a run
-	least := measureAll(l)
+	least, mapped := measureAll(l), make([][]float64, len(l.nodes))
 	for range readings {
 		l.must(backoff.Sleep(ctx, time.Second))
 		for i, now := range measureAll(l) {
-			if now.own < least[i].own {
-				least[i] = now
-			}
+			least[i].own, mapped[i] = min(least[i].own, now.own), append(mapped[i], now.rss-now.own)
 		}
+	}
+	for i := range least {
+		least[i].rss = least[i].own + summarize(mapped[i]).Median
 	}
 	return least
 }
