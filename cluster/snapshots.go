@@ -17,6 +17,8 @@ const (
 	snapshotLook = 20 * time.Second
 	// After a snapshot there is none for snapshotShare times as long as it took.
 	snapshotShare = 30
+	// A burst is more than burstWork in burstLook, about 1,500 submissions a second. A snapshot waits for its end, for burstLooks at most.
+	burstWork, burstLook, burstLooks = 375, 500 * time.Millisecond, 10
 )
 
 // replayWork says how long an entry takes to apply, counted in small entries.
@@ -37,10 +39,21 @@ func (c core) keepReplayShort(ctx context.Context) error {
 func snapshotWhenDue(ctx context.Context, work func() int64, snapshot func()) {
 	for pause := snapshotLook; backoff.Sleep(ctx, pause) == nil; {
 		pause = snapshotLook
-		if work() >= mostReplay {
+		if work() >= mostReplay && waitForBurst(ctx, work) == nil {
 			began := time.Now()
 			snapshot()
 			pause = max(snapshotLook, snapshotShare*time.Since(began))
 		}
 	}
+}
+
+// waitForBurst waits while entries pour in. A snapshot would slow them down, and be out of date at once.
+func waitForBurst(ctx context.Context, work func() int64) error {
+	for range burstLooks {
+		before := work()
+		if err := backoff.Sleep(ctx, burstLook); err != nil || work()-before <= burstWork {
+			return err
+		}
+	}
+	return nil
 }

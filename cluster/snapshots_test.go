@@ -29,10 +29,24 @@ func TestSnapshotsFollowLargeSweepsAndLeaveTimeBetweenThem(t *testing.T) {
 			made = append(made, time.Since(began))
 			<-time.After(2 * time.Second)
 		})
-		if want := []time.Duration{40 * time.Second, 102 * time.Second, 164 * time.Second}; !slices.Equal(made, want) {
+		if want := []time.Duration{40*time.Second + burstLook, 102*time.Second + 2*burstLook, 164*time.Second + 3*burstLook}; !slices.Equal(made, want) {
 			t.Errorf("snapshots after %v, want %v", made, want)
 		}
 	})
+}
+
+func TestASnapshotWaitsForTheEndOfAShortBurst(t *testing.T) {
+	for burstEnds, want := range map[time.Duration]time.Duration{22 * time.Second: 22*time.Second + burstLook, time.Hour: 25 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			began := time.Now()
+			snapshotWhenDue(ctx, func() int64 { return 2 * min(time.Since(began), burstEnds).Milliseconds() }, stop)
+			if made := time.Since(began); made != want {
+				t.Errorf("with a burst until %v the snapshot is made after %v, want %v", burstEnds, made, want)
+			}
+		})
+	}
 }
 
 func TestAFollowerThatCaughtUpByASnapshotStartsAgain(t *testing.T) {
