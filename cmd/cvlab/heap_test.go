@@ -26,6 +26,10 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 		tuning.Go(func() {
 			tuneHeap(ctx, func() <-chan struct{} { return collected }, func() int { return int(submissions.Load()) })
 		})
+		work := func() {
+			runtime.KeepAlive(make([]byte, 2*busyGarbage))
+			runtime.GC() // else the garbage may count as live
+		}
 		percentAfter := func(looks time.Duration) uint64 {
 			<-time.After(looks * heapEvery)
 			synctest.Wait()
@@ -33,19 +37,19 @@ func TestTheHeapGrowsWhileBusyAndShrinksAtRest(t *testing.T) {
 			metrics.Read(percent)
 			return percent[0].Value.Uint64()
 		}
-		runtime.KeepAlive(make([]byte, 2*busyGarbage))
+		work()
 		busy := percentAfter(1)
 		resting := percentAfter(2 * calmLooks)
 		if busy < busyPercent || resting >= busy {
 			t.Errorf("the heap may grow by %d %% while busy, and by %d %% at rest", busy, resting)
 		}
-		runtime.KeepAlive(make([]byte, 2*busyGarbage))
+		work()
 		collected <- struct{}{}
 		burst := percentAfter(0)
 		if burst <= resting {
 			t.Errorf("after the first collection of a burst the heap may grow by %d %%, as at rest", burst)
 		}
-		runtime.KeepAlive(make([]byte, 2*busyGarbage))
+		work()
 		submissions.Add(2 * floodSubmissions)
 		if flood := percentAfter(1); flood <= 2*burst {
 			t.Errorf("the heap may grow by %d %% in a flood of submissions, and by %d %% in another burst", flood, burst)
