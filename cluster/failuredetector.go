@@ -18,7 +18,7 @@ const protocolLiveness = "pulse"
 func serveLiveness(_ context.Context, conn net.Conn) {
 	for buffer := make([]byte, 1); ; { // io.Discard would hold 8 KiB for each node
 		if _, err := conn.Read(buffer); err != nil {
-			return // any end is the end
+			return
 		}
 	}
 }

@@ -29,7 +29,7 @@ const (
 	maxAnswer = 1 << 20
 	// maxCalls bounds the connections to the leader. More callers wait; raft batches what arrives together anyway.
 	maxCalls = 64
-	// maxIdle connections are kept between calls, and only one after idleLife without a call: each takes about 30 KB of the leader's memory.
+	// maxIdle connections are kept between calls, and only one after idleLife without a call: each takes memory on the leader.
 	maxIdle  = 16
 	idleLife = 3 * time.Second
 )
@@ -153,7 +153,7 @@ type forwarder struct {
 	idle  map[string][]net.Conn
 	busy  map[net.Conn]string
 	dials map[*dialling]struct{}
-	// lastCall is when one ended; surplus has a value after a call has left more than one idle connection.
+	// lastCall is when the last call ended; surplus has a value after a call has left more than one idle connection.
 	lastCall time.Time
 	surplus  chan struct{}
 	// leader is the node that keepOnly named last; "" before, and once the member stops.

@@ -47,7 +47,7 @@ func snapshotWhenDue(ctx context.Context, work func() int64, snapshot func()) {
 	}
 }
 
-// waitForBurst waits while entries pour in. A snapshot would slow them down, and be out of date at once.
+// waitForBurst waits for the end of a burst of entries. A snapshot would slow them down, and be out of date at once.
 func waitForBurst(ctx context.Context, work func() int64) error {
 	for range burstLooks {
 		before := work()

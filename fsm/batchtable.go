@@ -29,7 +29,7 @@ func (b *Batch) texts() [4]*string {
 	return [...]*string{&b.Program, &b.Spec.Name, &b.Spec.Config, &b.Spec.Shell}
 }
 
-// word gives one of the command, "" past its end.
+// word gives one word of the command, "" past its end.
 func (b *Batch) word(i int) string {
 	if i < len(b.Spec.Command) {
 		return b.Spec.Command[i]
@@ -54,7 +54,7 @@ func (p *packedBatch) unpack(id uint64) *Batch {
 	return &b
 }
 
-// appendDeltas appends those from a model to b. It also gives the length of the texts that they stand for.
+// appendDeltas appends the deltas from a model to b. It also gives the total length of b's texts and command.
 func (b *Batch) appendDeltas(deltas []byte, model *Batch) (_ []byte, whole int) {
 	bases := model.texts()
 	for i, text := range b.texts() {

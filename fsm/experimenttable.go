@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"iter"
-)
+import "iter"
 
 // experimentTable has all experiments by their numbers. They stay for ever, so those that have ended are packed.
 type experimentTable struct {
@@ -55,7 +53,7 @@ func (m experimentTable) summary(id uint64) experimentSummary {
 	return experimentSummary{}
 }
 
-// scan unpacks all that it walks into one buffer. It clears the buffer at the end, so that a caller who keeps a record notices in any test.
+// scan unpacks all that it walks into one buffer. It clears the buffer at the end, so a record that was wrongly kept is empty and tests notice it.
 func scan(stored iter.Seq2[uint64, storedExperiment]) iter.Seq2[uint64, *Experiment] {
 	return func(yield func(uint64, *Experiment) bool) {
 		buffer := new(experimentBuffer)

@@ -177,8 +177,8 @@ func (x *Expiries) project(name string) *projectExpiry {
 // findBest goes through the runs in the order in which they ended, since each was the best only until a better one came.
 func (p *projectExpiry) findBest(v View, said *Project) {
 	type run struct {
-		ID      uint64
-		EndedAt time.Time
+		id      uint64
+		endedAt time.Time
 		value   float64
 	}
 	var ended []run
@@ -187,16 +187,15 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 			ended = append(ended, run{e.ID, e.EndedAt, e.Results.Figure(string(said.Goal), said.Metric)}) // the goals are named as the extremes are
 		}
 	}
-	slices.SortStableFunc(ended, func(a, b run) int { return a.EndedAt.Compare(b.EndedAt) })
+	slices.SortStableFunc(ended, func(a, b run) int { return a.endedAt.Compare(b.endedAt) })
 	best := math.NaN()
-	for _, e := range ended {
-		value := e.value
-		if math.IsNaN(value) || p.best != 0 && (value == best || (value < best) != (said.Goal == Min)) {
+	for _, r := range ended {
+		if math.IsNaN(r.value) || p.best != 0 && (r.value == best || (r.value < best) != (said.Goal == Min)) {
 			continue
 		}
 		if p.best != 0 {
-			p.surpassed[p.best] = e.EndedAt
+			p.surpassed[p.best] = r.endedAt
 		}
-		p.best, best = e.ID, value
+		p.best, best = r.id, r.value
 	}
 }

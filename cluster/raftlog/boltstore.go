@@ -19,7 +19,7 @@ type boltStore struct {
 	written int // entries since the last release
 }
 
-// releaseEvery is after how many written entries the pages are released, which takes a few milliseconds.
+// releaseEvery is after how many written entries the pages are released. Each release reads all mappings of the process.
 const releaseEvery = 4096
 
 func (s *boltStore) release() {

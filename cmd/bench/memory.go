@@ -71,7 +71,7 @@ func (p memoryPart) run(ctx context.Context, l *lab) {
 }
 
 // leastMemory gives each node's least own memory during some seconds of rest. A node gives garbage back only some time after its last work, and a
-// first reading from before that would hide its growth. It adds the median of the mapped files, which a node releases for a moment.
+// first reading from before that would hide its growth. For mapped files it takes the median, because a release lowers them only for a moment.
 func (l *lab) leastMemory(ctx context.Context) []usageOf {
 	const readings = 15 // a second apart; the archive's last work comes 10 s after a run
 	least, mapped := measureAll(l), make([][]float64, len(l.nodes))

@@ -27,7 +27,7 @@ const (
 	heapEvery = time.Second
 	// calmLooks without work come before memory is given back, which takes a whole collection.
 	calmLooks = 2
-	// It is given back once more after lateLooks, when the copies of the last runs are done and idle connections are closed.
+	// Memory is given back once more after lateLooks, when the copies of the last runs are done and idle connections are closed.
 	lateLooks = 12
 	// A smallHeap is collected in a few milliseconds.
 	smallHeap = 64 << 20
