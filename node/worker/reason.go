@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ var (
 	empty = pattern(`^[\W_]*$|\d+%\|.*\||^\s*\d+%|^(?:traceback: ?)?.*to enable traceback see: |^Root Cause|^Failures:|^\s*<(?:NO_OTHER_FAILURES|no_other_failures)>|^\s*(?:time|host|rank|exitcode|error_file|traceback)\s*: `)
 	// consequence are exceptions of those who only suffered: a launcher, a rank whose peer has gone, a parent of the process that failed.
 	consequence = pattern(`ChildFailedError|ProcessRaisedException|ProcessExitedException|CalledProcessError|Connection (?:closed|reset) by peer|Connection refused|Broken pipe|NCCL.*(?:timeout|remote process exited|unhandled system error)|DistBackendError|DistNetworkError|Watchdog caught collective|SignalException|DataLoader worker .* (?:exited|killed)`)
+	// rootSignal is torchrun's summary of a rank that a signal ended before any other failed. Such a rank leaves no traceback.
+	rootSignal = pattern(`(?s)\nRoot Cause .*?\n\s*rank\s*: (\d+) .*?\n\s*traceback\s*: (Signal \d+ \((\w+)\)) received`)
 	// sharedMemory is what PyTorch and others say when /dev/shm is full.
 	sharedMemory = pattern(`(?i)shared memory|/dev/shm|\bshm\b`)
 )
@@ -59,7 +62,11 @@ func reasonOf(tail []byte) string {
 
 // complaint gives the line that says what went wrong; "" if there is none.
 func complaint(lines []string) string {
-	if found := causeOf(exceptions(lines)); found != "" {
+	found := causeOf(exceptions(lines))
+	if consequence().MatchString(found) {
+		found = cmp.Or(signalledRank(lines), found)
+	}
+	if found != "" {
 		return clipLine(found)
 	}
 	for _, line := range slices.Backward(lines) {
@@ -68,6 +75,23 @@ func complaint(lines []string) string {
 		}
 	}
 	return ""
+}
+
+// signalledRank names the rank of torchrun that a signal ended, and the signal; "" if there is none.
+func signalledRank(lines []string) string {
+	summary := rootSignal().FindStringSubmatch(strings.Join(lines, "\n"))
+	if summary == nil {
+		return ""
+	}
+	rank, signal, name := summary[1], summary[2], summary[3]
+	if name == "SIGABRT" { // NCCL and gloo abort a rank whose peer has gone
+		for _, line := range lines {
+			if !strings.Contains(line, "ChildFailedError") && !exception().MatchString(line) && consequence().MatchString(line) {
+				return strings.TrimSpace(line)
+			}
+		}
+	}
+	return "rank " + rank + ": " + signal
 }
 
 // killed says by what signal a program ended, and what it complained of before.

@@ -2,6 +2,30 @@ package worker
 
 import "testing"
 
+// torchrunSummary is what torchrun prints when a signal has ended rank 3, and it has ended rank 2 itself.
+func torchrunSummary(signal string) string {
+	return `Traceback (most recent call last):
+  File "/usr/bin/torchrun", line 33, in <module>
+    raise ChildFailedError(
+torch.distributed.elastic.multiprocessing.errors.ChildFailedError: 
+======================================================
+ddp.py FAILED
+------------------------------------------------------
+Failures:
+[1]:
+  rank      : 2 (local_rank: 0)
+  traceback : Signal 15 (SIGTERM) received by PID 76
+------------------------------------------------------
+Root Cause (first observed failure):
+[0]:
+  host      : gpu1
+  rank      : 3 (local_rank: 1)
+  error_file: <N/A>
+  traceback : Signal ` + signal + ` received by PID 77
+======================================================
+`
+}
+
 // Outputs as people's programs leave them, each with the line that a colleague would point at.
 func TestReasonOfAFailure(t *testing.T) {
 	for _, c := range []struct{ name, output, want string }{
@@ -77,6 +101,14 @@ Root Cause (first observed failure):
   traceback : To enable traceback see: https://pytorch.org/docs/stable/elastic/errors.html
 ============================================================
 `, "KeyError: 1000"},
+		{"a rank that crashed, and its peer", `Traceback (most recent call last):
+  File "/runs/9/1/ddp.py", line 40, in <module>
+RuntimeError: [../third_party/gloo/gloo/transport/tcp/pair.cc:534] Connection closed by peer [127.0.0.1]:40311
+` + torchrunSummary("11 (SIGSEGV)"), "rank 3: Signal 11 (SIGSEGV)"},
+		{"a rank that aborted", torchrunSummary("6 (SIGABRT)"), "rank 3: Signal 6 (SIGABRT)"},
+		{"a rank that aborted because its peer has gone", "Watchdog caught collective operation timeout: WorkNCCL(SeqNum=7)\n" + torchrunSummary("6 (SIGABRT)"),
+			"Watchdog caught collective operation timeout: WorkNCCL(SeqNum=7)"},
+		{"a rank that raised an exception before it aborted", "Traceback (most recent call last):\nKeyError: 1000\n" + torchrunSummary("6 (SIGABRT)"), "KeyError: 1000"},
 		{"YAML", `Traceback (most recent call last):
   File "main.py", line 4, in <module>
     yaml.safe_load(f)
