@@ -1,12 +1,14 @@
 package main
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // torchrun is the launcher with what Debian's PyTorch 1.13 needs beside Python 3.11: without them it dies of its own defaults.
@@ -27,32 +29,44 @@ func TestRanksTrainOneModel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(words ...string) string { return first.must(append([]string{"run"}, words...)...) }
+	run := func(t *testing.T, words ...string) string {
+		t.Helper()
+		out, err := first.try(append([]string{"run"}, words...)...)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return out
+	}
 
 	t.Run("torchrun on two machines with two GPUs each", func(t *testing.T) {
-		out := run(append(append([]string{"--nodes", "2", "--gpus", "2", "--follow", "--"}, torchrun...), script)...)
+		out := run(t, append(append([]string{"--nodes", "2", "--gpus", "2", "--follow", "--"}, torchrun...), script)...)
 		if !strings.Contains(out, "world size 4, 1 model") {
 			t.Errorf("it says:\n%s", out)
 		}
 	})
 	t.Run("a script on two machines with one GPU each", func(t *testing.T) {
-		out := run("--nodes", "2", "--gpus", "1", "--follow", "--", "/usr/bin/python3", script)
+		out := run(t, "--nodes", "2", "--gpus", "1", "--follow", "--", "/usr/bin/python3", script)
 		if !strings.Contains(out, "world size 2, 1 model") {
 			t.Errorf("it says:\n%s", out)
 		}
 	})
 	t.Run("torchrun twice on one machine", func(t *testing.T) {
 		words := append(append([]string{"--gpus", "1", "--device", first.name, "--key", "a", "--"}, torchrun...), "--nproc_per_node", "2", script)
-		run(words...)
-		words[5] = "b"
-		out := run(append([]string{"--follow"}, words...)...)
-		if !strings.Contains(out, "world size 2, 1 model") {
-			t.Errorf("it says:\n%s", out)
+		var other api.Added
+		if err := json.Unmarshal([]byte(run(t, append([]string{"--json"}, words...)...)), &other); err != nil {
+			t.Fatal(err)
 		}
-		h.eventually(60*time.Second, "the other one has completed, too", func() bool {
-			out, err := first.try("logs", "3")
-			return err == nil && strings.Contains(out, "world size 2, 1 model")
-		})
+		words[5] = "b"
+		out := run(t, append([]string{"--follow"}, words...)...)
+		otherOut, err := first.try("logs", "--follow", word(other.Experiments[0].ID))
+		if err != nil {
+			t.Fatalf("%v\n%s", err, otherOut)
+		}
+		for _, out := range []string{out, otherOut} {
+			if !strings.Contains(out, "world size 2, 1 model") {
+				t.Errorf("it says:\n%s", out)
+			}
+		}
 	})
 	t.Run("doctor finds the firewall that would keep them apart", func(t *testing.T) {
 		if out, err := first.try("doctor"); strings.Contains(out, "--nodes") {

@@ -21,3 +21,5 @@ if rank == 0:
 else:
     print(f"rank {rank} of {ranks}, W&B {os.environ.get('WANDB_MODE', 'on')}", flush=True)
 dist.barrier()
+# gloo's threads may still free tensors while the interpreter shuts down, and PyTorch then aborts the process.
+os._exit(0)
