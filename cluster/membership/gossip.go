@@ -163,6 +163,7 @@ func (g *Gossip) Open(o GossipOptions) error {
 	if g.list, err = memberlist.Create(config); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
+	g.transport.serve()
 	return nil
 }
 

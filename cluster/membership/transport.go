@@ -47,9 +47,14 @@ func listen(ip net.IP, port int, log *slog.Logger) (*transport, error) {
 		return nil, errors.Join(err, tcp.Close())
 	}
 	_ = t.udp.SetReadBuffer(socketBuffer) // the default will do otherwise
+	return t, nil
+}
+
+// serve passes on packets and streams; until then they wait in the kernel. Call it when memberlist knows its own node. memberlist starts to read
+// before that, and then ignores a claim that the node has left, or lists its own node as dead and never refutes anything again.
+func (t *transport) serve() {
 	t.listening.Go(t.readPackets)
 	t.listening.Go(t.acceptStreams)
-	return t, nil
 }
 
 func (t *transport) port() int { return t.tcp.Addr().(*net.TCPAddr).Port }
