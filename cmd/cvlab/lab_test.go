@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -195,7 +196,8 @@ func (l *lab) end() {
 	if l.t.Failed() {
 		for _, m := range l.machines {
 			if text, err := os.ReadFile(m.dir + ".log"); err == nil {
-				lines := strings.Split(string(text), "\n")
+				polled := func(line string) bool { return strings.Contains(line, "msg=request component=api method=GET") }
+				lines := slices.DeleteFunc(strings.Split(string(text), "\n"), polled)
 				l.t.Logf("%s said:\n%s", m.name, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -85,7 +86,8 @@ func (u *unitOf) run(ctx context.Context) {
 			err = os.WriteFile(filepath.Join(u.dir, "pid"), []byte(fmt.Sprint(cmd.Process.Pid)), 0o644)
 		}
 		u.mu.Unlock()
-		if err != nil {
+		// A child that another test forked while the program was written has it open for a moment.
+		if err != nil && !errors.Is(err, syscall.ETXTBSY) && ctx.Err() == nil {
 			u.m.lab.t.Error(err)
 			return
 		}
@@ -271,8 +273,14 @@ func must[T any](v T, _ error) T { return v }
 // waitWhole waits until any one machine may be away.
 func (l *lab) waitWhole(m *machine) {
 	l.t.Helper()
-	l.eventually(60*time.Second, "the cluster to be whole", func() bool {
-		s, err := m.client().Cluster(l.t.Context())
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
+	defer cancel()
+	err := until(ctx, "the cluster to be whole", func() bool {
+		s, err := m.client().Cluster(ctx)
 		return err == nil && s.Leader != nil && s.Tolerates == 1
 	})
+	if err != nil {
+		out, errs, _ := m.cvlab("cluster")
+		l.t.Fatalf("%v; %s says:\n%s%s", err, m.name, out, errs)
+	}
 }
