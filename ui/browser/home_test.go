@@ -186,10 +186,11 @@ func TestHomeIsLiveAndRemembers(t *testing.T) {
 		x.goTo("/home")
 		x.see(".news")
 		anHourLater()
-		eval[bool](x, `((real) => (window.setTimeout = (f, ms) => (ms === 10000 ? (window.tenSeconds = f, 0) : real(f, ms))))(setTimeout), true`)
+		// The curves of the page have timers of ten seconds, too, and either may be set first.
+		eval[bool](x, `window.tenSeconds = [], ((real) => (window.setTimeout = (f, ms) => (ms === 10000 ? (tenSeconds.push(f), 0) : real(f, ms))))(setTimeout), true`)
 		x.press("g", "m")
 		x.read("CUDA out of memory", ".news")
-		x.until(`window.tenSeconds && (tenSeconds(), JSON.parse(localStorage.getItem("looked minji")).last.at > Date.now() - 60e3)`)
+		x.until(`(tenSeconds.splice(0).forEach((f) => f()), JSON.parse(localStorage.getItem("looked minji")).last.at > Date.now() - 60e3)`)
 		x.goTo("/home")
 		x.read("CUDA out of memory", ".news")
 		anHourLater()
