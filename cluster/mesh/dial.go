@@ -94,7 +94,7 @@ func sentence(t target, err error) error {
 // introduce does handshake and hello on raw. The connection is returned with an error too, once it is registered.
 func (m *Mesh) introduce(ctx context.Context, raw net.Conn, t target) (*Conn, error) {
 	keepAlive(raw)
-	out := &gather{Conn: raw}
+	out := &gather{Conn: raw, buffers: &m.buffers}
 	channel := tls.Client(out, m.tlsConfig(func(id string) error {
 		if t.id != "" && id != t.id {
 			return &WrongPeerError{Want: t.id, Got: id, Addr: t.addr}

@@ -9,15 +9,19 @@ import (
 // gatherLimit is how many bytes wait for each other at most. TLS hands over 16 KiB at a time; each would cost a call of the kernel, and wake the other end.
 const gatherLimit = 128 << 10
 
-// gather sends what TLS makes of one write together, and reads more than one record at once where many come. Its zero value with a connection is ready.
+// gather sends what TLS makes of one write together, and reads more than one record at once where many come.
 type gather struct {
 	net.Conn
 	in *bufio.Reader // nil until a record came that was full
 
+	// buffers lends waiting its memory during a write, so that an idle connection keeps none.
+	buffers *sync.Pool // of *[]byte
+
 	mu      sync.Mutex
 	writers int // how many writes are being made into records
 	waiting []byte
-	err     error // the first; the stream has a hole then
+	lent    *[]byte // from buffers
+	err     error   // the first; the stream has a hole then
 }
 
 // Read implements net.Conn. TLS calls it for one goroutine at a time.
@@ -55,14 +59,23 @@ func (g *gather) Write(p []byte) (int, error) {
 func (g *gather) begin() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.writers++
+	if g.writers++; g.writers == 1 {
+		if g.lent, _ = g.buffers.Get().(*[]byte); g.lent == nil {
+			g.lent = new([]byte)
+		}
+		g.waiting = *g.lent
+	}
 }
 
 func (g *gather) end() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.writers--
 	g.sendLocked()
+	if g.writers--; g.writers == 0 {
+		*g.lent = g.waiting
+		g.buffers.Put(g.lent)
+		g.lent, g.waiting = nil, nil
+	}
 	return g.err
 }
 

@@ -37,7 +37,7 @@ func (w *wire) Write(p []byte) (int, error) {
 
 func TestRecordsOfOneWriteGoTogether(t *testing.T) {
 	w := &wire{}
-	g := &gather{Conn: w}
+	g := &gather{Conn: w, buffers: &sync.Pool{}}
 	record := bytes.Repeat([]byte{1}, 16<<10)
 	var want []byte
 	write := func(p []byte) {
@@ -69,7 +69,7 @@ func TestRecordsOfOneWriteGoTogether(t *testing.T) {
 // What was gathered by one of two writers does not wait for the other, and nothing is lost between them.
 func TestTwoWritersGather(t *testing.T) {
 	w := &wire{}
-	g := &gather{Conn: w}
+	g := &gather{Conn: w, buffers: &sync.Pool{}}
 	var both sync.WaitGroup
 	for i := range 2 {
 		both.Go(func() {
@@ -93,7 +93,7 @@ func TestTwoWritersGather(t *testing.T) {
 // A stream with a hole must not go on, whoever writes next.
 func TestNothingFollowsWhatWasLost(t *testing.T) {
 	w := &wire{breaks: 2}
-	g := &gather{Conn: w}
+	g := &gather{Conn: w, buffers: &sync.Pool{}}
 	g.begin()
 	_, _ = g.Write(make([]byte, gatherLimit))
 	_, _ = g.Write(make([]byte, gatherLimit))

@@ -72,6 +72,7 @@ type Mesh struct {
 	conns    *connSet
 	server   *tls.Config   // one for all, or each connection would pay for its making
 	limit    time.Duration // of a whole handshake; handshakeLimit outside tests
+	buffers  sync.Pool     // see gather
 
 	mu     sync.Mutex
 	queues map[string]*queue

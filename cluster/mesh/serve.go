@@ -17,7 +17,7 @@ func (m *Mesh) serve(ctx context.Context, raw net.Conn) {
 	defer m.conns.end(raw)
 	keepAlive(raw)
 	raw.SetDeadline(time.Now().Add(m.limit))
-	out := &gather{Conn: raw}
+	out := &gather{Conn: raw, buffers: &m.buffers}
 	channel := tls.Server(out, m.server)
 	if err := channel.HandshakeContext(ctx); err != nil {
 		m.log.DebugContext(ctx, "closed a connection without a handshake", "from", raw.RemoteAddr(), "error", err)
