@@ -138,10 +138,11 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *ra
 
 // send brings one message to a server.
 func (t *transport) send(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	if t.standbys.pauseFor(id) > 0 {
-		return t.standbys.send(id, to, m, answer)
+	if !t.standbys.isLarge() {
+		return t.NetworkTransport.AppendEntries(id, to, m, answer)
 	}
-	return t.NetworkTransport.AppendEntries(id, to, m, answer)
+	// A voter's heartbeats must not wait for its disk.
+	return t.light.send(lightRoute{id, isHeartbeat(m) && t.standbys.pauseFor(id) == 0}, to, m, answer)
 }
 
 // append brings a message of raft's to a follower, and notes how that ends.

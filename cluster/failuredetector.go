@@ -59,12 +59,12 @@ func (d *failureDetector) mayVoteSoon() bool {
 	return len(d.raft.servers()) <= 2*maxVoters || d.raft.isVoter()
 }
 
-// hold returns when the connection has ended, or there is news of the leader.
+// hold returns when the connection has ended, there is news of the leader, or this node need not watch any more.
 func (d *failureDetector) hold(ctx context.Context, leader string, news <-chan struct{}) {
 	term := d.raft.CurrentTerm()
 	conn, err := d.dialLeader(ctx, leader)
 	for err == nil {
-		if !waitClosed(ctx, conn, news) {
+		if !d.waitClosed(ctx, conn, news) {
 			return
 		}
 		conn, err = d.redial(ctx, leader, news)
@@ -98,8 +98,8 @@ func (d *failureDetector) dialLeader(ctx context.Context, leader string) (net.Co
 	return d.location.DialPeer(ctx, leader, protocolLiveness)
 }
 
-// waitClosed says whether the other end closed the connection, and not we because of news or the end of ctx.
-func waitClosed(ctx context.Context, conn net.Conn, news <-chan struct{}) bool {
+// waitClosed says whether the other end closed the connection, and not this one.
+func (d *failureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
@@ -112,12 +112,16 @@ func waitClosed(ctx context.Context, conn net.Conn, news <-chan struct{}) bool {
 	})
 	defer reader.Wait()
 	defer conn.Close()
-	select {
-	case <-closed:
-		return ctx.Err() == nil
-	case <-news:
-		return false
+	for d.mayVoteSoon() { // a node that has just joined does not know yet how large the cluster is
+		select {
+		case <-closed:
+			return ctx.Err() == nil
+		case <-news:
+			return false
+		case <-time.After(standbyBeats * d.tuning.Heartbeat):
+		}
 	}
+	return false
 }
 
 // succeed stands for election in this voter's turn, unless by then somebody else leads or stands: two who stand at once

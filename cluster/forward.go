@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,7 @@ const (
 	maxAnswer = 1 << 20
 	// maxCalls bounds the connections to the leader. More callers wait; raft batches what arrives together anyway.
 	maxCalls = 64
-	// maxIdle connections are kept between calls, and only one after idleLife without a call: each takes memory on the leader.
+	// maxIdle connections are kept between calls, and one at most after idleLife without a call: each takes memory on the leader.
 	maxIdle  = 16
 	idleLife = 3 * time.Second
 )
@@ -153,7 +154,7 @@ type forwarder struct {
 	idle  map[string][]net.Conn
 	busy  map[net.Conn]string
 	dials map[*dialling]struct{}
-	// lastCall is when the last call ended; surplus has a value after a call has left more than one idle connection.
+	// lastCall is when the last call ended; surplus has a value after a call has left an idle connection.
 	lastCall time.Time
 	surplus  chan struct{}
 	// leader is the node that keepOnly named last; "" before, and once the member stops.
@@ -242,11 +243,9 @@ func (f *forwarder) give(node string, conn net.Conn) {
 	delete(f.busy, conn)
 	if ours && len(f.idle[node]) < maxIdle {
 		f.idle[node], f.lastCall = append(f.idle[node], conn), time.Now()
-		if len(f.idle[node]) > 1 {
-			select {
-			case f.surplus <- struct{}{}:
-			default:
-			}
+		select {
+		case f.surplus <- struct{}{}:
+		default:
 		}
 		f.mu.Unlock()
 		return
@@ -262,8 +261,8 @@ func (f *forwarder) drop(conn net.Conn) {
 	conn.Close()
 }
 
-// closeSurplus closes all idle connections but one when calls have paused, until ctx ends.
-func (f *forwarder) closeSurplus(ctx context.Context) error {
+// closeSurplus closes idle connections when calls have paused, until ctx ends. keep says how many stay.
+func (f *forwarder) closeSurplus(ctx context.Context, keep func() int) error {
 	var due <-chan time.Time
 	for {
 		surplus := f.surplus
@@ -276,7 +275,7 @@ func (f *forwarder) closeSurplus(ctx context.Context) error {
 		case <-surplus:
 			due = time.After(idleLife)
 		case <-due:
-			conns, wait := f.takeSurplus()
+			conns, wait := f.takeSurplus(keep())
 			for _, conn := range conns {
 				_ = conn.Close() // nothing waits to be sent
 			}
@@ -288,15 +287,15 @@ func (f *forwarder) closeSurplus(ctx context.Context) error {
 }
 
 // takeSurplus takes the connections that are to be closed, or says how long it is too early for that.
-func (f *forwarder) takeSurplus() (conns []net.Conn, wait time.Duration) {
+func (f *forwarder) takeSurplus(keep int) (conns []net.Conn, wait time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if wait = idleLife - time.Since(f.lastCall); wait > 0 {
 		return nil, wait
 	}
 	for node, idle := range f.idle {
-		if older := len(idle) - 1; older > 0 {
-			conns, f.idle[node] = append(conns, idle[:older]...), []net.Conn{idle[older]}
+		if older := len(idle) - keep; older > 0 {
+			conns, f.idle[node] = append(conns, idle[:older]...), slices.Clone(idle[older:])
 		}
 	}
 	return conns, 0

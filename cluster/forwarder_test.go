@@ -56,9 +56,10 @@ func TestForwarderLeavesAFormerLeader(t *testing.T) {
 	})
 }
 
-func TestForwarderKeepsOneConnectionAtRest(t *testing.T) {
+func TestForwarderClosesConnectionsAtRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var open atomic.Int32
+		var open, keep atomic.Int32
+		keep.Store(1)
 		var running sync.WaitGroup
 		f := newForwarder(func(context.Context, string, string) (net.Conn, error) {
 			ours, leaders := net.Pipe()
@@ -73,7 +74,7 @@ func TestForwarderKeepsOneConnectionAtRest(t *testing.T) {
 			return ours, nil
 		})
 		ctx, stop := context.WithCancel(t.Context())
-		running.Go(func() { _ = f.closeSurplus(ctx) })
+		running.Go(func() { _ = f.closeSurplus(ctx, func() int { return int(keep.Load()) }) })
 		defer running.Wait()
 		defer f.keepOnly("")
 		defer stop()
@@ -98,5 +99,8 @@ func TestForwarderKeepsOneConnectionAtRest(t *testing.T) {
 		step(0, idleLife/2, 1)
 		step(1, time.Hour, 1)
 		step(3, idleLife, 1)
+		keep.Store(0) // as on a stand-by of a large cluster
+		step(1, idleLife/2, 1)
+		step(0, idleLife, 0)
 	})
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -30,6 +29,17 @@ const (
 
 // standbys is the leader's and a stand-by's side of that.
 type standbys struct{ core }
+
+func (s standbys) isLarge() bool { return len(s.raft.servers()) >= largeCluster }
+
+// restingConnections is how many connections for forwarding this node keeps at rest. One saves a handshake, but the leader need not carry one
+// for each stand-by, whose submissions wait for entriesPause anyway.
+func (s standbys) restingConnections() int {
+	if s.isLarge() && !s.raft.isVoter() {
+		return 0
+	}
+	return 1
+}
 
 // pauseFor says how long the leader lets entries gather for a server: 0 unless it is a stand-by of a large cluster. Programs before
 // fsm.VersionOfGroups do not wait longer.
@@ -77,27 +87,20 @@ func (s standbys) members() (n int) {
 	return n
 }
 
-// standbySender is the transport's part: it holds messages to stand-bys back, and sends them.
+// standbySender is the transport's part: it holds messages to stand-bys back.
 type standbySender struct {
-	policy    atomic.Pointer[standbys] // nil until the member runs
-	wire      *wire
-	addresses book
-	limit     time.Duration
-	beat      *heartbeatBatch
-	stopped   chan struct{}
-	stop      func()
+	policy  atomic.Pointer[standbys] // nil until the member runs
+	beat    *heartbeatBatch
+	stopped chan struct{}
+	stop    func()
 
-	mu    sync.Mutex
-	wires map[raft.ServerID]*standbyWire
-	last  uint64        // index of the newest entry
-	grew  chan struct{} // closed when there is a newer one
+	mu   sync.Mutex
+	last uint64        // index of the newest entry
+	grew chan struct{} // closed when there is a newer one
 }
 
-func newStandbySender(w *wire, addresses book, times Tuning) *standbySender {
-	s := &standbySender{
-		wire: w, addresses: addresses, limit: times.RPC, beat: &heartbeatBatch{every: standbyBeats * times.Heartbeat / 3},
-		stopped: make(chan struct{}), wires: map[raft.ServerID]*standbyWire{}, grew: make(chan struct{}),
-	}
+func newStandbySender(times Tuning) *standbySender {
+	s := &standbySender{beat: &heartbeatBatch{every: standbyBeats * times.Heartbeat / 3}, stopped: make(chan struct{}), grew: make(chan struct{})}
 	s.stop = sync.OnceFunc(func() { close(s.stopped) })
 	return s
 }
@@ -107,6 +110,11 @@ func (s *standbySender) pauseFor(id raft.ServerID) time.Duration {
 		return policy.pauseFor(id)
 	}
 	return 0
+}
+
+func (s *standbySender) isLarge() bool {
+	policy := s.policy.Load()
+	return policy != nil && policy.isLarge()
 }
 
 func (s *standbySender) grown(last uint64) {
@@ -145,20 +153,4 @@ func (s *standbySender) sleep(d time.Duration) {
 	case <-time.After(d):
 	case <-s.stopped:
 	}
-}
-
-func (s *standbySender) send(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	s.mu.Lock()
-	if s.wires[id] == nil {
-		s.wires[id] = &standbyWire{}
-	}
-	w := s.wires[id]
-	s.mu.Unlock()
-	dial := func() (net.Conn, error) {
-		if now, err := s.addresses.ServerAddr(id); err == nil {
-			to = now
-		}
-		return s.wire.Dial(to, s.limit)
-	}
-	return w.appendEntries(dial, s.limit, m, answer)
 }

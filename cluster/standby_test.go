@@ -2,12 +2,20 @@ package cluster
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// goroutinesIn counts the goroutines of this process that are in a function.
+func goroutinesIn(function string) int {
+	stacks := make([]byte, 4<<20)
+	return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), function)
+}
 
 func TestStandbysOfALargeCluster(t *testing.T) {
 	all := tunedLab(t, largeCluster, func(tuning *Tuning) {
@@ -38,6 +46,9 @@ func TestStandbysOfALargeCluster(t *testing.T) {
 			t.Errorf("a stand-by does not have its own submission %d", id)
 		}
 	}
+	eventually(t, "only voters watch the leader's process, or keep a connection for forwarding", func() bool {
+		return goroutinesIn("cluster.serveLiveness(") == maxVoters-1 && goroutinesIn("(*proposals).serveForward(") < maxVoters
+	})
 	leader.kill()
 	id := submit(t, standby, "after")
 	eventually(t, "all have the next leader's entry", func() bool {
@@ -45,6 +56,10 @@ func TestStandbysOfALargeCluster(t *testing.T) {
 	})
 	eventually(t, "a stand-by has the vote", func() bool { return !slices.Contains(voters(standby.member.raft.servers()), leader.member.ID()) })
 	eventually(t, "the new voter is patient no more", rightRoles(others))
+
+	leader.addr = freeAddr(t)
+	leader.start(again)
+	eventually(t, "a server that is back at another address gets its entries", func() bool { return leader.member.State().View().Experiment(id) != nil })
 }
 
 func TestRecentLogsFollowTheLog(t *testing.T) {

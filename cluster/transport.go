@@ -148,6 +148,7 @@ type transport struct {
 	// followers is told how every message to another server ends.
 	followers *followers
 	standbys  *standbySender
+	light     *lightConns
 	spares    *spareVoters
 	votes     *voteCount
 	// log is set before raft starts, and server once it runs.
@@ -185,10 +186,11 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 		beat:    &heartbeatBatch{every: times.Heartbeat / 3},
 
 		followers: newFollowers(times),
-		standbys:  newStandbySender(w, addresses, times),
+		standbys:  newStandbySender(times),
 		spares:    newSpareVoters(),
 		votes:     newVoteCount(),
 	}
+	t.light = newLightConns(w, addresses, times.RPC, t.CloseStreams)
 	// A snapshot's answer comes only after the follower restored it: allow Timeout for each 64 KiB.
 	t.TimeoutScale = 64 << 10
 	return t

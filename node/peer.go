@@ -42,7 +42,7 @@ func newPeers(dial peerDialer, logger *slog.Logger) *peers {
 			return dial(ctx, id)
 		},
 		MaxIdleConnsPerHost:   16,
-		IdleConnTimeout:       time.Minute,
+		IdleConnTimeout:       15 * time.Second, // longer than between two renewals; each takes memory on the other end
 		ResponseHeaderTimeout: 15 * time.Second,
 	}
 	return &peers{client: &http.Client{Transport: t}, logger: logger}
