@@ -26,7 +26,6 @@ type follows struct {
 	address  raft.ServerAddress
 	term     uint64
 	header   raft.RPCHeader
-	leader   []byte
 	has      uint64 // the newest entry of which both logs are known to be the same
 	hasTerm  uint64
 	knows    uint64 // the commit index that it was told
@@ -47,7 +46,7 @@ func (t *commitNotices) sending(id raft.ServerID, to raft.ServerAddress, m *raft
 		f = &follows{term: m.Term}
 		t.followers[id] = f
 	}
-	f.address, f.header, f.leader = to, m.RPCHeader, m.Leader
+	f.address, f.header = to, m.RPCHeader
 	f.underway++
 	return func(agreed bool) {
 		t.mu.Lock()
@@ -99,7 +98,7 @@ func (t *commitNotices) next(term, committed, last uint64) []commitNotice {
 		}
 		f.knows = know
 		list = append(list, commitNotice{id, f.address, &raft.AppendEntriesRequest{
-			RPCHeader: f.header, Term: f.term, Leader: f.leader, PrevLogEntry: f.has, PrevLogTerm: f.hasTerm, LeaderCommitIndex: know,
+			RPCHeader: f.header, Term: f.term, PrevLogEntry: f.has, PrevLogTerm: f.hasTerm, LeaderCommitIndex: know,
 		}})
 	}
 	return list

@@ -286,6 +286,10 @@ func (f *forwarder) closeSurplus(ctx context.Context, keep func() int) error {
 	}
 }
 
+func (m *Member) closeIdleForwards(ctx context.Context) error {
+	return m.leadership.forward.closeSurplus(ctx, standbys{m.core}.restingConnections)
+}
+
 // takeSurplus takes the connections that are to be closed, or says how long it is too early for that.
 func (f *forwarder) takeSurplus(keep int) (conns []net.Conn, wait time.Duration) {
 	f.mu.Lock()

@@ -194,10 +194,7 @@ func (m *Member) Run(ctx context.Context) error {
 		m.detector.watchLeaderProcess, m.detector.passOnLostElections, m.detector.standAlone, m.notifier.tellCommits,
 		m.keepFresh, m.noteKnown, m.contacts.keepTogether, m.reportHealth, m.announceSelf, m.keepName,
 		m.watchDisk, m.watchFiles, m.space.Run, m.stall.watchProgress,
-		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort, standbys{m.core}.adjustPatience,
-		func(ctx context.Context) error {
-			return m.leadership.forward.closeSurplus(ctx, standbys{m.core}.restingConnections)
-		},
+		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort, standbys{m.core}.adjustPatience, m.closeIdleForwards,
 		m.watchClock, m.watchDuplicates, m.watchAddress, m.askWhetherReached,
 		func(ctx context.Context) error { return m.Lead(ctx, m.ownTerm) },
 	} {
