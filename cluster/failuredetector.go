@@ -55,9 +55,7 @@ func (d *failureDetector) watchLeaderProcess(ctx context.Context) error {
 
 // mayVoteSoon says whether this node watches the leader's process. Nothing tells a server that it was made a voter, so in a small
 // cluster the stand-bys do so, too; in a large one the leader need not carry a connection for each machine.
-func (d *failureDetector) mayVoteSoon() bool {
-	return len(d.raft.servers()) <= 2*maxVoters || d.raft.isVoter()
-}
+func (d *failureDetector) mayVoteSoon() bool { return !standbys{d.core}.standsBy() }
 
 // hold returns when the connection has ended, there is news of the leader, or this node need not watch any more.
 func (d *failureDetector) hold(ctx context.Context, leader string, news <-chan struct{}) {

@@ -58,12 +58,16 @@ func newLightConns(w *wire, addresses book, limit time.Duration, closeRaftConns 
 
 func (l *lightConns) of(route lightRoute) *lightConn {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.conns[route] == nil {
-		l.conns[route] = &lightConn{}
-		l.closeRaftConns()
+	c, known := l.conns[route]
+	if !known {
+		c = &lightConn{}
+		l.conns[route] = c
 	}
-	return l.conns[route]
+	l.mu.Unlock()
+	if !known {
+		l.closeRaftConns() // it writes to the network, so messages to other servers must not wait for it
+	}
+	return c
 }
 
 func (l *lightConns) send(route lightRoute, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {

@@ -32,10 +32,13 @@ type standbys struct{ core }
 
 func (s standbys) isLarge() bool { return len(s.raft.servers()) >= largeCluster }
 
+// standsBy says whether this node is a stand-by of a large cluster.
+func (s standbys) standsBy() bool { return s.isLarge() && !s.raft.isVoter() }
+
 // restingConnections is how many connections for forwarding this node keeps at rest. One saves a handshake, but the leader need not carry one
 // for each stand-by, whose submissions wait for entriesPause anyway.
 func (s standbys) restingConnections() int {
-	if s.isLarge() && !s.raft.isVoter() {
+	if s.standsBy() {
 		return 0
 	}
 	return 1
@@ -87,8 +90,8 @@ func (s standbys) members() (n int) {
 	return n
 }
 
-// standbySender is the transport's part: it holds messages to stand-bys back.
-type standbySender struct {
+// standbyPacer is the transport's part: it holds messages to stand-bys back.
+type standbyPacer struct {
 	policy  atomic.Pointer[standbys] // nil until the member runs
 	beat    *heartbeatBatch
 	stopped chan struct{}
@@ -99,25 +102,25 @@ type standbySender struct {
 	grew chan struct{} // closed when there is a newer one
 }
 
-func newStandbySender(times Tuning) *standbySender {
-	s := &standbySender{beat: &heartbeatBatch{every: standbyBeats * times.Heartbeat / 3}, stopped: make(chan struct{}), grew: make(chan struct{})}
+func newStandbyPacer(times Tuning) *standbyPacer {
+	s := &standbyPacer{beat: &heartbeatBatch{every: standbyBeats * times.Heartbeat / 3}, stopped: make(chan struct{}), grew: make(chan struct{})}
 	s.stop = sync.OnceFunc(func() { close(s.stopped) })
 	return s
 }
 
-func (s *standbySender) pauseFor(id raft.ServerID) time.Duration {
+func (s *standbyPacer) pauseFor(id raft.ServerID) time.Duration {
 	if policy := s.policy.Load(); policy != nil {
 		return policy.pauseFor(id)
 	}
 	return 0
 }
 
-func (s *standbySender) isLarge() bool {
+func (s *standbyPacer) isLarge() bool {
 	policy := s.policy.Load()
 	return policy != nil && policy.isLarge()
 }
 
-func (s *standbySender) grown(last uint64) {
+func (s *standbyPacer) grown(last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.grew)
@@ -125,7 +128,7 @@ func (s *standbySender) grown(last uint64) {
 }
 
 // waitForEntry holds back a message that says nothing new, for idleBeats at most. It says whether an entry after this one has come.
-func (s *standbySender) waitForEntry(after uint64) bool {
+func (s *standbyPacer) waitForEntry(after uint64) bool {
 	s.mu.Lock()
 	last, grew := s.last, s.grew
 	s.mu.Unlock()
@@ -141,14 +144,14 @@ func (s *standbySender) waitForEntry(after uint64) bool {
 	return last > after
 }
 
-func (s *standbySender) waitForBeat() {
+func (s *standbyPacer) waitForBeat() {
 	select {
 	case <-s.beat.coming():
 	case <-s.stopped:
 	}
 }
 
-func (s *standbySender) sleep(d time.Duration) {
+func (s *standbyPacer) sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-s.stopped:

@@ -147,7 +147,7 @@ type transport struct {
 	beat    *heartbeatBatch
 	// followers is told how every message to another server ends.
 	followers *followers
-	standbys  *standbySender
+	standbys  *standbyPacer
 	light     *lightConns
 	spares    *spareVoters
 	votes     *voteCount
@@ -186,7 +186,7 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 		beat:    &heartbeatBatch{every: times.Heartbeat / 3},
 
 		followers: newFollowers(times),
-		standbys:  newStandbySender(times),
+		standbys:  newStandbyPacer(times),
 		spares:    newSpareVoters(),
 		votes:     newVoteCount(),
 	}

@@ -74,7 +74,7 @@ func TestANodeThatIsLookedForWhileItStartsIsSeenAlive(t *testing.T) {
 	open(t, stays, "stays")
 	t.Cleanup(func() { _ = stays.Close() })
 	addr := "127.0.0.1:0"
-	for range 150 { // the order of two goroutines decides
+	for range 150 { // the fault is a race, so one start may miss it
 		restarts := bind(t, addr)
 		addr = restarts.Bound.String()
 		var join errgroup.Group
@@ -85,7 +85,7 @@ func TestANodeThatIsLookedForWhileItStartsIsSeenAlive(t *testing.T) {
 			t.Fatal(err)
 		}
 		waitSeen(t, stays, "restarts", true)
-		waitSeen(t, restarts, "stays", true) // else it leaves without a word
+		waitSeen(t, restarts, "stays", true) // a node announces that it leaves only to members that it knows
 		if err := restarts.Close(); err != nil {
 			t.Fatal(err)
 		}

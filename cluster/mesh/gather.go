@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bufio"
+	"bytes"
 	"net"
 	"sync"
 )
@@ -14,14 +15,12 @@ type gather struct {
 	net.Conn
 	in *bufio.Reader // nil until a record came that was full
 
-	// buffers lends waiting its memory during a write, so that an idle connection keeps none.
-	buffers *sync.Pool // of *[]byte
+	buffers *sync.Pool // of *bytes.Buffer; shared, so that an idle connection keeps none
 
 	mu      sync.Mutex
-	writers int // how many writes are being made into records
-	waiting []byte
-	lent    *[]byte // from buffers
-	err     error   // the first; the stream has a hole then
+	writers int           // how many writes are being made into records
+	waiting *bytes.Buffer // from buffers; nil while there are no writers
+	err     error         // the first; the stream has a hole then
 }
 
 // Read implements net.Conn. TLS calls it for one goroutine at a time.
@@ -46,11 +45,11 @@ func (g *gather) Write(p []byte) (int, error) {
 	if g.err != nil {
 		return 0, g.err
 	}
-	if g.writers == 0 && len(g.waiting) == 0 {
+	if g.writers == 0 {
 		return g.Conn.Write(p)
 	}
-	g.waiting = append(g.waiting, p...)
-	if len(g.waiting) >= gatherLimit {
+	g.waiting.Write(p)
+	if g.waiting.Len() >= gatherLimit {
 		g.sendLocked()
 	}
 	return len(p), g.err
@@ -60,10 +59,9 @@ func (g *gather) begin() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.writers++; g.writers == 1 {
-		if g.lent, _ = g.buffers.Get().(*[]byte); g.lent == nil {
-			g.lent = new([]byte)
+		if g.waiting, _ = g.buffers.Get().(*bytes.Buffer); g.waiting == nil {
+			g.waiting = new(bytes.Buffer)
 		}
-		g.waiting = *g.lent
 	}
 }
 
@@ -72,16 +70,15 @@ func (g *gather) end() error {
 	defer g.mu.Unlock()
 	g.sendLocked()
 	if g.writers--; g.writers == 0 {
-		*g.lent = g.waiting
-		g.buffers.Put(g.lent)
-		g.lent, g.waiting = nil, nil
+		g.buffers.Put(g.waiting)
+		g.waiting = nil
 	}
 	return g.err
 }
 
 func (g *gather) sendLocked() {
-	if len(g.waiting) > 0 && g.err == nil {
-		_, g.err = g.Conn.Write(g.waiting)
+	if g.waiting.Len() > 0 && g.err == nil {
+		_, g.err = g.Conn.Write(g.waiting.Bytes())
 	}
-	g.waiting = g.waiting[:0]
+	g.waiting.Reset()
 }

@@ -27,7 +27,7 @@ const (
 	heapEvery = time.Second
 	// calmLooks without work come before memory is given back, which takes a whole collection.
 	calmLooks = 2
-	// Memory is given back once more after lateLooks, when the copies of the last runs are done and idle connections are closed.
+	// Memory is given back once more after lateLooks, when the copies of the last runs are done and the forwarder has closed its idle connections.
 	lateLooks = 12
 	// A smallHeap is collected in a few milliseconds.
 	smallHeap = 64 << 20
