@@ -45,9 +45,12 @@ import (
 //	9  submissions that arrive together share an entry
 //	10 such an entry is compressed, and brings the digests of its submissions
 //	11 nodes write new entries to a journal first
+//	12 replicas compare their digests at marked entries; a raise may skip versions;
+//	   a token may end with the token that created it; removing a user stops their work;
+//	   a user of an identity provider is bound to its issuer and subject
 const (
 	Oldest = 1
-	Newest = 11 + testVersions
+	Newest = 12 + testVersions
 )
 
 const (
