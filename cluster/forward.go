@@ -14,7 +14,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -63,18 +62,6 @@ func (r forwardRequest) writeTo(conn net.Conn) error {
 		return fmt.Errorf("encode request: %w", err)
 	}
 	return mesh.WriteRawFrame(conn, head[:len(head)-1], []byte(`,"entry":`), entry, []byte("}"))
-}
-
-// readFrame is mesh.ReadFrame with the faster decoder.
-func readFrame(conn net.Conn, limit int, v any) error {
-	body, err := mesh.ReadRawFrame(conn, limit)
-	if err != nil {
-		return err
-	}
-	if err := fastjson.Strict(body, v); err != nil {
-		return fmt.Errorf("decode frame: %w", err)
-	}
-	return nil
 }
 
 // What a forwarded request came to; every error of ours has its name on the wire.
@@ -194,7 +181,7 @@ func (f *forwarder) call(ctx context.Context, node string, r forwardRequest) (fo
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	var a forwardAnswer
 	if err = r.writeTo(conn); err == nil {
-		err = readFrame(conn, maxAnswer, &a)
+		err = mesh.ReadFrame(conn, maxAnswer, &a)
 	}
 	if !stop() && err == nil {
 		f.drop(conn) // the answer came just before ctx closed the connection
@@ -339,7 +326,7 @@ func (p *proposals) serveForward(ctx context.Context, conn net.Conn) {
 	from := mesh.PeerID(conn)
 	for {
 		var r forwardRequest
-		if err := readFrame(conn, maxForward, &r); err != nil {
+		if err := mesh.ReadFrame(conn, maxForward, &r); err != nil {
 			return
 		}
 		a := p.answerForward(ctx, from, r)

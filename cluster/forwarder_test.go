@@ -66,7 +66,7 @@ func TestForwarderClosesConnectionsAtRest(t *testing.T) {
 			open.Add(1)
 			running.Go(func() {
 				defer open.Add(-1)
-				for readFrame(leaders, maxForward, &forwardRequest{}) == nil {
+				for mesh.ReadFrame(leaders, maxForward, &forwardRequest{}) == nil {
 					<-time.After(time.Millisecond)
 					_ = mesh.WriteFrame(leaders, forwardAnswer{Status: statusOK}) // the call reports a failure
 				}

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/supervisor"
-	_ "github.com/deveronica/cvlab/node/timerslack" // as in the real program
 )
 
 // standingBy gives the supervisors of this bench that have no attempt yet.
@@ -138,12 +137,4 @@ func TestTheSupervisorOfAStoppedJobEnds(t *testing.T) {
 	}
 	b.wait("1-1")
 	until(t, "its supervisor has ended", func() bool { return unix.Kill(pid, 0) != nil })
-}
-
-func TestAJobHasTheUsualTimerSlack(t *testing.T) {
-	b := newBench(t)
-	b.start(b.job("1-1", "grep", "-x", "50000", "/proc/self/timerslack_ns"))
-	if e := b.wait("1-1"); e.Reason != supervisor.ReasonExited || e.Code != 0 {
-		t.Errorf("it ended with %+v", e)
-	}
 }

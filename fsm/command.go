@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
+	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
 // Command is one change of the state. Its Kind is its name in the log and never changes once released.
@@ -204,21 +204,18 @@ func Encode(e Entry) ([]byte, error) {
 	if len(e.Key) > MaxKey {
 		return nil, fmt.Errorf("encode %s: key has %d bytes, the limit is %d", e.Command.Kind(), len(e.Key), MaxKey)
 	}
-	var data []byte
-	var size int
-	if err := fastjson.Lend(e.Command, func(body []byte) {
-		// As a field of the envelope, the body would be checked byte by byte once more.
-		head = bytes.TrimSuffix(head, []byte(`"body":null}`))
-		parts := [][]byte{head, []byte(`"body":`), body, []byte("}")}
-		size = len(head) + len(`"body":}`) + len(body)
-		if g, is := e.Command.(*Group); is && g.Compress {
-			if text := compressed(body); text != nil {
-				parts = [][]byte{head, []byte(`"snappy":"`), text, []byte(`"}`)}
-			}
-		}
-		data = slices.Concat(parts...)
-	}); err != nil {
+	body, err := json.Marshal(e.Command)
+	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
+	}
+	// As a field of the envelope, the body would be checked byte by byte once more.
+	head = bytes.TrimSuffix(head, []byte(`"body":null}`))
+	data := slices.Concat(head, []byte(`"body":`), body, []byte("}"))
+	size := len(data)
+	if g, is := e.Command.(*Group); is && g.Compress {
+		if text := compressed(body); text != nil {
+			data = slices.Concat(head, []byte(`"snappy":"`), text, []byte(`"}`))
+		}
 	}
 	if size > MaxEntry {
 		return nil, fmt.Errorf("encode %s: %d bytes, the limit is %d", e.Command.Kind(), size, MaxEntry)
@@ -242,7 +239,7 @@ const stampField = `"at":"`
 // Decode reads an entry strictly. Every failure wraps ErrUnknownCommand.
 func Decode(data []byte) (Entry, error) {
 	var env envelope
-	if err := fastjson.Strict(data, &env); err != nil {
+	if err := strictjson.Unmarshal(data, &env); err != nil {
 		return Entry{}, fmt.Errorf("%w (envelope: %w)", ErrUnknownCommand, err)
 	}
 	c := newCommand(env.Kind)
@@ -257,7 +254,7 @@ func Decode(data []byte) (Entry, error) {
 
 func (env *envelope) readBody(c Command) error {
 	if env.Snappy == nil {
-		return fastjson.Strict(env.Body, c)
+		return strictjson.Unmarshal(env.Body, c)
 	}
 	g, is := c.(*Group)
 	if !is || env.Body != nil {

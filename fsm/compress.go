@@ -7,7 +7,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
+	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
 // VersionOfCompression is from when on a group may be compressed, and may bring the digests of its submissions.
@@ -37,5 +37,5 @@ func (c *Group) decompress(block []byte) error {
 	}
 	c.Compress = true
 	c.Submissions = make([]Grouped, 0, min(MaxGroup, bytes.Count(body, []byte(`"spec":{`)))) // they are large, and growing would copy them
-	return fastjson.Strict(body, c)
+	return strictjson.Unmarshal(body, c)
 }

@@ -12,7 +12,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
+	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
 // ErrDamagedSnapshot marks a snapshot that is cut off, changed, or from a program that this one cannot read.
@@ -150,7 +150,7 @@ func (r *snapshotReader) fill(b *block) error {
 
 func readHeader(line []byte) (uint64, error) {
 	var h snapshotHeader
-	if err := fastjson.Strict(line, &h); err != nil {
+	if err := strictjson.Unmarshal(line, &h); err != nil {
 		return 0, fmt.Errorf("%w: header: %w", ErrDamagedSnapshot, err)
 	}
 	if h.Format != snapshotFormat {
@@ -199,7 +199,7 @@ func readRecord(line []byte) (any, error) {
 	if record == nil {
 		return nil, fmt.Errorf("table %q is not known", table)
 	}
-	if err := fastjson.Strict(body, record); err != nil {
+	if err := strictjson.Unmarshal(body, record); err != nil {
 		return nil, fmt.Errorf("record of %s: %w", table, err)
 	}
 	return record, nil

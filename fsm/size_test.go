@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -52,7 +51,6 @@ func (l *lab) live(b *testing.B, total, batch int) {
 // BenchmarkYears says what 100,000 ended experiments take: the state itself, and the most that the process has had from the system
 // after it has written a snapshot, and after it has read one while the old state is still there. Run it alone, since that never shrinks.
 func BenchmarkYears(b *testing.B) {
-	defer debug.SetGCPercent(debug.SetGCPercent(30)) // as nodes do
 	for b.Loop() {
 		l := foundedAs(b, fsm.Newest)
 		before := heap()
@@ -72,7 +70,6 @@ func BenchmarkYears(b *testing.B) {
 
 // BenchmarkRestoreYears reads the snapshot of 100,000 experiments that have run, on all cores.
 func BenchmarkRestoreYears(b *testing.B) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as nodes do while they start
 	l := foundedAs(b, fsm.Newest)
 	l.live(b, 100_000, 1000)
 	data := snapshot(b, l.state)

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-
-	"github.com/deveronica/cvlab/fsm/fastjson"
 )
 
 // snapshotFormat is the version of the snapshot's lines; it grows only when an older program could misread them.
@@ -122,12 +120,13 @@ const (
 // writeRecords hands on one line for each record; a line is good until the next.
 func (v View) writeRecords(put func(line []byte) error) error {
 	var line []byte
-	add := func(record []byte) { line = append(append(line, record...), lineEnd...) }
 	for table, r := range v.each {
-		line = append(append(append(line[:0], lineBegin...), table...), lineRecord...)
-		if err := fastjson.Lend(r, add); err != nil {
+		record, err := json.Marshal(r)
+		if err != nil {
 			return fmt.Errorf("write snapshot: %s: %w", table, err)
 		}
+		line = append(append(append(line[:0], lineBegin...), table...), lineRecord...)
+		line = append(append(line, record...), lineEnd...)
 		if err := put(line); err != nil {
 			return err
 		}

@@ -2,12 +2,12 @@ package fsm
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -180,9 +180,9 @@ func commandDigest(c Command) []byte {
 		asked.MailPassword = nil // a repeat is sealed anew, to another ciphertext
 		c = &asked
 	}
-	var digest []byte
-	must(fastjson.Lend(c, func(body []byte) { digest = digestOf(c.Kind(), body) }))
-	return digest
+	body, err := json.Marshal(c)
+	must(err)
+	return digestOf(c.Kind(), body)
 }
 
 const digestSize = 16

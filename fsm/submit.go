@@ -1,11 +1,11 @@
 package fsm
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -60,8 +60,11 @@ func (c *Submit) apply(t *tx) Result {
 
 // Measure gives how many bytes the command takes in the log, and the digest by which a repeat under its key is told from another request.
 func (c *Submit) Measure() (size int, digest []byte) {
-	_ = fastjson.Lend(c, func(body []byte) { size, digest = len(body), digestOf(c.Kind(), body) }) // Encode reports what cannot be written
-	return size, digest
+	body, err := json.Marshal(c)
+	if err != nil {
+		return 0, nil // Encode reports the error
+	}
+	return len(body), digestOf(c.Kind(), body)
 }
 
 func (c *Submit) count() (int, message.Message) {

@@ -45,9 +45,6 @@ func (v View) Experiment(id uint64) *Experiment {
 // Batch gives the submission an experiment belongs to, nil if there is none.
 func (v View) Batch(id uint64) *Batch { return v.redactBatch(v.batches.get(id)) }
 
-// Submissions counts the batches.
-func (v View) Submissions() int { return v.batches.stored.size }
-
 // Spec gives what an experiment asks for.
 func (v View) Spec(e *Experiment) *Spec {
 	b := v.Batch(e.Batch)

@@ -32,7 +32,7 @@ var layers = map[string]int{
 	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
 	"node/search":       1,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
-	"fsm/channel": -1, "fsm/message": -2, "fsm/fastjson": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/mappedpages": -1, "node/needs": -1, "node/timerslack": -1,
+	"fsm/channel": -1, "fsm/message": -2, "fsm/strictjson": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1,
 }
 
 // keepers says which package alone may import a library, and why.
@@ -40,22 +40,21 @@ var keepers = map[string]struct {
 	home []string
 	why  string
 }{
-	"github.com/hashicorp/raft":          {[]string{"cluster", "cluster/raftlog", "cluster/raftlog/raftlogtest", "cmd/bench"}, "only the cluster member knows consensus; everybody else proposes, and the bench measures the bare library"},
-	"github.com/hashicorp/raft-boltdb":   {[]string{"cluster/raftlog", "cmd/bench"}, "how the log is stored is a detail of it"},
-	"github.com/hashicorp/memberlist":    {[]string{"cluster/membership", "cluster/membership/gossiptest"}, "nothing authoritative travels by gossip"},
-	"github.com/segmentio/encoding/json": {[]string{"fsm/fastjson"}, "encoding/json must read what it refuses"},
-	"github.com/tidwall/btree":           {[]string{"fsm"}, "how the state is kept is a detail of it"},
-	"github.com/gorilla/mux":             {[]string{"ui/api/server", "ui/api/handler"}, "routes are stated in one place; others read a path by handler.PathValue"},
-	"github.com/NVIDIA/go-nvml":          {[]string{"node/gpu"}, "the driver is called in one file"},
-	"github.com/evanw/esbuild":           {[]string{"ui/build", "ui/browser"}, "the program serves what was built before"},
-	"github.com/yuin/goldmark":           {[]string{"ui/docs"}, "pages of the manual are made in one place"},
-	"github.com/chromedp":                {[]string{"ui/browser"}, "only tests drive a browser"},
-	"github.com/klauspost/compress":      {[]string{"cluster/archive/store", "fsm"}, "how content and entries are stored is said in one place each"},
-	"lukechampine.com/blake3":            {[]string{"cluster/archive/store"}, "what names content is said in one place"},
-	"github.com/wneessen/go-mail":        {[]string{"node/notify"}, "all that leaves the lab passes one guard"},
-	"github.com/modelcontextprotocol":    {[]string{"ui/api/assistant", "cmd/cvlab"}, "assistants get what the API gives, and no more; the tests of the program speak as one"},
-	"github.com/c-bata/goptuna":          {[]string{"node/search"}, "values of trials are chosen in one place"},
-	"github.com/spf13/cobra":             {[]string{"cmd/cvlab", "cmd/bench"}, "only programs have flags"},
+	"github.com/hashicorp/raft":        {[]string{"cluster", "cluster/raftlog", "cluster/raftlog/raftlogtest", "cmd/bench"}, "only the cluster member knows consensus; everybody else proposes, and the bench measures the bare library"},
+	"github.com/hashicorp/raft-boltdb": {[]string{"cluster/raftlog", "cmd/bench"}, "how the log is stored is a detail of it"},
+	"github.com/hashicorp/memberlist":  {[]string{"cluster/membership", "cluster/membership/gossiptest"}, "nothing authoritative travels by gossip"},
+	"github.com/tidwall/btree":         {[]string{"fsm"}, "how the state is kept is a detail of it"},
+	"github.com/gorilla/mux":           {[]string{"ui/api/server", "ui/api/handler"}, "routes are stated in one place; others read a path by handler.PathValue"},
+	"github.com/NVIDIA/go-nvml":        {[]string{"node/gpu"}, "the driver is called in one file"},
+	"github.com/evanw/esbuild":         {[]string{"ui/build", "ui/browser"}, "the program serves what was built before"},
+	"github.com/yuin/goldmark":         {[]string{"ui/docs"}, "pages of the manual are made in one place"},
+	"github.com/chromedp":              {[]string{"ui/browser"}, "only tests drive a browser"},
+	"github.com/klauspost/compress":    {[]string{"cluster/archive/store", "fsm"}, "how content and entries are stored is said in one place each"},
+	"lukechampine.com/blake3":          {[]string{"cluster/archive/store"}, "what names content is said in one place"},
+	"github.com/wneessen/go-mail":      {[]string{"node/notify"}, "all that leaves the lab passes one guard"},
+	"github.com/modelcontextprotocol":  {[]string{"ui/api/assistant", "cmd/cvlab"}, "assistants get what the API gives, and no more; the tests of the program speak as one"},
+	"github.com/c-bata/goptuna":        {[]string{"node/search"}, "values of trials are chosen in one place"},
+	"github.com/spf13/cobra":           {[]string{"cmd/cvlab", "cmd/bench"}, "only programs have flags"},
 }
 
 type source struct {

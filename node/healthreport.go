@@ -15,7 +15,6 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/gpu"
@@ -225,7 +224,7 @@ func (b healthReport) encode() ([]byte, error) {
 
 func decodeHealthReport(data []byte) (healthReport, error) {
 	var b healthReport
-	if err := fastjson.Unmarshal(data, &b); err != nil {
+	if err := json.Unmarshal(data, &b); err != nil {
 		return healthReport{}, fmt.Errorf("decode health report: %w", err)
 	}
 	return b, nil

@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -110,7 +109,7 @@ func readAnswer(resp *http.Response, node, path string, v any) error {
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
 	if err == nil {
-		err = fastjson.Unmarshal(data, v) // the reasons of a long queue are megabytes
+		err = json.Unmarshal(data, v)
 	}
 	if err != nil {
 		return fmt.Errorf("ask node %s for %s: %w", node, path, err)
@@ -312,7 +311,7 @@ func (p *peers) readOrders(ctx context.Context, leader string, changed <-chan st
 				continue
 			}
 			var o worker.Order
-			if err := fastjson.Unmarshal(line, &o); err != nil {
+			if err := json.Unmarshal(line, &o); err != nil {
 				return fmt.Errorf("read orders: %w", err)
 			}
 			select {

@@ -10,7 +10,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
+	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
 // frameHeader is the size of the length in front of a frame, in bytes, big endian.
@@ -46,11 +46,11 @@ func WriteRawFrame(w io.Writer, parts ...[]byte) error {
 // behind the value are errors. Memory grows with the bytes that arrive, not with the length announced. The error wraps
 // io.EOF only when r ended before the frame began.
 func ReadFrame(r io.Reader, limit int, v any) error {
-	body, err := ReadRawFrame(r, limit)
+	body, err := readBody(r, limit)
 	if err != nil {
 		return err
 	}
-	if err := fastjson.StrictStandard(body, v); err != nil {
+	if err := strictjson.Unmarshal(body, v); err != nil {
 		return fmt.Errorf("decode frame: %w", noEOF(err))
 	}
 	return nil
@@ -59,8 +59,8 @@ func ReadFrame(r io.Reader, limit int, v any) error {
 // trustedSize is how much of an announced length is allocated before the bytes arrive.
 const trustedSize = 64 << 10
 
-// ReadRawFrame is ReadFrame for callers that decode the JSON themselves.
-func ReadRawFrame(r io.Reader, limit int) ([]byte, error) {
+// readBody reads one frame without decoding it.
+func readBody(r io.Reader, limit int) ([]byte, error) {
 	var header [frameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return nil, fmt.Errorf("read frame: %w", err)

@@ -43,7 +43,7 @@ type Log struct {
 	Last *LastIndexFile
 
 	journal *journaledStore
-	bolt    *boltStore
+	bolt    *raftboltdb.BoltStore
 }
 
 // Open checks everything in a raft directory before any library reads it, and opens it. The error is a DamageError if this
@@ -70,17 +70,17 @@ func Open(o Options) (_ *Log, err error) {
 	if err := found.quarantine(o.Dir, o.Logger); err != nil {
 		return nil, err
 	}
-	l := &Log{bolt: &boltStore{path: path}}
-	if l.bolt.db, err = openStore(path); err != nil {
+	l := &Log{}
+	if l.bolt, err = openStore(path); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, l.bolt.close())
+			err = errors.Join(err, l.bolt.Close())
 		}
 	}()
 	// A process that was killed may have left its last transaction in the kernel's cache only, and the journal is about to be removed.
-	if err := l.bolt.db.Sync(); err != nil {
+	if err := l.bolt.Sync(); err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", openError(path, err))
 	}
 	if l.journal, err = openJournaled(l.bolt, o.Dir, o.MayJournal); err != nil {
@@ -121,7 +121,7 @@ func (l *Log) Close() error {
 	if l.Entries.IsDead() {
 		return nil
 	}
-	return errors.Join(l.journal.close(l.Watch.Failure() != nil), l.bolt.close(), l.Last.close())
+	return errors.Join(l.journal.close(l.Watch.Failure() != nil), l.bolt.Close(), l.Last.close())
 }
 
 // Exists says whether a raft directory holds a log.

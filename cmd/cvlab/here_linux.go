@@ -14,7 +14,6 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/node"
-	_ "github.com/deveronica/cvlab/node/timerslack"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

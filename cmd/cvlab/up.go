@@ -9,9 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -108,10 +106,6 @@ func (p *program) runNode(ctx context.Context, f *nodeFlags, peer string) error 
 
 // runOnce runs one node until it ends.
 func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, then *node.Rejoin) error {
-	tuned := os.Getenv("GOGC") == ""
-	if tuned {
-		debug.SetGCPercent(startingPercent)
-	}
 	if err := offerExample(); err != nil {
 		return err
 	}
@@ -134,12 +128,7 @@ func (p *program) runOnce(ctx context.Context, o node.Options, withParent bool, 
 	if withParent {
 		g.Go(func() error { return endWithParent(ctx) })
 	}
-	var tuning sync.WaitGroup
-	if tuned {
-		tuning.Go(func() { tuneHeap(ctx, nextCollection, func() int { return n.Member().State().View().Submissions() }) })
-	}
-	err = g.Wait() // which ends ctx
-	tuning.Wait()
+	err = g.Wait()
 	if err != nil && !errors.Is(err, errParentGone) {
 		return err
 	}

@@ -18,9 +18,6 @@ import (
 
 const defaultPath = "/usr/local/bin:/usr/bin:/bin"
 
-// usualTimerSlack is the kernel's default in nanoseconds. The job would else inherit that of package timerslack, and all its sleeps would be longer.
-const usualTimerSlack = 50_000
-
 // Exit codes of a job that could not be started, as shells give them.
 const (
 	codeNotFound      = 127
@@ -66,7 +63,6 @@ type birth struct {
 // The job writes into out. When that is its terminal, it reads from there, too.
 func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, all *usage, births chan<- birth, deaths chan<- death) {
 	runtime.LockOSThread()
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, usualTimerSlack, 0, 0, 0) // it cannot fail
 	pid, err := start(rec, group, out, log)
 	if err != nil {
 		births <- birth{err: err}

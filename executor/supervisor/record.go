@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/fsm/fastjson"
+	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
 // Version is the format of the records and of the control messages. A reader refuses what is newer.
@@ -296,7 +296,7 @@ func blankBlock() []byte {
 
 // decodeStrict reads exactly one JSON value without unknown fields.
 func decodeStrict(data []byte, v any) error {
-	if err := fastjson.Strict(data, v); err != nil {
+	if err := strictjson.Unmarshal(data, v); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return nil

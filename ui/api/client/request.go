@@ -18,7 +18,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -342,11 +341,11 @@ func readProblem(resp *http.Response) *api.Error {
 	return e
 }
 
-// decodeAnswer reads JSON with the faster library. For long lists and many submissions that is most of a client's time.
+// decodeAnswer decodes a JSON response of at most maxAnswer bytes.
 func decodeAnswer(body io.Reader, out any) error {
 	data, err := io.ReadAll(io.LimitReader(body, maxAnswer))
 	if err != nil {
 		return err
 	}
-	return fastjson.Unmarshal(data, out)
+	return json.Unmarshal(data, out)
 }

@@ -30,11 +30,6 @@ func Answer(w http.ResponseWriter, status int, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode answer: %w", err)
 	}
-	return AnswerJSON(w, status, data)
-}
-
-// AnswerJSON writes what is JSON already.
-func AnswerJSON(w http.ResponseWriter, status int, data []byte) error {
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(data)+1))

@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/present"
 )
 
@@ -59,23 +56,6 @@ func BenchmarkQueue(b *testing.B) {
 			}
 		}
 	})
-	var list api.Queue
-	whole := httptest.NewRecorder()
-	if err := errors.Join(srv.queue(whole, httptest.NewRequest("GET", "/api/queue?limit=10000", nil)), json.Unmarshal(whole.Body.Bytes(), &list)); err != nil {
-		b.Fatal(err)
-	}
-	for name, write := range map[string]func(http.ResponseWriter) error{
-		"encoding by encode.go":     func(w http.ResponseWriter) error { return answerQueue(w, list) },
-		"encoding by encoding-json": func(w http.ResponseWriter) error { return handler.Answer(w, http.StatusOK, list) },
-	} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				if err := write(httptest.NewRecorder()); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
 	type ask struct{ name, query string }
 	asks := []ask{
 		{"all", "limit=10000"}, {"page", "limit=200"}, {"page by metric", "limit=200&sort=-metrics.val_acc"},

@@ -27,7 +27,7 @@ func (s *Server) queue(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.output.FillIn(r.Context(), presenter.View, out.Experiments)
 	s.still(r.Context(), presenter.View, out.Experiments)
-	return answerQueue(w, out)
+	return handler.Answer(w, http.StatusOK, out)
 }
 
 func (s *Server) get(w http.ResponseWriter, r *http.Request) error {

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/fastjson"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -86,7 +85,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 		}
 	}
 	w.Header().Set("Location", api.QueuePath(res.Experiments[0], ""))
-	return answerAdded(w, out)
+	return handler.Answer(w, http.StatusCreated, out)
 }
 
 // previewed is how many experiments a preview shows in full.
@@ -166,11 +165,8 @@ func readAdd(r *http.Request) (api.AddRequest, string, error) {
 		e.Problems = []api.Problem{handler.ProblemAt(data, int64(invalidAt(data)), message.New("api.not_utf8"))}
 		return q, "", e
 	}
-	if fastjson.Strict(data, &q) != nil { // read again, for a message that says where the mistake is
-		q = api.AddRequest{}
-		if err := handler.DecodeJSON(data, &q); err != nil {
-			return q, "", err
-		}
+	if err := handler.DecodeJSON(data, &q); err != nil {
+		return q, "", err
 	}
 	key, err := keyOf(r, q.Key)
 	return q, key, err
