@@ -135,7 +135,7 @@ func (r *Runner) Running() []string {
 	return tokens
 }
 
-// Forget settles an ended attempt once everybody who must know its end does: a tombstone is written, and the token
+// Forget settles an ended attempt once everybody who must know its end does: a tombstone is written, synced, and the token
 // can never be used again. Its records and output stay readable. Forgetting twice does nothing.
 func (r *Runner) Forget(ctx context.Context, token string) error {
 	r.mu.Lock()
@@ -148,7 +148,7 @@ func (r *Runner) Forget(ctx context.Context, token string) error {
 		return nil
 	}
 	if err == nil {
-		err = r.bury(a, supervisor.BuryEnded, supervisor.SocketFile, supervisor.TerminalFile, supervisor.LifeFile)
+		err = r.bury(a, supervisor.SocketFile, supervisor.TerminalFile, supervisor.LifeFile)
 	}
 	if err != nil {
 		return fmt.Errorf("forget attempt %s: %w", token, err)
@@ -171,7 +171,7 @@ func (r *Runner) Discard(ctx context.Context, token string) error {
 	if err != nil {
 		return fmt.Errorf("discard attempt %s: %w", token, err)
 	}
-	if err := r.bury(a, supervisor.Bury, supervisor.RecordFile, supervisor.ExitFile, supervisor.LifeFile, supervisor.OwnLogFile); err != nil {
+	if err := r.bury(a, supervisor.RecordFile, supervisor.ExitFile, supervisor.LifeFile, supervisor.OwnLogFile); err != nil {
 		r.mu.Lock()
 		a.state = Prepared
 		r.mu.Unlock()
@@ -183,8 +183,8 @@ func (r *Runner) Discard(ctx context.Context, token string) error {
 
 // bury writes the tombstone first, so that whatever happens afterwards can only leave too much on disk. It does not hold
 // the mutex while it syncs.
-func (r *Runner) bury(a *attempt, tombstone func(dir string) error, rubbish ...string) error {
-	if err := tombstone(a.dir); err != nil {
+func (r *Runner) bury(a *attempt, rubbish ...string) error {
+	if err := supervisor.Bury(a.dir); err != nil {
 		return err
 	}
 	r.mu.Lock()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/node/atomicfile"
 	"github.com/deveronica/cvlab/node/backoff"
 )
 
@@ -145,6 +146,9 @@ func Open(o Options) (*Runner, error) {
 	}
 	o.AttemptsDir = dir
 	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("open executor: %w", err)
+	}
+	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil { // every record depends on this name
 		return nil, fmt.Errorf("open executor: %w", err)
 	}
 	if o.BootID == "" {

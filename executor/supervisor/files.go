@@ -54,8 +54,9 @@ func Create(dir string, rec Record) error {
 	return atomicfile.SyncDir(parent)
 }
 
-// fill syncs only the record; Linux's file systems make the name of a new file durable with it. The write of exit.json reserves its place, and
-// a power cut may take it (see ExitNeverStored). pid.json counts only within this boot.
+// fill creates the files of an attempt. It syncs the record, and the directory, which makes the
+// names of attempt.json and exit.json durable. The blank blocks only reserve space: pid.json
+// matters only within this boot, and exit.json is synced when the attempt ends.
 func fill(dir string, record []byte) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -65,7 +66,10 @@ func fill(dir string, record []byte) error {
 			return err
 		}
 	}
-	return writeFile(filepath.Join(dir, RecordFile), record, true)
+	if err := writeFile(filepath.Join(dir, RecordFile), record, true); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(dir)
 }
 
 // writeFile makes a file that is not there.
@@ -165,26 +169,15 @@ func writeBlock(f *os.File, data []byte) error {
 }
 
 // Bury writes the tombstone: from now on, and after any crash, this attempt cannot be launched.
-func Bury(dir string) error { return bury(dir, true) }
-
-// BuryEnded is Bury for an attempt with an exit record. That record is durable and refuses a launch, too, so a power cut may take the tombstone.
-func BuryEnded(dir string) error { return bury(dir, false) }
-
-func bury(dir string, sync bool) error {
+func Bury(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, TombstoneFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
-		if sync {
-			err = f.Sync()
-		}
-		err = errors.Join(err, f.Close())
+		err = errors.Join(f.Sync(), f.Close())
 	} else if errors.Is(err, fs.ErrExist) { // the name is all that counts, and it may be that of a link
 		err = nil
 	}
 	if err != nil {
 		return fmt.Errorf("write tombstone: %w", err)
-	}
-	if !sync {
-		return nil
 	}
 	return atomicfile.SyncDir(dir)
 }
