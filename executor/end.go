@@ -162,7 +162,6 @@ func (r *Runner) Discard(ctx context.Context, token string) error {
 	a, err := r.getLocked(token, Prepared)
 	if err == nil {
 		a.state = unsettled // from here on nobody can launch it
-		r.dismissLocked(a)
 	}
 	r.mu.Unlock()
 	if errors.Is(err, ErrTombstone) {

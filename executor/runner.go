@@ -114,12 +114,10 @@ type attempt struct {
 
 	state     State
 	exit      Exit
-	confirmed time.Duration    // CLOCK_BOOTTIME of the newest renewal before the launch
-	warm      *supervisor.Warm // will stand over it; nil once one does, or if none could be started yet
-	child     *supervisor.Warm // set if this process started the supervisor
-	dismissed bool             // child takes no further attempt; only its watcher looks at it
-	pidfd     *os.File         // set while running, if the supervisor could be identified
-	done      chan struct{}    // closed at the end
+	confirmed time.Duration     // CLOCK_BOOTTIME of the newest renewal before the launch
+	child     *supervisor.Child // set if this process started the supervisor
+	pidfd     *os.File          // set while running, if the supervisor could be identified
+	done      chan struct{}     // closed at the end
 }
 
 // Runner knows the attempts of this machine. All methods may be called at the same time, once Recover has returned.
@@ -129,10 +127,9 @@ type Runner struct {
 
 	mu       sync.Mutex
 	attempts map[string]*attempt
-	unknown  map[string]bool    // directories somebody stands over, but nobody can say for what
-	fresh    []*attempt         // running, and not yet watched by Run
-	wake     chan struct{}      // fresh has something, or a warm supervisor was taken
-	warm     []*supervisor.Warm // for attempts to come
+	unknown  map[string]bool // directories somebody stands over, but nobody can say for what
+	fresh    []*attempt      // running, and not yet watched by Run
+	wake     chan struct{}   // fresh has something
 }
 
 // Open makes a Runner. It starts nothing and touches no attempt; call Recover next.
@@ -196,7 +193,6 @@ func (r *Runner) Prepare(ctx context.Context, job Job) error {
 	err := r.admitLocked(job)
 	if err == nil {
 		r.attempts[a.token] = a
-		r.takeWarmLocked(a)
 	}
 	r.mu.Unlock()
 	if err != nil {
@@ -207,7 +203,6 @@ func (r *Runner) Prepare(ctx context.Context, job Job) error {
 	defer r.mu.Unlock()
 	if err != nil {
 		delete(r.attempts, a.token)
-		r.dismissLocked(a)
 		if errors.Is(err, fs.ErrExist) {
 			err = errors.Join(ErrExists, err)
 		}
@@ -298,8 +293,10 @@ func (r *Runner) begin(ctx context.Context, token string) (*attempt, error) {
 		return nil, err
 	}
 	defer locked.Close()
-	l := supervisor.Launch{Dir: a.dir, Locked: locked, LeaseStart: a.confirmed}
-	if err := r.superviseLocked(a, l); err != nil {
+	a.child, err = supervisor.Start(supervisor.Launch{
+		Argv: r.opts.Supervisor, Dir: a.dir, Nonce: a.rec.Nonce, Locked: locked, LeaseStart: a.confirmed,
+	})
+	if err != nil {
 		return nil, err
 	}
 	a.pidfd = a.child.Handle()

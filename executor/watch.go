@@ -27,9 +27,6 @@ const (
 // reason it cannot watch. Without it nobody learns of an end.
 func (r *Runner) Run(ctx context.Context) error {
 	var watchers errgroup.Group
-	defer r.dismissAll()
-	restock := time.After(restockAfter)
-	var trim <-chan time.Time
 	for {
 		for _, a := range r.takeFresh() {
 			watchers.Go(func() error {
@@ -41,11 +38,6 @@ func (r *Runner) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return watchers.Wait()
 		case <-r.wake:
-			restock, trim = time.After(restockAfter), time.After(2*reuseBelow)
-		case <-trim:
-			r.trim()
-		case <-restock:
-			r.restock()
 		}
 	}
 }
@@ -58,41 +50,29 @@ func (r *Runner) takeFresh() []*attempt {
 	return fresh
 }
 
-// watch waits until the supervisor has let go of the attempt, and settles the attempt. If ctx ends first, the attempt waits for the next Run.
+// watch waits for the supervisor to exit and records how the attempt ended. If ctx ends first, the
+// attempt is left to the next Run.
 func (r *Runner) watch(ctx context.Context, a *attempt) {
-	free := a.child != nil && !a.dismissed && a.child.Free(ctx)
-	if a.dismissed = !free; !free && !r.waitAndReap(ctx, a) {
-		return
-	}
-	state, exit := r.autopsy(context.WithoutCancel(ctx), a.dir, a.rec, message.New("job.supervisor_silent").Encode())
-	r.mu.Lock()
-	if a.pidfd != nil {
-		a.pidfd.Close() // before the supervisor gets another attempt, which a signal for this one must not hit
-		a.pidfd = nil
-	}
-	a.state, a.exit = state, exit
-	spare := free && !r.reuseLocked(a)
-	close(a.done)
-	r.mu.Unlock()
-	if spare {
-		r.sendHome(a.child)
-	}
-}
-
-// waitAndReap waits for the end of the supervisor's process. It says false if ctx has ended first.
-func (r *Runner) waitAndReap(ctx context.Context, a *attempt) bool {
 	if err := r.untilGone(ctx, a); err != nil {
 		r.mu.Lock()
 		r.runningLocked(a)
 		r.mu.Unlock()
-		return false
+		return
 	}
 	if a.child != nil {
 		if err := a.child.Reap(); err != nil {
 			r.log.Warn("reap supervisor", "token", a.token, "error", err)
 		}
 	}
-	return true
+	state, exit := r.autopsy(context.WithoutCancel(ctx), a.dir, a.rec, message.New("job.supervisor_silent").Encode())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a.pidfd != nil {
+		a.pidfd.Close()
+		a.pidfd = nil
+	}
+	a.state, a.exit = state, exit
+	close(a.done)
 }
 
 // untilGone returns nil once no supervisor stands over the attempt, or the context's error.

@@ -14,22 +14,13 @@ import (
 // never in the arguments, which everybody can.
 const (
 	nonceVar = "CVLAB_SUPERVISOR_NONCE"
-	lineVar  = "CVLAB_SUPERVISOR_LINE_FD"
+	readyVar = "CVLAB_SUPERVISOR_READY_FD"
+	lockVar  = "CVLAB_SUPERVISOR_LOCK_FD"
+	leaseVar = "CVLAB_SUPERVISOR_LEASE_START_NS"
 	markVar  = "CVLAB_PROCESS_MARK"
 	// idleVar shortens idleLimit for tests.
 	idleVar = "CVLAB_TEST_IDLE"
 )
-
-// Environ is the environment to start a supervisor with: descriptor 3 is its line to the daemon.
-func Environ(nonce string) []string {
-	env := []string{nonceVar + "=" + nonce, lineVar + "=3", "GOMAXPROCS=2", "GOTRACEBACK=all"}
-	for _, name := range []string{"GOCOVERDIR", "GORACE", idleVar} { // of Go's own tools, in a program built for them, and of tests
-		if value, ok := os.LookupEnv(name); ok {
-			env = append(env, name+"="+value)
-		}
-	}
-	return env
-}
 
 // Attach finds the living supervisor of a record and gives a handle on it (a pidfd, readable once it has ended; close it).
 // A process counts only if number, start time and nonce agree, and it is looked at after it was pinned.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -68,10 +67,8 @@ func openCgroup(path, mark string) *cgroup {
 	return &cgroup{path: path}
 }
 
-var mountTable = sync.OnceValues(func() ([]byte, error) { return os.ReadFile("/proc/self/mountinfo") })
-
 func ownCgroup() (string, error) {
-	mounts, err := mountTable()
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return "", err
 	}

@@ -41,12 +41,6 @@ type death struct {
 	all    bool
 }
 
-// usage is what the processes of a job have used.
-type usage struct {
-	user, system time.Duration
-	memory       int64 // bytes, of the largest
-}
-
 // birth is the outcome of the start.
 type birth struct {
 	main Proc
@@ -61,7 +55,7 @@ type birth struct {
 // is the kernel's word that nothing of the job lives.
 //
 // The job writes into out. When that is its terminal, it reads from there, too.
-func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, all *usage, births chan<- birth, deaths chan<- death) {
+func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, births chan<- birth, deaths chan<- death) {
 	runtime.LockOSThread()
 	pid, err := start(rec, group, out, log)
 	if err != nil {
@@ -83,8 +77,6 @@ func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, all *usage,
 			deaths <- death{all: true}
 			return
 		default:
-			all.user, all.system = all.user+time.Duration(use.Utime.Nano()), all.system+time.Duration(use.Stime.Nano())
-			all.memory = max(all.memory, use.Maxrss*1024)
 			deaths <- death{pid: got, status: status, used: time.Duration(use.Utime.Nano() + use.Stime.Nano())}
 		}
 	}

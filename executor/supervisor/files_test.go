@@ -138,7 +138,7 @@ func TestRunRefusesASecondLife(t *testing.T) {
 			if err := c.spoil(dir); err != nil {
 				t.Fatal(err)
 			}
-			_, err := run(t.Context(), task{handover: handover{Dir: dir}}, nil, logger(t))
+			err := run(t.Context(), task{dir: dir}, logger(t))
 			if err == nil || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("got %v", err)
 			}

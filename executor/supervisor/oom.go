@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -33,19 +32,6 @@ func (c *cgroup) oomKills() int {
 
 // hostOOMKills gives the kernel's count since the boot, -1 if it has none (Linux before 4.13).
 func hostOOMKills() int { return counter("/proc/vmstat", "oom_kill") }
-
-// recentCount is a count of hostOOMKills that may be a second old. Short jobs share it, because the kernel is slow to list its counters.
-type recentCount struct {
-	n  int
-	at time.Time
-}
-
-func (c *recentCount) get(now time.Time, count func() int) int {
-	if now.Sub(c.at) > time.Second {
-		c.n, c.at = count(), now
-	}
-	return c.n
-}
 
 // counter reads one "NAME NUMBER" line of a kernel's file, -1 if it is not there.
 func counter(path, name string) int {

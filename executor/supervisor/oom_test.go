@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -76,15 +75,5 @@ func TestLaterFieldsOnDisk(t *testing.T) {
 	}
 	if got, err := DecodeExit(exit); err != nil || !cmp.Equal(got, e) {
 		t.Error(err, cmp.Diff(e, got))
-	}
-}
-
-func TestShortJobsShareACountOfKills(t *testing.T) {
-	var c recentCount
-	kills, now := 0, time.Now()
-	count := func() int { kills++; return kills }
-	got := []int{c.get(now, count), c.get(now.Add(time.Second/2), count), c.get(now.Add(2*time.Second), count)}
-	if diff := cmp.Diff([]int{1, 1, 2}, got); diff != "" {
-		t.Error(diff)
 	}
 }

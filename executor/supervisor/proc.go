@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // BootID gives the kernel's identifier of this boot.
@@ -42,12 +41,7 @@ type stat struct {
 	total  uint64 // the same with the children that it has waited for
 	// stack is where its stack begins: the same for a process and what it forked, another one for each program that is started.
 	stack uint64
-	// arguments and environment are where the kernel finds these; 0 for another account's.
-	arguments, environment uint64
 }
-
-// ownStat is for what never changes of this process: its start and its addresses.
-var ownStat = sync.OnceValues(func() (stat, error) { return readStat(os.Getpid()) })
 
 func readStat(pid int) (stat, error) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
@@ -57,7 +51,7 @@ func readStat(pid int) (stat, error) {
 	// The second field is the program's name, which may hold blanks and parentheses.
 	open, end := bytes.IndexByte(data, '('), bytes.LastIndexByte(data, ')')
 	fields := strings.Fields(string(data[end+1:]))
-	if open < 0 || end < open || len(fields) < 48 {
+	if open < 0 || end < open || len(fields) < 26 {
 		return stat{}, fmt.Errorf("read process %d: short stat", pid)
 	}
 	s := stat{Proc: Proc{PID: pid}, state: fields[0][0], name: string(data[open+1 : end])}
@@ -71,7 +65,7 @@ func readStat(pid int) (stat, error) {
 	}
 	s.ticks = number(14) + number(15)
 	s.total = s.ticks + number(16) + number(17)
-	s.Start, s.stack, s.arguments, s.environment = number(22), number(28), number(48), number(50)
+	s.Start, s.stack = number(22), number(28)
 	if err != nil {
 		return stat{}, fmt.Errorf("read process %d: %w", pid, err)
 	}

@@ -119,10 +119,7 @@ func (s *standing) noteRenames() func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	if r, err := s.watchRenames(dir); err == nil {
-		running.Go(func() {
-			r.run(ctx)
-			s.closeLater(r.f)
-		})
+		running.Go(func() { r.run(ctx) })
 	} else {
 		s.log.Info("the checkpoint directory cannot be watched and is looked at every few seconds", "error", err)
 		running.Go(func() { (&lookedRenames{dir: dir, seen: map[string]stamp{}}).run(ctx, s.storeRenames) })
@@ -162,6 +159,7 @@ const calm = 100 * time.Millisecond
 
 // run notes until ctx ends, and then what has happened up to then.
 func (r *renames) run(ctx context.Context) {
+	defer r.f.Close()
 	stop := context.AfterFunc(ctx, func() { _ = r.f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	buf := make([]byte, 4<<10)

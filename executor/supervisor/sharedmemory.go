@@ -50,7 +50,6 @@ func (s *standing) noteShared() func() {
 	return func() {
 		cancel()
 		running.Wait()
-		s.closeLater(f)
 		m.free()
 	}
 }
@@ -75,6 +74,7 @@ const (
 )
 
 func (m *sharedMemory) run(ctx context.Context, f *os.File) {
+	defer f.Close()
 	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	buf := make([]byte, 16<<10)

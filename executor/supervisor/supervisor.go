@@ -25,8 +25,7 @@ import (
 const patience = 10 * time.Minute
 
 // Command is the program "supervise DIR". It returns the code to exit with: 0 once the attempt has ended and is written
-// down, 1 if not, 2 for wrong usage. When a daemon has started it, it hears on a line what DIR is, and after that attempt perhaps the next
-// one; 0 if it never does.
+// down, 1 if not, 2 for wrong usage.
 func Command(args []string, stderr io.Writer) int {
 	if len(args) != 1 {
 		fmt.Fprintln(stderr, "usage: supervise DIR (the directory of one attempt; started by the daemon, not by hand)")
@@ -39,65 +38,51 @@ func Command(args []string, stderr io.Writer) int {
 	dropped := make(chan os.Signal, 1)
 	signal.Notify(dropped, unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGPIPE, unix.SIGUSR1, unix.SIGUSR2)
 	defer signal.Stop(dropped)
-	var p resources
-	defer p.closing.Wait()
-	line := inherited(lineVar)
-	if line == nil {
-		code, _ := supervise(task{handover: handover{Dir: args[0]}}, &p, stderr)
-		return code
-	}
-	standingBy := strings.Clone(args[0]) // showDir writes over the argument itself
-	for {
-		t, err := await(line)
-		if errors.Is(err, io.EOF) {
-			return 0
-		}
-		if err == nil {
-			err = errors.Join(ownLog(t.Dir), showDir(t.Dir, standingBy))
-		}
-		if err != nil {
-			fmt.Fprintln(stderr, "supervise:", err)
-		}
-		if t.Dir == "" {
-			return 1
-		}
-		if code, again := supervise(t, &p, stderr); !again || offerAgain(line, standingBy) != nil {
-			return code
-		}
-	}
-}
-
-// resources are what a supervisor keeps from one attempt to the next.
-type resources struct {
-	closing  sync.WaitGroup // of files that are slow to close
-	oomKills recentCount
-}
-
-// supervise stands over one attempt. It gives the code to exit with, and says whether the process could take another attempt instead.
-func supervise(t task, p *resources, stderr io.Writer) (code int, again bool) {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
-	stuck, err := run(ctx, t, p, slog.New(slog.NewTextHandler(stderr, nil)))
-	if err != nil {
-		fmt.Fprintln(stderr, "supervise:", err)
-		return 1, false
+	t := task{dir: args[0], locked: inherited(lockVar), ready: inherited(readyVar)}
+	if ns, err := strconv.ParseInt(os.Getenv(leaseVar), 10, 64); err == nil {
+		t.leaseStart = time.Duration(ns)
 	}
-	return 0, ctx.Err() == nil && !stuck
+	if t.ready != nil {
+		_ = redirectStderr(t.dir) // a full disk must not keep a job from running
+	}
+	if err := run(ctx, t, slog.New(slog.NewTextHandler(stderr, nil))); err != nil {
+		fmt.Fprintln(stderr, "supervise:", err)
+		return 1
+	}
+	return 0
 }
 
-// run stands over an attempt from its start to its end and returns once exit.json is written. The end of ctx means: stop the job with
-// its own grace. Only one may run in a process at a time, because it takes over the process: subreaper, umask, every child.
-// stuck says that the process could not leave the job's control group.
-func run(ctx context.Context, t task, p *resources, log *slog.Logger) (stuck bool, err error) {
+// task is what a supervisor is started with. If no node has started it, only dir is set.
+type task struct {
+	dir        string
+	locked     *os.File      // dir, locked by the node
+	ready      *os.File      // where the node waits to learn how the start went
+	leaseStart time.Duration // see Launch
+}
+
+// redirectStderr sends the log of this process, and its stack if it crashes, to the attempt's
+// directory.
+func redirectStderr(dir string) error {
+	f, err := os.OpenFile(filepath.Join(dir, OwnLogFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Dup3(int(f.Fd()), int(os.Stderr.Fd()), 0), f.Close())
+}
+
+// run supervises an attempt and returns once exit.json is written. Cancelling ctx stops the job with
+// its own grace period. A process can call run only once, because run takes it over: subreaper,
+// umask and every child.
+func run(ctx context.Context, t task, log *slog.Logger) error {
 	s, err := open(t, log)
 	if err != nil {
 		confirm(t.ready, "refused", err)
-		return false, err
+		return err
 	}
 	defer s.close()
-	s.kept = p
-	err = s.stand(ctx, t.ready)
-	return s.group != nil && s.group.shared, err
+	return s.stand(ctx, t.ready)
 }
 
 // inherited takes a descriptor over from the daemon and keeps it from the job.
@@ -121,6 +106,7 @@ func confirm(ready *os.File, word string, err error) {
 		word += " " + clip(err.Error())
 	}
 	_, _ = io.WriteString(ready, word+"\n") // the daemon may be gone, which is no concern of the job
+	_ = ready.Close()
 }
 
 // standing is everything a supervisor holds on to.
@@ -136,14 +122,6 @@ type standing struct {
 	leaseStart time.Duration
 	// oomBefore is the machine's count of processes killed for memory when the job began; -1 if it is not known.
 	oomBefore int
-	// used is what the job's processes have used, once all have ended.
-	used usage
-	kept *resources
-}
-
-// closeLater closes an inotify instance without holding up the end of the attempt: the kernel takes 5 to 20 ms for that.
-func (s *standing) closeLater(f *os.File) {
-	s.kept.closing.Go(func() { _ = f.Close() }) // it was only read
 }
 
 // open checks that this attempt may be started, now and by us, and opens what is needed at the end first.
@@ -152,7 +130,7 @@ func open(t task, log *slog.Logger) (*standing, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &standing{dir: dir, path: t.Dir, log: log, leaseStart: t.LeaseStart}
+	s := &standing{dir: dir, path: t.dir, log: log, leaseStart: t.leaseStart}
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
@@ -162,13 +140,13 @@ func open(t task, log *slog.Logger) (*standing, error) {
 func takeLock(t task) (*os.File, error) {
 	dir := t.locked
 	if dir == nil {
-		return Lock(t.Dir)
+		return Lock(t.dir)
 	}
 	given, err := dir.Stat()
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("take over lock: %w", err), dir.Close())
 	}
-	named, err := os.Stat(t.Dir)
+	named, err := os.Stat(t.dir)
 	if err != nil || !os.SameFile(given, named) {
 		return nil, errors.Join(errors.New("take over lock: it is of another directory"), err, dir.Close())
 	}
@@ -211,7 +189,7 @@ func (s *standing) close() {
 // stand is the whole life: prepare, start, confirm, wait, write down.
 func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	begun := time.Now()
-	s.oomBefore = s.kept.oomKills.get(begun, hostOOMKills)
+	s.oomBefore = hostOOMKills()
 	lease := s.lease()
 	if lease.Over(Boottime()) {
 		return s.startFailed(ctx, ready, nil, begun, errLeaseOver)
@@ -247,7 +225,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		term.start()
 		work.Go(func() { s.serveTerminal(serving, term) })
 	}
-	work.Go(func() { reap(s.rec, s.group, stdio, s.log, &s.used, births, deaths) })
+	work.Go(func() { reap(s.rec, s.group, stdio, s.log, births, deaths) })
 	work.Go(func() {
 		if err := ctl.run(serving); err != nil {
 			s.log.Error("control socket", "error", err)
@@ -259,7 +237,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	}
 	s.record(b.main)
 	confirm(ready, "started", nil)
-	defer noCore(s.log)()
+	noCore(s.log)
 	j := newJob(s.rec, b.main, s.group, bell, s.log)
 	j.lease, j.out = lease, out
 	if term != nil {
@@ -336,7 +314,7 @@ func (s *standing) record(main Proc) {
 
 // writeLife fills pid.json in place, without a sync: it matters only as long as this kernel runs.
 func (s *standing) writeLife(main Proc) error {
-	own, err := ownStat()
+	own, err := readStat(os.Getpid())
 	if err != nil {
 		return fmt.Errorf("read own process: %w", err)
 	}
@@ -354,19 +332,15 @@ func (s *standing) writeLife(main Proc) error {
 }
 
 // noCore keeps the supervisor from dumping its memory. After the start, so that the job keeps its own limit.
-// The function that it gives undoes it for the next job.
-func noCore(log *slog.Logger) func() {
-	var was unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_CORE, &was); err != nil {
-		return func() {}
+func noCore(log *slog.Logger) {
+	var lim unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_CORE, &lim); err != nil {
+		return
 	}
-	set := func(to uint64) {
-		if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: to, Max: was.Max}); err != nil {
-			log.Info("set the limit of core dumps", "error", err)
-		}
+	lim.Cur = 0
+	if err := unix.Setrlimit(unix.RLIMIT_CORE, &lim); err != nil {
+		log.Info("turn core dumps off", "error", err)
 	}
-	set(0)
-	return func() { set(was.Cur) }
 }
 
 // startFailed writes down that the job never ran, where programs look and where people look.
@@ -390,7 +364,11 @@ func (s *standing) startFailed(ctx context.Context, ready, out *os.File, begun t
 // finish writes the exit record, and keeps trying on a sick disk: nobody else knows what it says.
 func (s *standing) finish(ctx context.Context, e Exit, out *os.File) error {
 	e.EndedAt = time.Now()
-	e.UserTime, e.SystemTime, e.MaxRSS = s.used.user, s.used.system, s.used.memory
+	var use unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_CHILDREN, &use); err == nil {
+		e.UserTime, e.SystemTime = time.Duration(use.Utime.Nano()), time.Duration(use.Stime.Nano())
+		e.MaxRSS = use.Maxrss * 1024
+	}
 	e.OOMKills, e.HostOOMKills = s.oomKills(e, hostOOMKills)
 	if out != nil {
 		if info, err := out.Stat(); err == nil {

@@ -38,7 +38,7 @@ const (
 )
 
 // Try makes a trial and says by what means it went well, or what this machine does not let a supervisor do. argv is the program with its first
-// arguments, as for StandBy.
+// arguments, as in Launch.
 func Try(ctx context.Context, argv []string) (means string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
@@ -46,7 +46,7 @@ func Try(ctx context.Context, argv []string) (means string, err error) {
 	if os.Getenv(trialVar) != "" { // argv is not cvlab, but a program that makes trials itself, such as its tests
 		return "", message.Err("trial.start", "error", "a trial within a trial")
 	}
-	c.Env, c.Dir = append(Environ(""), trialVar+"=1"), "/"
+	c.Env, c.Dir = environ(trialVar+"=1"), "/"
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := c.Output()
 	if failed, is := errors.AsType[*exec.ExitError](err); is && ctx.Err() == nil {
@@ -136,7 +136,7 @@ func try(log *slog.Logger) (string, error) {
 	rec := Record{Nonce: nonce, Dir: "/", Argv: append([]string{"/proc/self/exe"}, trialArguments(trialJob)...), Env: []string{"GOMAXPROCS=1"}}
 	births, deaths := make(chan birth, 1), make(chan death, 2)
 	var work sync.WaitGroup
-	work.Go(func() { reap(rec, group, out, log, new(usage), births, deaths) })
+	work.Go(func() { reap(rec, group, out, log, births, deaths) })
 	b := <-births
 	if b.err != nil {
 		work.Wait()
