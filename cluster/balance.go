@@ -172,33 +172,28 @@ func (b *balancer) addressTaken(ctx context.Context, id string) bool {
 	return other
 }
 
-// carryOut makes one change, on the condition that the configuration is still the one that was looked at.
+// carryOut makes one change. Only the balancer of the current term changes the configuration, so
+// the change needs no precondition.
 func (b *balancer) carryOut(ctx context.Context, c change) error {
-	r := b.raft
+	r, id := b.raft, raft.ServerID(c.ID)
 	if c.Do == handOff {
-		hostport, _ := b.location.meshAddress(c.ID)
-		return r.await(ctx, r.LeadershipTransferToServer(raft.ServerID(c.ID), address(c.ID, hostport)))
+		return r.transferTo(ctx, c.ID)
 	}
-	config := r.GetConfiguration()
-	if err := config.Error(); err != nil {
-		return fmt.Errorf("read configuration: %w", err)
-	}
-	id, index := raft.ServerID(c.ID), config.Index()
 	var f raft.IndexFuture
 	switch c.Do {
 	case demote:
-		f = r.DemoteVoter(id, index, enqueueLimit)
+		f = r.DemoteVoter(id, 0, enqueueLimit)
 	case removeServer:
-		f = r.RemoveServer(id, index, enqueueLimit)
+		f = r.RemoveServer(id, 0, enqueueLimit)
 	default:
 		hostport, ok := b.location.meshAddress(c.ID)
 		if _, _, err := net.SplitHostPort(hostport); !ok || err != nil {
 			return fmt.Errorf("node %s has no mesh address", c.ID)
 		}
 		if c.Do == promote {
-			f = r.AddVoter(id, address(c.ID, hostport), index, enqueueLimit)
+			f = r.AddVoter(id, address(c.ID, hostport), 0, enqueueLimit)
 		} else {
-			f = r.AddNonvoter(id, address(c.ID, hostport), index, enqueueLimit)
+			f = r.AddNonvoter(id, address(c.ID, hostport), 0, enqueueLimit)
 		}
 	}
 	return r.await(ctx, f)

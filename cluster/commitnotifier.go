@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -29,7 +28,6 @@ type follows struct {
 	has      uint64 // the newest entry of which both logs are known to be the same
 	hasTerm  uint64
 	knows    uint64 // the commit index that it was told
-	agreed   bool   // to the last message of raft's
 	underway int    // messages of raft's that may still tell it more
 }
 
@@ -52,7 +50,7 @@ func (t *commitNotices) sending(id raft.ServerID, to raft.ServerAddress, m *raft
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		f.underway--
-		if f.agreed = agreed; !agreed {
+		if !agreed {
 			return
 		}
 		f.has, f.hasTerm = m.PrevLogEntry, m.PrevLogTerm
@@ -69,15 +67,7 @@ func (t *commitNotices) sending(id raft.ServerID, to raft.ServerAddress, m *raft
 	}
 }
 
-// repeats says whether a message of raft's only repeats what a follower has agreed to.
-func (t *commitNotices) repeats(id raft.ServerID, m *raft.AppendEntriesRequest) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	f := t.followers[id]
-	return f != nil && f.term == m.Term && len(m.Entries) == 0 && f.has == m.PrevLogEntry && f.knows >= m.LeaderCommitIndex && f.agreed
-}
-
-// commitNotice is one tiding on its way.
+// commitNotice is a message that tells one follower the commit index.
 type commitNotice struct {
 	to      raft.ServerID
 	address raft.ServerAddress
@@ -104,53 +94,6 @@ func (t *commitNotices) next(term, committed, last uint64) []commitNotice {
 	return list
 }
 
-// AppendEntries implements raft.Transport.
-func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	pause := t.standbys.pauseFor(id)
-	if isHeartbeat(m) {
-		if pause > 0 {
-			t.standbys.waitForBeat()
-		} else {
-			t.beat.wait()
-		}
-		return t.append(id, to, m, answer)
-	}
-	if pause > 0 && t.notices.repeats(id, m) && t.standbys.waitForEntry(m.PrevLogEntry) {
-		// The stand-by has answered so before, and raft comes back at once with the new entry.
-		*answer = raft.AppendEntriesResponse{Term: m.Term, LastLog: m.PrevLogEntry, Success: true}
-		return nil
-	}
-	answered := t.notices.sending(id, to, m)
-	err := t.append(id, to, m, answer)
-	if n := len(m.Entries); err == nil && answer.Success && n > 0 {
-		last := m.Entries[n-1].Index
-		if err = t.log.waitFor(last); err == nil && pause == 0 && n < maxAppendEntries {
-			t.spares.took(id, t.isCommitted(last))
-		}
-	}
-	answered(err == nil && answer.Success)
-	if pause > 0 && err == nil && len(m.Entries) > 0 && len(m.Entries) < maxAppendEntries { // one that catches up is not held up
-		t.standbys.sleep(pause)
-	}
-	return err
-}
-
-// send brings one message to a server.
-func (t *transport) send(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	if !t.standbys.isLarge() {
-		return t.NetworkTransport.AppendEntries(id, to, m, answer)
-	}
-	// A voter's heartbeats must not wait for its disk.
-	return t.light.send(lightRoute{id, isHeartbeat(m) && t.standbys.pauseFor(id) == 0}, to, m, answer)
-}
-
-// append brings a message of raft's to a follower, and notes how that ends.
-func (t *transport) append(id raft.ServerID, to raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) (err error) {
-	ended := t.followers.sending(id, m, time.Now())
-	defer func() { ended(answer, err, time.Now()) }()
-	return onLiveConnection(func() error { return t.send(id, to, m, answer) })
-}
-
 // commitNotifier tells followers of commits while this node leads.
 type commitNotifier struct {
 	core
@@ -168,7 +111,7 @@ func (n *commitNotifier) tellCommits(ctx context.Context) error {
 			committed, last := n.raft.CommitIndex(), n.raft.LastIndex()
 			for _, m := range t.notices.next(n.raft.CurrentTerm(), committed, last) {
 				n.raft.waits.start(func() {
-					if err := t.send(m.to, m.address, m.request, &raft.AppendEntriesResponse{}); err != nil {
+					if err := t.NetworkTransport.AppendEntries(m.to, m.address, m.request, &raft.AppendEntriesResponse{}); err != nil {
 						n.log.Debug("tell what is committed", "to", m.to, "error", err)
 					}
 				})

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/fsm"
 )
 
 const maxAppendEntries = 256
@@ -21,10 +19,11 @@ const maxAppendEntries = 256
 // consensus is this machine's raft server with what it stands on.
 type consensus struct {
 	*raft.Raft
-	id    string
-	log   *raftlog.Log
-	trans *transport
-	wire  *wire
+	id  string
+	log *raftlog.Log
+	trans     *transport
+	wire      *wire
+	transfers transferLimit
 	// terms tells of every gain and loss of leadership, in order. Raft blocks when nobody reads it.
 	terms chan bool
 	// leaders tells that the known leader may have changed.
@@ -78,7 +77,6 @@ func (o raftOptions) config(terms chan bool) *raft.Config {
 func (c *consensus) open(o raftOptions) (err error) {
 	d, err := raftlog.Open(raftlog.Options{
 		Dir: o.dir, Member: o.member, Damaged: o.damaged, MakeRoom: o.room, Wrap: o.faults, Logger: o.log,
-		MayJournal: func() bool { return o.fsm.state.View().Version() >= fsm.VersionOfJournal },
 	})
 	if err != nil {
 		return err
@@ -100,11 +98,11 @@ func (c *consensus) open(o raftOptions) (err error) {
 		return err
 	}
 	// What raft has restored is in the replica already, whatever raft has done since.
-	if snapshot, err := strconv.ParseUint(server.Stats()["last_snapshot_index"], 10, 64); err == nil {
-		o.fsm.replay(d.Entries.Peek, snapshot, d.Last.Get().Applied)
-	}
+	snapshot, _ := lastSnapshot(server)
+	o.fsm.replay(d.Entries.Peek, snapshot, d.Last.Get().Applied)
 	c.Raft, c.id, c.log, c.trans, c.wire, c.terms = server, o.id, d, o.trans, o.wire, terms
 	c.leaders, c.closed = make(chan raft.Observation, 16), make(chan struct{})
+	c.transfers.tried = map[string]uint64{}
 	c.stop = sync.OnceValue(func() raft.Future { return server.Shutdown() })
 	c.observer = raft.NewObserver(c.leaders, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
@@ -127,14 +125,6 @@ func bootstrap(config *raft.Config, store *raftlog.ChecksummedLog, snaps raft.Sn
 		return fmt.Errorf("found cluster: %w", err)
 	}
 	return nil
-}
-
-// handOver gives leadership to the most up-to-date voter, if this server leads and there is another.
-func (c *consensus) handOver(ctx context.Context) error {
-	if c.State() != raft.Leader || len(voters(c.servers())) < 2 {
-		return nil
-	}
-	return c.await(ctx, c.LeadershipTransfer())
 }
 
 // await waits for a future, but not beyond ctx or the end of the member.
@@ -261,17 +251,10 @@ func (c *consensus) close() error {
 	if c.log.Watch.Failure() != nil {
 		c.waits.settle(settleLimit)
 	}
-	if err := errors.Join(wireErr, raftErr, bounded("close the log", limit, c.closeLog)); err != nil {
+	if err := errors.Join(wireErr, raftErr, bounded("close the log", limit, c.log.Close)); err != nil {
 		return fmt.Errorf("close consensus: %w", err)
 	}
 	return nil
-}
-
-func (c *consensus) closeLog() error {
-	if !c.log.Entries.IsDead() { // else a write may wait for ever
-		c.trans.log.writing.Wait()
-	}
-	return c.log.Close()
 }
 
 // startRaft is raft.NewRaft, which panics on what it cannot read.
@@ -281,12 +264,15 @@ func startRaft(config *raft.Config, state raft.FSM, d *raftlog.Log, dir string, 
 			err = raftlog.Damage(dir, "", fmt.Errorf("%v", r))
 		}
 	}()
-	trans.log = &leaderLog{store: d.Entries, overlaps: trans.leadsOthers}
-	var logs raft.LogStore = &recentLogs{LogStore: trans.log, grown: trans.standbys.grown}
+	entries := &snapshotLog{
+		LogStore: &recentLogs{LogStore: d.Entries}, StableStore: d.Entries,
+		snapshot: func() (index, term uint64) { return lastSnapshot(trans.server.Load()) },
+	}
+	var logs raft.LogStore = gatedLog{entries, trans.gate}
 	if at != nil {
 		logs = &steppedLog{LogStore: logs, trans: trans, at: at}
 	}
-	if server, err = raft.NewRaft(config, state, logs, trans.log, d.Snapshots, trans); err != nil {
+	if server, err = raft.NewRaft(config, state, logs, entries, d.Snapshots, trans); err != nil {
 		if errors.Is(err, raftlog.ErrDamaged) {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ func (d *failureDetector) watchLeaderProcess(ctx context.Context) error {
 		leader, known := d.leader.Leader()
 		var again <-chan time.Time
 		if leader != d.id {
-			if known && d.mayVoteSoon() {
+			if known {
 				d.hold(ctx, leader, news)
 			}
 			again = time.After(d.tuning.Heartbeat)
@@ -53,11 +53,7 @@ func (d *failureDetector) watchLeaderProcess(ctx context.Context) error {
 	}
 }
 
-// mayVoteSoon says whether this node watches the leader's process. Nothing tells a server that it was made a voter, so in a small
-// cluster the stand-bys do so, too; in a large one the leader need not carry a connection for each machine.
-func (d *failureDetector) mayVoteSoon() bool { return !standbys{d.core}.standsBy() }
-
-// hold returns when the connection has ended, there is news of the leader, or this node need not watch any more.
+// hold returns when the connection has ended or the leader may have changed.
 func (d *failureDetector) hold(ctx context.Context, leader string, news <-chan struct{}) {
 	term := d.raft.CurrentTerm()
 	conn, err := d.dialLeader(ctx, leader)
@@ -110,20 +106,16 @@ func (d *failureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-
 	})
 	defer reader.Wait()
 	defer conn.Close()
-	for d.mayVoteSoon() { // a node that has just joined does not know yet how large the cluster is
-		select {
-		case <-closed:
-			return ctx.Err() == nil
-		case <-news:
-			return false
-		case <-time.After(standbyBeats * d.tuning.Heartbeat):
-		}
+	select {
+	case <-closed:
+		return ctx.Err() == nil
+	case <-news:
+		return false
 	}
-	return false
 }
 
-// succeed stands for election in this voter's turn, unless by then somebody else leads or stands: two who stand at once
-// split the votes, and then the timers decide after all.
+// succeed stands for election in this voter's turn, unless it knows a new leader by then or has
+// voted for one. An earlier candidate whose log was too short for its vote does not stop it.
 func (d *failureDetector) succeed(ctx context.Context, gone string, term uint64) {
 	d.gossip.Health.Lost(gone, time.Now()) // or the next leader would still give it work for three seconds
 	turn, ok := turnOf(d.id, gone, voters(d.raft.servers()))
@@ -135,7 +127,7 @@ func (d *failureDetector) succeed(ctx context.Context, gone string, term uint64)
 	case <-ctx.Done():
 		return
 	}
-	if now, known := d.leader.Leader(); known && now != gone || d.raft.CurrentTerm() != term {
+	if now, known := d.leader.Leader(); known && now != gone || d.raft.log.Entries.VotedAfter(term) {
 		return
 	}
 	if d.raft.State() != raft.Follower || !d.raft.isVoter() {

@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
@@ -29,9 +26,8 @@ const (
 	maxAnswer = 1 << 20
 	// maxCalls bounds the connections to the leader. More callers wait; raft batches what arrives together anyway.
 	maxCalls = 64
-	// maxIdle connections are kept between calls, and one at most after idleLife without a call: each takes memory on the leader.
-	maxIdle  = 16
-	idleLife = 3 * time.Second
+	// maxIdle connections are kept between calls.
+	maxIdle = 16
 )
 
 const (
@@ -141,9 +137,6 @@ type forwarder struct {
 	idle  map[string][]net.Conn
 	busy  map[net.Conn]string
 	dials map[*dialling]struct{}
-	// lastCall is when the last call ended; surplus has a value after a call has left an idle connection.
-	lastCall time.Time
-	surplus  chan struct{}
 	// leader is the node that keepOnly named last; "" before, and once the member stops.
 	leader string
 }
@@ -156,7 +149,7 @@ type dialling struct {
 
 func newForwarder(dial func(ctx context.Context, node, protocol string) (net.Conn, error)) *forwarder {
 	return &forwarder{
-		dial: dial, calls: make(chan struct{}, maxCalls), surplus: make(chan struct{}, 1),
+		dial: dial, calls: make(chan struct{}, maxCalls),
 		idle: map[string][]net.Conn{}, busy: map[net.Conn]string{}, dials: map[*dialling]struct{}{},
 	}
 }
@@ -229,11 +222,7 @@ func (f *forwarder) give(node string, conn net.Conn) {
 	_, ours := f.busy[conn]
 	delete(f.busy, conn)
 	if ours && len(f.idle[node]) < maxIdle {
-		f.idle[node], f.lastCall = append(f.idle[node], conn), time.Now()
-		select {
-		case f.surplus <- struct{}{}:
-		default:
-		}
+		f.idle[node] = append(f.idle[node], conn)
 		f.mu.Unlock()
 		return
 	}
@@ -246,50 +235,6 @@ func (f *forwarder) drop(conn net.Conn) {
 	delete(f.busy, conn)
 	f.mu.Unlock()
 	conn.Close()
-}
-
-// closeSurplus closes idle connections when calls have paused, until ctx ends. keep says how many stay.
-func (f *forwarder) closeSurplus(ctx context.Context, keep func() int) error {
-	var due <-chan time.Time
-	for {
-		surplus := f.surplus
-		if due != nil {
-			surplus = nil // a busy node would wake this for every call
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-surplus:
-			due = time.After(idleLife)
-		case <-due:
-			conns, wait := f.takeSurplus(keep())
-			for _, conn := range conns {
-				_ = conn.Close() // nothing waits to be sent
-			}
-			if due = nil; wait > 0 {
-				due = time.After(wait)
-			}
-		}
-	}
-}
-
-func (m *Member) closeIdleForwards(ctx context.Context) error {
-	return m.leadership.forward.closeSurplus(ctx, standbys{m.core}.restingConnections)
-}
-
-// takeSurplus takes the connections that are to be closed, or says how long it is too early for that.
-func (f *forwarder) takeSurplus(keep int) (conns []net.Conn, wait time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if wait = idleLife - time.Since(f.lastCall); wait > 0 {
-		return nil, wait
-	}
-	for node, idle := range f.idle {
-		if older := len(idle) - keep; older > 0 {
-			conns, f.idle[node] = append(conns, idle[:older]...), slices.Clone(idle[older:])
-		}
-	}
-	return conns, 0
 }
 
 // keepOnly closes the connections to everybody but the leader. Calls under way to a former leader end at once, instead
@@ -364,7 +309,6 @@ func (p *proposals) answerForward(ctx context.Context, from string, r forwardReq
 }
 
 func (p *proposals) proposeForwarded(ctx context.Context, from string, r forwardRequest) (fsm.Result, error) {
-	p.raft.trans.spares.proposes(raft.ServerID(from))
 	// Once committed, an entry that is not understood stops every node; here it stops nobody.
 	e, err := fsm.Decode(r.Entry)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// beat has the heartbeats to all followers leave together. Raft sends each of them one every tenth to fifth of
-// Tuning.Heartbeat, at times of its own; a resting leader would do little else than wake up for them.
+// heartbeatBatch makes the heartbeats to all followers leave together. Raft sends each at its own
+// random time, and an idle leader would do little else than wake up for them.
 type heartbeatBatch struct {
 	every time.Duration
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
@@ -68,14 +66,10 @@ func (g *diskGuard) moveToRoom(ctx context.Context) error {
 		if g.diskOf(id).Short() {
 			continue
 		}
-		hostport, ok := g.location.meshAddress(id)
-		if !ok {
-			continue
-		}
 		g.log.Info("the disk is low; handing leadership over", "to", id)
 		g.handing.Store(true)
 		defer g.handing.Store(false)
-		return g.raft.await(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(id), address(id, hostport)))
+		return g.raft.transferTo(ctx, id)
 	}
 	return errNotBetter
 }

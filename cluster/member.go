@@ -191,10 +191,10 @@ func (m *Member) Run(ctx context.Context) error {
 		m.servePeers(protocolJoin, m.serveJoin),
 		m.servePeers(protocolLiveness, serveLiveness),
 		m.servePeers(protocolReplica, m.sync.serveReplica), m.sync.compareReplicas,
-		m.detector.watchLeaderProcess, m.detector.passOnLostElections, m.detector.standAlone, m.notifier.tellCommits,
+		m.detector.watchLeaderProcess, m.detector.standAlone, m.notifier.tellCommits,
 		m.keepFresh, m.noteKnown, m.contacts.keepTogether, m.reportHealth, m.announceSelf, m.keepName,
 		m.watchDisk, m.watchFiles, m.space.Run, m.stall.watchProgress,
-		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort, standbys{m.core}.adjustPatience, m.closeIdleForwards,
+		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort,
 		m.watchClock, m.watchDuplicates, m.watchAddress, m.askWhetherReached,
 		func(ctx context.Context) error { return m.Lead(ctx, m.ownTerm) },
 	} {

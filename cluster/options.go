@@ -78,7 +78,7 @@ type Tuning struct {
 	// RPC bounds one exchange between replicas: 3 s. An unplugged peer blocks its replication that long per try.
 	RPC time.Duration
 	// SuccessionStep is the head start each voter gives the one before it when the leader's process is gone: 300 ms. Two that stand
-	// at once split the vote, and then the calm timer decides; on two busy cores one was seen to win 150 ms after it stood.
+	// at once split the vote, and then the election timer decides; on two busy cores an election takes up to 150 ms.
 	// A longer step costs only when the first in line is gone too, which with three voters leaves no majority anyway.
 	SuccessionStep time.Duration
 	// SlowDisk is how long one operation on the log may take before a leader has another node lead, since all wait for it: 3 s.

@@ -16,8 +16,6 @@ const (
 // recentLogs keeps the newest entries in memory. The leader sends each of them to every follower, and would else read and check it each time.
 type recentLogs struct {
 	raft.LogStore
-	// grown is told the index of the last entry after each write.
-	grown func(last uint64)
 
 	mu      sync.Mutex
 	entries []*raft.Log // without a gap
@@ -45,6 +43,7 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, l := range logs {
 		if n := len(r.entries); n > 0 && l.Index != r.entries[n-1].Index+1 { // as after a snapshot
 			r.entries, r.bytes = nil, 0
@@ -56,8 +55,6 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 		r.bytes -= len(r.entries[old].Data)
 	}
 	r.entries = slices.Delete(r.entries, 0, old)
-	r.mu.Unlock()
-	r.grown(logs[len(logs)-1].Index)
 	return nil
 }
 

@@ -23,9 +23,6 @@ func (s *steppedLog) StoreLogs(logs []*raft.Log) error {
 	if err != nil || !s.trans.leads() {
 		return err
 	}
-	if err := s.trans.log.flush(); err != nil {
-		return err
-	}
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
 			s.at(StepAppended)

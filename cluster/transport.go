@@ -2,124 +2,17 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
-
-// protocolRaft is the mesh protocol of the replicas among themselves.
-const protocolRaft = "raft"
-
-// address is where raft finds a server: "<id>@host:port". Raft's messages do not say whom they are for, so whoever sits
-// at an address would answer for the server that sat there before; with the ID in the address, the dial checks the key.
-// It also makes two servers at one host:port, an old one and its re-imaged self, two addresses.
-func address(id, hostport string) raft.ServerAddress { return raft.ServerAddress(id + "@" + hostport) }
-
-func splitAddress(a raft.ServerAddress) (id, hostport string, err error) {
-	id, hostport, ok := strings.Cut(string(a), "@")
-	if !ok || id == "" || hostport == "" {
-		return "", "", fmt.Errorf("address %q is not ID@HOST:PORT", a)
-	}
-	return id, hostport, nil
-}
-
-// wire is raft's stream layer: it dials members by ID over the mesh and accepts only members.
-type wire struct {
-	dial dialFunc
-	ln   net.Listener
-	self func() raft.ServerAddress
-
-	mu    sync.Mutex
-	conns map[*wireConn]bool
-	shut  bool
-}
-
-// wireConn is counted, so that closing the wire frees whoever waits for an answer on it.
-type wireConn struct {
-	net.Conn
-	wire *wire
-}
-
-type dialFunc func(ctx context.Context, id, hostport, protocol string) (net.Conn, error)
-
-func newWire(m *mesh.Mesh, dial dialFunc, self func() raft.ServerAddress) *wire {
-	return &wire{dial: dial, ln: m.Accept(protocolRaft), self: self, conns: map[*wireConn]bool{}}
-}
-
-// Dial implements raft.StreamLayer.
-func (w *wire) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, hostport, err := splitAddress(a)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	conn, err := w.dial(ctx, id, hostport, protocolRaft)
-	if err != nil {
-		return nil, err
-	}
-	return w.keep(conn)
-}
-
-// Accept implements net.Listener.
-func (w *wire) Accept() (net.Conn, error) {
-	conn, err := w.ln.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return w.keep(conn)
-}
-
-func (w *wire) keep(conn net.Conn) (net.Conn, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.shut {
-		return nil, errors.Join(net.ErrClosed, conn.Close())
-	}
-	c := &wireConn{Conn: conn, wire: w}
-	w.conns[c] = true
-	return c, nil
-}
-
-// Close implements net.Listener; it also ends every connection.
-func (w *wire) Close() error {
-	w.mu.Lock()
-	conns := w.conns
-	w.conns, w.shut = map[*wireConn]bool{}, true
-	w.mu.Unlock()
-	err := w.ln.Close()
-	for c := range conns {
-		err = errors.Join(err, c.Conn.Close())
-	}
-	return err
-}
-
-// Close implements net.Conn.
-func (c *wireConn) Close() error {
-	c.wire.mu.Lock()
-	delete(c.wire.conns, c)
-	c.wire.mu.Unlock()
-	return c.Conn.Close()
-}
-
-// Addr implements net.Listener: the address raft knows this server by.
-func (w *wire) Addr() net.Addr { return wireAddr(w.self()) }
-
-type wireAddr raft.ServerAddress
-
-func (wireAddr) Network() string  { return "mesh" }
-func (a wireAddr) String() string { return string(a) }
 
 // keptConnections is how many connections to one follower are kept: for entries, heartbeats and commit notifications.
 const keptConnections = 3
@@ -147,12 +40,11 @@ type transport struct {
 	beat    *heartbeatBatch
 	// followers is told how every message to another server ends.
 	followers *followers
-	standbys  *standbyPacer
-	light     *lightConns
-	spares    *spareVoters
-	votes     *voteCount
-	// log is set before raft starts, and server once it runs.
-	log    *leaderLog
+	gate      *heartbeatGate
+	// closed is closed by Close.
+	closed    chan struct{}
+	closeOnce sync.Once
+	// server is set once raft runs.
 	server atomic.Pointer[raft.Raft]
 }
 
@@ -186,11 +78,9 @@ func newTransport(w *wire, addresses book, times Tuning, log *slog.Logger) *tran
 		beat:    &heartbeatBatch{every: times.Heartbeat / 3},
 
 		followers: newFollowers(times),
-		standbys:  newStandbyPacer(times),
-		spares:    newSpareVoters(),
-		votes:     newVoteCount(),
+		gate:      newHeartbeatGate(),
+		closed:    make(chan struct{}),
 	}
-	t.light = newLightConns(w, addresses, times.RPC, t.CloseStreams)
 	// A snapshot's answer comes only after the follower restored it: allow Timeout for each 64 KiB.
 	t.TimeoutScale = 64 << 10
 	return t
@@ -201,20 +91,39 @@ func (t *transport) leads() bool {
 	return server != nil && server.State() == raft.Leader
 }
 
-// leadsOthers says whether this server leads, and needs another voter for a commit.
-func (t *transport) leadsOthers() bool {
-	return t.leads() && len(voters(t.server.Load().GetConfiguration().Configuration().Servers)) > 1
+// AppendEntries implements raft.Transport. It records the outcome for followers and commit notices.
+func (t *transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (err error) {
+	if isHeartbeat(req) {
+		t.beat.wait()
+	} else {
+		answered := t.notices.sending(id, to, req)
+		defer func() { answered(err == nil && resp.Success) }()
+	}
+	ended := t.followers.sending(id, req, time.Now())
+	err = onLiveConnection(func() error { return t.NetworkTransport.AppendEntries(id, to, req, resp) })
+	ended(resp, err, time.Now())
+	return err
 }
 
-// isCommitted says whether the entries up to last are committed.
-func (t *transport) isCommitted(last uint64) bool {
-	server := t.server.Load()
-	return server != nil && last <= server.CommitIndex()
+// RequestPreVote implements raft.WithPreVote.
+func (t *transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	return onLiveConnection(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+}
+
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	return onLiveConnection(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
 }
 
 // Close implements raft.WithClose.
 func (t *transport) Close() error {
-	t.standbys.stop()
+	t.closeOnce.Do(func() { close(t.closed) })
 	return t.NetworkTransport.Close()
 }
 
@@ -231,6 +140,12 @@ func (c *consensus) receive(ctx context.Context) error {
 			if err := c.checkTransfer(rpc.Command); err != nil {
 				rpc.Respond(nil, err)
 				continue
+			}
+			switch req := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest:
+				skipApplied(req, c.AppliedIndex())
+			case *raft.InstallSnapshotRequest:
+				rpc.Reader = gatedReader{rpc.Reader, t.gate}
 			}
 		case rpc = <-t.own:
 		case <-ctx.Done():

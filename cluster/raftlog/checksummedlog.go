@@ -79,6 +79,12 @@ func (s *ChecksummedLog) adopt() error {
 // stableKeys are what raft keeps beside its log.
 func stableKeys() []string { return []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} }
 
+// VotedAfter reports whether this server has cast a vote in a term later than term.
+func (s *ChecksummedLog) VotedAfter(term uint64) bool {
+	voted, err := s.GetUint64([]byte("LastVoteTerm"))
+	return err == nil && voted > term
+}
+
 // RaftRuns says that raft has started: from now on damage ends the node, and no call gives it to raft as an error.
 func (s *ChecksummedLog) RaftRuns() { s.live.Store(true) }
 
@@ -156,9 +162,6 @@ func (s *ChecksummedLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	if err := s.closeGap(logs[0].Index); err != nil {
-		return err
-	}
 	sealed := make([]raft.Log, len(logs))
 	list := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -171,16 +174,6 @@ func (s *ChecksummedLog) StoreLogs(logs []*raft.Log) error {
 		s.mark.reach(logs[len(logs)-1].Index)
 	}
 	return err
-}
-
-// closeGap empties the log if the next entry does not follow it, as after a snapshot from the leader. The entries before the gap may never
-// have been committed.
-func (s *ChecksummedLog) closeGap(next uint64) error {
-	last, err := s.LastIndex()
-	if err != nil || last == 0 || next <= last+1 {
-		return err
-	}
-	return s.DeleteRange(1, last)
 }
 
 // DeleteRange implements raft.LogStore.

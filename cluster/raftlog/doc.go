@@ -3,7 +3,7 @@
 // Raft believes what it reads, waits for its disk for ever, and panics on what it cannot read or write. So everything here is behind a
 // checksum, every operation is watched, and damage becomes a DamageError that says what a person can do:
 //
-//	raft → Log.Entries (checksums) → Log.Watch (hangs, first failure, full disk) → journal → raft.db
+//	raft → Log.Entries (checksums) → Log.Watch (hangs, first failure, full disk) → raft.db
 //	raft → Log.Snapshots (checksums) → snapshots/
 //	       Log.Last (how far the log reaches, beside it) → watermark
 //

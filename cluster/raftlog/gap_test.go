@@ -21,20 +21,12 @@ func TestAGapInTheLogIsDamageUnlessASnapshotCoversIt(t *testing.T) {
 			must(t, db.StoreLog(entry))
 		}
 		must(t, db.Close())
-		l, err := openWithJournal(dir, true)
+		l, err := openDir(dir, true)
 		if refusal == "" {
 			must(t, err)
 			must(t, l.Close())
 		} else if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), refusal) {
 			t.Errorf("opened with %v, want %q", err, refusal)
 		}
-	}
-}
-
-func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
-	l, _ := journaledLog(t)
-	must(t, l.Entries.StoreLog(&raft.Log{Index: 30, Term: 1}))
-	if first, err := l.Entries.FirstIndex(); first != 30 {
-		t.Errorf("the log begins with entry %d, %v", first, err)
 	}
 }

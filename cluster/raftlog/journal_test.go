@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 )
@@ -28,25 +30,51 @@ func must(t failer, errs ...error) {
 	}
 }
 
-func openWithJournal(dir string, member bool) (*Log, error) {
-	return Open(Options{Dir: dir, Member: member, MayJournal: func() bool { return true }, MakeRoom: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+func openDir(dir string, member bool) (*Log, error) {
+	return Open(Options{
+		Dir: dir, Member: member, MakeRoom: func() bool { return false },
+		Logger: slog.New(slog.DiscardHandler),
+	})
 }
 
-// journaledLog is an open log of ten entries, of which raft.db has only the first.
-func journaledLog(t *testing.T) (l *Log, dir string) {
+func letterEntry(index uint64) *raft.Log {
+	return &raft.Log{Index: index, Term: 1, Data: bytes.Repeat([]byte{'a' + byte(index-1)}, 20)}
+}
+
+// journalOf returns the start of a journal with one record for each entry from first to last.
+func journalOf(t failer, first, last uint64) []byte {
 	t.Helper()
-	dir = t.TempDir()
-	l, err := openWithJournal(dir, false)
+	marker := []byte("\x01marker\xff")
+	content := binary.BigEndian.AppendUint64(bytes.Clone(marker), uint64(recordSum(marker)))
+	for index := first; index <= last; index++ {
+		entry := letterEntry(index)
+		entry.Extensions = addEntrySum(entry)
+		var body []byte
+		must(t, codec.NewEncoderBytes(&body, &codec.MsgpackHandle{}).Encode([]*raft.Log{entry}))
+		content = binary.BigEndian.AppendUint32(append(content, marker...), uint32(len(body)))
+		content = append(binary.BigEndian.AppendUint32(content, recordSum(body)), body...)
+	}
+	return content
+}
+
+func padJournal(start []byte) []byte {
+	content := make([]byte, journalSize)
+	copy(content, start)
+	return content
+}
+
+// journaledLog returns the directory of a killed release e41a3922 with ten entries, of which
+// raft.db has only the first.
+func journaledLog(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	l, err := openDir(dir, false)
 	must(t, err)
-	t.Cleanup(func() { must(t, l.Close()) })
-	must(t, l.Entries.SetUint64([]byte(currentTerm), 1))
-	for i := range uint64(10) {
-		must(t, l.Entries.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: bytes.Repeat([]byte{'a' + byte(i)}, 20)}))
-	}
-	if stored, err := l.bolt.LastIndex(); stored != 1 {
-		t.Fatalf("raft.db ends with entry %d, %v", stored, err)
-	}
-	return l, dir
+	defer func() { must(t, l.Close()) }()
+	must(t, l.Entries.SetUint64([]byte(currentTerm), 1), l.Entries.StoreLog(letterEntry(1)))
+	must(t, os.WriteFile(filepath.Join(dir, journalName), padJournal(journalOf(t, 2, 10)), 0o600))
+	l.Last.reach(10)
+	return killed(t, dir, t.TempDir())
 }
 
 // killed copies the files of an open log, which is what kill -9 leaves.
@@ -63,7 +91,7 @@ func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
 		must(t, err)
 		defer os.RemoveAll(home)
 		dir := filepath.Join(home, "first")
-		l, err := openWithJournal(dir, false)
+		l, err := openDir(dir, false)
 		must(t, err)
 		defer func() { must(t, l.Close()) }()
 		must(t, l.Entries.SetUint64([]byte(currentTerm), 1000))
@@ -82,10 +110,10 @@ func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
 				must(t, err)
 				dir = killed(t, dir, next)
 				must(t, l.Close())
-				l, err = openWithJournal(dir, true)
+				l, err = openDir(dir, true)
 				must(t, err)
 			default:
-				shape := rapid.SampledFrom([][2]int{{1, 0}, {1, 100}, {3, 100}, {journalEntries / 2, 1}, {1, journalSize / 2}}).Draw(t, "entries and bytes")
+				shape := rapid.SampledFrom([][2]int{{1, 0}, {1, 100}, {3, 100}, {256, 1}, {1, 256 << 10}}).Draw(t, "entries and bytes")
 				for range shape[0] {
 					want = append(want, &raft.Log{Index: uint64(len(want) + 1), Term: term, Data: bytes.Repeat([]byte{byte(len(want))}, shape[1])})
 				}
@@ -105,7 +133,7 @@ func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
 }
 
 func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
-	_, dir := journaledLog(t)
+	dir := journaledLog(t)
 	for _, c := range []struct {
 		story    string
 		entry    string // its content is changed
@@ -128,7 +156,7 @@ func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
 			if must(t, err); len(saved.Entries) != 9 {
 				t.Errorf("%d entries can be saved, want all the 9 others", len(saved.Entries))
 			}
-			l, err := openWithJournal(dir, true)
+			l, err := openDir(dir, true)
 			if c.refusal != "" {
 				if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), c.refusal) {
 					t.Fatalf("opened with %v, want %q", err, c.refusal)
@@ -145,10 +173,9 @@ func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
 }
 
 func TestAFlippedBitInTheJournalCostsAtMostItsNewestRecord(t *testing.T) {
-	l, dir := journaledLog(t)
-	content, err := os.ReadFile(filepath.Join(dir, journalName))
-	must(t, err)
-	for at := range l.journal.file.end {
+	start := journalOf(t, 2, 10)
+	content := padJournal(start)
+	for at := range start {
 		content[at] ^= 1 << (at % 8)
 		if entries, err := parseJournal(content, 1); err == nil && len(entries) < 8 {
 			t.Fatalf("with a flipped bit in byte %d, %d of 9 entries are read without an error", at, len(entries))
@@ -157,44 +184,32 @@ func TestAFlippedBitInTheJournalCostsAtMostItsNewestRecord(t *testing.T) {
 	}
 }
 
-func TestTheJournalIsNotNeededAfterAFlushOrAStop(t *testing.T) {
-	l, dir := journaledLog(t)
-	l.Flush()
-	flushed := killed(t, dir, t.TempDir())
-	must(t, os.Remove(filepath.Join(flushed, journalName)))
-	again, err := openWithJournal(flushed, true)
+func TestTheJournalIsMovedToRaftDB(t *testing.T) {
+	dir := journaledLog(t)
+	path := filepath.Join(dir, journalName)
+	content, err := os.ReadFile(path)
 	must(t, err)
-	must(t, again.Entries.StoreLog(&raft.Log{Index: 11, Term: 1}), again.Close())
-	if _, err := os.Stat(filepath.Join(flushed, journalName)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the journal is there after a stop: %v", err)
-	}
-	if found, err := surveyLog(t.Context(), filepath.Join(flushed, logFile), true, nil); found.last != 11 {
-		t.Errorf("raft.db ends with entry %d, %v", found.last, err)
-	}
-}
-
-func TestEntriesGoStraightToRaftDBWhenNoJournalCanBeMade(t *testing.T) {
-	l, dir := journaledLog(t)
-	must(t, l.Entries.DeleteRange(10, 10), os.Mkdir(filepath.Join(dir, journalName), 0o700), l.Entries.StoreLog(&raft.Log{Index: 10, Term: 1}))
-	if stored, err := l.bolt.LastIndex(); stored != 10 {
-		t.Errorf("raft.db ends with entry %d, %v", stored, err)
+	for range 2 { // the second round is a start after a crash just before the removal
+		must(t, os.WriteFile(path, content, 0o600))
+		l, err := openDir(dir, true)
+		must(t, err)
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the journal is still there: %v", err)
+		}
+		for index := uint64(1); index <= 10; index++ {
+			var got raft.Log
+			if must(t, l.Entries.GetLog(index, &got)); !bytes.Equal(got.Data, letterEntry(index).Data) {
+				t.Errorf("entry %d is %q", index, got.Data)
+			}
+		}
+		must(t, l.Close())
 	}
 }
 
 func FuzzJournal(f *testing.F) {
-	dir := f.TempDir()
-	j, err := createJournal(dir)
-	must(f, err)
-	for i := range uint64(3) {
-		_, err := j.add([]*raft.Log{{Index: i + 1, Term: 1, Data: []byte("entry")}})
-		must(f, err)
-	}
-	content, err := os.ReadFile(filepath.Join(dir, journalName))
-	must(f, err, j.file.Close())
-	f.Add(content[:j.end], uint64(1))
+	f.Add(journalOf(f, 1, 3), uint64(1))
 	f.Fuzz(func(t *testing.T, start []byte, last uint64) {
-		content := make([]byte, journalSize)
-		copy(content, start)
+		content := padJournal(start)
 		entries, err := parseJournal(content, last)
 		for i, e := range entries {
 			if err == nil && e.Index != last+uint64(i+1) {

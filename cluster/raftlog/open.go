@@ -26,8 +26,6 @@ type Options struct {
 	Damaged func(error)
 	// MakeRoom frees space for a write that found none; false when nothing is left to free.
 	MakeRoom func() bool
-	// MayJournal says whether new entries may go to the journal. Nil means never.
-	MayJournal func() bool
 	// Wrap puts something between the checks and the file; tests put faults there. Nil outside of tests.
 	Wrap   func(Store) Store
 	Logger *slog.Logger
@@ -42,8 +40,7 @@ type Log struct {
 	// Last remembers outside of the log how far it reaches.
 	Last *LastIndexFile
 
-	journal *journaledStore
-	bolt    *raftboltdb.BoltStore
+	db *raftboltdb.BoltStore
 }
 
 // Open checks everything in a raft directory before any library reads it, and opens it. The error is a DamageError if this
@@ -71,28 +68,36 @@ func Open(o Options) (_ *Log, err error) {
 		return nil, err
 	}
 	l := &Log{}
-	if l.bolt, err = openStore(path); err != nil {
+	if l.db, err = openStore(path); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, l.bolt.Close())
+			err = errors.Join(err, l.db.Close())
 		}
 	}()
-	// A process that was killed may have left its last transaction in the kernel's cache only, and the journal is about to be removed.
-	if err := l.bolt.Sync(); err != nil {
+	// A killed process may have left its last transaction in the page cache only, and raft is about
+	// to acknowledge those entries.
+	if err := l.db.Sync(); err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", openError(path, err))
 	}
-	if l.journal, err = openJournaled(l.bolt, o.Dir, o.MayJournal); err != nil {
-		return nil, err
+	if err := migrateJournal(l.db, o.Dir); err != nil {
+		if errors.Is(err, ErrDamaged) {
+			return nil, err
+		}
+		return nil, fmt.Errorf("move the journal to %s: %w", logFile, openError(path, err))
 	}
-	l.Last, err = openLastIndex(o.Dir, bootOf(), l.journal.stored, func(err error) {
+	last, err := l.db.LastIndex()
+	if err != nil {
+		return nil, fmt.Errorf("open consensus log: %w", err)
+	}
+	l.Last, err = openLastIndex(o.Dir, bootOf(), last, func(err error) {
 		o.Logger.Warn("the last-index file of the log cannot be written; the log itself is whole", "error", err)
 	})
 	if err != nil {
 		return nil, err
 	}
-	var below Store = l.journal
+	var below Store = l.db
 	if o.Wrap != nil {
 		below = o.Wrap(below)
 	}
@@ -110,18 +115,15 @@ func Open(o Options) (_ *Log, err error) {
 	return l, nil
 }
 
-// Flush moves the journal's entries to raft.db, and makes the last-index file durable. Watch knows of a failure.
-func (l *Log) Flush() {
-	_ = l.Entries.checked(func() error { return l.Watch.write("move entries from the journal", l.journal.flush) })
-	l.Last.sync()
-}
+// Flush makes the last-index file durable.
+func (l *Log) Flush() { l.Last.sync() }
 
 // Close closes the log. After damage its locks may be held for ever, and the process is about to end.
 func (l *Log) Close() error {
 	if l.Entries.IsDead() {
 		return nil
 	}
-	return errors.Join(l.journal.close(l.Watch.Failure() != nil), l.bolt.Close(), l.Last.close())
+	return errors.Join(l.db.Close(), l.Last.close())
 }
 
 // Exists says whether a raft directory holds a log.

@@ -36,11 +36,3 @@ func allocate(f *os.File, size int64) error {
 
 // lockShared fails when somebody writes to a file. The lock goes with the file.
 func lockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) }
-
-// syncData waits until the disk has a file's content. Its times may follow later.
-func syncData(f *os.File) error {
-	if err := unix.Fdatasync(int(f.Fd())); err != nil {
-		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
-	}
-	return nil
-}

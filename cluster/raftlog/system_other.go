@@ -14,5 +14,3 @@ func measure(string) (usage, error) { return usage{}, errors.ErrUnsupported }
 func allocate(*os.File, int64) error { return errors.ErrUnsupported }
 
 func lockShared(*os.File) error { return errors.ErrUnsupported }
-
-func syncData(f *os.File) error { return f.Sync() }

@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// These tests reproduce faults of hashicorp/raft 1.7.3 that this package guards against.
+
+func noError(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// snapshotWholeLog takes a snapshot, deletes all entries up to it, and returns its index.
+func snapshotWholeLog(t *testing.T, m *machine) uint64 {
+	t.Helper()
+	config := m.member.raft.ReloadableConfig()
+	config.TrailingLogs = 0
+	noError(t, m.member.raft.ReloadConfig(config))
+	taken := m.member.raft.Snapshot()
+	noError(t, taken.Error())
+	meta, content, err := taken.Open()
+	noError(t, err)
+	noError(t, content.Close())
+	return meta.Index
+}
+
+func waitSameState(t *testing.T, a, b *machine) {
+	t.Helper()
+	eventually(t, a.name+" and "+b.name+" have the same state", func() bool {
+		return a.member.State().View().Digest() == b.member.State().View().Digest()
+	})
+}
+
+// hashicorp/raft#695.
+func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
+	t.Parallel()
+	leader, followers := votingLab(t, calm)
+	old, next := leader.member.raft, followers[0].member.raft
+	term := old.CurrentTerm() + 1
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: next.trans.header(next.id), Term: term}
+	var resp raft.AppendEntriesResponse
+	noError(t, next.trans.NetworkTransport.AppendEntries(
+		raft.ServerID(old.id), address(old.id, leader.addr), heartbeat, &resp))
+	last := old.LastIndex()
+	if err := old.Barrier(0).Error(); !errors.Is(err, raft.ErrNotLeader) {
+		t.Errorf("a write after the heartbeat returned %v, want ErrNotLeader", err)
+	}
+	var entry raft.Log
+	if old.log.Entries.GetLog(last+1, &entry) == nil && entry.Term == term {
+		t.Errorf("entry %d has term %d, which this server never led", entry.Index, term)
+	}
+}
+
+// hashicorp/raft#696.
+func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
+	t.Parallel()
+	a, followers := votingLab(t, func(tuning *Tuning) {
+		steady(tuning)
+		tuning.RPC, tuning.SlowDisk, tuning.DeadDisk = time.Minute, time.Hour, time.Hour
+	})
+	stuck, c := followers[0], followers[1]
+	transfer := func(from, to *machine) error {
+		return from.member.newBalancer().carryOut(t.Context(), change{handOff, to.member.id})
+	}
+	release := stuck.disk.Hang()
+	defer release()
+	submit(t, a, "the stuck voter lacks this")
+	for range 2 {
+		if transfer(a, stuck) == nil {
+			t.Fatal("a transfer to the stuck voter succeeded")
+		}
+	}
+	noError(t, c.member.raft.trans.stand(t.Context(), c.member.id))
+	eventually(t, "another voter leads", func() bool { return c.member.IsLeader() && !a.member.IsLeader() })
+	release()
+	submit(t, a, "in between")
+	eventually(t, "the first leads again", func() bool {
+		_ = transfer(c, a) // it is tried again
+		return a.member.IsLeader()
+	})
+	submit(t, a, "in its next term")
+}
+
+func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
+	t.Parallel()
+	leader, followers := votingLab(t, steady)
+	to := followers[0]
+	transfer := func(ctx context.Context) error {
+		return leader.member.newBalancer().carryOut(ctx, change{handOff, to.member.id})
+	}
+	release := to.disk.Hang()
+	defer release()
+	submit(t, leader, "the voter lacks this")
+	if transfer(t.Context()) == nil {
+		t.Fatal("a transfer to the stuck voter succeeded")
+	}
+	release()
+	eventually(t, "the voter leads", func() bool {
+		_ = transfer(t.Context()) // it is tried again
+		return to.member.IsLeader()
+	})
+}
+
+// afterFirstWrite calls do after the first write of entries.
+type afterFirstWrite struct {
+	raftlog.Store
+	once sync.Once
+	do   func()
+}
+
+func (s *afterFirstWrite) StoreLogs(entries []*raft.Log) error {
+	defer s.once.Do(s.do)
+	return s.Store.StoreLogs(entries)
+}
+
+func TestAFollowerCatchesUpWhenItsFirstResponseAfterASnapshotIsLost(t *testing.T) {
+	t.Parallel()
+	a, b := newMachine(t, "a"), newMachine(t, "b")
+	a.start(found("lab"))
+	submit(t, a, "in the snapshot")
+	snapshotWholeLog(t, a)
+	token := newToken(t, a, 1)
+	lost := make(chan struct{})
+	disconnect := func() {
+		defer close(lost)
+		w := b.member.raft.wire
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for c := range w.conns {
+			_ = c.Conn.Close() // the leader dials again
+		}
+	}
+	b.start(func(o *Options) {
+		joining(a.addr, token)(o)
+		o.store = func(inner raftlog.Store) raftlog.Store { return &afterFirstWrite{Store: inner, do: disconnect} }
+	})
+	<-lost
+	submit(t, a, "after the lost response")
+	waitSameState(t, a, b)
+}
+
+// hashicorp/raft#697.
+func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
+	t.Parallel()
+	for _, beyond := range []int{-3, 0, 300} {
+		t.Run(fmt.Sprintf("the stale log ends at snapshot%+d", beyond), func(t *testing.T) {
+			t.Parallel()
+			first, followers := votingLab(t, steady)
+			away, leader := followers[0], followers[1]
+			noError(t, away.stop())
+			staleTerm := first.member.raft.CurrentTerm()
+			eventually(t, "the next term has begun", func() bool {
+				_ = first.member.newBalancer().carryOut(t.Context(), change{handOff, leader.member.id})
+				return leader.member.IsLeader()
+			})
+			for i := range 10 {
+				submit(t, leader, fmt.Sprint("committed ", i))
+			}
+			snapshot := snapshotWholeLog(t, leader)
+			appendStaleEntries(t, away, staleTerm, uint64(int(snapshot)+beyond))
+
+			away.start(again)
+			submit(t, leader, "after the snapshot")
+			waitSameState(t, leader, away)
+			if oldest, err := away.member.raft.log.Entries.FirstIndex(); oldest <= snapshot {
+				t.Errorf("entry %d is still in the log, before snapshot %d: %v", oldest, snapshot, err)
+			}
+			noError(t, away.stop())
+			away.start(again)
+			submit(t, away, "after a restart")
+			waitSameState(t, leader, away)
+		})
+	}
+}
+
+// appendStaleEntries extends the log of a stopped machine up to last with uncommitted submissions.
+func appendStaleEntries(t *testing.T, m *machine, term, last uint64) {
+	t.Helper()
+	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(m.dir), Member: true, Logger: slog.New(slog.DiscardHandler)})
+	noError(t, err)
+	index, err := log.Entries.LastIndex()
+	noError(t, err)
+	data, err := fsm.Encode(submission("never committed"))
+	noError(t, err)
+	var entries []*raft.Log
+	for index++; index <= last; index++ {
+		entries = append(entries, &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data})
+	}
+	noError(t, log.Entries.StoreLogs(entries), log.Close())
+}
