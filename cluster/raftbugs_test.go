@@ -55,12 +55,11 @@ func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	var resp raft.AppendEntriesResponse
 	noError(t, next.trans.NetworkTransport.AppendEntries(
 		raft.ServerID(old.id), address(old.id, leader.addr), heartbeat, &resp))
-	last := old.LastIndex()
 	if err := old.Barrier(0).Error(); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("a write after the heartbeat returned %v, want ErrNotLeader", err)
 	}
 	var entry raft.Log
-	if old.log.Entries.GetLog(last+1, &entry) == nil && entry.Term == term {
+	if noError(t, old.log.Entries.GetLog(old.LastIndex(), &entry)); entry.Term == term {
 		t.Errorf("entry %d has term %d, which this server never led", entry.Index, term)
 	}
 }
