@@ -135,6 +135,8 @@ func newCommand(kind string) Command {
 		return new(RemoveSecret)
 	case "raise":
 		return new(Raise)
+	case "mark":
+		return new(Mark)
 	case "upgrade":
 		return new(Upgrade)
 	case "scheduling":

@@ -131,6 +131,8 @@ func memberCommand(t *testing.T, l *lab, verb string, a args) fsm.Command {
 		}
 	case "clock":
 		return &fsm.SetClock{}
+	case "mark":
+		return &fsm.Mark{}
 	case "raise":
 		version, err := strconv.Atoi(a.word(0))
 		if err != nil {

@@ -85,6 +85,14 @@ func (s *State) show(index uint64, f tables) {
 	}
 }
 
+// Replace makes the contents of other the state of s in one step, as Restore does with a snapshot.
+// The caller must not apply entries to other afterwards.
+func (s *State) Replace(other *State) {
+	v := other.View()
+	s.texts = other.texts
+	s.show(v.index, *v.tables)
+}
+
 // MembersChanged is Changed for those who only look at the nodes and the state version, and need not wake up for each experiment.
 func (s *State) MembersChanged() <-chan struct{} {
 	s.mu.Lock()

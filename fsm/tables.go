@@ -117,6 +117,9 @@ type meta struct {
 	Changes   int    `json:"-"` // held there
 	// Version is the state version, 0 for the first.
 	Version int `json:"version,omitempty"`
+	// MarkIndex and MarkedAt identify the latest entry at which replicas compare their digests.
+	MarkIndex uint64   `json:"mark_index,omitempty"`
+	MarkedAt  nanotime `json:"marked_at,omitempty"`
 	accountSettings
 	// Notifications is how many there have been.
 	Notifications uint64   `json:"notifications,omitempty"`

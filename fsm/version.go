@@ -94,7 +94,11 @@ var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than th
 // ErrNotYet marks a command that the cluster does not take yet, since some of its machines run an older program.
 var ErrNotYet = errors.New("the cluster takes this only after an upgrade of all its machines; cvlab cluster shows their versions")
 
-// Raise brings the state to the next version.
+// VersionOfDirectRaise is the first version that a Raise can reach from any earlier one. Programs
+// that know only older versions refuse to skip, so those are reached one at a time.
+const VersionOfDirectRaise = 12
+
+// Raise brings the state to a later version, and runs the migrations of all versions up to it.
 type Raise struct {
 	Version int `json:"version"`
 }
@@ -103,21 +107,25 @@ type Raise struct {
 func (*Raise) Kind() string { return "raise" }
 
 func (c *Raise) apply(t *tx) Result {
-	switch now := t.meta.version(); c.Version {
-	case now:
+	now := t.meta.version()
+	if c.Version == now {
 		return ok() // repeated
-	case now + 1:
-		if c.Version == VersionOfUsage {
-			t.beginUsage()
-		}
-		if c.Version == VersionOfScheduling {
-			t.beginScheduling()
-		}
-		t.meta.Version = c.Version
-		return ok()
-	default:
+	}
+	if c.Version < now || c.Version > now+1 && c.Version < VersionOfDirectRaise {
 		return refuse(Conflict, message.New("state.version_not_next", "now", now, "version", c.Version))
 	}
+	for next := now + 1; next <= c.Version; next++ {
+		t.edit = new(edit) // a migration iterates over tables that its own writes must not change
+		switch next {
+		case VersionOfUsage:
+			t.beginUsage()
+		case VersionOfScheduling:
+			t.beginScheduling()
+		}
+		t.meta.Version = next
+	}
+	t.mark()
+	return ok()
 }
 
 // version is that of the state; one that was founded before there were versions has the first.

@@ -90,6 +90,7 @@ func everyCommand() []fsm.Command {
 		&fsm.RemoveSecret{Secret: fsm.SecretName{User: "ana", Name: "WANDB_API_KEY"}},
 		&fsm.Upgrade{Version: "v1.2.3", Nodes: []string{node.ID}},
 		&fsm.SetClock{},
+		&fsm.Mark{},
 		&fsm.Subscribe{Subscription: fsm.Subscription{
 			ID: "s1", User: "ana", Project: "p", URL: "https://example.org", On: []fsm.Event{fsm.EventLost}, Machines: true, Language: "ko",
 			CreatedAt: epoch, Problem: "503", ProblemAt: epoch,
