@@ -334,7 +334,11 @@ func (f *feed[T]) get(ctx context.Context) T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if now := time.Now(); now.Sub(f.at) >= feedEvery*9/10 {
-		f.seen, f.at = f.look(ctx), now
+		seen := f.look(ctx)
+		if ctx.Err() != nil {
+			return seen // it may be incomplete, so other readers must not get it
+		}
+		f.seen, f.at = seen, now
 	}
 	return f.seen
 }
