@@ -39,6 +39,22 @@ func (c *Submit) apply(t *tx) Result {
 	if over := t.view().OverLimit(t.by, &c.Spec, count); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
+	return c.create(t, count)
+}
+
+// Submitted returns a view that contains only the experiments of a committed Submit, as they were
+// created. It lets a node describe them before its own replica has applied the entry.
+func (v View) Submitted(c *Submit, by string, at time.Time, r Result) View {
+	t := &tx{tables: *newTables(), edit: new(edit), index: r.Index, by: by, now: at.UTC(), texts: texts{}}
+	t.meta.Version, t.meta.Time, t.meta.Experiments = v.meta.Version, toNano(at), r.Experiments[0]-1
+	c.create(t, len(r.Experiments))
+	s := New()
+	s.show(r.Index, t.tables)
+	return s.View()
+}
+
+// create adds the batch and its experiments under the next free numbers.
+func (c *Submit) create(t *tx, count int) Result {
 	b := t.view().NextBatch(t.by, &c.Spec, count)
 	t.texts.ofBatch(b)
 	t.put(b)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -22,7 +23,13 @@ func (c *Client) Rerun(ctx context.Context, id uint64, r api.RerunRequest) (api.
 
 func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error) {
 	q.method, q.out, q.index = http.MethodPost, &added, &added.Index
+	if q.key == "" {
+		q.key = rand.Text()
+	}
 	err = c.do(ctx, q)
+	if err == nil && len(added.Experiments) == 0 { // from a lagging node of an older release
+		err = api.NewOutcomeUnknown(q.key, message.New("api.committed_not_applied"))
+	}
 	return added, err
 }
 

@@ -149,6 +149,17 @@ func (s *Base) Commit(w http.ResponseWriter, r *http.Request, c fsm.Command) (fs
 	return s.Propose(w, r, fsm.Entry{By: CallerOf(r).User, At: time.Now(), Key: key, Command: c})
 }
 
+// CommitAndApply is Commit for handlers that build their response from the changed state. If the
+// local replica still lacks the committed change, it returns an error that tells the client to
+// repeat the request with the same key.
+func (s *Base) CommitAndApply(w http.ResponseWriter, r *http.Request, c fsm.Command) (fsm.Result, error) {
+	res, err := s.Commit(w, r, c)
+	if err == nil && s.Cluster.State().Index() < res.Index {
+		err = api.NewOutcomeUnknown(w.Header().Get(api.HeaderKey), message.New("api.committed_not_applied"))
+	}
+	return res, err
+}
+
 // assistantOf names the coding assistant through which a person asks, as it calls itself; "" for none.
 func assistantOf(r *http.Request) string {
 	name, err := url.QueryUnescape(r.Header.Get(api.HeaderAssistant))

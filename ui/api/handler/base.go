@@ -16,7 +16,8 @@ import (
 type Cluster interface {
 	// State is this node's replica of the state.
 	State() *fsm.State
-	// Propose commits an entry through the leader and returns when this replica has applied it. Errors are those of
+	// Propose commits an entry through the leader and waits a few seconds for this replica to apply it;
+	// a lagging replica may still lack it afterwards. Errors are those of
 	// package cluster: ErrNotApplied, ErrUnknown, ErrNoLeader, ErrBusy. A refusal is a Result, not an error.
 	Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	// Barrier returns when this replica has everything the leader had committed at the call.
@@ -32,7 +33,7 @@ type Cluster interface {
 	Age() time.Duration
 	// Status is the answer of GET /api/cluster.
 	Status(ctx context.Context) api.ClusterStatus
-	// RaiseVersion brings the state to the next version at an administrator's word. A *message.Error says why it cannot.
+	// RaiseVersion brings the state to the newest version that all members support. A *message.Error says why it cannot.
 	RaiseVersion(ctx context.Context, by, key string) (int, error)
 	// Reach tries the ports of all other members from this node.
 	Reach(ctx context.Context) []api.ReachTo

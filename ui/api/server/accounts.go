@@ -18,7 +18,7 @@ func (s *Server) setAccounts(w http.ResponseWriter, r *http.Request) error {
 	if q.FirstID != 0 || q.LastID != 0 {
 		c.IDs = &fsm.IDRange{First: q.FirstID, Last: q.LastID}
 	}
-	if _, err := s.Commit(w, r, c); err != nil {
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	return handler.Answer(w, http.StatusOK, s.Cluster.Status(r.Context()).Accounts)

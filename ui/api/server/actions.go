@@ -86,7 +86,8 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, b api.BulkReques
 	if err != nil {
 		return err
 	}
-	if e := s.View(r).Experiment(ids[0]); c.Kind() == "annotate" && len(ids) == 1 && e != nil {
+	view := s.View(r)
+	if e := view.Experiment(ids[0]); c.Kind() == "annotate" && len(ids) == 1 && e != nil && view.Index() >= res.Index {
 		setEditTag(w, e)
 	}
 	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: unchanged(s.View(r), ids, res.Experiments)}

@@ -76,7 +76,7 @@ func (s *Server) patchKeep(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return api.NewError(http.StatusUnprocessableEntity, message.Of(err))
 	}
-	if _, err := s.Commit(w, r, &fsm.SetKeep{Keep: keep}); err != nil {
+	if _, err := s.CommitAndApply(w, r, &fsm.SetKeep{Keep: keep}); err != nil {
 		return err
 	}
 	return handler.Answer(w, http.StatusOK, api.KeepAnswer{Keep: present.KeepWords(s.View(r).DefaultKeep())})

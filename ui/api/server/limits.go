@@ -103,7 +103,7 @@ func (s *Server) patchLimit(w http.ResponseWriter, r *http.Request) error {
 	if q.GPUs == nil && q.Waiting == nil && q.Disk == nil && q.Urgent == nil && len(q.Unset) == 0 {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.limit_fields"))
 	}
-	if _, err := s.Commit(w, r, c); err != nil {
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	return handler.Answer(w, http.StatusOK, s.limitTable(r, func(of fsm.Subject) bool { return of == subject })[0])

@@ -70,7 +70,7 @@ func (s *Server) patchProject(w http.ResponseWriter, r *http.Request) error {
 	if c.Keep, err = s.keepOf(r, name, p.Keep); err != nil {
 		return err
 	}
-	if _, err := s.Commit(w, r, c); err != nil {
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	setEditTag(w, s.saidOf(r, name))

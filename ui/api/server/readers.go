@@ -58,7 +58,7 @@ func (s *Server) patchReaders(w http.ResponseWriter, r *http.Request) error {
 			return api.NewError(http.StatusUnprocessableEntity, message.New("api.reader_unknown", "user", message.Clip(name, 100)))
 		}
 	}
-	if _, err := s.Commit(w, r, c); err != nil {
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	return handler.Answer(w, http.StatusOK, readersOf(s.saidOf(r, c.Project)))

@@ -173,7 +173,7 @@ func reportText(text string) (string, error) {
 
 // commitAuthored commits a change of a report or a view. These name a revision in place of an ETag, so an outdated one gets its own hint.
 func (s *Server) commitAuthored(w http.ResponseWriter, r *http.Request, c fsm.Command) (fsm.Result, error) {
-	res, err := s.Commit(w, r, c)
+	res, err := s.CommitAndApply(w, r, c)
 	if refusal, is := errors.AsType[*api.Error](err); is && res.Code == fsm.Outdated {
 		refusal.Hint = refusal.Codes.Say("hint", message.New("report.name_revision"))
 	}

@@ -47,7 +47,7 @@ func (s *Server) reserve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	res, err := s.Commit(w, r, c)
+	res, err := s.CommitAndApply(w, r, c)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (s *Server) patchScheduling(w http.ResponseWriter, r *http.Request) error {
 	if q == (api.SchedulingPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.scheduling_fields"))
 	}
-	if _, err := s.Commit(w, r, &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing}); err != nil {
+	if _, err := s.CommitAndApply(w, r, &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing}); err != nil {
 		return err
 	}
 	return s.scheduling(w, r)

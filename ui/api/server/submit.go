@@ -68,21 +68,25 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 	presenter := present.New(s.View(r))
 	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, c.Spec.Device)...), present.WarnKits(presenter.View, &c.Spec)...)
 	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
-	for _, id := range res.Experiments {
-		if e := presenter.View.Experiment(id); e != nil {
-			x := presenter.Experiment(e)
-			if x.Status == fsm.Pending {
-				x.Reason = x.Codes.Say("reason", present.NotPlanned()) // to ask the leader for a reason would only slow the submission down
-			}
-			out.Experiments = append(out.Experiments, x)
-		}
+	// The submission is committed even if this replica lacks it, for example because of a slow disk.
+	lagging := presenter.View.Experiment(res.Experiments[len(res.Experiments)-1]) == nil
+	if lagging {
+		presenter = present.New(presenter.View.Submitted(c, user, s.Cluster.Now(), res))
 	}
-	if e := presenter.View.Experiment(res.Experiments[0]); e != nil {
-		job := kitapi.JobOf(presenter.View, e, &out.Experiments[0])
-		out.Job = &job
-		if lists || len(res.Experiments) > 1 {
-			out.Sweep = &e.Batch
+	for _, id := range res.Experiments {
+		x := presenter.Experiment(presenter.View.Experiment(id))
+		if x.Status == fsm.Pending {
+			x.Reason = x.Codes.Say("reason", present.NotPlanned()) // to ask the leader for a reason would only slow the submission down
 		}
+		if lagging {
+			x.Position = 0 // unknown
+		}
+		out.Experiments = append(out.Experiments, x)
+	}
+	first := presenter.View.Experiment(res.Experiments[0])
+	out.Job = new(kitapi.JobOf(presenter.View, first, &out.Experiments[0]))
+	if lists || len(res.Experiments) > 1 {
+		out.Sweep = &first.Batch
 	}
 	w.Header().Set("Location", api.QueuePath(res.Experiments[0], ""))
 	return handler.Answer(w, http.StatusCreated, out)

@@ -1,14 +1,20 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api/handler"
 )
+
+// experimentWait bounds the wait for the replica to catch up when it lacks an experiment.
+const experimentWait = time.Second
 
 // awaitExperiment keeps a node from saying that an experiment does not exist when it has only not heard of it yet: the experiment may have been
 // submitted through another node a moment ago, or just before a power cut.
@@ -25,6 +31,10 @@ func (s *Server) awaitExperiment(w http.ResponseWriter, r *http.Request, row rou
 		s.stampStale(w)
 		return handler.NotReady(message.New("start.experiment", "experiment", id))
 	}
-	s.CatchUpWithLeader(r.Context())
+	ctx, cancel := context.WithTimeout(r.Context(), experimentWait)
+	defer cancel()
+	if err := s.Cluster.Barrier(ctx); errors.Is(err, context.DeadlineExceeded) {
+		return handler.NotReady(message.New("start.catching_up"))
+	}
 	return nil
 }
