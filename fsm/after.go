@@ -24,11 +24,11 @@ func (s *Spec) parents(visit func(id uint64, ended func(Status) bool)) {
 // was to, or is not there, so that they can never start; 0 is none.
 func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 	s.parents(func(id uint64, satisfied func(Status) bool) {
-		switch e := v.experiments.summary(id); {
-		case e.status == "":
+		switch e := v.Experiment(id); {
+		case e == nil:
 			lost = id
-		case satisfied(e.outcome):
-		case e.status.Ended():
+		case satisfied(e.Outcome()):
+		case e.Status.Ended():
 			lost = id
 		case !slices.Contains(open, id):
 			open = append(open, id)

@@ -40,7 +40,7 @@ func (v View) Modified(after uint64) iter.Seq[*Experiment] {
 		for _, c := range v.changes.from(after + 1) {
 			for _, id := range c.Experiments {
 				// One that was changed again comes with its newest change.
-				if v.experiments.summary(id).modifyIndex == c.Index && !yield(v.Experiment(id)) {
+				if e := v.Experiment(id); e.ModifyIndex == c.Index && !yield(e) {
 					return
 				}
 			}
@@ -49,19 +49,12 @@ func (v View) Modified(after uint64) iter.Seq[*Experiment] {
 }
 
 func (v View) modifiedLongAgo(after uint64) iter.Seq[*Experiment] {
-	type modified struct{ index, id uint64 }
-	var list []modified
-	for e := range v.whole().Scan() {
+	var list []*Experiment
+	for e := range v.Experiments() {
 		if e.ModifyIndex > after {
-			list = append(list, modified{e.ModifyIndex, e.ID})
+			list = append(list, e)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b modified) int { return cmp.Compare(a.index, b.index) })
-	return func(yield func(*Experiment) bool) {
-		for _, m := range list {
-			if !yield(v.Experiment(m.id)) {
-				return
-			}
-		}
-	}
+	slices.SortStableFunc(list, func(a, b *Experiment) int { return cmp.Compare(a.ModifyIndex, b.ModifyIndex) })
+	return slices.Values(list)
 }

@@ -127,7 +127,15 @@ func (v View) Checkpoints(experiment uint64) []*Checkpoint {
 	if v.Hides(experiment) {
 		return nil
 	}
-	return v.checkpoints.of(experiment)
+	var list []*Checkpoint
+	for at, c := range v.checkpoints.from(checkpointKey{experiment: experiment}) {
+		if at.experiment != experiment {
+			break
+		}
+		list = append(list, c)
+	}
+	slices.Reverse(list)
+	return list
 }
 
 // written says when a checkpoint was written; zero if that is forgotten.

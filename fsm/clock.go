@@ -74,7 +74,7 @@ func (r *redating) took() bool {
 
 func (t *tx) redate(r redating) {
 	old := t.tables // what is walked does not change
-	for x := range (View{tables: &old}).Experiments() {
+	for _, x := range old.experiments.all() {
 		e := *x
 		if e.Origin == "" && !e.CreatedAt.After(r.to) {
 			r.newest = e.CreatedAt // their dates grow with their numbers

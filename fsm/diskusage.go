@@ -4,16 +4,15 @@ import "cmp"
 
 // DiskUsage gives how much the files of each attempt take now, under the day on which it started. All days add up to DiskOf.
 func (v View) DiskUsage(add func(k UsageKey, bytes uint64)) {
-	for e := range v.whole().Scan() {
-		for a := v.attempts.get(e.Token); a != nil; a = v.attempts.get(a.Previous) {
-			if a.DiskBytes == 0 {
-				continue
-			}
-			at := e.began(a)
-			if a.StartedAt.IsZero() {
-				at = cmp.Or(a.AssignedAt, at)
-			}
-			add(v.redactUsage(UsageKey{Day: DayOf(at), User: e.User, Project: e.Project, Node: a.Node}), a.DiskBytes)
+	for _, a := range v.attempts.all() {
+		e := v.experiments.get(a.Experiment)
+		if e == nil || a.DiskBytes == 0 {
+			continue
 		}
+		at := e.began(a)
+		if a.StartedAt.IsZero() {
+			at = cmp.Or(a.AssignedAt, at)
+		}
+		add(v.redactUsage(UsageKey{Day: DayOf(at), User: e.User, Project: e.Project, Node: a.Node}), a.DiskBytes)
 	}
 }

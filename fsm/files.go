@@ -172,7 +172,7 @@ func (a *Attempt) measured(rank int, bytes uint64) {
 
 // DiskOf is how much the files of a person's runs take, or of a project's, in bytes; empty means of all.
 func (v View) DiskOf(user, project string) (bytes uint64) {
-	for e := range v.whole().Scan() {
+	for e := range v.whole().Experiments() {
 		if (user == "" || e.User == user) && (project == "" || e.Project == project) {
 			bytes += e.DiskBytes
 		}

@@ -140,7 +140,7 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 // Expired gives the runs whose files are to be deleted at a time, at most so many; what something that waits or runs may need stays.
 func (x *Expiries) Expired(now time.Time, most int) (list []uint64) {
 	users := x.view.FileUsers()
-	for e := range x.view.Scan() {
+	for e := range x.view.Experiments() {
 		if at, _ := x.Of(e); !at.IsZero() && !at.After(now) && users[e.ID] == 0 {
 			if list = append(list, e.ID); len(list) == most {
 				break
@@ -176,26 +176,22 @@ func (x *Expiries) project(name string) *projectExpiry {
 
 // findBest goes through the runs in the order in which they ended, since each was the best only until a better one came.
 func (p *projectExpiry) findBest(v View, said *Project) {
-	type run struct {
-		id      uint64
-		endedAt time.Time
-		value   float64
-	}
-	var ended []run
-	for e := range v.Scan() {
+	var ended []*Experiment
+	for e := range v.Experiments() {
 		if e.Project == said.Name && e.Origin == "" && e.HasFiles() {
-			ended = append(ended, run{e.ID, e.EndedAt, e.Results.Figure(string(said.Goal), said.Metric)}) // the goals are named as the extremes are
+			ended = append(ended, e)
 		}
 	}
-	slices.SortStableFunc(ended, func(a, b run) int { return a.endedAt.Compare(b.endedAt) })
+	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.EndedAt.Compare(b.EndedAt) })
 	best := math.NaN()
-	for _, r := range ended {
-		if math.IsNaN(r.value) || p.best != 0 && (r.value == best || (r.value < best) != (said.Goal == Min)) {
+	for _, e := range ended {
+		value := e.Results.Figure(string(said.Goal), said.Metric) // the goals are named as the extremes are
+		if math.IsNaN(value) || p.best != 0 && (value == best || (value < best) != (said.Goal == Min)) {
 			continue
 		}
 		if p.best != 0 {
-			p.surpassed[p.best] = r.endedAt
+			p.surpassed[p.best] = e.EndedAt
 		}
-		p.best, best = r.id, r.value
+		p.best, best = e.ID, value
 	}
 }

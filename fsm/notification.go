@@ -187,7 +187,7 @@ func (t *tx) tellSweep(b *Batch) {
 		return
 	}
 	for id := b.ID + uint64(b.Count); id > b.ID; id-- { // what was submitted last mostly ends last
-		switch s := t.experiments.summary(id - 1).status; {
+		switch s := t.view().Experiment(id - 1).Status; {
 		case !s.Ended():
 			return
 		case s == Failed:

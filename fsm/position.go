@@ -9,9 +9,8 @@ import (
 // positions are where the waiting experiments of one View stand in its Queue. They are computed once, for whoever asks first: each of the
 // submissions that share an entry is answered with its position, and to order a long queue takes longer than all the rest of a submission.
 type positions struct {
-	buffers *sync.Pool // of *QueueBuffer, shared by the views of one State
-	once    sync.Once
-	byID    []position
+	once sync.Once
+	byID []position
 }
 
 type position struct {
@@ -23,12 +22,7 @@ type position struct {
 func (v View) Position(id uint64) int {
 	p := v.positions
 	p.once.Do(func() {
-		buffer, kept := p.buffers.Get().(*QueueBuffer)
-		if !kept {
-			buffer = new(QueueBuffer)
-		}
-		defer p.buffers.Put(buffer)
-		queue := buffer.Queue(v.whole())
+		queue := v.whole().ordered(nil)
 		p.byID = make([]position, len(queue))
 		for i, q := range queue {
 			p.byID[i] = position{q.ID, i + 1}

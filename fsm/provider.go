@@ -145,7 +145,7 @@ func (v View) Knows(name string) bool {
 			return true
 		}
 	}
-	for e := range v.ScanNewest() {
+	for e := range v.Newest() {
 		if e.User == name {
 			return true
 		}

@@ -33,13 +33,11 @@ const (
 func (v View) Queue() []*Queued { return v.QueueWith(nil) }
 
 // QueueWith is the queue as it would be after one more submission.
-func (v View) QueueWith(more *Batch) []*Queued {
-	return v.redactQueue(new(QueueBuffer).order(v.whole(), more))
-}
+func (v View) QueueWith(more *Batch) []*Queued { return v.redactQueue(v.whole().ordered(more)) }
 
-func (b *QueueBuffer) order(v View, more *Batch) []*Queued {
-	all, now := v.waiting(resize(&b.all, v.pending), more), v.Time()
-	queue := resize(&b.queue, len(all))
+func (v View) ordered(more *Batch) []*Queued {
+	all, now := v.waiting(more), v.Time()
+	queue := make([]*Queued, len(all))
 	for i := range all {
 		queue[i] = &all[i]
 	}
@@ -59,15 +57,15 @@ func (b *QueueBuffer) order(v View, more *Batch) []*Queued {
 		for n < len(rest) && rest[n].Priority == rest[0].Priority {
 			n++
 		}
-		b.orderPriority(rest[:n], shares)
+		orderPriority(rest[:n], shares)
 		rest = rest[n:]
 	}
 	return queue
 }
 
-// waiting fills all with the pending experiments by priority and place, and adds those of one more batch.
-func (v View) waiting(all []Queued, more *Batch) []Queued {
-	now, forecasts := v.Time(), v.Forecaster()
+// waiting gives the pending experiments by priority and place, and then those of one more batch.
+func (v View) waiting(more *Batch) []Queued {
+	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
 	i, ofBatch := 0, uint64(0) // the batch whose forecast the one before has
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
 		if i == len(all) {
@@ -115,13 +113,11 @@ func (a turn) compare(b turn) int {
 }
 
 // orderPriority sorts the experiments of one priority: each person's by themselves, and then these lines into one. Shares are nil without fair share.
-func (b *QueueBuffer) orderPriority(queue []*Queued, shares *Shares) {
-	unsorted, turns := resize(&b.unsorted, len(queue)), resize(&b.turns, len(queue))[:0]
-	copy(unsorted, queue)
+func orderPriority(queue []*Queued, shares *Shares) {
+	unsorted, turns := slices.Clone(queue), make([]turn, 0, len(queue))
 	slices.SortFunc(unsorted, func(a, b *Queued) int { return cmp.Compare(a.ID, b.ID) }) // only moved ones are out of this order
 	var lines [][]turn
-	b.ranks = byPerson(b.ranks[:0], unsorted)
-	for _, own := range b.ranks {
+	for _, own := range byPerson(unsorted) {
 		slices.Sort(own)
 		for _, r := range own {
 			turns = append(turns, turn{at: r.position()})
@@ -133,7 +129,7 @@ func (b *QueueBuffer) orderPriority(queue []*Queued, shares *Shares) {
 	if shares != nil {
 		singlesBeforeSweeps(lines, unsorted)
 	}
-	for i, t := range merge(lines, turns, resize(&b.spare, len(turns))) {
+	for i, t := range merge(lines, turns, make([]turn, len(turns))) {
 		queue[i] = unsorted[t.at]
 	}
 	applyMoves(queue)
@@ -148,8 +144,8 @@ func ownRankOf(q *Queued, position int) ownRank {
 
 func (r ownRank) position() int { return int(uint32(r)) }
 
-// byPerson gives the ranks of each person's experiments. It uses the memory of lines, which is empty.
-func byPerson(lines [][]ownRank, queue []*Queued) [][]ownRank {
+// byPerson gives the ranks of each person's experiments.
+func byPerson(queue []*Queued) (lines [][]ownRank) {
 	byUser, byWorkload := map[string]int{}, map[Workload]int{}
 	line := 0
 	for i, q := range queue {
@@ -158,9 +154,7 @@ func byPerson(lines [][]ownRank, queue []*Queued) [][]ownRank {
 			if line, known = byWorkload[q.Workload]; !known {
 				user := q.Workload.Value().user
 				if line, known = byUser[user]; !known {
-					line, byUser[user] = len(lines), len(lines)
-					lines = slices.Grow(lines, 1)[:line+1]
-					lines[line] = lines[line][:0]
+					line, byUser[user], lines = len(lines), len(lines), append(lines, nil)
 				}
 				byWorkload[q.Workload] = line
 			}

@@ -160,21 +160,3 @@ func TestPositionsFollowTheQueue(t *testing.T) {
 		t.Error("an earlier view has changed")
 	}
 }
-
-func TestABufferThatIsUsedAgainGivesTheSameQueue(t *testing.T) {
-	l := foundedAs(t, fsm.Newest)
-	var buffer fsm.QueueBuffer
-	for story, step := range []func(){
-		func() { l.submitFor("ana", 6, 0) },
-		func() { l.submitFor("bob", 2, 0) },
-		func() { l.submitFor("cem", 2, 1) },
-		func() { l.ok(&fsm.Hold{Experiments: []uint64{1, 7, 8}}) },
-		func() { l.ok(&fsm.Hold{Experiments: []uint64{2, 3, 4, 5, 9}}) },
-	} {
-		step()
-		v := l.state.View()
-		if !slices.EqualFunc(buffer.Queue(v), v.Queue(), func(a, b *fsm.Queued) bool { return *a == *b }) {
-			t.Errorf("after step %d the buffer has another queue than %v", story, l.order())
-		}
-	}
-}

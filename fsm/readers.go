@@ -79,14 +79,10 @@ func (c *SetReaders) apply(t *tx) Result {
 	}
 	t.put(&p)
 	// Its runs look different to somebody now, and event streams and waiting reads go by the index of the last change.
-	var ids []uint64
-	for e := range t.view().Scan() {
+	for _, e := range slices.Collect(t.view().Experiments()) {
 		if e.Project == p.Name {
-			ids = append(ids, e.ID)
+			t.putExperiment(t.experiment(e.ID))
 		}
-	}
-	for _, id := range ids {
-		t.putExperiment(t.experiment(id))
 	}
 	t.dropUnreadableEvents()
 	return ok()
@@ -107,7 +103,7 @@ func (t *tx) notOwner(p *Project) message.Message {
 		}
 		return message.Message{}
 	}
-	for e := range t.view().Scan() {
+	for e := range t.view().Experiments() {
 		if e.Project == p.Name && e.User != t.by {
 			return message.New("state.project_shared", "project", p.Name, "user", e.User)
 		}

@@ -59,8 +59,8 @@ func (v View) Hides(experiment uint64) bool {
 	if !v.Restricted() {
 		return false
 	}
-	e := v.experiments.summary(experiment)
-	return v.hides(e.user, e.project)
+	e := v.experiments.get(experiment)
+	return e != nil && v.hides(e.User, e.Project)
 }
 
 // HidesCode says whether a snapshot of code is used by hidden experiments and by no others.
@@ -110,7 +110,7 @@ func (v View) redactBatch(b *Batch) *Batch {
 		return b
 	}
 	return &Batch{ID: b.ID, Count: b.Count, User: b.User, Spec: Spec{
-		Project: v.restriction.aliases[v.experiments.summary(b.ID).project], Priority: b.Spec.Priority, Device: b.Spec.Device,
+		Project: v.Experiment(b.ID).Project, Priority: b.Spec.Priority, Device: b.Spec.Device,
 		After: b.Spec.After, AfterAny: b.Spec.AfterAny, AfterFailure: b.Spec.AfterFailure,
 	}}
 }

@@ -14,8 +14,6 @@ import (
 // State is one replica of what all machines agree on. Apply and Restore are called by one caller at a time, in log order; View and
 // Changed by anybody at any time.
 type State struct {
-	buffers sync.Pool // see positions
-
 	now   atomic.Pointer[View]
 	texts texts // only Apply and Restore look at it
 
@@ -26,7 +24,7 @@ type State struct {
 // New gives the empty state that every log starts from.
 func New() *State {
 	s := &State{changed: make(chan struct{}), membersChanged: make(chan struct{}), texts: texts{}}
-	s.now.Store(&View{tables: newTables(), positions: &positions{buffers: &s.buffers}})
+	s.now.Store(&View{tables: newTables(), positions: new(positions)})
 	return s
 }
 
@@ -74,7 +72,7 @@ func (s *State) begin(index uint64, e Entry) *tx {
 
 // show lets everybody see the state as it is after so much of the log.
 func (s *State) show(index uint64, f tables) {
-	old := s.now.Swap(&View{tables: &f, index: index, positions: &positions{buffers: &s.buffers}})
+	old := s.now.Swap(&View{tables: &f, index: index, positions: new(positions)})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
@@ -165,6 +163,15 @@ func (t *tx) runWith(e Entry, digest []byte) Result {
 	return r
 }
 
+// key records the result of an entry that carried an idempotency key.
+type key struct {
+	ID     string   `json:"id"` // user and key
+	Seq    uint64   `json:"seq"`
+	Digest []byte   `json:"digest"` // of kind and body: the same key for another request is refused
+	At     nanotime `json:"at"`
+	Result Result   `json:"result"`
+}
+
 // keyID makes keys of different users different.
 func keyID(user, idempotency string) string { return user + "\x00" + idempotency }
 
@@ -216,8 +223,8 @@ func (t *tx) remember(k *key) {
 	t.put(k)
 	t.meta.Keys++
 	for range 4 {
-		oldest := t.keys.bySeq.first()
-		if oldest == nil || t.meta.Keys <= keyCount && toNano(t.now)-oldest.at < nanotime(keyLife) {
+		oldest := t.keysBySeq.first()
+		if oldest == nil || t.meta.Keys <= keyCount && toNano(t.now)-oldest.At < nanotime(keyLife) {
 			return
 		}
 		t.drop(oldest)

@@ -2,7 +2,9 @@ package fsm_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"testing"
@@ -82,6 +84,50 @@ func TestViewNeverChanges(t *testing.T) {
 	}
 }
 
+// A caller may keep what a view yields: neither the next step of the iterator, nor another walk,
+// nor a later entry overwrites it.
+func TestYieldedRecordsNeverChange(t *testing.T) {
+	l := livedInLab(t)
+	l.ok(&fsm.Cancel{Experiments: l.submit(3)})
+	waiting := l.submit(3)
+	marshal := func(record any) string {
+		text, err := json.Marshal(record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	var kept []any
+	var want []string
+	keep := func(record any) { kept, want = append(kept, record), append(want, marshal(record)) }
+	walk := func(v fsm.View) {
+		walks := []iter.Seq[*fsm.Experiment]{v.Experiments(), v.Newest(), v.Modified(0), v.ByStatus(fsm.Pending)}
+		for _, experiments := range walks {
+			for e := range experiments {
+				keep(e)
+				keep(v.Batch(e.Batch))
+				for a := range v.Attempts(e.ID) {
+					keep(a)
+				}
+				keep(v.Checkpoints(e.ID))
+			}
+		}
+		for _, q := range v.Queue() {
+			keep(q)
+		}
+	}
+	walk(l.state.View())
+	l.ok(&fsm.Hold{Experiments: waiting[:1]})
+	l.ok(&fsm.Annotate{Experiments: []uint64{1, 2, 3, 4, 5}, Tags: ptr([]string{"new"})})
+	l.ok(&fsm.Retry{Experiments: []uint64{4}})
+	walk(l.state.View())
+	for i, record := range kept {
+		if got := marshal(record); got != want[i] {
+			t.Errorf("a kept %T has changed:\ngot  %s\nwant %s", record, got, want[i])
+		}
+	}
+}
+
 // Readers and the writer at once, for the race detector: a batch is seen whole or not at all.
 func TestReadWhileApplying(t *testing.T) {
 	l := foundedLab(t)
@@ -119,7 +165,7 @@ func TestViewOrders(t *testing.T) {
 	for e := range v.ByStatus(fsm.Pending) {
 		queue = append(queue, e.ID)
 	}
-	for e := range v.ScanNewest() {
+	for e := range v.Newest() {
 		newest = append(newest, e.ID)
 	}
 	for e := range v.Modified(3) {

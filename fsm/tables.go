@@ -41,16 +41,16 @@ type tables struct {
 	meta        meta
 	nodes       sorted[string, *Node]
 	access      sorted[string, *Access]
-	batches     batchTable
-	experiments experimentTable
-	attempts    attemptTable
+	batches     sorted[uint64, *Batch]
+	experiments sorted[uint64, *Experiment]
+	attempts    sorted[Token, *Attempt]
 	holds       sorted[string, *hold]
-	checkpoints checkpointTable
+	checkpoints sorted[checkpointKey, *Checkpoint]
 	projects    sorted[string, *Project]
 	people      sorted[string, *Person]
 	sealed      sorted[SecretName, *Secret]
 	audit       sorted[auditKey, *Audited]
-	keys        keyTable
+	keys        sorted[string, *key]
 	usage       sorted[UsageKey, *usageRow]
 
 	limits        sorted[Subject, *Limit]
@@ -71,6 +71,8 @@ type tables struct {
 	origins sorted[string, uint64]
 	open    sorted[openKey, OpenPart]
 	secrets sorted[string, *Access]
+	// keysBySeq has the keys in the order in which they are forgotten.
+	keysBySeq sorted[uint64, *key]
 	// collecting has the notification of each channel that still takes events.
 	collecting sorted[string, *Notification]
 	// pending counts the experiments of that status.
@@ -80,12 +82,12 @@ type tables struct {
 func newTables() *tables {
 	text, number := strings.Compare, cmp.Compare[uint64]
 	return &tables{
-		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: batchTable{stored: newDense[storedBatch]()},
-		experiments: experimentTable{newDense[storedExperiment]()},
-		attempts:    attemptTable{newSorted[Token, storedAttempt](Token.compare)}, holds: newSorted[string, *hold](text),
-		checkpoints: checkpointTable{newDense[*checkpointList]()}, projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
+		nodes: newSorted[string, *Node](text), access: newSorted[string, *Access](text), batches: newSorted[uint64, *Batch](number),
+		experiments: newSorted[uint64, *Experiment](number),
+		attempts:    newSorted[Token, *Attempt](Token.compare), holds: newSorted[string, *hold](text),
+		checkpoints: newSorted[checkpointKey, *Checkpoint](checkpointKey.compare), projects: newSorted[string, *Project](text), people: newSorted[string, *Person](text),
 		sealed: newSorted[SecretName, *Secret](SecretName.compare),
-		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: keyTable{newSorted[keyHash, *packedKey](keyHash.compare), newDense[*packedKey]()},
+		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: newSorted[string, *key](text), keysBySeq: newSorted[uint64, *key](number),
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
 		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),
@@ -167,6 +169,19 @@ func (a openKey) compare(b openKey) int {
 	return cmp.Or(strings.Compare(a.node, b.node), a.token.compare(b.token))
 }
 
+// checkpointKey orders checkpoints by experiment, oldest first.
+type checkpointKey struct {
+	experiment uint64
+	token      Token
+	seq        uint64
+}
+
+func keyOf(c *Checkpoint) checkpointKey { return checkpointKey{c.Experiment, c.Token, c.Seq} }
+
+func (a checkpointKey) compare(b checkpointKey) int {
+	return cmp.Or(cmp.Compare(a.experiment, b.experiment), a.token.compare(b.token), cmp.Compare(a.seq, b.seq))
+}
+
 // put puts a record in, in the place of the one with its ID.
 func (f *tables) put(e *edit, record any) {
 	switch r := record.(type) {
@@ -179,7 +194,7 @@ func (f *tables) put(e *edit, record any) {
 		f.access.set(e, r.ID, r)
 		f.secrets.set(e, string(r.Secret), r)
 	case *Batch:
-		f.batches.set(e, r)
+		f.batches.set(e, r.ID, r)
 	case *Experiment:
 		f.putExperiment(e, r)
 	case *Attempt:
@@ -187,7 +202,7 @@ func (f *tables) put(e *edit, record any) {
 	case *hold:
 		f.holds.set(e, r.GPU, r)
 	case *Checkpoint:
-		f.checkpoints.set(e, r)
+		f.checkpoints.set(e, keyOf(r), r)
 	case *Project:
 		f.projects.set(e, r.Name, r)
 	case *Person:
@@ -197,7 +212,8 @@ func (f *tables) put(e *edit, record any) {
 	case *Audited:
 		f.audit.set(e, auditKey{r.Index, r.Position}, r)
 	case *key:
-		f.keys.set(e, r)
+		f.keys.set(e, r.ID, r)
+		f.keysBySeq.set(e, r.Seq, r)
 	case *Limit:
 		f.limits.set(e, r.Subject, r)
 	case *usageRow:
@@ -235,7 +251,7 @@ func (f *tables) noLongerCollecting(e *edit, r *Notification) {
 }
 
 func (f *tables) putExperiment(e *edit, r *Experiment) {
-	if old := f.experiments.open(r.ID); old != nil {
+	if old := f.experiments.get(r.ID); old != nil && !old.Status.Ended() {
 		if placeOf(old) != placeOf(r) {
 			f.queue.remove(e, placeOf(old))
 		}
@@ -246,7 +262,7 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	if r.Status == Pending {
 		f.pending++
 	}
-	f.experiments.set(e, r)
+	f.experiments.set(e, r.ID, r)
 	if !r.Status.Ended() {
 		f.queue.set(e, placeOf(r), f.queueEntry(r))
 	}
@@ -256,10 +272,10 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 }
 
 func (f *tables) putAttempt(e *edit, r *Attempt) {
-	for k := range openKeys(f.attempts.open(r.Token)) {
+	for k := range openKeys(f.attempts.get(r.Token)) {
 		f.open.remove(e, k)
 	}
-	f.attempts.set(e, r)
+	f.attempts.set(e, r.Token, r)
 	for k := range openKeys(r) {
 		f.open.set(e, k, f.openPart(r, k.node))
 	}
@@ -290,13 +306,14 @@ func (f *tables) drop(e *edit, record any) {
 	case *hold:
 		f.holds.remove(e, r.GPU)
 	case *Checkpoint:
-		f.checkpoints.remove(e, r)
+		f.checkpoints.remove(e, keyOf(r))
 	case *Secret:
 		f.sealed.remove(e, r.SecretName)
 	case *Audited:
 		f.audit.remove(e, auditKey{r.Index, r.Position})
-	case *packedKey:
-		f.keys.remove(e, r)
+	case *key:
+		f.keys.remove(e, r.ID)
+		f.keysBySeq.remove(e, r.Seq)
 	case *Limit:
 		f.limits.remove(e, r.Subject)
 	case *usageRow:
@@ -320,22 +337,22 @@ func (f *tables) drop(e *edit, record any) {
 }
 
 // each walks all records that a snapshot has, with the names of their tables. The order of the tables and that of IDs within them
-// never change, so equal states give equal bytes. A record is valid only until the next one.
+// never change, so equal states give equal bytes.
 func (f *tables) each(yield func(table string, record any) bool) {
 	_ = yield(tableMeta, &f.meta) &&
-		rows(tableNodes, f.nodes.all(), yield) && rows(tableAccess, f.access.all(), yield) && rows(tableBatches, f.batches.all(), yield) &&
-		rows(tableExperiments, scan(f.experiments.stored.all()), yield) && rows(tableAttempts, f.attempts.all(), yield) && rows(tableHolds, f.holds.all(), yield) &&
-		rows(tableCheckpoints, f.checkpoints.all(), yield) && rows(tableProjects, f.projects.all(), yield) && rows(tableAudit, f.audit.all(), yield) &&
-		rows(tableKeys, f.keys.all(), yield) && rows(tablePeople, f.people.all(), yield) && rows(tableSecrets, f.sealed.all(), yield) &&
-		rows(tableSubscriptions, f.subscriptions.all(), yield) && rows(tableNotifications, f.notifications.all(), yield) &&
-		rows(tableLimits, f.limits.all(), yield) &&
-		rows(tableUsage, f.usage.all(), yield) &&
-		rows(tableShares, f.shares.all(), yield) && rows(tableHistories, f.histories.all(), yield) && rows(tableReservations, f.reservations.all(), yield) &&
-		rows(tableReports, f.reports.all(), yield) && rows(tableSavedViews, f.savedViews.all(), yield)
+		rows(tableNodes, f.nodes, yield) && rows(tableAccess, f.access, yield) && rows(tableBatches, f.batches, yield) &&
+		rows(tableExperiments, f.experiments, yield) && rows(tableAttempts, f.attempts, yield) && rows(tableHolds, f.holds, yield) &&
+		rows(tableCheckpoints, f.checkpoints, yield) && rows(tableProjects, f.projects, yield) && rows(tableAudit, f.audit, yield) &&
+		rows(tableKeys, f.keys, yield) && rows(tablePeople, f.people, yield) && rows(tableSecrets, f.sealed, yield) &&
+		rows(tableSubscriptions, f.subscriptions, yield) && rows(tableNotifications, f.notifications, yield) &&
+		rows(tableLimits, f.limits, yield) &&
+		rows(tableUsage, f.usage, yield) &&
+		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
+		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield)
 }
 
-func rows[K, V any](table string, all iter.Seq2[K, V], yield func(string, any) bool) bool {
-	for _, r := range all {
+func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {
+	for _, r := range m.all() {
 		if !yield(table, r) {
 			return false
 		}

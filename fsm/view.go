@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,16 @@ func (v View) Spec(e *Experiment) *Spec {
 	return &b.Spec
 }
 
+// Experiments walks all experiments in the order of their numbers.
+func (v View) Experiments() iter.Seq[*Experiment] {
+	return v.redactExperiments(values(v.experiments.all()))
+}
+
+// Newest walks all experiments from the newest number down.
+func (v View) Newest() iter.Seq[*Experiment] {
+	return v.redactExperiments(values(v.experiments.down(math.MaxUint64)))
+}
+
 // ByStatus walks the experiments of one status, greater priority first, then by place, which is the order of submission where nobody
 // has moved one. Those that have ended are not found by it. In which order they start says Queue.
 func (v View) ByStatus(s Status) iter.Seq[*Experiment] {
@@ -74,8 +85,12 @@ func (v View) Attempt(t Token) *Attempt {
 // Attempts walks the attempts of one experiment, first to newest.
 func (v View) Attempts(experiment uint64) iter.Seq[*Attempt] {
 	return func(yield func(*Attempt) bool) {
+		e := v.Experiment(experiment)
+		if e == nil {
+			return
+		}
 		var list []*Attempt
-		for a := v.Attempt(v.experiments.summary(experiment).token); a != nil; a = v.Attempt(a.Previous) {
+		for a := v.Attempt(e.Token); a != nil; a = v.Attempt(a.Previous) {
 			list = append(list, a)
 		}
 		for _, a := range slices.Backward(list) {
@@ -199,7 +214,7 @@ func (v View) SessionsFrom(token string) iter.Seq[*Access] {
 
 // Answered says whether a change of this user with this idempotency key was made: a repeat only answers what it gave.
 func (v View) Answered(user, idempotency string) bool {
-	return idempotency != "" && v.keys.byHash.get(hashKey(keyID(user, idempotency))) != nil
+	return idempotency != "" && v.keys.get(keyID(user, idempotency)) != nil
 }
 
 // AllAccess walks the tokens in the order of their IDs.
@@ -208,7 +223,7 @@ func (v View) AllAccess() iter.Seq[*Access] { return values(v.access.all()) }
 // Counts gives the number of experiments in each status.
 func (v View) Counts() map[Status]int {
 	counts := map[Status]int{}
-	for e := range v.whole().Scan() {
+	for e := range v.whole().Experiments() {
 		counts[e.Status]++
 	}
 	return counts

@@ -35,7 +35,7 @@ const keepCode = 30 * 24 * time.Hour
 // neededCode gives the shipped code of all that waits, runs, or has ended lately.
 func neededCode(v fsm.View, now time.Time) map[archive.Digest]bool {
 	needed := map[archive.Digest]bool{}
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		if e.Status.Ended() && now.Sub(e.EndedAt) > keepCode {
 			continue
 		}
@@ -92,7 +92,7 @@ func (c archiveCluster) Running() []runs.Ref {
 // Made implements archive.Cluster.
 func (c archiveCluster) Made(after uint64) (list []runs.Ref, now uint64) {
 	v := c.member.State().View()
-	changed := v.Scan()
+	changed := v.Experiments()
 	if after > 0 {
 		changed = v.Modified(after)
 	}
@@ -117,7 +117,8 @@ func (c archiveCluster) own(a *fsm.Attempt) runs.Ref {
 
 // Deleted implements archive.Cluster.
 func (c archiveCluster) Deleted(run runs.Ref) bool {
-	return c.member.State().View().FilesDeleted(run.Token)
+	a := c.member.State().View().Attempt(run.Token)
+	return a != nil && a.FilesDeleted
 }
 
 // Changed implements archive.Cluster.

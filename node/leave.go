@@ -68,7 +68,7 @@ func (n *Node) mayLeave() error {
 	for range v.Nodes() {
 		members++
 	}
-	for range v.Scan() {
+	for range v.Experiments() {
 		experiments++
 	}
 	if members < 2 {

@@ -63,7 +63,7 @@ func (c *charts) reindexOf(ctx context.Context, node string) (api.Reindexed, err
 	v := c.member.State().View()
 	found := api.Reindexed{}
 	tell := &fsm.Measure{Node: node, Again: true}
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		a := v.Attempt(e.Token)
 		if a == nil || a.Open() || a.Node != node || a.FilesDeleted {
 			continue

@@ -47,7 +47,7 @@ func (n *Node) JoinOther(ctx context.Context, peer, token string) error {
 	for range v.Nodes() {
 		members++
 	}
-	for range v.Scan() {
+	for range v.Experiments() {
 		return fmt.Errorf("%w: its own has experiments, which would be lost; use another data directory, or leave first", ErrNotEmpty)
 	}
 	if members > 1 {

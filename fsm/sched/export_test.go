@@ -4,5 +4,5 @@ package sched
 func MakeWithoutShortcuts(in Input) Plan {
 	p := newSurvey(in).newPass()
 	p.watch = map[uint64]bool{0: true} // a pass that watches skips nothing
-	return p.makePlan(nil)
+	return p.makePlan()
 }

@@ -150,11 +150,9 @@ func (j judge) worksSince(batch uint64, since time.Time) bool {
 	if b == nil {
 		return false
 	}
-	for e := range j.view.ScanBatch(b) {
-		if e.Ordinal >= siblings {
-			break
-		}
-		if e.Status != fsm.Completed && e.Status != fsm.Running {
+	for id := b.ID; id < b.ID+uint64(min(b.Count, siblings)); id++ {
+		e := j.view.Experiment(id)
+		if e == nil || e.Status != fsm.Completed && e.Status != fsm.Running {
 			continue
 		}
 		a := j.view.Attempt(e.Token)

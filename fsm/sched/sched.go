@@ -91,8 +91,6 @@ type Input struct {
 	// Health has the machines that were ever heard, by node ID.
 	Health map[string]Health
 	Limits Limits
-	// Buffer lets one plan after the other use the same memory. It may be nil.
-	Buffer *fsm.QueueBuffer
 }
 
 // Assignment gives one experiment its slot, or all its slots.
@@ -156,12 +154,12 @@ func (p *Plan) Empty() bool {
 const MostAssignments = 500
 
 // Make plans once over all waiting experiments. It never gives a card, a share of one, or a CPU slot twice.
-func Make(in Input) Plan { return surveyOf(in, true).newPass().makePlan(in.Buffer) }
+func Make(in Input) Plan { return surveyOf(in, true).newPass().makePlan() }
 
-func (p *pass) makePlan(buffer *fsm.QueueBuffer) Plan {
+func (p *pass) makePlan() Plan {
 	p.most = MostAssignments
 	p.withdraw()
 	p.excuse()
-	p.walk(buffer.Queue(p.view))
+	p.walk(p.view.Queue())
 	return p.plan
 }

@@ -104,11 +104,10 @@ func (h *past) explain(from, to time.Time) []message.Message {
 	}
 	var people []string
 	var later []uint64
-	for e := range h.view.Scan() {
-		if e.ID == h.experiment.ID || e.Status.Ended() && e.EndedAt.Before(from) || e.CreatedAt.After(to) {
+	for e := range h.view.Experiments() {
+		if e == h.experiment || e.Status.Ended() && e.EndedAt.Before(from) || e.CreatedAt.After(to) {
 			continue
 		}
-		e = h.view.Experiment(e.ID) // the changes keep it
 		for a := range h.view.Attempts(e.ID) {
 			if during(a.AssignedAt, a.EndedAt, func(by int) { h.hold(e, a, by) }) && h.competes(a) {
 				if people = append(people, e.User); e.ID > h.experiment.ID && !a.AssignedAt.Before(from) {

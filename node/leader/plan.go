@@ -30,12 +30,10 @@ func (l *Leader) plan(ctx context.Context) error {
 	began := time.Now()
 	var planned sched.Input
 	var p sched.Plan
-	var buffer fsm.QueueBuffer
 	for {
 		// Both are taken before the inputs are read: a change that comes while planning is seen afterwards.
 		state, health := l.o.Cluster.State().Changed(), l.o.Health.HealthChanged()
 		in := l.input(&c, time.Since(began))
-		in.Buffer = &buffer
 		made := time.Now()
 		if !sched.Unchanged(planned, p, in) {
 			planned, p = in, sched.Make(in)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -227,13 +228,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	x.Sweep = s
 	var lines []string
 	ended := true
-	var completed []uint64
-	members := w.view.ScanBatch(b)
-	for one := range members {
+	members := analysis.Members(w.view, b)
+	for _, one := range members {
 		switch one.Status {
 		case fsm.Completed:
 			s.Completed++
-			completed = append(completed, one.ID)
 		case fsm.Cancelled:
 			if one.StoppedEarly() {
 				s.Stopped++
@@ -249,8 +248,8 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		ended = ended && one.Status.Ended()
 	}
 	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
-	if best, value := analysis.Best(w.view.ScanThese(completed), ranking); best != 0 {
-		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best}
+	if best, value := analysis.Best(slices.DeleteFunc(members, func(one *fsm.Experiment) bool { return one.Status != fsm.Completed }), ranking); best != nil {
+		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID}
 	}
 	if s.Stopped > 0 {
 		lines = append(lines, w.say("search.stopped_count", "count", s.Stopped))

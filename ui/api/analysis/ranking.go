@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"iter"
 	"math"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -9,9 +8,9 @@ import (
 )
 
 // Reported counts for each metric how many of the experiments have reported it.
-func Reported(experiments iter.Seq[*fsm.Experiment]) map[string]int {
+func Reported(experiments []*fsm.Experiment) map[string]int {
 	counts := map[string]int{}
-	for e := range experiments {
+	for _, e := range experiments {
 		if e.Results != nil {
 			for i := range e.Results.Metrics {
 				counts[e.Results.Metrics[i].Name]++
@@ -47,8 +46,8 @@ func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 }
 
 // RankingFor gives the ranking for a part of a project: that of the project, unless these experiments report other metrics only.
-func RankingFor(experiments iter.Seq[*fsm.Experiment], ofProject *api.Ranking) *api.Ranking {
-	for e := range experiments {
+func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
+	for _, e := range experiments {
 		if ofProject != nil && len(e.Results.Named(ofProject.Metric)) > 0 {
 			return ofProject
 		}
@@ -61,28 +60,39 @@ func RankingFor(experiments iter.Seq[*fsm.Experiment], ofProject *api.Ranking) *
 
 // ProjectRankings gives a function for the ranking of a project. It walks the experiments once, when it is first asked.
 func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
-	var byProject map[string][]uint64
+	var byProject map[string][]*fsm.Experiment
 	known := map[string]*api.Ranking{}
 	return func(project string) *api.Ranking {
 		if byProject == nil {
-			byProject = map[string][]uint64{}
-			for e := range v.Scan() {
+			byProject = map[string][]*fsm.Experiment{}
+			for e := range v.Experiments() {
 				if !e.Hidden {
-					byProject[e.Project] = append(byProject[e.Project], e.ID)
+					byProject[e.Project] = append(byProject[e.Project], e)
 				}
 			}
 		}
 		ranking, has := known[project]
 		if !has {
-			ranking = RankingOf(v.Project(project), Reported(v.ScanThese(byProject[project])))
+			ranking = RankingOf(v.Project(project), Reported(byProject[project]))
 			known[project] = ranking
 		}
 		return ranking
 	}
 }
 
+// Members gives the experiments of a submission.
+func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
+	members := make([]*fsm.Experiment, 0, b.Count)
+	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+		if e := v.Experiment(id); e != nil {
+			members = append(members, e)
+		}
+	}
+	return members
+}
+
 // SweepRanking gives the metric of a search, and for a grid what RankingFor gives.
-func SweepRanking(v fsm.View, b *fsm.Batch, members iter.Seq[*fsm.Experiment], ofProject *api.Ranking) *api.Ranking {
+func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
 	metric, goal := v.Objective(b)
 	if metric == "" {
 		return RankingFor(members, ofProject)
@@ -118,12 +128,12 @@ func Better(r *api.Ranking, a, b float64) bool {
 	return a > b
 }
 
-// Best gives the number of the experiment with the best value, the first of equals; 0 if none has a value.
-func Best(experiments iter.Seq[*fsm.Experiment], r *api.Ranking) (best uint64, value float64) {
+// Best gives the experiment with the best value, the first of equals; nil if none has a value.
+func Best(experiments []*fsm.Experiment, r *api.Ranking) (best *fsm.Experiment, value float64) {
 	value = math.NaN()
-	for e := range experiments {
+	for _, e := range experiments {
 		if v := Value(e, r); Better(r, v, value) {
-			best, value = e.ID, v
+			best, value = e, v
 		}
 	}
 	return best, value

@@ -111,7 +111,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	}
 	presenter := present.New(s.View(r))
 	out := UpstreamList{Jobs: []api.UpstreamJob{}}
-	for e := range presenter.View.ScanNewest() {
+	for e := range presenter.View.Newest() {
 		if p := v.Get("project"); p != "" && e.Project != p {
 			continue
 		}
@@ -119,7 +119,6 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		if out.Total++; out.Total > offset && len(out.Jobs) < limit {
-			e = presenter.View.Experiment(e.ID) // the answer points into it
 			out.Jobs = append(out.Jobs, JobOf(presenter.View, e, new(presenter.Experiment(e))))
 		}
 	}
@@ -154,7 +153,7 @@ func (s *Handlers) Stats(w http.ResponseWriter, _ *http.Request) error {
 func (u *UpstreamStats) times(v fsm.View, now time.Time) {
 	var waited, ran, longest time.Duration
 	begun, ended := 0, 0
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		if e.StartedAt.IsZero() {
 			continue
 		}

@@ -83,13 +83,13 @@ func (s *Handlers) Project(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
 	presenter := present.New(s.View(r))
 	out := UpstreamProject{Project: name}
-	for e := range presenter.View.ScanNewest() {
+	for e := range presenter.View.Newest() {
 		if e.Hidden || e.Project != name {
 			continue
 		}
 		out.Count++
 		if len(out.Experiments) < present.MaxLimit {
-			out.Experiments = append(out.Experiments, runOf(presenter, presenter.View.Experiment(e.ID)))
+			out.Experiments = append(out.Experiments, runOf(presenter, e))
 		}
 	}
 	if out.Count == 0 {
@@ -177,7 +177,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 
 // runNamed gives the newest attempt of the newest experiment of a name, or of a number.
 func runNamed(presenter *present.Presenter, project, run string) *fsm.Attempt {
-	for e := range presenter.View.ScanNewest() {
+	for e := range presenter.View.Newest() {
 		if !e.Hidden && e.Project == project && (presenter.Name(e) == run || strconv.FormatUint(e.ID, 10) == run) {
 			if a := presenter.View.Attempt(e.Token); a != nil {
 				return a

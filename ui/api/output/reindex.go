@@ -61,7 +61,7 @@ func makers(v fsm.View) map[string]string {
 	for n := range v.Nodes() {
 		names[n.ID] = n.Name
 	}
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		if a := v.Attempt(e.Token); a != nil && names[a.Node] == "" {
 			names[a.Node] = cmp.Or(presenter.NodeName(a.Node), a.Node)
 		}

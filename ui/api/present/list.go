@@ -98,14 +98,14 @@ func (s *Presenter) Queue(q Query) (api.Queue, error) {
 	rows, next := page(rows, q, after)
 	out := api.Queue{Experiments: make([]api.Experiment, 0, len(rows)), Next: next, Counts: counts, Since: q.since, Until: q.until}
 	for _, row := range rows {
-		out.Experiments = append(out.Experiments, s.Experiment(s.View.Experiment(row.id)))
+		out.Experiments = append(out.Experiments, s.Experiment(row.e))
 	}
 	return out, nil
 }
 
 // row is an experiment with the key it is sorted by. Keys are compared as bytes; the number decides between equal ones.
 type row struct {
-	id  uint64
+	e   *fsm.Experiment
 	key string
 }
 
@@ -122,13 +122,13 @@ func (s *Presenter) find(q Query) ([]row, map[fsm.Status]int) {
 		node = n.ID
 	}
 	var rows []row
-	for e := range s.View.Scan() {
+	for e := range s.View.Experiments() {
 		if !s.Matches(e, q, node) {
 			continue
 		}
 		counts[e.Status]++
 		if len(q.Status) == 0 || slices.Contains(q.Status, e.Status) {
-			rows = append(rows, row{id: e.ID, key: key(e)})
+			rows = append(rows, row{e: e, key: key(e)})
 		}
 	}
 	return rows, counts
@@ -154,7 +154,7 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 		turn = -1
 	}
 	order := func(key string, id uint64, b row) int {
-		return turn * cmp.Or(strings.Compare(key, b.key), cmp.Compare(id, b.id))
+		return turn * cmp.Or(strings.Compare(key, b.key), cmp.Compare(id, b.e.ID))
 	}
 	if after != nil {
 		rows = slices.DeleteFunc(rows, func(b row) bool { return order(after.Key, after.ID, b) >= 0 })
@@ -162,13 +162,13 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 	if turn < 0 {
 		slices.Reverse(rows) // most keys grow with the number
 	}
-	rows = smallest(rows, q.Limit+1, func(a, b row) int { return order(a.key, a.id, b) })
+	rows = smallest(rows, q.Limit+1, func(a, b row) int { return order(a.key, a.e.ID, b) })
 	if len(rows) <= q.Limit {
 		return rows, ""
 	}
 	rows = rows[:q.Limit]
 	last := rows[len(rows)-1]
-	return rows, cursor{Sort: q.Sort, Key: last.key, ID: last.id}.encode()
+	return rows, cursor{Sort: q.Sort, Key: last.key, ID: last.e.ID}.encode()
 }
 
 // smallest gives the first n rows in sorted order, and overwrites the others. For a page of a long list, most rows are compared only once.

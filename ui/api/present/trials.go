@@ -45,18 +45,19 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	}
 	x.Sweep = b.ID
 	x.Metric, x.Goal = s.View.Objective(b)
-	var bestID, completedID uint64
+	var best, completed *fsm.Experiment
 	bestScore := math.NaN()
-	for e := range s.View.ScanBatch(b) {
+	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+		e := s.View.Experiment(id)
 		countTrial(x, b.Spec.Search, e)
 		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
-			bestID, bestScore = e.ID, score
+			best, bestScore = e, score
 		}
 		if e.Status == fsm.Completed {
-			completedID = e.ID
+			completed = e
 		}
 	}
-	switch best, completed := s.View.Experiment(bestID), s.View.Experiment(completedID); {
+	switch {
 	case best != nil:
 		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal)}
 	case completed != nil && (x.Method != string(fsm.SearchRandom) || b.Spec.Search.Stop != ""):

@@ -71,7 +71,7 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 		return nil, nil
 	}
 	hidden := 0
-	for e := range p.View.Scan() {
+	for e := range p.View.Experiments() {
 		if _, listed := slices.BinarySearch(b.ids, e.ID); b.ids != nil && !listed || q.Sweep != 0 && e.Batch != q.Sweep {
 			continue
 		}
@@ -79,7 +79,7 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 		case e.Hidden && (b.ids != nil || q.Sweep != 0): // numbers are no secret, but whether a search matches is
 			hidden++
 		case !e.Hidden && p.presenter.Matches(e, q, ""):
-			all = append(all, p.View.Experiment(e.ID))
+			all = append(all, e)
 		}
 	}
 	if hidden > 0 {
@@ -121,20 +121,20 @@ func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 		}
 	}
 	if slices.ContainsFunc(all, func(e *fsm.Experiment) bool { return e.Project != first.Project }) {
-		return analysis.RankingOf(nil, analysis.Reported(slices.Values(all)))
+		return analysis.RankingOf(nil, analysis.Reported(all))
 	}
 	ofProject, known := p.rankings[first.Project]
 	if !known {
-		var members []uint64
-		for e := range p.View.Scan() {
+		var members []*fsm.Experiment
+		for e := range p.View.Experiments() {
 			if e.Project == first.Project && !e.Hidden {
-				members = append(members, e.ID)
+				members = append(members, e)
 			}
 		}
-		ofProject = analysis.RankingOf(p.View.Project(first.Project), analysis.Reported(p.View.ScanThese(members)))
+		ofProject = analysis.RankingOf(p.View.Project(first.Project), analysis.Reported(members))
 		p.rankings[first.Project] = ofProject
 	}
-	return analysis.RankingFor(slices.Values(all), ofProject)
+	return analysis.RankingFor(all, ofProject)
 }
 
 // bestFirst sorts by the ranking. Among experiments without a value, those that have started go first, and then the newest.
@@ -178,7 +178,7 @@ func choiceNote(b *block) message.Message {
 // unreported says that none of the experiments has a metric, where that is certain: the state has only some metrics of a run that writes many,
 // and may not have heard of a running one's yet.
 func unreported(all []*fsm.Experiment, metric string) message.Message {
-	reported := analysis.Reported(slices.Values(all))
+	reported := analysis.Reported(all)
 	for _, e := range all {
 		if len(e.Results.Named(metric)) > 0 || e.Status == fsm.Running || e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics {
 			return message.Message{}
@@ -236,7 +236,7 @@ func (p *page) color(b *block) {
 
 // metricNames asks the files of a running experiment if the state knows of no metric yet.
 func (p *page) metricNames(ctx context.Context, shown []*fsm.Experiment) []string {
-	names := slices.Sorted(maps.Keys(analysis.Reported(slices.Values(shown))))
+	names := slices.Sorted(maps.Keys(analysis.Reported(shown)))
 	running := slices.IndexFunc(shown, func(e *fsm.Experiment) bool { return e.Status == fsm.Running })
 	if len(names) > 0 || running < 0 {
 		return names

@@ -56,7 +56,7 @@ func (p *page) table(b *block, shown []*fsm.Experiment) {
 // addUsual adds the main metrics, and the settings that tell the experiments apart.
 func (t *table) addUsual() {
 	const mostMetrics, mostSettings = 3, 5
-	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(slices.Values(t.runs)))), t.block.Ranking, mostMetrics) {
+	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(t.runs))), t.block.Ranking, mostMetrics) {
 		t.addMetric(name, "", name)
 	}
 	var keys []string
@@ -102,7 +102,7 @@ func (t *table) offered() []string {
 			keys[s.Key] = true
 		}
 	}
-	return slices.Concat(firstNames(analysis.Reported(slices.Values(t.runs))), firstNames(keys), []string{"status", "user", "project", "node", "duration", "gpu_hours", "tags", "notes"})
+	return slices.Concat(firstNames(analysis.Reported(t.runs)), firstNames(keys), []string{"status", "user", "project", "node", "duration", "gpu_hours", "tags", "notes"})
 }
 
 func (t *table) add(title message.Message, kind string, cell func(i int) api.ReportCell) {

@@ -227,7 +227,7 @@ func (s *Server) selected(r *http.Request, b api.BulkRequest) ([]uint64, error) 
 	}
 	var ids []uint64
 	presenter, before := present.New(view), s.Cluster.Now().Add(-time.Duration(b.Select.OlderThan))
-	for e := range view.Scan() {
+	for e := range view.Experiments() {
 		if b.Select.OlderThan > 0 && (!e.Status.Ended() || e.EndedAt.After(before)) {
 			continue
 		}

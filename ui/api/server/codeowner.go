@@ -75,7 +75,7 @@ func ownsCode(v fsm.View, user, digest string, c *api.CodeSnapshot) bool {
 		return c.Owner == user
 	}
 	used := false
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		if v.Spec(e).Code == digest {
 			if e.User == user {
 				return true

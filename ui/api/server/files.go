@@ -92,7 +92,7 @@ func (s *Server) keepOf(r *http.Request, project string, text *string) (*fsm.Kee
 		return nil, api.NewError(http.StatusUnprocessableEntity, message.Of(err))
 	}
 	who := handler.CallerOf(r)
-	for e := range s.View(r).Scan() {
+	for e := range s.View(r).Experiments() {
 		if e.Project == project && handler.MayChange(who, e) != nil {
 			return nil, api.NewError(http.StatusForbidden, message.New("api.keep_for_others", "project", project, "user", e.User), message.New("api.keep_by_tag"))
 		}
@@ -115,9 +115,9 @@ func diskAllows(v fsm.View, user, project string) error {
 			continue
 		}
 		var runs []*fsm.Experiment
-		for e := range v.Scan() {
+		for e := range v.Experiments() {
 			if e.DiskBytes > 0 && e.HasFiles() && (e.User == of.User || e.Project == of.Project) {
-				runs = append(runs, v.Experiment(e.ID))
+				runs = append(runs, e)
 			}
 		}
 		slices.SortFunc(runs, func(a, b *fsm.Experiment) int {

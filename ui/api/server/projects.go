@@ -84,7 +84,7 @@ const activeDays = 30
 type summary struct {
 	api.Project
 	users       map[string]bool
-	experiments []uint64
+	experiments []*fsm.Experiment
 	presenter   *present.Presenter
 	expiries    *fsm.Expiries
 }
@@ -92,7 +92,7 @@ type summary struct {
 // projects sums up the experiments by project, the one with the newest experiment first; only one of them when named.
 func projects(view fsm.View, only string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
-	for e := range view.Scan() {
+	for e := range view.Experiments() {
 		if e.Hidden || only != "" && e.Project != only {
 			continue
 		}
@@ -128,7 +128,7 @@ func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
 
 func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	p.Experiments++
-	p.experiments = append(p.experiments, e.ID)
+	p.experiments = append(p.experiments, e)
 	p.Counts[e.Status]++
 	p.LastAt = e.CreatedAt
 	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
@@ -153,22 +153,19 @@ const maxRecords = 50
 
 // rank fills in what depends on the metric that the project is compared by.
 func (p *summary) rank(now time.Time) {
-	experiments := p.presenter.View.ScanThese(p.experiments)
-	reported := analysis.Reported(experiments)
+	reported := analysis.Reported(p.experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
 	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
-	var latestID uint64
-	var latestEnd time.Time
+	var latest *fsm.Experiment
 	var open *fsm.Batch
-	best, earlier := math.NaN(), 0
-	for e := range experiments {
+	best := math.NaN()
+	for i, e := range p.experiments {
 		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
 			best = v
-			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: earlier, Value: v})
+			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: i, Value: v})
 		}
-		earlier++
-		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && !e.EndedAt.Before(latestEnd) {
-			latestID, latestEnd = e.ID, e.EndedAt
+		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && (latest == nil || !e.EndedAt.Before(latest.EndedAt)) {
+			latest = e
 		}
 		if !e.Status.Ended() && (open == nil || open.ID != e.Batch) {
 			if b := p.presenter.View.Batch(e.Batch); isSweep(b) {
@@ -184,7 +181,7 @@ func (p *summary) rank(now time.Time) {
 		}
 		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
 	}
-	if latest := p.presenter.View.Experiment(latestID); latest != nil {
+	if latest != nil {
 		p.Latest = &api.Latest{
 			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(analysis.Value(latest, p.Ranking)), EndedAt: latest.EndedAt,
 		}

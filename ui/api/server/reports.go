@@ -156,7 +156,7 @@ func (s *Server) checkReportProject(r *http.Request, c *fsm.SaveReport) error {
 	if c.Project == nil || *c.Project == "" || v.Project(*c.Project) != nil {
 		return nil
 	}
-	for e := range v.Scan() {
+	for e := range v.Experiments() {
 		if !e.Hidden && e.Project == *c.Project {
 			return nil
 		}

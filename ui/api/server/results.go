@@ -56,9 +56,9 @@ func (s *Server) results(known *settingsCache) func(http.ResponseWriter, *http.R
 func findResults(presenter *present.Presenter, q present.Query, numbers []string) (found []*fsm.Experiment, missing []uint64, err error) {
 	missing = []uint64{}
 	if len(numbers) == 0 {
-		for e := range presenter.View.Scan() {
+		for e := range presenter.View.Experiments() {
 			if !e.Hidden && presenter.Matches(e, q, "") {
-				found = append(found, presenter.View.Experiment(e.ID))
+				found = append(found, e)
 			}
 		}
 		return found, missing, nil
@@ -89,9 +89,9 @@ func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ran
 	}
 	newest := found[len(found)-1]
 	if found[0].Batch == newest.Batch && (q.Sweep != 0 || q.Project == "") {
-		return analysis.SweepRanking(v, batchOf(v, newest), slices.Values(found), rankings(newest.Project))
+		return analysis.SweepRanking(v, batchOf(v, newest), found, rankings(newest.Project))
 	}
-	return analysis.RankingFor(slices.Values(found), rankings(newest.Project))
+	return analysis.RankingFor(found, rankings(newest.Project))
 }
 
 // bestFirst gives the indexes of the trials in the order of api.ResultTable.

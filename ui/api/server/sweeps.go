@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,7 +21,7 @@ func (s *Server) listSweeps(w http.ResponseWriter, r *http.Request) error {
 		user = handler.CallerOf(r).User
 	}
 	out, rankings := api.SweepsAnswer{Sweeps: []api.Sweep{}}, analysis.ProjectRankings(presenter.View)
-	for e := range presenter.View.ScanNewest() {
+	for e := range presenter.View.Newest() {
 		if e.ID != e.Batch || e.Hidden || project != "" && e.Project != project || user != "" && e.User != user {
 			continue
 		}
@@ -53,20 +52,21 @@ func batchOf(v fsm.View, e *fsm.Experiment) *fsm.Batch {
 }
 
 func sweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking, now time.Time) api.Sweep {
-	members, first := presenter.View.ScanBatch(b), presenter.View.Experiment(b.ID)
+	members := analysis.Members(presenter.View, b)
+	first := members[0]
 	x := api.Sweep{
-		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: b.Count, Counts: map[fsm.Status]int{}, Keys: sweptKeys(&b.Spec),
+		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: sweptKeys(&b.Spec),
 		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt, Search: b.Spec.Search != nil,
 	}
 	ended, end := true, first.CreatedAt
-	for e := range members {
+	for _, e := range members {
 		x.Counts[e.Status]++
 		if ended = ended && e.Status.Ended(); e.EndedAt.After(end) {
 			end = e.EndedAt
 		}
 	}
-	if best, value := analysis.Best(members, x.Ranking); best != 0 {
-		x.Best = &api.SweepBest{ID: best, Name: presenter.Name(presenter.View.Experiment(best)), Value: value}
+	if best, value := analysis.Best(members, x.Ranking); best != nil {
+		x.Best = &api.SweepBest{ID: best.ID, Name: presenter.Name(best), Value: value}
 	}
 	if ended {
 		x.EndedAt = &end
@@ -99,11 +99,11 @@ func sweepName(first *fsm.Experiment) string {
 }
 
 // timeLeft lets each waiting experiment follow the running one that ends first. Held ones are left out, since they wait for a person.
-func timeLeft(v fsm.View, b *fsm.Batch, members iter.Seq[*fsm.Experiment], now time.Time) (time.Duration, bool) {
+func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time) (time.Duration, bool) {
 	forecaster := v.Forecaster()
 	var ends []time.Duration // of each slot
 	var whole time.Duration  // the longest that a running one takes from start to end
-	for e := range members {
+	for _, e := range members {
 		if a := v.Attempt(e.Token); e.Status == fsm.Running && a != nil {
 			f := forecaster.Running(a, b, now)
 			if f.Basis == fsm.BasisNone || f.Basis == fsm.BasisLimit {
@@ -121,7 +121,7 @@ func timeLeft(v fsm.View, b *fsm.Batch, members iter.Seq[*fsm.Experiment], now t
 			ends[i] = whole
 		}
 	}
-	for e := range members {
+	for _, e := range members {
 		if e.Status != fsm.Pending {
 			continue
 		}

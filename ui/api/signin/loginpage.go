@@ -101,7 +101,7 @@ func (s *Handlers) destination(next, user string) string {
 	if path := ownPath(next); path != "/" {
 		return path
 	}
-	for e := range s.Cluster.State().View().ScanNewest() {
+	for e := range s.Cluster.State().View().Newest() {
 		if e.User == user {
 			return "/home"
 		}

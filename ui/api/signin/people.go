@@ -33,7 +33,7 @@ func (s *Handlers) ListUsers(w http.ResponseWriter, _ *http.Request) error {
 			}
 		}
 	}
-	for e := range view.Scan() {
+	for e := range view.Experiments() {
 		u := get(e.User)
 		u.Experiments++
 		u.DiskBytes += e.DiskBytes
