@@ -19,8 +19,8 @@ const maxAppendEntries = 256
 // consensus is this machine's raft server with what it stands on.
 type consensus struct {
 	*raft.Raft
-	id  string
-	log *raftlog.Log
+	id        string
+	log       *raftlog.Log
 	trans     *transport
 	wire      *wire
 	transfers transferLimit
@@ -86,6 +86,7 @@ func (c *consensus) open(o raftOptions) (err error) {
 			err = errors.Join(err, d.Close())
 		}
 	}()
+	d.Snapshots = guardedSnapshots{d.Snapshots, o.fsm, c}
 	terms := make(chan bool, 16)
 	config := o.config(terms)
 	if o.bootstrap {

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"github.com/deveronica/cvlab/node/backoff"
 )
 
 const (
@@ -29,8 +31,8 @@ func (f *freshness) noteKnown(ctx context.Context) error {
 			f.note()
 			return nil
 		case <-changed:
-			f.note() // the first change after a rest is noted at once
-			pauseFor(ctx, knownPause)
+			f.note()                           // the first change after a rest is noted at once
+			_ = backoff.Sleep(ctx, knownPause) // the next select sees the end of ctx
 		case <-turned:
 		case <-time.After(knownTick):
 		case <-sync:

@@ -93,9 +93,11 @@ type Tuning struct {
 	// VoterAway is how long a voter is missed before a stand-by takes its vote: 5 s, after the 4 s that it takes to miss it. A restarted
 	// daemon keeps its vote. Voters that are lost one after the other never stop a cluster of which most machines live.
 	VoterAway time.Duration
-	// RaiseAfter is how long all members must have supported the next state version and been healthy before the leader raises it:
+	// RaiseAfter is how long all members must have supported a newer state version and been healthy before the leader raises it:
 	// 10 min, in which an upgrade can be taken back.
 	RaiseAfter time.Duration
+	// CompareEvery is how often all replicas compare their digests: 5 min.
+	CompareEvery time.Duration
 	// ClockSteady is how long most clocks must have agreed before State that is dated ahead of them are set back: 1 min.
 	ClockSteady time.Duration
 	// Rejoin is how often lost members are looked for: 10 s.
@@ -116,6 +118,7 @@ func (t Tuning) withDefaults() Tuning {
 	t.VoterSteady = cmp.Or(t.VoterSteady, 2*time.Second)
 	t.VoterAway = cmp.Or(t.VoterAway, 5*time.Second)
 	t.RaiseAfter = cmp.Or(t.RaiseAfter, 10*time.Minute)
+	t.CompareEvery = cmp.Or(t.CompareEvery, 5*time.Minute)
 	t.ClockSteady = cmp.Or(t.ClockSteady, time.Minute)
 	t.Rejoin = cmp.Or(t.Rejoin, 10*time.Second)
 	t.Gossip.Probe = cmp.Or(t.Gossip.Probe, time.Second)

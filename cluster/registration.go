@@ -68,7 +68,7 @@ func (m *Member) ownTerm(ctx context.Context, _ uint64) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
-		m.newBalancer().run, m.leaveLowDisk, m.raiseVersions, m.tryPorts, m.keepClock,
+		m.newBalancer().run, m.leaveLowDisk, m.raiseVersions, m.sync.commitMarks, m.tryPorts, m.keepClock,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

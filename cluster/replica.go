@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -20,19 +19,20 @@ type replica struct {
 	state *fsm.State
 
 	// applying is held while the state changes. ahead is up to which entry the state has what raft will still hand over: it was replayed
-	// after the start, or replaced by another node's. passed is the newest entry that raft itself has come to.
+	// after the start. passed is the newest entry that raft itself has come to.
 	applying sync.Mutex
 	ahead    uint64
 	passed   uint64
 	// replayWork is the sum of replayWork over the entries since the newest snapshot.
 	replayWork atomic.Int64
 
+	marks marks
+	// suspect is set from when a majority has another state until the repair is complete.
+	suspect atomic.Bool
+
 	mu     sync.Mutex
 	err    error
 	broken chan struct{} // closed once err is set
-	raise  *raised
-	// wasRaised holds one when raise is new.
-	wasRaised chan struct{}
 }
 
 // applied is what one entry gave here.
@@ -42,7 +42,7 @@ type applied struct {
 }
 
 func newReplica() *replica {
-	return &replica{state: fsm.New(), broken: make(chan struct{}), wasRaised: make(chan struct{}, 1)}
+	return &replica{state: fsm.New(), broken: make(chan struct{}), marks: marks{added: make(chan struct{}, 1)}}
 }
 
 // Apply implements raft.FSM.
@@ -63,42 +63,54 @@ func (r *replica) Apply(l *raft.Log) any {
 	return applied{result: result, err: err}
 }
 
-// apply changes the state by one entry, and keeps the state as it was after a raise of its version.
+// apply changes the state by one entry, and keeps the result if the entry is a mark.
 func (r *replica) apply(l *raft.Log) (fsm.Result, error) {
-	before := r.state.View().Version()
+	before := r.state.View()
 	result, err := r.state.Apply(l.Index, l.Data)
 	r.replayWork.Add(replayWork(l.Data, result))
-	if view := r.state.View(); view.Version() != before {
-		r.mu.Lock()
-		r.raise = &raised{index: l.Index, view: view, done: make(chan struct{})}
-		r.mu.Unlock()
-		select {
-		case r.wasRaised <- struct{}{}:
-		default:
-		}
+	if after := r.state.View(); err == nil && isMark(before, after) {
+		r.marks.add(newMark(after))
 	}
 	return result, err
 }
 
-// lastRaise gives the state as it was after the last raise of its version, nil if this process has seen none.
-func (r *replica) lastRaise() *raised {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.raise
+// markAt returns the mark at a log index that the state has reached, or nil.
+func (r *replica) markAt(index uint64) *markedState {
+	r.applying.Lock() // the index becomes visible before apply adds the mark
+	defer r.applying.Unlock()
+	return r.marks.at(index)
 }
 
-// replace puts another node's state in the place of this one's. Nothing is applied meanwhile; fetch is told how old the state may be.
-func (r *replica) replace(fetch func(from uint64) ([]byte, error)) error {
+// replace rebuilds the state from good, which is the majority's state at the mark m, and the log
+// entries since. Readers see one change, and the state's index does not go back.
+func (r *replica) replace(m *markedState, good *fsm.State, read func(index uint64, l *raft.Log) error) error {
 	r.applying.Lock()
 	defer r.applying.Unlock()
-	data, err := fetch(r.state.Index())
-	if err != nil {
-		return err
+	if r.marks.at(good.Index()) != m {
+		return errors.New("the replica has moved on since the comparison")
 	}
-	if err := r.state.RestoreWith(bytes.NewReader(data), onAllCores); err != nil {
-		return fmt.Errorf("take another replica: %w", err)
+	rebuilt := []*markedState{newMark(good.View())}
+	for next := good.Index() + 1; next <= r.state.Index(); next++ {
+		var l raft.Log
+		if err := read(next, &l); err != nil {
+			return fmt.Errorf("read log entry %d: %w", next, err)
+		}
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		before := good.View()
+		if _, err := good.Apply(l.Index, l.Data); err != nil {
+			return err
+		}
+		if after := good.View(); isMark(before, after) {
+			rebuilt = append(rebuilt, newMark(after))
+		}
 	}
-	r.ahead = r.state.Index()
+	r.state.Replace(good)
+	r.marks.clear()
+	for _, m := range rebuilt {
+		r.marks.add(m)
+	}
 	return nil
 }
 
@@ -107,13 +119,6 @@ func (r *replica) handedOver() uint64 {
 	r.applying.Lock()
 	defer r.applying.Unlock()
 	return r.passed
-}
-
-// replacedUpTo is up to which entry the state was replaced, 0 if it was not.
-func (r *replica) replacedUpTo() uint64 {
-	r.applying.Lock()
-	defer r.applying.Unlock()
-	return r.ahead
 }
 
 // Snapshot implements raft.FSM: a view is immutable, so this takes no time.
@@ -143,6 +148,10 @@ func (r *replica) Restore(in io.ReadCloser) error {
 		return fmt.Errorf("restore the state: %w", err)
 	}
 	r.passed = r.state.Index()
+	r.marks.clear() // they describe the state that was replaced
+	if index, _ := r.state.View().LastMark(); index == r.passed {
+		r.marks.add(newMark(r.state.View()))
+	}
 	return nil
 }
 

@@ -1,234 +1,185 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"net"
-	"os"
-	"path/filepath"
+	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// protocolReplica lets members compare their replicas with the leader's, and fetch it.
-const protocolReplica = "replica"
+// An unfinished comparison or repair is retried after a pause that doubles.
+const firstComparePause, longestComparePause = 250 * time.Millisecond, time.Minute
 
-// replicaRequest asks for the digest of the state after the entry At, or for the whole state, which must not be older than From.
-type replicaRequest struct {
-	At   uint64 `json:"at,omitempty"`
-	From uint64 `json:"from,omitempty"`
-}
-
-type replicaAnswer struct {
-	// Digest is empty when this leader does not know it: it has started since.
-	Digest string `json:"digest"`
-}
-
-// raised is the state right after its version was raised, the one moment at which all replicas are compared.
-type raised struct {
-	index  uint64
-	view   fsm.View      // until the digest is made; it keeps memory
-	digest string        // set before done is closed
-	done   chan struct{} // closed when digest is there
-}
-
-// replicaSync compares this node's replica with the leader's, and replaces one that differs.
+// replicaSync compares this node's replica with those of the voters, and repairs it if a majority
+// of them has another state.
 type replicaSync struct {
 	core
 	leader    *leadership
 	proposals *proposals
 	guard     *diskGuard
 	location  *location
+
+	status replicaStatus
+
+	// The other fields belong to compareReplicas.
+
+	differsAt uint64 // the latest mark at which the replica was outvoted, while it is suspect
+	savedAt   uint64 // the latest mark for which the state was saved
+	needsMark bool   // a repair should not wait for the leader's next mark
 }
 
-// compareReplicas compares this replica with the leader's at each raise of the state version. One that differs, because an earlier
-// program had made something else of the same log, takes the leader's.
-func (s *replicaSync) compareReplicas(ctx context.Context) error {
-	if _, err := os.Stat(s.differsFile()); err == nil {
-		s.takeReplica(ctx) // the last life of this node did not get that far
-	}
-	var seen uint64
+// commitMarks commits a mark every Tuning.CompareEvery while this node leads. The time of the last
+// one is in the state, so restarts and leader changes do not postpone the next.
+func (s *replicaSync) commitMarks(ctx context.Context) error {
+	tick := time.NewTicker(min(raiseLook, s.tuning.CompareEvery/4))
+	defer tick.Stop()
 	for {
-		if r := s.replica.lastRaise(); r != nil && r.index > seen {
-			seen = r.index
-			sum := r.view.Digest()
-			r.digest, r.view = hex.EncodeToString(sum[:]), fsm.View{}
-			close(r.done)
-			s.compareAt(ctx, r)
+		_, last := s.replica.state.View().LastMark()
+		// The age is negative after the cluster's clock was set back.
+		if age := s.proposals.clock.Now().Sub(last); s.takesMarks() && (age >= s.tuning.CompareEvery || age < -raiseLook) {
+			if err := s.commitMark(ctx); err != nil && ctx.Err() == nil {
+				s.log.Warn("could not commit a mark for comparing replicas; retrying", "error", err)
+			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-s.replica.wasRaised:
+		case <-tick.C:
 		}
 	}
 }
 
-// compareAt asks the leader until it has answered.
-func (s *replicaSync) compareAt(ctx context.Context, r *raised) {
-	for ctx.Err() == nil && !s.leader.IsLeader() {
-		theirs, err := s.leadersDigest(ctx, r.index)
-		switch {
-		case err != nil:
-			s.log.Debug("the leader's replica was not compared yet; trying again", "error", err)
-			pauseFor(ctx, time.Second)
-			continue
-		case theirs != "" && theirs != r.digest:
-			s.log.Error("this node's replica differs from the leader's, made of the same log by another program; taking the leader's", "index", r.index, "own", r.digest, "leader", theirs)
-			s.takeReplica(ctx)
-		case theirs != "":
-			s.log.Info("this node's replica is the same as the leader's", "index", r.index, "digest", theirs)
+// takesMarks reports whether the cluster supports marks and has replicas to compare.
+func (s *replicaSync) takesMarks() bool {
+	return s.replica.state.View().Version() >= fsm.VersionOfDigestMarks && len(s.raft.servers()) > 1
+}
+
+func (s *replicaSync) commitMark(ctx context.Context) error {
+	_, err := s.proposals.Propose(ctx, fsm.Entry{By: s.id, Command: &fsm.Mark{}})
+	return err
+}
+
+// compareReplicas checks the replica at each mark that it applies. While it catches up, it skips
+// all but the latest.
+func (s *replicaSync) compareReplicas(ctx context.Context) error {
+	s.resumeRepair()
+	tick := time.NewTicker(s.tuning.CompareEvery)
+	defer tick.Stop()
+	var settled *markedState
+	for pause := firstComparePause; ; {
+		if s.needsMark {
+			s.needsMark = s.replica.state.View().Version() >= fsm.VersionOfDigestMarks && s.commitMark(ctx) != nil
 		}
-		return
-	}
-}
-
-func pauseFor(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
-func (s *replicaSync) leadersDigest(ctx context.Context, at uint64) (string, error) {
-	conn, err := s.dialReplica(ctx, replicaRequest{At: at})
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-	var a replicaAnswer
-	if err := mesh.ReadFrame(conn, maxForward, &a); err != nil {
-		return "", fmt.Errorf("ask the leader for its digest: %w", err)
-	}
-	return a.Digest, nil
-}
-
-// replicaLimit bounds one exchange: a digest of years of work takes seconds, and so does sending it.
-const replicaLimit = 2 * time.Minute
-
-func (s *replicaSync) dialReplica(ctx context.Context, r replicaRequest) (net.Conn, error) {
-	leader, known := s.leader.Leader()
-	if !known || leader == s.id {
-		return nil, ErrNoLeader
-	}
-	conn, err := s.location.DialPeer(ctx, leader, protocolReplica)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(conn.SetDeadline(time.Now().Add(replicaLimit)), mesh.WriteFrame(conn, r)); err != nil {
-		conn.Close()
-		return nil, fmt.Errorf("ask the leader for its replica: %w", err)
-	}
-	return conn, nil
-}
-
-// serveReplica answers one question of another member.
-func (s *replicaSync) serveReplica(ctx context.Context, conn net.Conn) {
-	var q replicaRequest
-	err := errors.Join(conn.SetDeadline(time.Now().Add(replicaLimit)), mesh.ReadFrame(conn, maxForward, &q))
-	if err != nil || !s.leader.IsLeader() {
-		return
-	}
-	if q.At == 0 {
-		if s.proposals.WaitIndex(ctx, q.From) == nil {
-			_ = s.replica.state.View().Write(conn) // one that is cut off is not taken for a whole one
+		m := s.replica.marks.latest()
+		if m == nil || m != settled && s.check(ctx, m) {
+			settled = m
 		}
-		return
-	}
-	var a replicaAnswer
-	if r := s.replica.lastRaise(); r != nil && r.index == q.At {
+		var retry <-chan time.Time
+		if m != settled || s.needsMark {
+			retry = time.After(pause)
+		}
 		select {
-		case <-r.done:
-			a.Digest = r.digest
 		case <-ctx.Done():
-			return
+			return nil
+		case <-s.replica.marks.added:
+			pause = firstComparePause
+		case <-retry:
+			pause = min(2*pause, longestComparePause)
+		case <-tick.C:
+			_, led := s.leader.Leader()
+			if s.status.intervalEnded(led && s.takesMarks()) {
+				s.log.Error("this node's replica has not been compared with a majority for too long")
+			}
+			if !s.replica.suspect.Load() {
+				s.replica.marks.expire()
+			}
 		}
-	}
-	if err := mesh.WriteFrame(conn, a); err != nil {
-		s.log.Debug("answer a comparison of replicas", "error", err)
 	}
 }
 
-// differsFile marks a replica that is to be replaced: what lies on the disk would make the same differences again.
-func (s *replicaSync) differsFile() string { return filepath.Join(s.guard.raftDir(), "differs") }
-
-// takeReplica replaces this node's state by the leader's and keeps it on the disk. It tries until it has.
-func (s *replicaSync) takeReplica(ctx context.Context) {
-	if err := os.WriteFile(s.differsFile(), nil, 0o600); err != nil {
-		s.log.Warn("a mark was not written", "file", s.differsFile(), "error", err)
+// check compares the replica at one mark and acts on the verdict. It reports whether that is final.
+func (s *replicaSync) check(ctx context.Context, m *markedState) (final bool) {
+	index := m.view.Index()
+	p := s.poll(ctx, m)
+	if ctx.Err() != nil {
+		return false
 	}
-	for ctx.Err() == nil {
-		if s.leader.IsLeader() {
-			break // what it has is what all others compare with
+	var err error
+	switch p.verdict {
+	case undecided:
+		return p.complete
+	case disputed:
+		if s.status.disputed(index) {
+			s.log.Error("replicas differ and no majority of the voters agrees; nothing is repaired",
+				"index", index, "own", m.digest(), "voters", p.digests)
 		}
-		err := s.replica.replace(func(from uint64) ([]byte, error) { return s.fetchReplica(ctx, from) })
+		return p.complete
+	case outvoted:
+		s.log.Error("this node's replica differs from the majority's; repairing it",
+			"index", index, "own", m.digest(), "voters", p.digests)
+		err = s.repair(ctx, m, p.majority, p.digests[p.majority[0]])
+	case agrees:
+		s.log.Debug("this node's replica matches the majority's", "index", index, "digest", m.digest())
+		if index < s.differsAt {
+			return true // a mark from before the difference, replayed after a restart
+		}
+		if s.replica.suspect.Load() {
+			err = s.finishRepair(ctx, index)
+		}
 		if err == nil {
+			s.status.agreed(s.proposals.clock.Now())
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		s.status.failed(err)
+		s.log.Warn("could not repair this node's replica; retrying", "error", err)
+	}
+	return err == nil
+}
+
+// digestPoll is what the voters reported for one mark.
+type digestPoll struct {
+	digests  map[string]string // by node ID; lacks voters that do not have the mark
+	complete bool              // all voters responded
+	verdict  verdict
+	majority []string // see judge
+}
+
+// poll requests the voters' digests at a mark. It returns as soon as a majority agrees.
+func (s *replicaSync) poll(ctx context.Context, m *markedState) digestPoll {
+	type response struct {
+		id, digest string
+		err        error
+	}
+	all := voters(s.raft.servers())
+	responses := make(chan response, len(all))
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, id := range all {
+		requests.Go(func() {
+			if id == s.id {
+				responses <- response{id: id, digest: m.digest()}
+				return
+			}
+			digest, err := s.requestDigest(ctx, id, m.view.Index())
+			responses <- response{id, digest, err}
+		})
+	}
+	p := digestPoll{digests: map[string]string{}, complete: true}
+	for range all {
+		switch r := <-responses; {
+		case r.err != nil:
+			p.complete = false
+			s.log.Debug("a voter did not report its digest", "node", r.id, "error", r.err)
+		case r.digest != "":
+			p.digests[r.id] = r.digest
+		}
+		if p.verdict, p.majority = judge(m.digest(), p.digests, len(all)); p.verdict == agrees || p.verdict == outvoted {
 			break
 		}
-		s.log.Warn("the leader's replica was not taken yet; trying again", "error", err)
-		pauseFor(ctx, time.Second)
 	}
-	for ctx.Err() == nil {
-		// A snapshot may be made only of what raft has handed over too, or it would be applied twice.
-		if s.raft.AppliedIndex() >= s.replica.replacedUpTo() {
-			err := s.raft.await(ctx, s.raft.Snapshot())
-			if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
-				break
-			}
-			s.log.Warn("the replaced replica was not written yet; trying again", "error", err)
-		}
-		pauseFor(ctx, 100*time.Millisecond)
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	if err := os.Remove(s.differsFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("a mark was not removed", "file", s.differsFile(), "error", err)
-	}
-	s.log.Info("this node has the leader's replica now", "index", s.replica.state.Index())
-}
-
-// replicaSilence is how long the leader may send nothing of its replica. This node applies nothing meanwhile, and may be needed as the
-// next leader when that one is gone.
-const replicaSilence = 3 * time.Second
-
-func (s *replicaSync) fetchReplica(ctx context.Context, from uint64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, replicaLimit)
-	defer cancel()
-	conn, err := s.dialReplica(ctx, replicaRequest{From: from})
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-	return readReplica(conn)
-}
-
-// readReplica reads to the end of a connection that never falls silent for long.
-func readReplica(conn net.Conn) ([]byte, error) {
-	var b bytes.Buffer
-	for {
-		err := conn.SetDeadline(time.Now().Add(replicaSilence))
-		if err == nil {
-			_, err = io.CopyN(&b, conn, 64<<10)
-		}
-		if errors.Is(err, io.EOF) {
-			return b.Bytes(), nil // one that was cut off has no checksum at its end
-		}
-		if err != nil {
-			return nil, fmt.Errorf("fetch the leader's replica: %w", err)
-		}
-	}
+	return p
 }

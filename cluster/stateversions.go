@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
@@ -27,31 +28,44 @@ func behind(members []MemberStatus, version int) (old, silent []string) {
 // raiseLook is how often a leader looks whether the state version can be raised. Versions change with releases, so it is seldom.
 const raiseLook = 5 * time.Second
 
-// stateVersions raise the version of the replicated state once all members support the next one.
+// commonVersion returns the newest state version that all members are known to support. It leaves
+// out members whose program is unknown.
+func commonVersion(members []MemberStatus) int {
+	version := fsm.Newest
+	for _, m := range members {
+		if m.Registered && m.Newest > 0 {
+			version = min(version, m.Newest)
+		}
+	}
+	return version
+}
+
+// stateVersions raise the version of the replicated state to the newest that all members support.
 type stateVersions struct {
 	core
 	proposals *proposals
 	diagnosis *diagnosis
 }
 
-// raiseVersions brings the cluster to the next state version once all its members have supported it and been healthy for long
-// enough: until then an upgrade can be taken back.
+// raiseVersions raises the state version once all members have supported the same newer one and
+// been healthy for Tuning.RaiseAfter. Until then an upgrade can be rolled back.
 func (v *stateVersions) raiseVersions(ctx context.Context) error {
 	tick := time.NewTicker(min(raiseLook, v.tuning.RaiseAfter))
 	defer tick.Stop()
-	var since time.Time // when all became ready
+	var ready int       // the version that all are ready for, 0 for none
+	var since time.Time // since when
 	for {
-		now, next := time.Now(), v.replica.state.View().Version()+1
-		old, silent := behind(v.diagnosis.Members(), next)
+		members := v.diagnosis.Members()
+		target := commonVersion(members)
+		_, silent := behind(members, target)
 		switch {
-		case next > fsm.Newest || len(old)+len(silent) > 0:
-			since = time.Time{}
-		case since.IsZero():
-			since = now
-		case now.Sub(since) >= v.tuning.RaiseAfter:
-			since = time.Time{}
-			if r, err := v.proposals.Commit(ctx, fsm.Entry{By: v.id, Command: &fsm.Raise{Version: next}}); err != nil || r.Refused() {
-				v.log.Warn("the state version was not raised; trying again", "version", next, "error", err, "why", r.Message)
+		case target <= v.replica.state.View().Version() || len(silent) > 0:
+			ready = 0
+		case target != ready:
+			ready, since = target, time.Now()
+		case time.Since(since) >= v.tuning.RaiseAfter:
+			if err := v.raise(ctx, v.id, rand.Text(), target); err != nil {
+				v.log.Warn("could not raise the state version; retrying", "version", target, "error", err)
 			}
 		}
 		select {
@@ -62,32 +76,51 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 	}
 }
 
-// RaiseVersion brings the cluster to the newest state version that its machines support at an administrator's word, without waiting. Machines
-// that answer and do not support the next one would stop, so that is refused; those that are off will say at their start that they need an upgrade.
+// RaiseVersion raises the state to the newest version that all members support, without waiting.
+// Members whose program is unknown do not count: if it is too old, it says so when it starts.
 func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, error) {
-	first := v.replica.state.View().Version() + 1
-	if first > fsm.Newest {
-		return 0, message.Err("cluster.version_is_newest", "version", first-1)
+	now, members := v.replica.state.View().Version(), v.diagnosis.Members()
+	if now >= fsm.Newest {
+		return 0, message.Err("cluster.version_is_newest", "version", now)
 	}
-	for next := first; next <= fsm.Newest; next++ { // one after the other, as each program between them would
-		if old, _ := behind(v.diagnosis.Members(), next); len(old) > 0 {
-			if next > first {
-				return next - 1, nil
-			}
-			return 0, message.Err("cluster.version_not_supported", "nodes", old, "version", next)
+	if old, _ := behind(members, now+1); len(old) > 0 {
+		return 0, message.Err("cluster.version_not_supported", "nodes", old, "version", now+1)
+	}
+	target := commonVersion(members)
+	if err := v.raise(ctx, by, key, target); err != nil {
+		return 0, err
+	}
+	return target, nil
+}
+
+// raiseSteps returns the versions to commit in order to get from one state version to another.
+func raiseSteps(from, to int) []int {
+	if to >= fsm.VersionOfDirectRaise {
+		return []int{to}
+	}
+	var steps []int
+	for next := from + 1; next <= to; next++ {
+		steps = append(steps, next)
+	}
+	return steps
+}
+
+// raise commits the entries that bring the state to a version. The last one has the given key.
+func (v *stateVersions) raise(ctx context.Context, by, key string, target int) error {
+	for _, version := range raiseSteps(v.replica.state.View().Version(), target) {
+		e := fsm.Entry{By: by, Key: key, Command: &fsm.Raise{Version: version}}
+		if version < target {
+			e.Key = rand.Text()
 		}
-		r, err := v.proposals.Propose(ctx, fsm.Entry{By: by, Key: key, Command: &fsm.Raise{Version: next}})
+		r, err := v.proposals.Propose(ctx, e)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		if r.Refused() {
-			return 0, (&message.Error{Message: r.Message})
-		}
-		if key != "" {
-			key += "+"
+			return &message.Error{Message: r.Message}
 		}
 	}
-	return fsm.Newest, nil
+	return nil
 }
 
 // tooOld says why a program cannot join this cluster, nothing if it can.

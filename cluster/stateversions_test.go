@@ -1,15 +1,11 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"net"
-	"os"
+	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -50,79 +46,52 @@ func labOfBefore(t *testing.T, after time.Duration) []*machine {
 	return all
 }
 
-func TestTheStateIsRaisedOnceAllSupportIt(t *testing.T) {
+// raises returns the versions that the state was raised to, according to the audit log.
+func raises(m *machine) (versions []string) {
+	for line := range m.member.State().View().Audit(0) {
+		if line.Kind == "raise" {
+			versions = slices.Insert(versions, 0, strings.TrimPrefix(line.Sentence.String(), "raised the state to version "))
+		}
+	}
+	return versions
+}
+
+func TestTheStateIsRaisedInOneStep(t *testing.T) {
 	t.Parallel()
-	all := labOfBefore(t, 300*time.Millisecond)
-	for _, m := range all {
-		eventually(t, "the state has the newest version on "+m.name, func() bool { return m.member.State().View().Version() == fsm.Newest })
-	}
-	submit(t, all[1], "a")
-}
-
-// A replica that differs would do so for ever. It takes the leader's, keeps it over a restart, and goes on with the log.
-func TestAReplicaThatDiffersTakesTheLeaders(t *testing.T) {
-	all := labOfBefore(t, time.Hour)
-	leader, others := leaderOf(t, all)
-	odd := others[0]
-	submit(t, odd, "a")
-	// As if an earlier program had made something else of the first entries.
-	var b bytes.Buffer
-	if err := odd.member.State().View().Write(&b); err != nil {
-		t.Fatal(err)
-	}
-	other := fsm.New()
-	if err := other.Restore(&b); err != nil {
-		t.Fatal(err)
-	}
-	entry, err := fsm.Encode(fsm.Entry{By: "ana", At: time.Now(), Command: &fsm.Hold{Experiments: []uint64{1}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Apply(other.Index(), entry); err != nil {
-		t.Fatal(err)
-	}
-	b.Reset()
-	if err := errors.Join(other.View().Write(&b), odd.member.replica.state.Restore(&b)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := odd.member.RaiseVersion(t.Context(), "ana", "raise"); err != nil {
-		t.Fatal(err)
-	}
-	same := func() bool {
-		a, b := leader.member.State().View(), odd.member.State().View()
-		return a.Index() == b.Index() && a.Digest() == b.Digest()
-	}
-	eventually(t, "the replicas are the same", same)
-	eventually(t, "the replaced one is on the disk", func() bool { _, err := os.Stat(odd.member.sync.differsFile()); return errors.Is(err, os.ErrNotExist) })
-	submit(t, odd, "b")
-	if err := odd.stop(); err != nil {
-		t.Fatal(err)
-	}
-	odd.start(again)
-	submit(t, odd, "c")
-	eventually(t, "the replicas are the same after a restart", same)
-	if e := odd.member.State().View().Experiment(1); e.Status != fsm.Pending {
-		t.Errorf("the difference is back: experiment 1 is %s", e.Status)
+	for name, after := range map[string]time.Duration{"automatically": 300 * time.Millisecond, "on request": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			all := labOfBefore(t, after)
+			if after == time.Hour {
+				if got, err := all[1].member.RaiseVersion(t.Context(), "ana", "k"); err != nil || got != fsm.Newest {
+					t.Fatalf("raised to %d: %v", got, err)
+				}
+			}
+			for _, m := range all {
+				eventually(t, "the state has the newest version on "+m.name, func() bool { return m.member.State().View().Version() == fsm.Newest })
+				if diff := cmp.Diff([]string{strconv.Itoa(fsm.Newest)}, raises(m)); diff != "" {
+					t.Errorf("raises on %s (-want +got):\n%s", m.name, diff)
+				}
+			}
+			submit(t, all[1], "a")
+		})
 	}
 }
 
-// Nothing is applied while a replica is fetched, so a leader that vanishes in the middle may not hold this node up.
-func TestASilentLeaderIsNotWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		here, there := net.Pipe()
-		defer here.Close()
-		defer there.Close()
-		var leader sync.WaitGroup
-		leader.Go(func() { _, _ = there.Write([]byte("half of a replica")) })
-		begun := time.Now()
-		if _, err := readReplica(here); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("a silent leader gave %v", err)
-		}
-		if took := time.Since(begun); took != replicaSilence {
-			t.Errorf("it was waited for %v, want %v", took, replicaSilence)
-		}
-		leader.Wait()
+// Programs that know state version 11 at most refuse a raise that skips versions.
+func TestARaiseForOlderProgramsSkipsNoVersion(t *testing.T) {
+	t.Parallel()
+	target := commonVersion([]MemberStatus{
+		{Registered: true, Newest: 12}, {Registered: true, Newest: 11}, {Registered: true}, {Newest: 1},
 	})
+	m := newMachine(t, "m0")
+	m.start(ofBefore)
+	submit(t, m, "a")
+	if err := m.member.raise(t.Context(), "ana", "k", target); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(strings.Fields("2 3 4 5 6 7 8 9 10 11"), raises(m)); diff != "" {
+		t.Errorf("raises (-want +got):\n%s", diff)
+	}
 }
 
 func TestAnOldProgramIsToldWhatToDo(t *testing.T) {

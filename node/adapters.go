@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (c *clusterView) Status(context.Context) api.ClusterStatus {
 		Answered: api.NodeRef{ID: c.ID(), Name: c.name}, Nodes: []api.ClusterNode{},
 	}
 	if s.StateVersion = v.Version(); s.StateVersion < fsm.Newest {
-		s.NextStateVersion = s.StateVersion + 1
+		s.NextStateVersion = fsm.Newest
 	}
 	s.Trouble, s.NoRoom = s.Codes.Say("trouble", c.Trouble()), s.Codes.Say("no_room", c.OutOfSpace())
 	said := map[string]healthReport{}
@@ -61,16 +62,21 @@ func (c *clusterView) Status(context.Context) api.ClusterStatus {
 		said[h.Node], _ = decodeHealthReport(h.Payload) // one that cannot be read says nothing
 	}
 	var voters, alive, ids []string
+	var replicas []message.Message
 	clocks := c.WrongClocks()
 	for _, m := range c.Members() {
 		n := v.Node(m.ID)
 		if n == nil || !m.Registered {
 			continue
 		}
+		report := said[m.ID]
 		if m.ID == c.ID() {
-			s.Answered.Name = n.Name
+			s.Answered.Name, report.Replica = n.Name, c.ReplicaCheck()
 		}
-		s.Nodes = append(s.Nodes, clusterNode(m, n, said[m.ID]))
+		if !report.Replica.Alert.IsZero() {
+			replicas = append(replicas, report.Replica.Alert)
+		}
+		s.Nodes = append(s.Nodes, clusterNode(m, n, report))
 		s.Nodes[len(s.Nodes)-1].ClockAhead = clocks[n.ID].Ahead.Round(time.Second).Seconds()
 		if m.Role == cluster.RoleVoter {
 			voters, ids = append(voters, n.Name), append(ids, n.ID)
@@ -88,7 +94,7 @@ func (c *clusterView) Status(context.Context) api.ClusterStatus {
 		}
 	}
 	s.Note = s.Codes.Say("note", c.note(v, voters, alive, s.Nodes))
-	s.Problems = s.Codes.SayAll("problems", slices.Concat(c.Problems(), closedTo(s.Nodes), wrongClocks(s.Nodes, clocks)))
+	s.Problems = s.Codes.SayAll("problems", slices.Concat(c.Problems(), replicas, closedTo(s.Nodes), wrongClocks(s.Nodes, clocks)))
 	s.Accounts = accounts(v)
 	s.Advice = s.Codes.SayAll("advice", append(advice(v, ids, voters, alive), accountsAdvice(v)...))
 	return s
@@ -159,6 +165,7 @@ func clusterNode(m cluster.MemberStatus, n *fsm.Node, b healthReport) api.Cluste
 		ID: m.ID, Name: n.Name, Role: role, State: m.Alive, Version: n.Version, HTTP: n.HTTP, Mesh: n.Mesh, Gossip: n.Gossip,
 		NoExec: n.NoExec, NoUI: n.NoUI, Draining: n.Draining, GPUs: len(n.GPUs), JoinedAt: n.JoinedAt,
 		Disk: string(m.Disk), Sync: float64(b.Sync) / 1000, Stuck: m.Stuck, Closed: m.Closed,
+		Replica: cmp.Or(b.Replica.State, cluster.ReplicaUnchecked), ReplicaMatched: api.TimeOrNull(b.Replica.Matched),
 	}
 	if m.LastHeard >= 0 {
 		heard := m.LastHeard.Seconds()

@@ -44,7 +44,7 @@ func (n *Node) alerts(k attemptStatus, aside []message.Message) nodeAlerts {
 	if !n.o.NoExec {
 		b.Alerts = append(b.Alerts, accountsAdvice(n.member.State().View())...)
 	}
-	b.Astray = n.onWrongGPU()
+	b.Astray, b.Replica = n.onWrongGPU(), n.member.ReplicaCheck()
 	if n.member.IsLeader() {
 		b.Missing = n.member.Unavailable()
 	}

@@ -51,6 +51,8 @@ type nodeAlerts struct {
 	Astray []wrongGPU `json:"a,omitempty"`
 	// Missing are the members that this machine, as the leader, cannot count on.
 	Missing []cluster.Unavailable `json:"u,omitempty"`
+	// Replica is the result of comparing the node's replica with the voters'; older programs send none.
+	Replica cluster.ReplicaCheck `json:"replica,omitzero"`
 	// Unable is why the machine runs no experiments, if that is not its settings.
 	Unable message.Message `json:"q,omitzero"`
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -162,7 +163,7 @@ func (p *program) printCluster(s api.ClusterStatus) error {
 	if s.Accounts.Sentence != "" { // an older node says none
 		fmt.Fprintf(p.stdout, "accounts %s\n", plain(s.Accounts.Sentence))
 	}
-	fmt.Fprintln(p.stdout, stateLine(s))
+	fmt.Fprintln(p.stdout, replicasLine(s)+stateLine(s))
 	t := newTable(p.stdout, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS")
 	for _, n := range s.Nodes {
 		state := n.State + diskWords(n.Disk)
@@ -367,7 +368,7 @@ func (p *program) raiseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "raise",
 		Short: "Use what the upgraded machines can do now, instead of after ten minutes",
-		Long: `raise brings the cluster's state to the next version that all machines support. It happens by itself once all of them have been
+		Long: `raise brings the cluster's state to the newest version that all machines support. It happens by itself once all of them have been
 healthy for ten minutes. Afterwards an older cvlab cannot take part any more, so make sure first that you want to keep the new one.`,
 		Args: exactly(0, "no argument"),
 		RunE: asking(p, func(ctx context.Context, c *client.Client, _ []string) (api.StateVersion, error) {
@@ -377,6 +378,25 @@ healthy for ten minutes. Afterwards an older cvlab cannot take part any more, so
 			return err
 		}),
 	}
+}
+
+// replicasLine reports how many replicas match the majority, and the oldest of their comparisons.
+// It is empty for a single node, and for nodes that do not report comparisons.
+func replicasLine(s api.ClusterStatus) string {
+	if len(s.Nodes) < 2 || s.Nodes[0].Replica == "" {
+		return ""
+	}
+	var matched []time.Time
+	for _, n := range s.Nodes {
+		if n.ReplicaMatched != nil && (n.Replica == "ok" || n.Replica == "repaired") {
+			matched = append(matched, *n.ReplicaMatched)
+		}
+	}
+	if len(matched) == 0 {
+		return "replicas none is known to match a majority yet\n"
+	}
+	oldest := slices.MinFunc(matched, time.Time.Compare).Local().Format(time.DateTime)
+	return fmt.Sprintf("replicas %d of %d matched the majority at %s or later\n", len(matched), len(s.Nodes), oldest)
 }
 
 // stateLine says that an upgrade is not finished yet, "" when it is.

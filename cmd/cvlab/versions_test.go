@@ -124,7 +124,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	for _, m := range l.machines {
 		m.waitLed()
 	}
-	if s, err := first.client().Cluster(t.Context()); err != nil || s.StateVersion != 1 || s.NextStateVersion != 2 {
+	if s, err := first.client().Cluster(t.Context()); err != nil || s.StateVersion != 1 || s.NextStateVersion != fsm.Newest {
 		t.Errorf("after the upgrade the state has version %d and goes on to %d (%v)", s.StateVersion, s.NextStateVersion, err)
 	}
 	for id, want := range map[uint64]string{failed: "no such data", held: "held at submission"} {

@@ -114,6 +114,11 @@ type ClusterNode struct {
 	Draining   bool      `json:"draining"`
 	GPUs       int       `json:"gpus"`
 	JoinedAt   time.Time `json:"joined_at"`
+	// Replica is the result of comparing its copy of the state with the voters': unchecked, ok, differs
+	// (it is being repaired), repaired, disputed (there is no majority to repair from) or overdue.
+	Replica string `json:"replica"`
+	// ReplicaMatched is when that copy last matched a majority; null if not since the node started.
+	ReplicaMatched *time.Time `json:"replica_matched_at"`
 }
 
 // JoinRequest tells a node to join another cluster.

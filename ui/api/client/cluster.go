@@ -62,7 +62,7 @@ func (c *Client) Reach(ctx context.Context) (api.Reach, error) {
 	return Get[api.Reach](ctx, c, "/api/cluster/reach", nil)
 }
 
-// RaiseVersion brings the cluster to the next state version now.
+// RaiseVersion brings the cluster to the newest state version that all nodes support, now.
 func (c *Client) RaiseVersion(ctx context.Context) (api.StateVersion, error) {
 	return answer[api.StateVersion](ctx, c, call{method: http.MethodPost, path: "/api/cluster/raise"})
 }

@@ -82,7 +82,7 @@ func (s *Server) replica(w http.ResponseWriter, _ *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Replica{Index: v.Index(), Digest: hex.EncodeToString(digest[:]), Goroutines: runtime.NumGoroutine()})
 }
 
-// raiseVersion brings the cluster to the next state version without waiting for the ten minutes.
+// raiseVersion brings the cluster to the newest common state version without waiting ten minutes.
 func (s *Server) raiseVersion(w http.ResponseWriter, r *http.Request) error {
 	key, err := handler.RequestKey(r)
 	if err != nil {

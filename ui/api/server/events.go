@@ -232,7 +232,7 @@ func clusterShape(s api.ClusterStatus) []string {
 		shape = append(shape, s.Leader.ID)
 	}
 	for _, n := range s.Nodes {
-		shape = append(shape, fmt.Sprint(n.ID, " ", n.Name, " ", n.Role, " ", n.State, " ", n.Draining, " ", n.Version, " ", n.HTTP))
+		shape = append(shape, fmt.Sprint(n.ID, " ", n.Name, " ", n.Role, " ", n.State, " ", n.Draining, " ", n.Version, " ", n.HTTP, " ", n.Replica, " ", n.ReplicaMatched))
 	}
 	return shape
 }

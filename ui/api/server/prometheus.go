@@ -72,6 +72,16 @@ func (x *exposition) cluster(c api.ClusterStatus) {
 	x.value(float64(voters))
 	x.family("cvlab_cluster_voters_heard", "Machines that vote and answer")
 	x.value(float64(heard))
+	x.family("cvlab_replica_state", "Result of comparing a machine's copy of the state with the voters'; 1 for the current result")
+	for _, n := range c.Nodes {
+		x.value(1, "machine", n.Name, "state", n.Replica)
+	}
+	x.family("cvlab_replica_matched_timestamp_seconds", "When a machine's copy of the state last matched a majority of the voters")
+	for _, n := range c.Nodes {
+		if n.ReplicaMatched != nil {
+			x.value(float64(n.ReplicaMatched.Unix()), "machine", n.Name)
+		}
+	}
 }
 
 func (x *exposition) experiments(counts map[fsm.Status]int) {

@@ -137,6 +137,7 @@ export const settings = {
   "machines.address": "Web address",
   "machines.joined": "Joined",
   "machines.noexec": "runs no experiments",
+  "machines.matched": "State verified",
   "machines.works": "Active",
   "machines.draining": "Drained, {n} running",
   "machines.silent": "No response {age}",

@@ -139,6 +139,7 @@ export const settings = {
   "machines.address": "웹 주소",
   "machines.joined": "참여 시각",
   "machines.noexec": "실험 실행 안 함",
+  "machines.matched": "상태 검증 시각",
   "machines.works": "정상",
   "machines.draining": "배정 중지됨, {n}개 실행 중",
   "machines.silent": "응답 없음 {age}",

@@ -31,7 +31,7 @@ export function Machines() {
         <h2>{t("settings.machines")}</h2>
         <div class="scrolls" tabIndex={0} role="region" aria-label={t("settings.machines")}>
           <table class="members">
-            <thead><tr><th>{t("machines.name")}</th><th>{t("role")}</th><th>{t("state")}</th><th class="end">GPU</th><th class="more">{t("machines.labels")}</th><th class="more">{t("machines.version")}</th><th class="more">{t("machines.address")}</th><th class="more">{t("machines.joined")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
+            <thead><tr><th>{t("machines.name")}</th><th>{t("role")}</th><th>{t("state")}</th><th class="end">GPU</th><th class="more">{t("machines.labels")}</th><th class="more">{t("machines.version")}</th><th class="more">{t("machines.address")}</th><th class="more">{t("machines.matched")}</th><th class="more">{t("machines.joined")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
             <tbody>
               {(c.nodes ?? []).map((n) => {
                 const d = devices.value?.find((x) => x.id === n.id);
@@ -47,6 +47,7 @@ export function Machines() {
                     <td class="more">{Object.entries(d?.labels ?? {}).map(([k, v]) => <span key={k} class="tag">{k}={v}</span>)}</td>
                     <td class="more">{n.version}</td>
                     <td class="muted more">{n.http}</td>
+                    <td class="muted more">{n.replica_matched_at ? when(n.replica_matched_at) : "–"}</td>
                     <td class="muted more">{when(n.joined_at)}</td>
                     {admin && <td><MenuButton label={t("table.actions", { row: n.name })} items={() => actions(n)} /></td>}
                   </tr>

@@ -1,0 +1,414 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// manualMarks leaves it to the test to commit marks.
+func manualMarks(t *Tuning) { t.CompareEvery = time.Hour }
+
+// corrupt changes the state of one replica, as a memory error or a wrong log entry would.
+func corrupt(t *testing.T, m *machine, notes string) {
+	t.Helper()
+	if err := m.member.Barrier(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	entry, err := fsm.Encode(fsm.Entry{By: "ana", Command: &fsm.Annotate{Experiments: []uint64{1}, Notes: &notes}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := m.member.replica
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	if result, err := r.state.Apply(r.state.Index(), entry); err != nil || result.Refused() {
+		t.Fatalf("%+v, %v", result, err)
+	}
+}
+
+func notesOf(m *machine) string { return m.member.State().View().Experiment(1).Notes }
+
+func commitMark(t *testing.T, m *machine) {
+	t.Helper()
+	eventually(t, "a mark is committed", func() bool { return m.member.sync.commitMark(t.Context()) == nil })
+}
+
+func waitReplica(t *testing.T, m *machine, state string) ReplicaCheck {
+	t.Helper()
+	var c ReplicaCheck
+	eventually(t, fmt.Sprintf("the replica of %s is %s", m.name, state), func() bool {
+		c = m.member.ReplicaCheck()
+		return c.State == state
+	})
+	return c
+}
+
+func waitEqualReplicas(t *testing.T, all ...*machine) {
+	t.Helper()
+	eventually(t, "the replicas are equal", func() bool {
+		first := all[0].member.State().View()
+		return !slices.ContainsFunc(all, func(m *machine) bool {
+			v := m.member.State().View()
+			return v.Index() != first.Index() || v.Digest() != first.Digest()
+		})
+	})
+}
+
+func restartMachine(t *testing.T, m *machine, set func(*Options)) {
+	t.Helper()
+	if err := m.stop(); err != nil {
+		t.Fatal(err)
+	}
+	m.start(set)
+}
+
+func takeSnapshot(t *testing.T, m *machine) {
+	t.Helper()
+	eventually(t, m.name+" has taken a snapshot", func() bool { return m.member.raft.Snapshot().Error() == nil })
+}
+
+func TestADifferingReplicaIsRepaired(t *testing.T) {
+	t.Parallel()
+	for _, role := range []string{"follower", "leader", "non-voter"} {
+		t.Run(role, func(t *testing.T) {
+			all := tunedLab(t, 4, manualMarks)
+			for _, m := range all {
+				waitVoters(t, m, 3)
+				submit(t, m, m.name)
+			}
+			odd, others := leaderOf(t, all)
+			if role != "leader" {
+				odd = others[slices.IndexFunc(others, func(m *machine) bool { return m.member.raft.isVoter() == (role == "follower") })]
+			}
+			term := odd.member.raft.CurrentTerm()
+			corrupt(t, odd, "wrong")
+			takeSnapshot(t, odd) // the difference is on disk, too
+			commitMark(t, all[0])
+
+			check := waitReplica(t, odd, ReplicaRepaired)
+			if role == "leader" && odd.member.raft.CurrentTerm() == term {
+				t.Error("the leader has not handed over")
+			}
+			files := odd.member.sync.savedStates()
+			if len(files) != 1 || !strings.Contains(check.Alert.String(), files[0]) || check.Matched.IsZero() {
+				t.Fatalf("saved %v, and reports %+v", files, check)
+			}
+			data, err := os.ReadFile(files[0])
+			saved := fsm.New()
+			if err := errors.Join(err, saved.Restore(bytes.NewReader(data))); err != nil || saved.View().Experiment(1).Notes != "wrong" {
+				t.Errorf("the saved state is not the one that differed: %v", err)
+			}
+			submit(t, odd, "after the repair")
+			waitEqualReplicas(t, all...)
+
+			restartMachine(t, odd, again)
+			submit(t, odd, "after the restart")
+			waitEqualReplicas(t, all...)
+			if got := odd.member.ReplicaCheck(); got.State != ReplicaRepaired || notesOf(odd) != "" {
+				t.Errorf("after a restart the replica is %s, with the notes %q", got.State, notesOf(odd))
+			}
+			if err := os.Remove(files[0]); err != nil {
+				t.Fatal(err)
+			}
+			commitMark(t, odd)
+			for _, m := range all {
+				waitReplica(t, m, ReplicaOK)
+			}
+		})
+	}
+}
+
+// forgeLastEntry rewrites the last log entry of a stopped machine under the same index and term,
+// which raft cannot detect.
+func forgeLastEntry(t *testing.T, m *machine, old, forged string) (index uint64) {
+	t.Helper()
+	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(m.dir), Member: true, Logger: testLog(t, m.name)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var l raft.Log
+	if index, err = log.Entries.LastIndex(); err == nil {
+		err = log.Entries.GetLog(index, &l)
+	}
+	if err != nil || !bytes.Contains(l.Data, []byte(old)) {
+		t.Fatalf("the last entry is %q: %v", l.Data, err)
+	}
+	l.Data, l.Extensions = bytes.ReplaceAll(l.Data, []byte(old), []byte(forged)), nil
+	if err := errors.Join(log.Entries.DeleteRange(index, index), log.Entries.StoreLog(&l), log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return index
+}
+
+// The node crashed during a repair, with a wrong entry in its log. It resumes without waiting for
+// the leader's next mark, and the entry is gone afterwards.
+func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
+	t.Parallel()
+	leader, followers := votingLab(t, manualMarks)
+	odd := followers[0]
+	if _, err := odd.member.Propose(t.Context(), fsm.Entry{By: "ana", Command: &fsm.Annotate{Experiments: []uint64{1}, Notes: new("genuine")}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := odd.stop(); err != nil {
+		t.Fatal(err)
+	}
+	wrong := forgeLastEntry(t, odd, "genuine", "forged")
+	if err := os.WriteFile(odd.member.sync.differsFile(), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	odd.start(again)
+	waitReplica(t, odd, ReplicaRepaired)
+	if first, err := odd.member.raft.log.Entries.FirstIndex(); err != nil || first <= wrong {
+		t.Errorf("the log starts at %d (%v), and still has the wrong entry %d", first, err, wrong)
+	}
+	restartMachine(t, odd, again)
+	submit(t, odd, "after")
+	waitEqualReplicas(t, leader, odd)
+	if got := notesOf(odd); got != "genuine" {
+		t.Errorf("the notes are %q", got)
+	}
+	if _, err := os.Stat(odd.member.sync.differsFile()); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the repair is not finished: %v", err)
+	}
+}
+
+func TestWithoutAMajorityNothingIsRepaired(t *testing.T) {
+	t.Parallel()
+	disputedBy := func(t *testing.T, m *machine, notes string) {
+		t.Helper()
+		check := waitReplica(t, m, ReplicaDisputed)
+		if check.Alert.IsZero() || notesOf(m) != notes || m.member.replica.suspect.Load() || len(m.member.sync.savedStates()) > 0 {
+			t.Errorf("%s has the notes %q, want %q, and reports %+v", m.name, notesOf(m), notes, check)
+		}
+	}
+	t.Run("all three differ", func(t *testing.T) {
+		leader, followers := votingLab(t, manualMarks)
+		all := append(followers, leader)
+		for _, m := range all {
+			corrupt(t, m, m.name)
+		}
+		commitMark(t, leader)
+		for _, m := range all {
+			disputedBy(t, m, m.name)
+		}
+	})
+	t.Run("two nodes", func(t *testing.T) {
+		all := tunedLab(t, 2, manualMarks)
+		submit(t, all[1], "a")
+		corrupt(t, all[0], "wrong")
+		commitMark(t, all[0])
+		disputedBy(t, all[1], "")
+	})
+	t.Run("until the third voter is back", func(t *testing.T) {
+		leader, followers := votingLab(t, manualMarks)
+		if err := followers[1].stop(); err != nil {
+			t.Fatal(err)
+		}
+		corrupt(t, followers[0], "wrong")
+		commitMark(t, leader)
+		disputedBy(t, followers[0], "wrong")
+		disputedBy(t, leader, "")
+		followers[1].start(again)
+		waitReplica(t, followers[0], ReplicaRepaired)
+		waitReplica(t, leader, ReplicaOK)
+	})
+}
+
+func TestARaiseIsAMark(t *testing.T) {
+	t.Parallel()
+	all := labOfBefore(t, time.Hour)
+	_, followers := leaderOf(t, all)
+	for _, m := range all {
+		waitVoters(t, m, 3)
+		submit(t, m, m.name)
+	}
+	corrupt(t, followers[0], "wrong")
+	if err := all[0].member.raise(t.Context(), "ana", "k", 2); err != nil {
+		t.Fatal(err)
+	}
+	waitReplica(t, followers[0], ReplicaRepaired)
+	waitEqualReplicas(t, all...)
+}
+
+// The leader's own marks find no difference under load, across restarts and leader changes, or on a
+// node that starts from the leader's snapshot. They do find a real one.
+func TestReplicasAreComparedContinuously(t *testing.T) {
+	t.Parallel()
+	often := func(t *Tuning) { t.CompareEvery = 400 * time.Millisecond }
+	leader, all := votingLab(t, often)
+	all = append(all, leader)
+	submitted := 0
+	compareUnderLoad := func() {
+		t.Helper()
+		began := time.Now()
+		eventually(t, "all replicas have matched again", func() bool {
+			submitted++
+			submit(t, all[submitted%len(all)], fmt.Sprint("load ", submitted))
+			return !slices.ContainsFunc(all, func(m *machine) bool { return !m.member.ReplicaCheck().Matched.After(began) })
+		})
+		for _, m := range all {
+			if c := m.member.ReplicaCheck(); c.State == ReplicaDisputed || m.member.replica.suspect.Load() || len(m.member.sync.savedStates()) > 0 {
+				t.Fatalf("false alarm on %s: %+v", m.name, c)
+			}
+		}
+	}
+	compareUnderLoad()
+	takeSnapshot(t, leader)
+	restartMachine(t, leader, again)
+	compareUnderLoad()
+	for _, m := range all {
+		eventually(t, "the log is compacted", func() bool { return m.member.sync.snapshotKeeping(t.Context(), m.member.State().Index()) == nil })
+	}
+	late := newMachine(t, "late")
+	often(&late.tuning)
+	late.start(joining(leader.addr, newToken(t, leader, 1)))
+	all = append(all, late)
+	compareUnderLoad()
+	corrupt(t, late, "wrong")
+	waitReplica(t, late, ReplicaRepaired)
+}
+
+// A replica that skips entries applies no marks, so it has no digest to compare.
+func TestAReplicaThatMissesMarksIsOverdue(t *testing.T) {
+	t.Parallel()
+	_, followers := votingLab(t, func(t *Tuning) { t.CompareEvery = 200 * time.Millisecond })
+	r := followers[0].member.replica
+	r.applying.Lock()
+	r.ahead = 1 << 40
+	r.applying.Unlock()
+	if c := waitReplica(t, followers[0], ReplicaOverdue); c.Alert.IsZero() {
+		t.Error("there is no alert")
+	}
+}
+
+func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
+	t.Parallel()
+	all := tunedLab(t, 2, manualMarks)
+	leader, follower := all[0].member, all[1].member
+	submit(t, all[1], "a")
+	for _, m := range all {
+		takeSnapshot(t, m)
+	}
+	open := func(m *Member) error {
+		list, err := m.raft.log.Snapshots.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, r, err := m.raft.log.Snapshots.Open(list[0].ID)
+		if err != nil {
+			return err
+		}
+		return r.Close()
+	}
+	// This is the request of a follower of release e41a3922.
+	fetch := func() error {
+		return follower.sync.request(t.Context(), leader.id, replicaRequest{From: 1}, replicaLimit, func(conn net.Conn) error {
+			return fsm.New().Restore(conn)
+		})
+	}
+	if err := errors.Join(open(leader), fetch()); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range all {
+		m.member.replica.marks.clear() // or a match would end the suspicion
+		m.member.replica.suspect.Store(true)
+	}
+	if err := open(leader); !errors.Is(err, errSuspect) {
+		t.Errorf("the leader opens its snapshot: %v", err)
+	}
+	if fetch() == nil {
+		t.Error("the leader sends its state")
+	}
+	if err := open(follower); err != nil {
+		t.Errorf("a follower cannot open a snapshot: %v", err)
+	}
+}
+
+// Release e41a3922 decodes frames strictly.
+func TestDigestFramesAreThoseOfEarlierReleases(t *testing.T) {
+	for want, frame := range map[string]any{`{"at":7}`: replicaRequest{At: 7}, `{"digest":"ab"}`: replicaResponse{Digest: "ab"}} {
+		var b bytes.Buffer
+		if err := mesh.WriteFrame(&b, frame); err != nil {
+			t.Fatal(err)
+		}
+		var got json.RawMessage
+		if err := mesh.ReadFrame(&b, maxForward, &got); err != nil || string(got) != want {
+			t.Errorf("got %s (%v), want %s", got, err, want)
+		}
+	}
+}
+
+func TestAFetchedStateIsVerified(t *testing.T) {
+	var b bytes.Buffer
+	v := fsm.New().View()
+	if err := v.Write(&b); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name   string
+		data   []byte
+		index  uint64
+		digest string
+		ok     bool
+	}{
+		{"intact", b.Bytes(), 0, digestOf(v), true},
+		{"another digest", b.Bytes(), 0, "00", false},
+		{"another index", b.Bytes(), 1, digestOf(v), false},
+		{"truncated", b.Bytes()[:b.Len()-2], 0, digestOf(v), false},
+	} {
+		if _, err := readState(bytes.NewReader(c.data), c.index, c.digest); (err == nil) != c.ok {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestASilentPeerIsNotWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer here.Close()
+		defer there.Close()
+		var peer sync.WaitGroup
+		peer.Go(func() { _, _ = there.Write([]byte("half of a replica")) })
+		begun := time.Now()
+		if _, err := readState(steadyReader{here}, 1, ""); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a silent peer gave %v", err)
+		}
+		if took := time.Since(begun); took != replicaSilence {
+			t.Errorf("waited for %v, want %v", took, replicaSilence)
+		}
+		peer.Wait()
+	})
+}
+
+func TestOnlyTheNewestDifferingStatesAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &replicaSync{core: core{log: testLog(t, "m0")}, guard: &diskGuard{dir: t.TempDir()}}
+		var written []string
+		for range keptStates + 2 {
+			time.Sleep(time.Minute)
+			if err := s.save(fsm.New().View()); err != nil {
+				t.Fatal(err)
+			}
+			written = append(written, s.status.file)
+		}
+		if got := s.savedStates(); !slices.Equal(got, written[2:]) {
+			t.Errorf("kept %v of %v", got, written)
+		}
+	})
+}
