@@ -265,6 +265,8 @@ export interface ClusterNode {
   name: string;
   no_exec: boolean;
   no_ui: boolean;
+  replica: string;
+  replica_matched_at: string | null;
   role: string;
   state: string;
   stuck: boolean;

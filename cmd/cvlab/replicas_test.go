@@ -1,0 +1,94 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// forgeLog replaces a text in the log entries of a stopped node, keeping their indexes and terms.
+func (m *machine) forgeLog(old, forged string) {
+	l := m.lab
+	log, err := raftlog.Open(raftlog.Options{Dir: filepath.Join(m.dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler)})
+	l.must(err)
+	index, err := log.Entries.LastIndex()
+	l.must(err)
+	var suffix []*raft.Log
+	for found := false; !found; index-- {
+		entry := &raft.Log{}
+		l.must(log.Entries.GetLog(index, entry))
+		found = bytes.Contains(entry.Data, []byte(old))
+		entry.Data, entry.Extensions = bytes.ReplaceAll(entry.Data, []byte(old), []byte(forged)), nil
+		suffix = append([]*raft.Log{entry}, suffix...)
+	}
+	l.must(log.Entries.DeleteRange(suffix[0].Index, suffix[len(suffix)-1].Index))
+	l.must(log.Entries.StoreLogs(suffix))
+	l.must(log.Close())
+}
+
+// The repair of one node's replica is reported by every node, until the saved state is moved away.
+func TestARepairedReplicaIsReported(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.waitVoters(3)
+	asked, odd := l.machines[0], l.machines[2]
+	token := asked.token("prometheus", "viewer")
+	id := l.submit(odd, api.AddRequest{Command: []string{"true"}, Name: "genuine", Hold: true})
+	odd.terminate()
+	odd.forgeLog("genuine", "forged")
+	// With this file the node requests a comparison when it starts, instead of within five minutes.
+	l.must(os.WriteFile(filepath.Join(odd.dir, "raft", "differs"), nil, 0o600))
+	odd.restart()
+
+	var shown string
+	l.eventually(time.Minute, "the alert", func() bool {
+		shown = asked.must("cluster")
+		return strings.Contains(shown, "was repaired") && strings.Contains(shown, "3 of 3 matched")
+	})
+	if name := l.get(odd, id).Name; name != "genuine" {
+		t.Errorf("after the repair the experiment is called %q", name)
+	}
+	saved, err := filepath.Glob(filepath.Join(odd.dir, "diverged", "state-*"))
+	if err != nil || len(saved) != 1 {
+		t.Fatalf("saved states: %v, %v", saved, err)
+	}
+	if !strings.Contains(shown, "PROBLEM: "+odd.name+"'s copy") || !strings.Contains(shown, saved[0]) {
+		t.Errorf("cvlab cluster does not name the node and the file:\n%s", shown)
+	}
+	if out, _, code := asked.cvlab("doctor"); code == 0 || !strings.Contains(out, "was repaired") {
+		t.Errorf("cvlab doctor exits with %d:\n%s", code, out)
+	}
+
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+asked.http+"/metrics", nil)
+	l.must(err)
+	req.Header.Set("Authorization", "Bearer "+token)
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	l.must(err)
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	l.must(err)
+	for _, want := range []string{
+		`cvlab_replica_state{machine="` + odd.name + `",state="repaired"} 1`,
+		`cvlab_replica_state{machine="` + asked.name + `",state="ok"} 1`,
+		`cvlab_replica_matched_timestamp_seconds{machine="` + odd.name + `"}`,
+	} {
+		if !bytes.Contains(metrics, []byte(want)) {
+			t.Errorf("/metrics lacks %s", want)
+		}
+	}
+
+	l.must(os.Remove(saved[0]))
+	l.eventually(time.Minute, "the end of the alert", func() bool { return !strings.Contains(asked.must("cluster"), "PROBLEM") })
+}
