@@ -334,13 +334,7 @@ func (s *peerServer) reasons(w http.ResponseWriter, r *http.Request) {
 		}
 		ids = append(ids, id)
 	}
-	// Written by hand, because encoding/json would read all that it is handed once more.
-	data := []byte{'{'}
-	for id, reason := range s.machines.localReasons(ids) {
-		data = append(reason.AppendJSON(append(strconv.AppendUint(append(data, '"'), id, 10), `":`...)), ',')
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(bytes.TrimSuffix(data, []byte{','}), '}')) // the asking node asks again
+	answer(w, s.machines.localReasons(ids))
 }
 
 func (s *peerServer) why(w http.ResponseWriter, r *http.Request) {
