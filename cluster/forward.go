@@ -46,20 +46,6 @@ type forwardRequest struct {
 	Limit int64 `json:"limit"`
 }
 
-// writeTo sends the request. Its entry is added as it is, because encoding/json would check it byte by byte once more.
-func (r forwardRequest) writeTo(conn net.Conn) error {
-	entry := r.Entry
-	if len(entry) == 0 {
-		return mesh.WriteFrame(conn, r)
-	}
-	r.Entry = nil
-	head, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("encode request: %w", err)
-	}
-	return mesh.WriteRawFrame(conn, head[:len(head)-1], []byte(`,"entry":`), entry, []byte("}"))
-}
-
 // What a forwarded request came to; every error of ours has its name on the wire.
 const (
 	statusOK            = "ok"
@@ -173,7 +159,7 @@ func (f *forwarder) call(ctx context.Context, node string, r forwardRequest) (fo
 	r.Limit = time.Until(deadline).Milliseconds()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	var a forwardAnswer
-	if err = r.writeTo(conn); err == nil {
+	if err = mesh.WriteFrame(conn, r); err == nil {
 		err = mesh.ReadFrame(conn, maxAnswer, &a)
 	}
 	if !stop() && err == nil {

@@ -44,7 +44,7 @@ import (
 //	   a search proposes its trials one after another, and stops those that fall behind
 //	9  submissions that arrive together share an entry
 //	10 such an entry is compressed, and brings the digests of its submissions
-//	11 nodes write new entries to a journal first
+//	11 release e41a3922 writes new entries to a journal first; later programs only read it
 //	12 replicas compare their digests at marked entries; a raise may skip versions;
 //	   a token may end with the token that created it; removing a user stops their work;
 //	   a user of an identity provider is bound to its issuer and subject
@@ -83,9 +83,6 @@ const VersionOfCertificates = 5
 
 // VersionOfOrigins is from when on a browser's session knows the token that it was made with, and ends with it.
 const VersionOfOrigins = 5
-
-// VersionOfJournal is from when on nodes keep their newest entries in a file that older programs do not read.
-const VersionOfJournal = 11
 
 // ErrNewerState marks a state that an older program cannot follow: the cluster has gone on to a version of which it knows nothing.
 var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and start it again; " +

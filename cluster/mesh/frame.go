@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
@@ -25,17 +24,11 @@ func WriteFrame(w io.Writer, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode frame: %w", err)
 	}
-	return WriteRawFrame(w, body)
-}
-
-// WriteRawFrame is WriteFrame for JSON that is encoded already, in one or more parts.
-func WriteRawFrame(w io.Writer, parts ...[]byte) error {
-	frame := slices.Concat(append([][]byte{make([]byte, frameHeader)}, parts...)...)
-	size := len(frame) - frameHeader
-	if uint64(size) > math.MaxUint32 {
-		return fmt.Errorf("encode frame of %d bytes: %w", size, ErrFrameTooLarge)
+	if uint64(len(body)) > math.MaxUint32 {
+		return fmt.Errorf("encode frame of %d bytes: %w", len(body), ErrFrameTooLarge)
 	}
-	binary.BigEndian.PutUint32(frame, uint32(size))
+	frame := binary.BigEndian.AppendUint32(make([]byte, 0, frameHeader+len(body)), uint32(len(body)))
+	frame = append(frame, body...)
 	if _, err := w.Write(frame); err != nil {
 		return fmt.Errorf("write frame: %w", err)
 	}

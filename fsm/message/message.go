@@ -133,10 +133,6 @@ func (m *Message) UnmarshalJSON(data []byte) error {
 		*m = Plain(text)
 		return nil
 	}
-	if simple, is := readSimple(string(data)); is {
-		*m = simple
-		return nil
-	}
 	var c coded
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
