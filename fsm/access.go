@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -48,6 +49,11 @@ func (c *Grant) apply(t *tx) Result {
 		}
 		t.drop(code)
 	}
+	if t.meta.version() >= VersionOfIdentity && a.Kind != AccessJoin {
+		if why := cmp.Or(t.inherit(&a), t.readmit(&a)); !why.IsZero() {
+			return refuse(Forbidden, why)
+		}
+	}
 	if c.Tidy {
 		t.dropExpired()
 	}
@@ -71,7 +77,7 @@ func (t *tx) dropExpired() {
 	}
 }
 
-// SetRole changes what all tokens and sessions of a user may do; no role takes them back.
+// SetRole changes what all tokens and sessions of a user may do; no role removes the user.
 type SetRole struct {
 	User string `json:"user"`
 	Role Role   `json:"role,omitempty"`
@@ -89,6 +95,9 @@ func (c *SetRole) apply(t *tx) Result {
 		if a.Kind != AccessJoin && a.User == c.User {
 			theirs = append(theirs, a)
 		}
+	}
+	if c.Role == "" && t.meta.version() >= VersionOfIdentity {
+		return t.removeUser(c.User, theirs)
 	}
 	if p := t.view().Person(c.User); c.Role == "" && p != nil && p.Subject != "" && t.meta.version() >= VersionOfProviders {
 		blocked := *p
@@ -135,9 +144,13 @@ func (c *Revoke) apply(t *tx) Result {
 	return ok()
 }
 
-// revoke drops a token, and the browsers that were signed in with it.
+// revoke drops a token and its descendants; before VersionOfIdentity, only its own sessions.
 func (t *tx) revoke(a *Access) {
-	if t.meta.version() >= VersionOfOrigins && a.Kind == AccessUser {
+	if t.meta.version() >= VersionOfIdentity {
+		for _, d := range t.view().Descendants(a.ID) {
+			t.drop(d)
+		}
+	} else if t.meta.version() >= VersionOfOrigins && a.Kind == AccessUser {
 		for _, s := range slices.Collect(t.view().SessionsFrom(a.ID)) {
 			t.drop(s)
 		}

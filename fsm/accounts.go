@@ -107,12 +107,17 @@ type Person struct {
 	// Account is the name of their Unix account; empty: their own name.
 	Account string `json:"account,omitempty"`
 	MayGain bool   `json:"may_gain,omitempty"` // see RunAs
-	// Subject is the account at the identity provider with which they sign in, SignsInAs what an administrator has announced before
-	// the first time: an e-mail address or a name there.
+	// Subject is the identity with which they sign in; see Identity. SignsInAs is the e-mail address
+	// whose next verified login sets it.
 	Subject   string `json:"subject,omitempty"`
 	SignsInAs string `json:"signs_in_as,omitempty"`
 	// Blocked keeps that account out: an administrator has removed the person.
 	Blocked bool `json:"blocked,omitempty"`
+	// Removed keeps their experiments out of the queue until they are granted access again.
+	Removed bool `json:"removed,omitempty"`
+	// SelfNamed means that the name came from the identity provider, not from an administrator, so
+	// it does not select a Unix account.
+	SelfNamed bool `json:"self_named,omitempty"`
 }
 
 // Person gives what is known of a person, nil for nothing.
@@ -123,9 +128,12 @@ type SetPerson struct {
 	Name    string  `json:"name"`
 	Account *string `json:"account,omitempty"`
 	MayGain *bool   `json:"may_gain,omitempty"`
-	// SignsInAs lets the account with this e-mail address or name at the identity provider have the person's name, in place of one that has it.
+	// SignsInAs unbinds the user's identity. The next login with this verified e-mail address, if
+	// not empty, binds a new one.
 	SignsInAs *string `json:"signs_in_as,omitempty" since:"6"`
 	Blocked   *bool   `json:"blocked,omitempty" since:"6"`
+	// Subject binds the user to an identity; see Identity.
+	Subject string `json:"subject,omitempty" since:"12"`
 }
 
 // Kind implements Command.
@@ -150,8 +158,15 @@ func (c *SetPerson) apply(t *tx) Result {
 	if c.SignsInAs != nil {
 		p.SignsInAs, p.Subject = *c.SignsInAs, ""
 	}
+	if c.Subject != "" {
+		if other := t.view().PersonOf(c.Subject); other != nil && other.Name != c.Name {
+			return refuse(Conflict, message.New("state.identity_bound", "user", other.Name))
+		}
+		p.SignsInAs, p.Subject = "", c.Subject
+	}
 	if c.Blocked != nil {
 		p.Blocked = *c.Blocked
+		p.Removed = p.Removed && p.Blocked
 	}
 	t.put(p)
 	return ok()
@@ -173,7 +188,12 @@ type RunAs struct {
 	ID      uint32 `json:"id,omitempty"` // 0 when all are given out
 	// MayGain lets setuid programs give the experiment further rights, as rootless containers need.
 	MayGain bool `json:"may_gain,omitempty"`
+	// OnlyID means that the attempt runs with ID even where an account has the user's name.
+	OnlyID bool `json:"only_id,omitempty"`
 }
+
+// OnlyID reports whether the user's experiments run with their ID on every machine.
+func (p *Person) OnlyID() bool { return p.SelfNamed && p.Account == "" }
 
 // runAs decides for a person's next attempt; nil for the node's own account.
 func (t *tx) runAs(user string) *RunAs {
@@ -186,7 +206,7 @@ func (t *tx) runAs(user string) *RunAs {
 			t.put(p)
 		}
 	}
-	return &RunAs{Account: p.Account, ID: p.ID, MayGain: p.MayGain || t.meta.MayGain}
+	return &RunAs{Account: p.Account, ID: p.ID, MayGain: p.MayGain || t.meta.MayGain, OnlyID: p.OnlyID()}
 }
 
 // freeID gives a user ID that nobody has had, 0 if there is none.

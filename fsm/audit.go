@@ -139,6 +139,9 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		}
 		return message.New("state.audit_token", "token", c.Access.ID, "user", c.Access.User, "role", message.Word(c.Access.Role))
 	case *SetRole:
+		if c.Role == "" && t.meta.version() >= VersionOfIdentity {
+			return message.New("state.audit_remove_user", "user", c.User)
+		}
 		if c.Role == "" {
 			return message.New("state.audit_revoke_all", "user", c.User)
 		}
@@ -163,6 +166,13 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 	case *SetLimit:
 		return message.New("state.audit_limit", "limit", c.Limit.Whose())
 	case *SetPerson:
+		switch {
+		case t.meta.version() < VersionOfIdentity:
+		case c.Subject != "" || c.SignsInAs != nil && *c.SignsInAs != "":
+			return message.New("state.audit_bind", "user", c.Name)
+		case c.SignsInAs != nil:
+			return message.New("state.audit_unbind", "user", c.Name)
+		}
 		return message.New("state.audit_person", "user", c.Name, "account", cmp.Or(t.view().Person(c.Name).Account, c.Name))
 	}
 	return t.schedulingDeed(c, r)

@@ -83,7 +83,7 @@ func (c *Release) apply(t *tx) Result {
 		}
 		e.Status, e.Message, e.NotBefore = Pending, message.Message{}, time.Time{}
 		e.Downed = nil
-		t.putExperiment(e)
+		t.storeExperiment(e) // an administrator may release a removed user's experiment
 		return message.Message{}
 	})
 }

@@ -133,8 +133,8 @@ type Access struct {
 	By        string    `json:"by,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 	ExpiresAt time.Time `json:"expires_at,omitzero"` // zero: never
-	// From says how a browser was signed in: the ID of the token, which ends the session when it is revoked, or another word. It is empty for
-	// sessions from before VersionOfOrigins.
+	// From is the ID of the parent token, FromLink or FromProvider. It is empty for a token without
+	// a parent, and for sessions from before VersionOfOrigins.
 	From string `json:"from,omitempty" since:"5"`
 }
 

@@ -150,7 +150,7 @@ func (t *tx) channels(e *Experiment, wants func(on []Event) bool) []channel {
 		}
 	}
 	for _, url := range spec.Notify {
-		if wants(spec.NotifyOn) && !slices.Contains(urls, url) {
+		if wants(spec.NotifyOn) && !slices.Contains(urls, url) && !t.view().Removed(e.User) {
 			urls = append(urls, url)
 			all = append(all, channel{url: url, user: e.User})
 		}

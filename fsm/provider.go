@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +35,7 @@ type IdentityProvider struct {
 
 // Admission lets some people in.
 type Admission struct {
-	// Who is a name, an e-mail address, @DOMAIN, group:NAME, or * for all.
+	// Who is a user's name, a verified e-mail address, @DOMAIN, group:NAME, or * for all.
 	Who  string `json:"who"`
 	Role Role   `json:"role"`
 }
@@ -80,12 +81,22 @@ func (c *SetIdentityProvider) apply(t *tx) Result {
 	return ok()
 }
 
+// Identity returns the form in which the state stores an account at an identity provider. A subject
+// is unique only within its issuer.
+func Identity(issuer, subject string) string { return issuer + " " + subject }
+
+// Identity returns the issuer and subject to which the user is bound, or empty strings.
+func (p *Person) Identity() (issuer, subject string) {
+	issuer, subject, _ = strings.Cut(p.Subject, " ")
+	return issuer, subject
+}
+
 // SignIn ties a name to an account at the identity provider, at the first sign-in. A name that somebody has already is given to nobody else.
 type SignIn struct {
 	Name string `json:"name"`
-	// Subject is the account, as issuer and number; it never changes, while names and addresses may.
+	// Subject is the account; see Identity. It never changes, while names and addresses may.
 	Subject string `json:"subject"`
-	// As are the names by which an administrator may have announced the account: see SetPerson.
+	// As has the account's verified e-mail address; see SetPerson.SignsInAs.
 	As []string `json:"as,omitempty"`
 }
 
@@ -105,7 +116,12 @@ func (c *SignIn) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.account_has_name", "user", p.Name))
 	}
 	p := t.person(c.Name)
-	if p.Subject != "" || !p.announced(c.As) && t.view().Knows(c.Name) {
+	taken := t.view().Knows
+	if t.meta.version() >= VersionOfIdentity {
+		taken = t.view().NameTaken
+		p.SelfNamed = p.SelfNamed || !p.announced(c.As)
+	}
+	if p.Subject != "" || !p.announced(c.As) && taken(c.Name) {
 		return refuse(Conflict, message.New("state.name_taken", "user", c.Name, "account", cmp.Or(cmp.Or(c.As...), c.Subject)))
 	}
 	p.Subject = c.Subject
@@ -151,4 +167,44 @@ func (v View) Knows(name string) bool {
 		}
 	}
 	return v.Person(name) != nil
+}
+
+// People returns the records of all users who have one, ordered by name.
+func (v View) People() iter.Seq[*Person] { return values(v.people.all()) }
+
+// Mentions reports whether anything in the state belongs to the user or grants them a right.
+func (v View) Mentions(user string) bool {
+	return v.mentions(func(name string) bool { return name == user })
+}
+
+// NameTaken reports whether a new user of this name would inherit something from another one, or
+// could be mistaken for them. An admission rule reserves the name that it admits.
+func (v View) NameTaken(user string) bool {
+	same := func(name string) bool { return strings.EqualFold(name, user) }
+	p := v.IdentityProvider()
+	return v.mentions(same) || p != nil && slices.ContainsFunc(p.Admit, func(a Admission) bool { return same(a.Who) })
+}
+
+func (v View) mentions(is func(user string) bool) bool {
+	v = v.whole()
+	return some(v.People(), func(p *Person) bool { return is(p.Name) }) ||
+		some(v.AllAccess(), func(a *Access) bool { return is(a.User) }) ||
+		some(v.PrivateProjects(), func(p *Project) bool { return slices.ContainsFunc(p.Readers, is) }) ||
+		some(v.Secrets(), func(s *Secret) bool { return is(s.User) }) ||
+		some(v.Subscriptions(), func(s *Subscription) bool { return is(s.User) }) ||
+		some(v.Reservations(), func(r *Reservation) bool { return is(r.For) }) ||
+		some(v.Limits(), func(l *Limit) bool { return is(l.User) }) ||
+		some(v.Reports(), func(r *Report) bool { return is(r.Author) }) ||
+		some(v.SavedViews(), func(s *SavedView) bool { return is(s.Author) }) ||
+		some(v.Newest(), func(e *Experiment) bool { return is(e.User) })
+}
+
+// some reports whether any element of seq satisfies f.
+func some[T any](seq iter.Seq[T], f func(T) bool) bool {
+	for x := range seq {
+		if f(x) {
+			return true
+		}
+	}
+	return false
 }

@@ -62,6 +62,8 @@ func (c *Reserve) apply(t *tx) Result {
 	switch {
 	case len(r.Nodes) == 0:
 		return refuse(Invalid, message.New("state.reservation_without_nodes"))
+	case t.view().Removed(r.For):
+		return refuse(Forbidden, ownerRemoved(r.For))
 	case !r.To.After(r.From):
 		return refuse(Invalid, message.New("state.reservation_ends_early"))
 	case r.To.After(t.now.AddDate(reservationYears, 0, 0)):

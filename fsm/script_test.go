@@ -83,6 +83,10 @@ func (l *lab) perform(t *testing.T, line string) string {
 		return ""
 	case "queue":
 		return queue(l.state.View())
+	case "access":
+		return access(l.state.View())
+	case "activity":
+		return activity(l.state.View(), l.now)
 	case "audit":
 		return audit(l.state.View())
 	case "saved":

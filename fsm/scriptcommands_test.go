@@ -70,11 +70,16 @@ func command(t *testing.T, l *lab, verb string, a args) fsm.Command {
 	case "sign-in":
 		return &fsm.SignIn{Name: a.word(0), Subject: a.word(1), As: a.list("as")}
 	case "person":
-		c := &fsm.SetPerson{Name: a.word(0), Account: a.given("account"), SignsInAs: a.given("signs-in-as")}
+		c := &fsm.SetPerson{Name: a.word(0), Account: a.given("account"), SignsInAs: a.given("signs-in-as"), Subject: a.named["subject"]}
 		if a.has("unblocked") {
 			c.Blocked = ptr(false)
 		}
 		return c
+	case "subscribe":
+		return &fsm.Subscribe{Subscription: fsm.Subscription{ID: a.word(0), User: a.named["user"], Project: a.named["project"], URL: "https://chat.example/" + a.word(0)}}
+	case "reserve":
+		from := l.now.Add(time.Duration(a.duration("in")))
+		return &fsm.Reserve{Nodes: []string{a.word(0)}, For: a.named["for"], From: from, To: from.Add(time.Hour)}
 	case "project":
 		return &fsm.SetProject{Name: a.word(0), Metric: a.given("metric"), Goal: (*fsm.Goal)(a.given("goal")), Notes: a.given("notes"), Keep: (*fsm.Keep)(a.given("keep"))}
 	case "keep":
@@ -165,7 +170,7 @@ func submission(t *testing.T, a args) fsm.Command {
 		s.Device.Kind = fsm.DeviceKind(a.named["device"])
 	}
 	s.Device.Nodes = a.number("nodes")
-	s.Interactive = a.has("interactive")
+	s.Interactive, s.Notify = a.has("interactive"), a.list("notify")
 	s.Retries, s.After = a.number("retries"), ids(t, a.list("after"))
 	s.AfterAny, s.AfterFailure = ids(t, a.list("after_any")), ids(t, a.list("after_failure"))
 	p, err := fsm.ParsePriority(a.named["priority"])

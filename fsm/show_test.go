@@ -81,6 +81,40 @@ func queue(v fsm.View) string {
 	return b.String()
 }
 
+// access lists tokens with their lineage, and users with their identities.
+func access(v fsm.View) string {
+	var b strings.Builder
+	for a := range v.AllAccess() {
+		expires := ""
+		if !a.ExpiresAt.IsZero() {
+			expires = "+" + a.ExpiresAt.Sub(epoch).String()
+		}
+		fmt.Fprintf(&b, "%s %s %s %s%s\n", a.Kind, a.ID, a.User, a.Role, flags("from", a.From, "expires", expires, "orphaned", v.Orphaned(a)))
+	}
+	for p := range v.People() {
+		fmt.Fprintf(&b, "person %s%s\n", p.Name, flags("subject", p.Subject, "signs in as", p.SignsInAs, "self-named", p.SelfNamed, "blocked", p.Blocked, "removed", p.Removed))
+	}
+	return b.String()
+}
+
+// activity lists what continues without a token.
+func activity(v fsm.View, now time.Time) string {
+	var b strings.Builder
+	for e := range v.Experiments() {
+		fmt.Fprintf(&b, "experiment %d of %s %s%s\n", e.ID, e.User, e.Status, flags("cancelling", e.Cancelling, "says", e.Message.String()))
+	}
+	for s := range v.Subscriptions() {
+		fmt.Fprintf(&b, "subscription %s of %s\n", s.ID, s.User)
+	}
+	for n := range v.Notifications() {
+		fmt.Fprintf(&b, "notification for %s to %s\n", n.User, n.Subscription+n.URL)
+	}
+	for r := range v.Reservations() {
+		fmt.Fprintf(&b, "reservation %d%s\n", r.ID, flags("for", r.For, "ended", !r.To.After(now)))
+	}
+	return b.String()
+}
+
 func audit(v fsm.View) string {
 	var b strings.Builder
 	for a := range v.Audit(0) {
@@ -161,5 +195,5 @@ func runAs(r *fsm.RunAs) string {
 	if r == nil {
 		return ""
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s %d", r.Account, r.ID))
+	return strings.TrimSpace(fmt.Sprintf("%s %d", r.Account, r.ID)) + flags("only ID", r.OnlyID)
 }

@@ -141,6 +141,11 @@ func newExperiment(b *Batch, ordinal int, now time.Time) *Experiment {
 func (t *tx) view() View { return View{tables: &t.tables} }
 
 func (t *tx) putExperiment(e *Experiment) {
+	t.holdIfOwnerRemoved(e)
+	t.storeExperiment(e)
+}
+
+func (t *tx) storeExperiment(e *Experiment) {
 	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
 	t.noteQueued(e)
 	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {

@@ -75,6 +75,9 @@ func (c *Subscribe) apply(t *tx) Result {
 	if s.ID == "" || s.User == "" || s.URL == "" {
 		return refuse(Invalid, message.New("state.subscription_incomplete"))
 	}
+	if t.view().Removed(s.User) {
+		return refuse(Forbidden, ownerRemoved(s.User))
+	}
 	theirs := 0
 	for other := range t.view().Subscriptions() {
 		if other.User == s.User && other.ID != s.ID {

@@ -118,6 +118,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.beginUsage()
 		case VersionOfScheduling:
 			t.beginScheduling()
+		case VersionOfIdentity:
+			t.dropOrphans()
 		}
 		t.meta.Version = next
 	}

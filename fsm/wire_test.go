@@ -148,6 +148,7 @@ func grownCommands() map[string]fsm.Command {
 		},
 		"grant-spend":        &fsm.Grant{Access: fsm.Access{ID: "s1", Kind: fsm.AccessSession, User: "ana", Role: fsm.Member, Secret: []byte("sixteen bytes ok")}, Spend: "l1", Tidy: true},
 		"grant-from":         &fsm.Grant{Access: fsm.Access{ID: "s1", Kind: fsm.AccessSession, User: "ana", Role: fsm.Member, Secret: []byte("sixteen bytes ok"), From: "t1"}},
+		"person-subject":     &fsm.SetPerson{Name: "ana", Subject: "https://login.uni.example 17"},
 		"measure-again":      &fsm.Measure{Node: "NODEIDNODEIDNODEIDNODEIDNO", Again: true, Runs: []fsm.Measured{{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Results: fsm.Results{Epoch: 1}}}},
 		"finish-results":     &fsm.Finish{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", Class: fsm.ClassUserError, Results: ptr(someResults())},
 		"annotate-places":    &fsm.Annotate{Experiments: []uint64{1, 2}, Priority: ptr(fsm.Normal), Places: []int64{-1, 33554432}},

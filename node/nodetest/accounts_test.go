@@ -180,6 +180,11 @@ func TestExperimentsRunAsWhoSubmittedThem(t *testing.T) {
 			t.Errorf("%s, who has no account, runs as\n%s", name, got)
 		}
 	}
+	// Nor does a name from an identity provider select the account of that name.
+	m.Propose("kim.bob", &fsm.SignIn{Name: "kim.bob", Subject: fsm.Identity("https://login.other.example", "1")})
+	if got := newPerson(t, m, "kim.bob").says("id -u"); !strings.HasPrefix(got, "21000000") {
+		t.Errorf("a user who registered as kim.bob runs as %s", got)
+	}
 	for _, bad := range []string{"root", "0", "../etc"} {
 		if _, err := m.Client().PatchUser(t.Context(), "bob", api.RolePatch{Account: new(bad)}); err == nil {
 			t.Errorf("bob was given the account %s", bad)

@@ -47,7 +47,11 @@ func (w *Worker) personOf(ctx context.Context, o Order) (*account.Person, error)
 		return nil, nil
 	}
 	name := cmp.Or(as.Account, o.Experiment.User)
-	p, err := w.people.find(ctx, name)
+	var p *account.Person
+	err := account.ErrUnknown
+	if !as.OnlyID {
+		p, err = w.people.find(ctx, name)
+	}
 	switch {
 	case err == nil && (as.Account != "" || p.Name == name): // a directory service that takes Ana for ana decides nothing
 	case errors.Is(err, account.ErrSilent):
@@ -56,7 +60,7 @@ func (w *Worker) personOf(ctx context.Context, o Order) (*account.Person, error)
 		return nil, message.Err("job.account_of_system", "account", name, "user", o.Experiment.User)
 	case as.Account != "":
 		return nil, notHere{message.Err("job.account_missing", "account", name, "user", o.Experiment.User)}
-	default: // nobody here has the name, or the system has it
+	default: // nobody here has the name, the system has it, or it selects no account
 		if p, err = w.withoutAccount(ctx, o.Experiment.User, as.ID); err != nil {
 			return nil, err
 		}
