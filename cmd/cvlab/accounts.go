@@ -80,9 +80,9 @@ func idRange(text string) (first, last uint32, err error) {
 }
 
 func (p *program) userCommand() *cobra.Command {
-	c := &cobra.Command{Use: "user", Short: "See the people, and as whom their experiments run", Args: exactly(0, "list, account, sign-in or unblock"),
+	c := &cobra.Command{Use: "user", Short: "List and remove users, and set their accounts", Args: exactly(0, "list, remove, account, sign-in, bind, unbind or unblock"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	c.AddCommand(p.userListCommand(), p.userAccountCommand(), p.userSignInCommand(), p.userUnblockCommand())
+	c.AddCommand(p.userListCommand(), p.userRemoveCommand(), p.userAccountCommand(), p.userSignInCommand(), p.userBindCommand(), p.userUnbindCommand(), p.userUnblockCommand())
 	return c
 }
 
@@ -94,16 +94,42 @@ func (p *program) userListCommand() *cobra.Command {
 		RunE: asking(p, func(ctx context.Context, c *client.Client, _ []string) (api.UsersAnswer, error) {
 			return client.Get[api.UsersAnswer](ctx, c, "/api/users", nil)
 		}, func(answer api.UsersAnswer) error {
-			t := newTable(p.stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID")
+			t := newTable(p.stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "SIGNS IN AS")
 			for _, u := range answer.Users {
 				id := ""
 				if u.UserID != 0 {
 					id = fmt.Sprint(u.UserID)
 				}
-				t.row(u.Name, string(u.Role), fmt.Sprint(u.Experiments), first(u.Account, u.Name), id)
+				role, account, identity := string(u.Role), first(u.Account, u.Name), u.SignsInAs
+				if u.Removed {
+					role = "removed"
+				}
+				if u.OnlyUserID {
+					account = ""
+				}
+				if u.Subject != "" {
+					identity = u.Subject + " at " + u.Issuer
+				}
+				t.row(u.Name, role, fmt.Sprint(u.Experiments), account, id, identity)
 			}
 			return t.flush()
 		}),
+	}
+}
+
+func (p *program) userRemoveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "remove NAME",
+		Aliases: []string{"rm"},
+		Short:   "Revoke a user's access and stop their work",
+		Long: `remove revokes a user's tokens and sessions, deletes their secrets, ends their shells, notifications and reservations, and holds their
+pending experiments. Running experiments continue: it lists them with the command that cancels them. Results stay.
+
+  cvlab user remove kim`,
+		Args: exactly(1, "a user's name; cvlab user list shows them"),
+		RunE: asking(p, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
+			return c.RemoveUser(ctx, args[0])
+		}, func(m api.MessageAnswer) error { return p.doneLines(m, strings.ReplaceAll(m.Message, "; ", "\n")) }),
 	}
 }
 
@@ -113,6 +139,7 @@ func (p *program) userAccountCommand() *cobra.Command {
 		Use:   "account NAME [ACCOUNT]",
 		Short: "Say under which Unix account a person's experiments run",
 		Long: `account gives a person's experiments a Unix account with another name than theirs. An empty name takes that back.
+Users who registered through the identity provider have no Unix account until they are given one, even of their own name.
 
   cvlab user account ana kim.ana
   cvlab user account ana ""`,

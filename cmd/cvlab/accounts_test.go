@@ -25,6 +25,16 @@ func TestAccountsFromTheCommandLine(t *testing.T) {
 		{"user account ana 0", "not the name of a Unix account", 1},
 		{"user account ana kim.ana", "run as kim.ana", 0},
 		{"user list", "kim.ana", 0},
+		{"user sign-in ana kim2031", "cvlab user bind ana SUBJECT", 1},
+		{"user sign-in ana ana@uni.example", "is bound to ana", 0},
+		{"user list", "ana@uni.example", 0},
+		{"user bind ana 17", "cvlab cluster sign-in set", 1},
+		{"user unbind ana", "not bound", 0},
+		{"token list", "PARENT", 0},
+		{"user remove", "a user's name", 2},
+		{"user remove nobody", "cvlab user list", 1},
+		{"user remove ana", "ana is removed", 0},
+		{"user remove ana --json", `"running": []`, 0},
 		{"cluster accounts node --allow-setuid=false", "all experiments run", 0},
 	} {
 		out, errs, code := m.cvlab(strings.Fields(c.args)...)

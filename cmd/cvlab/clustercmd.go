@@ -326,19 +326,19 @@ func (p *program) tokenListCommand() *cobra.Command {
 			if p.json {
 				return p.printJSON(map[string]any{"tokens": list})
 			}
-			t := newTable(p.stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "MADE BY", "MADE")
+			t := newTable(p.stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "MADE BY", "MADE", "PARENT")
 			for _, x := range list {
+				if x.Expired {
+					continue // the cluster forgets it soon
+				}
 				expires, uses := "never", ""
 				if x.Expires != nil {
-					if x.Expires.Before(time.Now()) {
-						continue // the cluster forgets it soon
-					}
 					expires = x.Expires.Local().Format(time.DateTime)
 				}
 				if x.Kind == fsm.AccessJoin {
 					uses = fmt.Sprint(x.Uses)
 				}
-				t.row(x.ID, string(x.Kind), x.User, string(x.Role), uses, expires, x.By, ago(x.CreatedAt, time.Now()))
+				t.row(x.ID, string(x.Kind), x.User, string(x.Role), uses, expires, x.By, ago(x.CreatedAt, time.Now()), x.Parent)
 			}
 			return t.flush()
 		},
@@ -348,7 +348,7 @@ func (p *program) tokenListCommand() *cobra.Command {
 func (p *program) tokenRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
-		Short: "Take a token back",
+		Short: "Revoke a token, and the tokens and sessions created with it",
 		Args:  exactly(1, "the ID of one token; cvlab token list shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := p.connect()

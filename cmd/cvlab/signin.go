@@ -102,7 +102,7 @@ The first rule that fits a person decides. Without one, nobody comes in.`,
 	f := c.Flags()
 	f.StringVar(&x.ClientID, "client-id", "", "what the provider calls cvlab")
 	f.StringVar(&secret, "client-secret-file", "", "file with the client secret, or - for the standard input; left out, the one that is set stays")
-	f.StringArrayVar(&admit, "admit", nil, "who comes in, and as what: NAME, E-MAIL, @DOMAIN, group:NAME or *, then = and viewer, member or admin; may be repeated")
+	f.StringArrayVar(&admit, "admit", nil, "who comes in, and as what: USER, E-MAIL, @DOMAIN, group:NAME or *, then = and viewer, member or admin; may be repeated")
 	f.StringVar(&x.Title, "title", "", "name of the provider on the button")
 	f.StringVar(&x.Claim, "claim", "", "claim with a person's name (default: preferred_username)")
 	f.StringVar(&x.Address, "address", "", "address of the pages where a proxy stands before them")
@@ -127,13 +127,35 @@ func (p *program) readFile(name string) (string, error) {
 
 func (p *program) userSignInCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "sign-in NAME ACCOUNT",
+		Use:   "sign-in NAME E-MAIL",
 		Short: "Say with which account at the identity provider a person signs in",
-		Long: `sign-in gives a person's name to an account at the identity provider, by its e-mail address or its name there. The next sign-in with that account is theirs.
+		Long: `sign-in binds a user to the next account of the identity provider that signs in with this verified e-mail address. It replaces an earlier binding.
 
   cvlab user sign-in ana ana.kim@uni.example`,
-		Args: exactly(2, "a person's name, and an e-mail address or a name at the identity provider"),
+		Args: exactly(2, "a person's name, and their e-mail address at the identity provider"),
 		RunE: p.patchingUser(func(args []string) api.RolePatch { return api.RolePatch{SignsInAs: &args[1]} }),
+	}
+}
+
+func (p *program) userBindCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "bind NAME SUBJECT",
+		Short: "Bind a user to an account at the identity provider, by its subject",
+		Long: `bind binds a user to the account with this subject (the claim "sub") at the current identity provider. Use it for accounts without a
+verified e-mail address; the sign-in page shows them their subject. It replaces an earlier binding.
+
+  cvlab user bind ana 248289761001`,
+		Args: exactly(2, "a user's name, and the subject of their account at the identity provider"),
+		RunE: p.patchingUser(func(args []string) api.RolePatch { return api.RolePatch{Subject: &args[1]} }),
+	}
+}
+
+func (p *program) userUnbindCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "unbind NAME",
+		Short: "Unbind a user from their account at the identity provider, and sign that account out",
+		Args:  exactly(1, "a user's name"),
+		RunE:  p.patchingUser(func([]string) api.RolePatch { return api.RolePatch{SignsInAs: new("")} }),
 	}
 }
 

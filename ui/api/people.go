@@ -18,7 +18,7 @@ type (
 // User is a person, as the tokens and experiments name them.
 type User struct {
 	Name        string             `json:"name"`
-	Role        fsm.Role           `json:"role"` // the greatest of their tokens; empty without one
+	Role        fsm.Role           `json:"role"` // the greatest of their tokens and sessions; empty without one
 	Experiments int                `json:"experiments"`
 	Counts      map[fsm.Status]int `json:"counts"`
 	// GPUSeconds, IdleGPUSeconds and WaitedSeconds are as in UsageSum, over all time.
@@ -32,6 +32,27 @@ type User struct {
 	// UserID is for machines that know no such account; 0 until the first experiment needed it.
 	UserID      uint32 `json:"user_id"`
 	AllowSetuid bool   `json:"allow_setuid"` // see Accounts
+	// OnlyUserID means that their experiments run with UserID on every machine, because their name
+	// came from the identity provider and they have no Account.
+	OnlyUserID bool `json:"only_user_id,omitempty"`
+	Removed    bool `json:"removed,omitempty"`
+	// Issuer and Subject identify their account at the identity provider. SignsInAs and Blocked are
+	// as in RolePatch. Only administrators receive these four.
+	Issuer    string `json:"issuer,omitempty"`
+	Subject   string `json:"subject,omitempty"`
+	SignsInAs string `json:"signs_in_as,omitempty"`
+	Blocked   bool   `json:"blocked,omitempty"`
+}
+
+// UserRemoval lists what removing a user has stopped, and what continues.
+type UserRemoval struct {
+	Shells        []uint64 `json:"shells"` // interactive experiments that were cancelled
+	Held          []uint64 `json:"held"`   // experiments that were pending
+	Subscriptions int      `json:"subscriptions"`
+	Reservations  []uint64 `json:"reservations"`
+	// Running are the experiments that continue. CancelCommand cancels them; it is empty for none.
+	Running       []uint64 `json:"running"`
+	CancelCommand string   `json:"cancel_command"`
 }
 
 // AttemptTokenPrefix begins the tokens with which experiments act for the people who submitted them.
@@ -60,6 +81,8 @@ type TokenInfo struct {
 	CreatedAt time.Time      `json:"created_at"`
 	Expires   *time.Time     `json:"expires"` // null: never
 	Expired   bool           `json:"expired"`
+	// Parent is the ID of the token that this one was created with, and ends with.
+	Parent string `json:"parent,omitempty"`
 }
 
 // Session is a browser that is signed in.
@@ -78,8 +101,12 @@ type RolePatch struct {
 	// Account is the name of a Unix account; empty: the one with the user's name.
 	Account     *string `json:"account,omitempty"`
 	AllowSetuid *bool   `json:"allow_setuid,omitempty"` // see Accounts
-	// SignsInAs is the e-mail address or name by which the identity provider knows the user; the next sign-in with it is theirs.
+	// SignsInAs is an e-mail address. The next account of the identity provider that signs in with
+	// it, verified, is bound to the user. Empty unbinds the user.
 	SignsInAs *string `json:"signs_in_as,omitempty"`
+	// Subject binds the user to the account with this "sub" claim at the current identity provider.
+	// Empty unbinds the user.
+	Subject *string `json:"subject,omitempty"`
 	// Blocked keeps their account at the identity provider out. Removing a user sets it.
 	Blocked *bool `json:"blocked,omitempty"`
 }
@@ -106,7 +133,7 @@ type IdentityProvider struct {
 
 // Admission lets some people in; the first rule that fits decides.
 type Admission struct {
-	Who  string   `json:"who"` // a name, an e-mail address, @DOMAIN, group:NAME, or * for all
+	Who  string   `json:"who"` // a user's name, a verified e-mail address, @DOMAIN, group:NAME, or * for all
 	Role fsm.Role `json:"role"`
 }
 

@@ -13,6 +13,8 @@ import (
 type MessageAnswer struct {
 	Message string `json:"message"`
 	Codes   Codes  `json:"codes,omitzero"`
+	// Removal is set only in the response to removing a user.
+	Removal *UserRemoval `json:"removal,omitempty"`
 }
 
 // QueuePath is the path of an experiment, or of what it has.

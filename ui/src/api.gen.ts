@@ -938,6 +938,7 @@ export type Message = string | { args?: Record<string, unknown>; code: string; }
 export interface MessageAnswer {
   codes?: Codes;
   message: string;
+  removal?: UserRemoval | null;
 }
 
 export interface MetricNote {
@@ -1518,6 +1519,7 @@ export interface RolePatch {
   blocked?: boolean | null;
   role?: "viewer" | "member" | "admin";
   signs_in_as?: string | null;
+  subject?: string | null;
 }
 
 export interface RunFile {
@@ -1799,6 +1801,7 @@ export interface TokenInfo {
   expires: string | null;
   id: string;
   kind: string;
+  parent?: string;
   role: "viewer" | "member" | "admin";
   user: string;
   uses: number;
@@ -1968,15 +1971,30 @@ export interface UsageSum {
 export interface User {
   account: string;
   allow_setuid: boolean;
+  blocked?: boolean;
   counts: Record<string, number>;
   disk_bytes: number;
   experiments: number;
   gpu_seconds: number | null;
   idle_gpu_seconds: number | null | null;
+  issuer?: string;
   name: string;
+  only_user_id?: boolean;
+  removed?: boolean;
   role: "viewer" | "member" | "admin";
+  signs_in_as?: string;
+  subject?: string;
   user_id: number;
   waited_seconds: number | null;
+}
+
+export interface UserRemoval {
+  cancel_command: string;
+  held: Array<number> | null;
+  reservations: Array<number> | null;
+  running: Array<number> | null;
+  shells: Array<number> | null;
+  subscriptions: number;
 }
 
 export interface UsersAnswer {

@@ -194,3 +194,9 @@ func (c *Client) SetAccounts(ctx context.Context, p api.AccountsPatch) (api.Acco
 func (c *Client) PatchUser(ctx context.Context, name string, p api.RolePatch) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/users/" + url.PathEscape(name), body: p})
 }
+
+// RemoveUser revokes a user's access and stops their work. The response's Removal lists what was
+// stopped and what still runs; it is nil from servers of older releases.
+func (c *Client) RemoveUser(ctx context.Context, name string) (api.MessageAnswer, error) {
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/users/" + url.PathEscape(name)})
+}

@@ -73,19 +73,27 @@ func CallerOf(r *http.Request) Caller {
 }
 
 // StillSignedIn says whether the caller of a long stream may go on: its token may have been revoked meanwhile.
-func (s *Base) StillSignedIn(r *http.Request) bool {
+func (s *Base) StillSignedIn(r *http.Request) bool { return s.CallerNow(r).Access != nil }
+
+// CallerNow returns the caller of a long request with their current role, or the zero Caller if
+// their token has ended.
+func (s *Base) CallerNow(r *http.Request) Caller {
 	c := CallerOf(r)
 	if c.Access == nil {
-		return false
+		return Caller{}
 	}
 	if c.Experiment != 0 {
-		return s.ActsFor(c.running).Access != nil
+		return s.ActsFor(c.running)
 	}
-	a := s.Cluster.State().View().AccessByID(c.Access.ID)
+	v := s.Cluster.State().View()
+	a := v.AccessByID(c.Access.ID)
 	if a == nil && c.Access == s.Local {
 		a = s.Local
 	}
-	return a != nil && !a.Expired(s.Cluster.Now())
+	if a == nil || a.Expired(s.Cluster.Now()) || v.Orphaned(a) {
+		return Caller{}
+	}
+	return Caller{User: a.User, Role: a.Role, Access: a}
 }
 
 // MayChange says whether the caller may change this person's experiments: an administrator everybody's, others their own.

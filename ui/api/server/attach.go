@@ -47,7 +47,7 @@ func (s *Server) port(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// attach finds the attempt to which somebody wants to be led, and leads them there for as long as they are signed in.
+// attach finds the attempt to which somebody wants to be led, and leads them there for as long as they have the right.
 func (s *Server) attach(w http.ResponseWriter, r *http.Request, lead func(r *http.Request, e *fsm.Experiment, a *fsm.Attempt) error) error {
 	// Browsers send the cookie with a WebSocket that any website opens, and ask nobody. They never send this header by themselves.
 	if r.Header.Get("Authorization") == "" {
@@ -73,9 +73,9 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, lead func(r *htt
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	var watch sync.WaitGroup
-	watch.Go(func() { // a token may be revoked meanwhile
+	watch.Go(func() { // the token may be revoked, or its role lowered
 		for backoff.Sleep(ctx, handler.RecheckTime) == nil {
-			if !s.StillSignedIn(r) {
+			if now := s.CallerNow(r); !now.Role.Allows(fsm.Member) || handler.MayChange(now, e) != nil {
 				cancel()
 			}
 		}

@@ -26,6 +26,7 @@ type university struct {
 	t      *testing.T
 	key    *rsa.PrivateKey
 	claims map[string]any // of the person at the browser
+	info   map[string]any // the response of the user info endpoint
 	asked  map[string]url.Values
 }
 
@@ -43,8 +44,9 @@ func newUniversity(t *testing.T) *university {
 		}
 	}
 	routes.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, map[string]any{"issuer": u.URL, "authorization_endpoint": u.URL + "/authorize", "token_endpoint": u.URL + "/token", "jwks_uri": u.URL + "/keys", "scopes_supported": []string{"openid", "groups"}})
+		answer(w, map[string]any{"issuer": u.URL, "authorization_endpoint": u.URL + "/authorize", "token_endpoint": u.URL + "/token", "userinfo_endpoint": u.URL + "/userinfo", "jwks_uri": u.URL + "/keys", "scopes_supported": []string{"openid", "groups"}})
 	})
+	routes.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { answer(w, u.info) })
 	routes.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
 		b64 := base64.RawURLEncoding.EncodeToString
 		answer(w, map[string]any{"keys": []any{map[string]any{"kty": "RSA", "alg": "RS256", "use": "sig", "kid": "1", "n": b64(key.N.Bytes()), "e": b64(big.NewInt(int64(key.E)).Bytes())}}})

@@ -145,12 +145,12 @@ func credentials(r *http.Request) (string, fsm.AccessKind, *api.Error) {
 
 // holder gives who holds a token that is good now.
 func (s *Handlers) holder(text string, kind fsm.AccessKind) handler.Caller {
-	secret := SecretOf(text)
-	a := s.Cluster.State().View().AccessBySecret(secret)
+	view := s.Cluster.State().View()
+	a := view.AccessBySecret(SecretOf(text))
 	if a == nil && s.isLocal(text) {
 		a = s.Local
 	}
-	if a == nil || a.Kind != kind || a.Expired(s.Cluster.Now()) {
+	if a == nil || a.Kind != kind || a.Expired(s.Cluster.Now()) || view.Orphaned(a) {
 		return handler.Caller{}
 	}
 	return handler.Caller{User: a.User, Role: a.Role, Access: a}

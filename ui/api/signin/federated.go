@@ -1,34 +1,29 @@
 package signin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"html/template"
 	"net/http"
-	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// fromProvider is the origin of sessions that were made with an account of the identity provider. They end sooner than others, since the
-// provider is asked only at sign-in whether a person still belongs to the lab.
-const (
-	fromProvider        = "provider"
-	providerSessionLife = 7 * 24 * time.Hour
-)
+// providerSessionLife is shorter than that of other sessions, since the provider is asked only at
+// sign-in whether a user still belongs to the lab.
+const providerSessionLife = 7 * 24 * time.Hour
 
 // triedCookie remembers a sign-in while the browser is at the provider. So any machine of that name can finish it.
 const (
@@ -92,7 +87,7 @@ func (s *Handlers) FromProvider(w http.ResponseWriter, r *http.Request) error {
 	s.setTried(w, r, "", -time.Second)
 	user, role, err := s.personFrom(w, r, t)
 	if err == nil {
-		_, err = s.startSession(w, r, session{user: user, role: role, from: fromProvider, ends: s.Cluster.Ends(providerSessionLife)})
+		_, err = s.startSession(w, r, session{user: user, role: role, from: fsm.FromProvider, ends: s.Cluster.Ends(providerSessionLife)})
 	}
 	if err != nil {
 		return s.signInAgain(w, r, credential{Next: t.Next}, err)
@@ -134,32 +129,29 @@ func (s *Handlers) personFrom(w http.ResponseWriter, r *http.Request, t tried) (
 	if err != nil {
 		return "", "", err
 	}
-	role := who.admitted(p)
-	if role == "" {
-		return "", "", api.NewError(http.StatusForbidden, message.New("api.not_admitted", "account", who.called()), message.New("api.ask_admission"))
-	}
-	name, err := s.nameFor(w, r, who)
-	return name, role, err
+	return s.userFor(w, r, p, who)
 }
 
 // known is what the provider says of a person.
 type known struct {
-	subject string // with the issuer: another provider may have the same number
-	name    string
-	email   string // "" if it may be somebody else's
-	groups  []string
+	issuer, subject string
+	name            string
+	email           string // empty unless verified
+	unverified      bool   // the account has an address that is not verified
+	groups          []string
 }
+
+func (k known) identity() string { return fsm.Identity(k.issuer, k.subject) }
 
 // called is how people recognise the account.
-func (k known) called() string {
-	if k.email != "" {
-		return k.email
-	}
-	return k.name
-}
+func (k known) called() string { return cmp.Or(k.email, k.name, k.subject) }
 
+// as returns the addresses for which an administrator may have announced the account.
 func (k known) as() []string {
-	return slices.DeleteFunc([]string{k.email, k.name}, func(name string) bool { return name == "" })
+	if k.email == "" {
+		return nil
+	}
+	return []string{k.email}
 }
 
 // askProvider exchanges the code of a browser for what the provider says of its person.
@@ -180,6 +172,9 @@ func (s *Handlers) askProvider(ctx context.Context, r *http.Request, p *fsm.Iden
 	if id.Nonce != t.Nonce {
 		return known{}, api.NewError(http.StatusBadRequest, message.New("api.provider_state"))
 	}
+	if id.Subject == "" {
+		return known{}, providerFailed(errors.New("the ID token has no subject"))
+	}
 	claims := map[string]any{}
 	if err := id.Claims(&claims); err != nil {
 		return known{}, providerFailed(err)
@@ -189,19 +184,32 @@ func (s *Handlers) askProvider(ctx context.Context, r *http.Request, p *fsm.Iden
 		if info, err := provider.UserInfo(ctx, oauth2.StaticTokenSource(token)); err == nil && info.Subject == id.Subject {
 			more := map[string]any{}
 			if info.Claims(&more) == nil {
-				for key, value := range more {
-					if _, told := claims[key]; !told {
-						claims[key] = value
-					}
-				}
+				merge(claims, more)
 			}
 		}
 	}
 	return read(p, id, claims), nil
 }
 
+// merge adds the user info to the claims of an ID token. email_verified counts only for the address
+// that it came with.
+func merge(claims, info map[string]any) {
+	own, _ := claims["email"].(string)
+	if other, _ := info["email"].(string); own == "" {
+		delete(claims, "email")
+		delete(claims, "email_verified")
+	} else if own != other {
+		delete(info, "email_verified")
+	}
+	for key, value := range info {
+		if _, present := claims[key]; !present {
+			claims[key] = value
+		}
+	}
+}
+
 func read(p *fsm.IdentityProvider, id *oidc.IDToken, claims map[string]any) known {
-	k := known{subject: id.Issuer + " " + id.Subject}
+	k := known{issuer: id.Issuer, subject: id.Subject}
 	claim := p.Claim
 	if claim == "" {
 		claim = "preferred_username"
@@ -209,6 +217,8 @@ func read(p *fsm.IdentityProvider, id *oidc.IDToken, claims map[string]any) know
 	k.name, _ = claims[claim].(string)
 	if address, is := claims["email"].(string); is && (p.TrustEmail || claims["email_verified"] == true || claims["email_verified"] == "true") {
 		k.email = address
+	} else {
+		k.unverified = address != ""
 	}
 	for _, key := range []string{"groups", "roles"} {
 		list, _ := claims[key].([]any)
@@ -219,48 +229,4 @@ func read(p *fsm.IdentityProvider, id *oidc.IDToken, claims map[string]any) know
 		}
 	}
 	return k
-}
-
-// admitted gives the role of the first rule that fits, "" for none.
-func (k known) admitted(p *fsm.IdentityProvider) fsm.Role {
-	for _, a := range p.Admit {
-		group, isGroup := strings.CutPrefix(a.Who, "group:")
-		domain, isDomain := strings.CutPrefix(a.Who, "@")
-		_, own, _ := strings.Cut(k.email, "@")
-		switch {
-		case a.Who == "*",
-			isGroup && slices.Contains(k.groups, group),
-			isDomain && own != "" && strings.EqualFold(own, domain),
-			!isGroup && !isDomain && (strings.EqualFold(a.Who, k.name) || k.email != "" && strings.EqualFold(a.Who, k.email)):
-			return a.Role
-		}
-	}
-	return ""
-}
-
-// usual are names that Unix takes for people.
-var usual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z_][a-z0-9_.-]{0,31}$`) })
-
-// nameFor gives the person's name in this lab. It is the one that the account has had before, or that an administrator has announced, or a new one.
-func (s *Handlers) nameFor(w http.ResponseWriter, r *http.Request, k known) (string, error) {
-	view := s.Cluster.State().View()
-	p := view.PersonOf(k.subject)
-	returns := p != nil // the account has a name here already
-	if !returns {
-		p = view.PersonAnnounced(k.as())
-	}
-	if p != nil && p.Blocked {
-		return "", api.NewError(http.StatusForbidden, message.New("api.user_blocked", "user", p.Name), message.New("api.ask_unblock", "user", p.Name))
-	}
-	if returns {
-		return p.Name, nil
-	}
-	name, _, _ := strings.Cut(strings.ToLower(k.name), "@")
-	if p != nil {
-		name = p.Name
-	} else if !usual().MatchString(name) || name == adminUser || !account.ValidName(name) || name == "root" {
-		return "", api.NewError(http.StatusForbidden, message.New("api.name_unusable", "name", message.Clip(k.name, 64)), message.New("api.announce", "account", k.called()))
-	}
-	_, err := s.Propose(w, r, fsm.Entry{By: name, At: time.Now(), Command: &fsm.SignIn{Name: name, Subject: k.subject, As: k.as()}})
-	return name, err
 }

@@ -24,9 +24,6 @@ const (
 	maxLinks    = 100
 )
 
-// fromLink is the origin of sessions that were made with a one-time code.
-const fromLink = "link"
-
 // adminUser is who a login link signs in: whoever could read it off the node's own terminal or log.
 const adminUser = "admin"
 
@@ -96,8 +93,8 @@ func (s *Handlers) Login(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential, wantsJSON bool) error {
-	user, role, spend, from := "", fsm.Role(""), "", fromLink
-	ends := s.Cluster.Ends(sessionLife)
+	user, role, spend := "", fsm.Role(""), ""
+	var with *fsm.Access
 	local := got.Code != "" && s.links.spend(got.Code)
 	if !local {
 		if e := s.WaitUntilFresh(r.Context()); e != nil {
@@ -107,12 +104,9 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 	if local {
 		user, role = adminUser, fsm.Admin
 	} else if c := s.holder(got.Code, fsm.AccessLogin); got.Code != "" && c.Access != nil {
-		user, role, spend = c.User, c.Role, c.Access.ID // any node takes it, and one of them only
+		user, role, spend, with = c.User, c.Role, c.Access.ID, c.Access // any node takes it, and one of them only
 	} else if c := s.holder(got.Token, fsm.AccessUser); got.Token != "" && c.Access != nil {
-		user, role, from = c.User, c.Role, c.Access.ID
-		if token := c.Access.ExpiresAt; !token.IsZero() && token.Before(ends) {
-			ends = token
-		}
+		user, role, with = c.User, c.Role, c.Access
 	}
 	if now, _ := s.Cluster.Freshness(); user == "" && now == cluster.Stale {
 		return handler.NotReady(message.New("start.token"))
@@ -120,7 +114,7 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 	if user == "" {
 		return s.failed.add(AddressOf(r), message.New("api.sign_in_failed"))
 	}
-	access, err := s.startSession(w, r, session{user: user, role: role, from: from, spend: spend, ends: ends})
+	access, err := s.startSession(w, r, session{user: user, role: role, from: fsm.FromLink, with: with, spend: spend, ends: s.Cluster.Ends(sessionLife)})
 	if err != nil {
 		if local {
 			s.links.restore(got.Code)
@@ -139,8 +133,9 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 type session struct {
 	user  string
 	role  fsm.Role
-	from  string // the ID of the token, or another origin
-	spend string // the ID of a login code
+	from  string      // the origin, unless with leads to a token
+	with  *fsm.Access // the token or login code that signs in, or nil
+	spend string      // the ID of a login code
 	ends  time.Time
 }
 
@@ -150,12 +145,17 @@ func (s *Handlers) startSession(w http.ResponseWriter, r *http.Request, n sessio
 	if s.Cluster.State().View().Version() >= fsm.VersionOfOrigins {
 		access.From = n.from
 	}
+	if n.with != nil {
+		if err := s.derive(&access, n.with); err != nil {
+			return access, err
+		}
+	}
 	if _, err := s.Propose(w, r, fsm.Entry{By: n.user, At: time.Now(), Command: &fsm.Grant{Access: access, Spend: n.spend, Tidy: true}}); err != nil {
 		return access, err
 	}
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName, Value: text, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil, MaxAge: max(1, int(n.ends.Sub(s.Cluster.Now()).Seconds())),
+		Secure: r.TLS != nil, MaxAge: max(1, int(access.ExpiresAt.Sub(s.Cluster.Now()).Seconds())),
 	})
 	return access, nil
 }

@@ -10,15 +10,19 @@ import (
 	"github.com/deveronica/cvlab/ui/api/handler"
 )
 
-// ownTokenLife is how long a token is good that somebody has made for themselves.
+// ownTokenLife is the longest lifetime of a token that users create for themselves.
 const ownTokenLife = 90 * 24 * time.Hour
 
 // OwnTokens lists the caller's tokens without their secrets.
 func (s *Handlers) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 	out, who, now := api.TokensAnswer{Tokens: []api.TokenInfo{}}, handler.CallerOf(r).User, s.Cluster.Now()
-	for a := range s.Cluster.State().View().AllAccess() {
-		if a.Kind == fsm.AccessUser && a.User == who && !a.Expired(now) {
-			out.Tokens = append(out.Tokens, api.TokenInfo{ID: a.ID, Kind: a.Kind, User: a.User, Role: a.Role, By: a.By, CreatedAt: a.CreatedAt, Expires: api.TimeOrNull(a.ExpiresAt)})
+	view := s.Cluster.State().View()
+	for a := range view.AllAccess() {
+		if a.Kind != fsm.AccessUser || a.User != who {
+			continue
+		}
+		if info := tokenInfo(view, a, now); !info.Expired {
+			out.Tokens = append(out.Tokens, info)
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
@@ -28,6 +32,9 @@ func (s *Handlers) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 func (s *Handlers) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	text, a := NewUserToken(who.User, who.Role, s.Cluster.Ends(ownTokenLife))
+	if err := s.derive(&a, who.Access); err != nil {
+		return err
+	}
 	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // ListUsers lists people with their experiments.
-func (s *Handlers) ListUsers(w http.ResponseWriter, _ *http.Request) error {
+func (s *Handlers) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	view, now := s.Cluster.State().View(), s.Cluster.Now()
 	by := map[string]*api.User{}
 	get := func(name string) *api.User {
@@ -27,11 +27,19 @@ func (s *Handlers) ListUsers(w http.ResponseWriter, _ *http.Request) error {
 		return by[name]
 	}
 	for a := range view.AllAccess() {
-		if a.Kind == fsm.AccessUser && !a.Expired(now) {
+		if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && !a.Expired(now) {
 			if u := get(a.User); a.Role.Allows(u.Role) || u.Role == "" {
 				u.Role = a.Role
 			}
 		}
+	}
+	for p := range view.People() {
+		if p.Subject != "" || p.SignsInAs != "" {
+			get(p.Name)
+		}
+	}
+	for sub := range view.Subscriptions() { // they outlast their user's tokens
+		get(sub.User)
 	}
 	for e := range view.Experiments() {
 		u := get(e.User)
@@ -51,6 +59,11 @@ func (s *Handlers) ListUsers(w http.ResponseWriter, _ *http.Request) error {
 		u.GPUSeconds, u.IdleGPUSeconds, u.WaitedSeconds = sum.GPUSeconds, sum.IdleGPUSeconds, sum.WaitedSeconds
 		if p := view.Person(u.Name); p != nil {
 			u.Account, u.UserID, u.AllowSetuid = p.Account, p.ID, p.MayGain
+			u.OnlyUserID, u.Removed = p.OnlyID(), p.Removed || p.Blocked && u.Role == ""
+			if handler.CallerOf(r).Role.Allows(fsm.Admin) {
+				u.Issuer, u.Subject = p.Identity()
+				u.SignsInAs, u.Blocked = p.SignsInAs, p.Blocked
+			}
 		}
 		out = append(out, *u)
 	}
@@ -68,12 +81,9 @@ func (s *Handlers) Me(w http.ResponseWriter, r *http.Request) error {
 // ListTokens lists tokens without their secrets.
 func (s *Handlers) ListTokens(w http.ResponseWriter, _ *http.Request) error {
 	out := api.TokensAnswer{Tokens: []api.TokenInfo{}}
-	now := s.Cluster.Now()
-	for a := range s.Cluster.State().View().AllAccess() {
-		out.Tokens = append(out.Tokens, api.TokenInfo{
-			ID: a.ID, Kind: a.Kind, User: a.User, Role: a.Role, Uses: a.Uses, By: a.By, CreatedAt: a.CreatedAt,
-			Expires: api.TimeOrNull(a.ExpiresAt), Expired: a.Expired(now),
-		})
+	view, now := s.Cluster.State().View(), s.Cluster.Now()
+	for a := range view.AllAccess() {
+		out.Tokens = append(out.Tokens, tokenInfo(view, a, now))
 	}
 	slices.SortStableFunc(out.Tokens, func(a, b api.TokenInfo) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	return handler.Answer(w, http.StatusOK, out)
@@ -141,6 +151,11 @@ func (s *Handlers) createUserToken(w http.ResponseWriter, r *http.Request, q api
 		}
 		text, a = newAccess(fsm.AccessLogin, loginPrefix, q.User, q.Role, s.Cluster.Ends(cmp.Or(time.Duration(q.TTL), linkLife)))
 	}
+	if who := handler.CallerOf(r); who.User == q.User {
+		if err := s.derive(&a, who.Access); err != nil {
+			return err
+		}
+	}
 	// Without the caller's key: each request makes a secret of its own, so a repeat is another command.
 	if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
@@ -159,26 +174,6 @@ func (s *Handlers) loginCommand(ctx context.Context) string {
 		return "cvlab login https://" + n.HTTP + " --fingerprint " + id
 	}
 	return ""
-}
-
-// RevokeToken takes a token back, and signs out the browsers that were signed in with it.
-func (s *Handlers) RevokeToken(w http.ResponseWriter, r *http.Request) error {
-	id, view := handler.PathValue(r, "token"), s.Cluster.State().View()
-	token, ended, left := view.AccessByID(id), len(slices.Collect(view.SessionsFrom(id))), []string(nil)
-	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
-		return err
-	}
-	if token != nil && token.Kind == fsm.AccessUser {
-		left = s.sessionsOfOld(token.User)
-	}
-	said := message.New("api.token_revoked", "token", id)
-	if ended > 0 {
-		said = message.New("api.token_revoked_sessions", "token", id, "sessions", ended)
-	}
-	if len(left) > 0 {
-		said = message.All([]message.Message{said, message.New("api.sessions_left", "user", token.User, "count", len(left), "command", "cvlab token revoke "+strings.Join(left, " "))})
-	}
-	return handler.Done(w, said)
 }
 
 // sessionsOfOld are a person's browsers that were signed in before sessions knew their tokens.
@@ -231,7 +226,7 @@ func (s *Handlers) PatchUser(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name := handler.PathValue(r, "name")
-	if p.Account != nil || p.AllowSetuid != nil || p.SignsInAs != nil || p.Blocked != nil {
+	if p.Account != nil || p.AllowSetuid != nil || p.SignsInAs != nil || p.Subject != nil || p.Blocked != nil {
 		return s.patchAccount(w, r, name, p)
 	}
 	if !p.Role.Valid() {
@@ -243,34 +238,43 @@ func (s *Handlers) PatchUser(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.role_changed", "user", name, "role", message.Word(p.Role)))
 }
 
-// patchAccount changes as whom a person's experiments run.
+// patchAccount changes a user's Unix account, or their account at the identity provider.
 func (s *Handlers) patchAccount(w http.ResponseWriter, r *http.Request, name string, p api.RolePatch) error {
+	view := s.Cluster.State().View()
+	c := &fsm.SetPerson{Name: name, Account: p.Account, MayGain: p.AllowSetuid, Blocked: p.Blocked}
+	if err := bindingOf(view, p, c); err != nil {
+		return err
+	}
+	announces := c.SignsInAs != nil && *c.SignsInAs != ""
 	switch {
 	case p.Role != "": // two changes could end half done
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_and_account"))
 	case p.Account != nil && *p.Account != "" && !account.ValidName(*p.Account):
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.account_name", "account", message.Clip(*p.Account, 64)))
-	case !s.Cluster.State().View().Knows(name) && p.SignsInAs == nil:
+	case !announces && c.Subject == "" && !view.Knows(name):
 		return api.NewError(http.StatusNotFound, message.New("api.user_unknown", "user", name), message.Plain("cvlab user list"))
 	}
-	if _, err := s.Commit(w, r, &fsm.SetPerson{Name: name, Account: p.Account, MayGain: p.AllowSetuid, SignsInAs: p.SignsInAs, Blocked: p.Blocked}); err != nil {
+	if _, err := s.Commit(w, r, c); err != nil {
 		return err
 	}
-	if p.SignsInAs != nil && *p.SignsInAs != "" {
-		return handler.Done(w, message.New("api.sign_in_announced", "user", name, "account", *p.SignsInAs))
-	}
-	if p.Blocked != nil && !*p.Blocked {
-		return handler.Done(w, message.New("api.user_unblocked", "user", name))
+	if c.SignsInAs != nil || c.Subject != "" {
+		if err := s.signOutUnbound(w, r, view, name); err != nil {
+			return err
+		}
 	}
 	now := cmp.Or(s.Cluster.State().View().Person(name), &fsm.Person{})
-	return handler.Done(w, message.New("api.account_changed", "user", name, "account", cmp.Or(now.Account, name)))
-}
-
-// RemoveUser takes all tokens and sessions of a person back.
-func (s *Handlers) RemoveUser(w http.ResponseWriter, r *http.Request) error {
-	name := handler.PathValue(r, "name")
-	if _, err := s.Commit(w, r, &fsm.SetRole{User: name}); err != nil {
-		return err
+	switch {
+	case announces:
+		return handler.Done(w, message.New("api.sign_in_announced", "user", name, "account", *c.SignsInAs))
+	case c.Subject != "":
+		issuer, subject := now.Identity()
+		return handler.Done(w, message.New("api.user_bound", "user", name, "issuer", issuer, "subject", subject))
+	case c.SignsInAs != nil:
+		return handler.Done(w, message.New("api.user_unbound", "user", name))
+	case p.Blocked != nil && !*p.Blocked:
+		return handler.Done(w, message.New("api.user_unblocked", "user", name))
+	case now.OnlyID():
+		return handler.Done(w, message.New("api.account_only_id", "user", name))
 	}
-	return handler.Done(w, message.New("api.user_removed", "user", name))
+	return handler.Done(w, message.New("api.account_changed", "user", name, "account", cmp.Or(now.Account, name)))
 }

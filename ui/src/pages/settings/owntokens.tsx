@@ -1,12 +1,13 @@
 import { useEffect, useState } from "preact/hooks";
 import type { MessageAnswer, NewToken, TokenInfo, TokensAnswer } from "../../api.gen";
-import { t } from "../../i18n/i18n";
+import { said, t } from "../../i18n/i18n";
 import { when } from "../../lib/format";
 import { get } from "../../lib/http";
 import { change } from "../../actions/change";
 import { me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
+import { toast } from "../../parts/toast";
 
 const path = "/api/me/tokens";
 
@@ -21,6 +22,11 @@ export function OwnTokens() {
     if (token) show(token);
     read();
   };
+  const revoke = async (a: TokenInfo): Promise<void> => {
+    const done = await change<MessageAnswer>("DELETE", `${path}/${encodeURIComponent(a.id)}`);
+    if (done) toast(said(done, "message"));
+    read();
+  };
   const line = made && `CVLAB_TOKEN=${made.token} ${made.login || `cvlab login ${location.origin}`}`;
   return (
     <section class="box" data-kind="own-tokens">
@@ -29,8 +35,8 @@ export function OwnTokens() {
       {line && <p class="command secret" role="status"><code>{line}</code><Copy text={line} /></p>}
       {list.map((a) => (
         <div key={a.id} class="choice">
-          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}<p class="muted small">{when(a.created_at)}{a.expires && ` · ${t("own.until", { time: when(a.expires) })}`}</p></span>
-          <Act class="bare bad" run={() => change<MessageAnswer>("DELETE", `${path}/${encodeURIComponent(a.id)}`).then(read)}>{t("tokens.revoke")}</Act>
+          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}<p class="muted small">{when(a.created_at)}{a.expires && ` · ${t("own.until", { time: when(a.expires) })}`}{a.parent && ` · ${t("tokens.parent", { id: a.parent })}`}</p></span>
+          <Act class="bare bad" run={() => revoke(a)}>{t("tokens.revoke")}</Act>
         </div>
       ))}
     </section>

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { Audit, AuditEntry, User, UsersAnswer } from "../../api.gen";
+import type { Audit, AuditEntry, MessageAnswer, User, UsersAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { number, when } from "../../lib/format";
 import { get } from "../../lib/http";
@@ -7,12 +7,14 @@ import { change } from "../../actions/change";
 import { me } from "../../live/live";
 import { Said } from "../../parts/said";
 import { Counts } from "../../parts/badge";
+import { Identity, Remove, Removed } from "./useraccess";
 
 /** As whom a person's experiments run: an administrator may name another Unix account than the one with their name. */
 function Account({ of: u }: { of: User }) {
-  if (me.value?.role !== "admin") return <>{u.account || u.name}</>;
+  const unmapped = u.only_user_id ? t("people.onlyid") : u.name;
+  if (me.value?.role !== "admin") return <>{u.account || unmapped}</>;
   const save = (e: { currentTarget: HTMLInputElement }) => void change("PATCH", `/api/users/${encodeURIComponent(u.name)}`, { account: e.currentTarget.value.trim() });
-  return <input aria-label={`${t("people.account")}: ${u.name}`} defaultValue={u.account} placeholder={u.name} maxLength={256} autoComplete="off" spellcheck={false} onChange={save} />;
+  return <input aria-label={`${t("people.account")}: ${u.name}`} defaultValue={u.account} placeholder={unmapped} maxLength={256} autoComplete="off" spellcheck={false} onChange={save} />;
 }
 
 interface Message { code?: string; args?: Record<string, unknown> }
@@ -46,10 +48,13 @@ function Entry({ of: e }: { of: AuditEntry }) {
 export function People() {
   const [users, set] = useState<readonly User[]>([]);
   const [log, read] = useState<Audit | null>(null);
-  useEffect(() => {
+  const [removal, show] = useState<MessageAnswer | null>(null);
+  const admin = me.value?.role === "admin";
+  const load = (): void => {
     get<UsersAnswer>("/api/users").then((a) => set(a.users ?? []), () => {});
     get<Audit>("/api/audit?limit=50").then(read, () => {});
-  }, []);
+  };
+  useEffect(load, []);
   const more = () => void get<Audit>(`/api/audit?limit=200&cursor=${log!.next}`).then((a) => read({ entries: [...(log!.entries ?? []), ...(a.entries ?? [])], next: a.next }), () => {});
   return (
     <>
@@ -57,11 +62,12 @@ export function People() {
         <header><h2>{t("people")}</h2><span class="space" /><a href="/usage">{t("usage")}</a></header>
         <div class="scrolls" tabIndex={0} role="region" aria-label={t("people")}>
           <table>
-            <thead><tr><th>{t("tokens.who")}</th><th>{t("role")}</th><th>{t("people.account")}</th><th>{t("projects.counts")}</th><th class="end">{t("all")}</th></tr></thead>
-            <tbody>{users.map((u) => <tr key={u.name}><td><a href={`/queue?owner=${encodeURIComponent(u.name)}`}><b>{u.name}</b></a></td><td>{u.role ? t(`role.${u.role}` as "role.admin") : <span class="muted">{t("people.norole")}</span>}</td><td><Account of={u} /></td><td><Counts counts={u.counts} /></td><td class="end">{number(u.experiments)}</td></tr>)}</tbody>
+            <thead><tr><th>{t("tokens.who")}</th><th>{t("role")}</th><th>{t("people.account")}</th><th>{t("projects.counts")}</th><th class="end">{t("all")}</th>{admin && <><th>{t("people.identity")}</th><th><span class="unseen">{t("people.remove")}</span></th></>}</tr></thead>
+            <tbody>{users.map((u) => <tr key={u.name}><td><a href={`/queue?owner=${encodeURIComponent(u.name)}`}><b>{u.name}</b></a></td><td>{u.role ? t(`role.${u.role}` as "role.admin") : <span class="muted">{t(u.removed ? "people.removed" : "people.norole")}</span>}</td><td><Account of={u} /></td><td><Counts counts={u.counts} /></td><td class="end">{number(u.experiments)}</td>{admin && <><td><Identity of={u} changed={load} /></td><td class="end"><Remove of={u} removed={show} changed={load} /></td></>}</tr>)}</tbody>
           </table>
         </div>
       </section>
+      {removal && <Removed answer={removal} close={() => show(null)} />}
       {log && (
         <section class="box">
           <h2>{t("people.log")}</h2>

@@ -48,7 +48,7 @@ export function Tokens() {
                   <tbody>
                     {rows.map((a) => (
                       <tr key={a.id}>
-                        {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}</td>}
+                        {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}<p class="muted small"><code>{a.id}</code>{a.parent && ` · ${t("tokens.parent", { id: a.parent })}`}</p></td>}
                         <td>{kind === "join" ? a.uses : t(`role.${a.role}` as "role.admin")}</td>
                         <td class="muted">{when(a.created_at)}{a.by && a.by !== a.user && ` · ${cluster.value?.nodes?.find((n) => n.id === a.by)?.name ?? a.by}`}</td>
                         <td class="muted">{a.expires ? when(a.expires) : t("tokens.never")}</td>
