@@ -3,6 +3,7 @@ package handler
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,7 +22,12 @@ type PatientReader struct {
 // Read implements io.Reader.
 func (p *PatientReader) Read(b []byte) (int, error) {
 	_ = p.Control.SetReadDeadline(time.Now().Add(WriteTime))
-	return p.Body.Read(b)
+	n, err := p.Body.Read(b)
+	if errors.Is(err, io.EOF) {
+		// After the body, an expired deadline would cancel the context of the whole connection.
+		_ = p.Control.SetReadDeadline(time.Time{})
+	}
+	return n, err
 }
 
 // BadEventID is the answer to a Last-Event-ID that no server has given.

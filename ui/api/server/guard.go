@@ -49,8 +49,12 @@ func (s *Server) limited(next http.Handler) http.Handler {
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, most)
-		// A connection that cannot do this (a test's recorder) has no slow readers either.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.bodyTime))
+		// Without a body, net/http is already reading ahead to notice a disconnect. A deadline that
+		// ended that read would cancel the context of every later request on the connection.
+		if r.ContentLength != 0 {
+			// A connection that cannot do this (a test's recorder) has no slow readers either.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.bodyTime))
+		}
 		next.ServeHTTP(w, r)
 	})
 }
