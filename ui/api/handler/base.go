@@ -165,11 +165,14 @@ func (s *Base) CatchUp(ctx context.Context, index uint64) error {
 // leaderWait is how long a request waits to hear whether something unknown is only new.
 const leaderWait = time.Second
 
-// CatchUpWithLeader waits until the replica has all that is committed by now. When the leader does not answer, the replica is used as it is.
-func (s *Base) CatchUpWithLeader(ctx context.Context) {
+// CatchUpWithLeader waits until the replica has all that is committed by now. If it cannot, it
+// returns an error that clients retry: what the replica lacks may exist all the same.
+func (s *Base) CatchUpWithLeader(ctx context.Context) *api.Error {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	if err := s.Cluster.Barrier(ctx); err != nil {
 		s.Log.DebugContext(ctx, "the leader did not say what is committed", "error", err)
+		return NotReady(message.New("start.catching_up"))
 	}
+	return nil
 }

@@ -113,6 +113,15 @@ func TestWhatAnotherNodeHasJustMadeIsKnown(t *testing.T) {
 	}
 }
 
+func TestATokenThatTheLeaderCannotCheckIsNotRejected(t *testing.T) {
+	l := newLab(t)
+	token, _ := signin.NewUserToken("dana", fsm.Viewer, time.Time{})
+	l.setLeader("") // the replica still counts as fresh, and Barrier fails
+	if w := l.ask("GET", "/api/queue", token, ""); w.Code != http.StatusServiceUnavailable {
+		t.Errorf("%d %s, want a response that clients retry", w.Code, w.Body)
+	}
+}
+
 func TestWithoutALeaderAnUnknownExperimentMayBeNew(t *testing.T) {
 	l := newLab(t)
 	l.submit("ana", fsm.Spec{Project: "cats"})

@@ -119,7 +119,9 @@ func (s *Handlers) identify(r *http.Request) handler.Caller {
 		return handler.Caller{Refused: api.NewError(http.StatusUnauthorized, message.New("api.session_ended"), message.New("api.sign_in_again"))}
 	}
 	if strings.HasPrefix(text, userPrefix) && !s.failed.refuses(AddressOf(r)) { // it may have been made on another node a moment ago
-		s.CatchUpWithLeader(r.Context())
+		if err := s.CatchUpWithLeader(r.Context()); err != nil {
+			return handler.Caller{Refused: err}
+		}
 		if c := s.holder(text, kind); c.Access != nil {
 			return c
 		}
