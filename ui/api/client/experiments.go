@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -26,11 +28,18 @@ func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error
 	if q.key == "" {
 		q.key = rand.Text()
 	}
-	err = c.do(ctx, q)
-	if err == nil && len(added.Experiments) == 0 { // from a lagging node of an older release
-		err = api.NewOutcomeUnknown(q.key, message.New("api.committed_not_applied"))
+	if err = c.do(ctx, q); err != nil {
+		return added, err
 	}
-	return added, err
+	// A node of an older release that lags or is stopping responds without the experiments. The
+	// key makes it safe to ask again.
+	for try, began := 0, time.Now(); len(added.Experiments) == 0; try++ {
+		pause := retryPause(try, true)
+		if time.Since(began)+pause > c.retryFor || backoff.Sleep(ctx, pause) != nil || c.do(ctx, q) != nil {
+			return added, api.NewOutcomeUnknown(q.key, message.New("api.committed_not_applied"))
+		}
+	}
+	return added, nil
 }
 
 // Preview says what Add would make, or why it would not.
