@@ -49,7 +49,7 @@ var keepers = map[string]struct {
 	"github.com/evanw/esbuild":         {[]string{"ui/build", "ui/browser"}, "the program serves what was built before"},
 	"github.com/yuin/goldmark":         {[]string{"ui/docs"}, "pages of the manual are made in one place"},
 	"github.com/chromedp":              {[]string{"ui/browser"}, "only tests drive a browser"},
-	"github.com/klauspost/compress":    {[]string{"cluster/archive/store", "fsm"}, "how content and entries are stored is said in one place each"},
+	"github.com/klauspost/compress":    {[]string{"cluster/archive/store", "fsm", "cmd/cvlab"}, "how content and entries are stored is said in one place each; a test of the program searches the fixtures"},
 	"lukechampine.com/blake3":          {[]string{"cluster/archive/store"}, "what names content is said in one place"},
 	"github.com/wneessen/go-mail":      {[]string{"node/notify"}, "all that leaves the lab passes one guard"},
 	"github.com/modelcontextprotocol":  {[]string{"ui/api/assistant", "cmd/cvlab"}, "assistants get what the API gives, and no more; the tests of the program speak as one"},

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,127 +16,320 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/ui/api/server"
 )
 
-// released names the data formats that users may have on their disks: 1 is that of c9d313b, 2 that of 1d18724, 3 that of d63c536, 4 that of
-// 81c02aa, 5 that of ce42951, 6 that of ad63c7f, 7 that of d4ec04f, 8 that of 680ba84, 9 that of a877bc5, 10 that of 398bfea. Each folder has the data directory of a stopped node with a past of every kind, a backup
-// of it, and what the API answered then.
-func released() []string { return []string{"1", "2", "3", "4", "5", "6", "7", "8", "9", "10"} }
+// releasedFixtures has one directory per release, written by testdata/genreleased.py:
+//
+//	data.tar.*     the data directory of a stopped node
+//	killed.tar.*   optional: the same after kill -9, with entries that only raft/journal has
+//	state.backup   its backup
+//	holds.json     the API's responses before the node was stopped
+//	openapi.json   the routes and fields
+//	commands.json  the flags of each command
+const releasedFixtures = "testdata/released"
 
+var releasedDir = flag.String("released", releasedFixtures,
+	"`directory` with one subdirectory of stored data and interfaces per release")
+
+// release is the absolute path of one release's directory.
+type release string
+
+// forEachRelease runs test as a parallel subtest for each release.
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	root, err := filepath.Abs(*releasedDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir(root)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() })
+	if len(entries) == 0 {
+		t.Fatalf("%s has no releases: %v", root, err)
+	}
+	for _, e := range entries {
+		t.Run(e.Name(), func(t *testing.T) {
+			t.Parallel()
+			test(t, release(filepath.Join(root, e.Name())))
+		})
+	}
+}
+
+func (r release) path(name string) string { return filepath.Join(string(r), name) }
+
+func (r release) read(t *testing.T, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(r.path(name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func decodeJSON[T any](t *testing.T, data []byte) (v T) {
+	t.Helper()
+	if err := json.Unmarshal(data, &v); err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// unpack returns a stopped machine whose data directory is the release's NAME.tar.*.
+func (r release) unpack(t *testing.T, name string) *machine {
+	t.Helper()
+	archives, err := filepath.Glob(r.path(name + ".tar.*"))
+	if len(archives) != 1 {
+		t.Fatalf("want one %s, found %v (%v)", r.path(name+".tar.*"), archives, err)
+	}
+	l := &lab{t: t, dir: t.TempDir()}
+	t.Cleanup(l.end)
+	m := l.machine("lab-0", "--sim-gpus", "2")
+	execute(t, l.dir, "tar", "-xf", archives[0])
+	l.must(os.Rename(filepath.Join(l.dir, "data"), m.dir))
+	return m
+}
+
+func TestReleasedDataDirectoriesOpen(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) { r.open(r.unpack(t, "data")) })
+}
+
+// open starts m on the release's data, and checks it at the release's state version, at the newest
+// one, and after a restart.
+func (r release) open(m *machine) {
+	m.must("reset-identity", "--keep")
+	m.restart()
+	r.compare(m, true)
+	m.must("cluster", "raise")
+	m.lab.waitVersion(fsm.Newest)
+	r.compare(m, true)
+	m.terminate()
+	m.restart()
+	r.compare(m, true)
+}
+
+// State version 11 acknowledged entries that were in raft/journal and not yet in raft.db.
+func TestReleasedJournalIsRecovered(t *testing.T) {
+	t.Parallel()
+	dir, err := filepath.Abs(filepath.Join(releasedFixtures, "11"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := release(dir)
+	m := r.unpack(t, "killed")
+	const name = "only-in-the-journal-2"
+	for path, want := range map[string]bool{
+		filepath.Join(m.dir, "raft", "journal"): true,
+		filepath.Join(m.dir, "raft", "raft.db"): false,
+		r.path("holds.json"):                    true,
+	} {
+		data, err := os.ReadFile(path)
+		if got := bytes.Contains(data, []byte(name)); err != nil || got != want {
+			t.Fatalf("%s contains the last submission: %t, want %t (%v)", path, got, want, err)
+		}
+	}
+	r.open(m)
+}
+
+func TestReleasedBackupsRestore(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		l := &lab{t: t, dir: t.TempDir()}
+		t.Cleanup(l.end)
+		m := l.machine("fresh", "--sim-gpus", "2")
+		m.must("restore", r.path("state.backup"), "--name", "fresh")
+		m.restart()
+		r.compare(m, false)
+	})
+}
+
+func TestReleasedCommandsStay(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		root := (&program{stdout: io.Discard, stderr: io.Discard}).root()
+		root.InitDefaultHelpCmd()
+		root.InitDefaultCompletionCmd()
+		for name, flags := range decodeJSON[map[string][]string](t, r.read(t, "commands.json")) {
+			c, rest, err := root.Find(strings.Fields(name))
+			if err != nil || len(rest) > 0 {
+				t.Errorf("cvlab %s is gone (%v)", name, err)
+				continue
+			}
+			c.InitDefaultHelpFlag()
+			for _, f := range flags {
+				if c.Flag(f) == nil {
+					t.Errorf("cvlab %s has lost --%s", name, f)
+				}
+			}
+		}
+	})
+}
+
+func TestReleasedAPIStays(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		document, err := server.OpenAPI("test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		was := decodeJSON[map[string]any](t, r.read(t, "openapi.json"))
+		now := decodeJSON[map[string]any](t, document)
+		for _, part := range []string{"paths", "components"} {
+			for _, loss := range lostFromAPI(part, was[part], now[part]) {
+				t.Error(loss)
+			}
+		}
+	})
+}
+
+// lostFromAPI lists the parts of an OpenAPI document that a newer one lacks or defines differently.
+// Lists are compared as sets.
+func lostFromAPI(at string, was, now any) (lost []string) {
+	switch was := was.(type) {
+	case map[string]any:
+		fields, ok := now.(map[string]any)
+		if !ok {
+			return []string{at + " is gone"}
+		}
+		for key, v := range was {
+			_, text := v.(string)
+			_, list := v.([]any)
+			switch {
+			case text && (key == "description" || key == "summary"):
+			case list && key == "required": // a field may become optional
+			case key == "schema" && was["in"] != nil: // a parameter is text, whatever its schema
+			case text && key == "type" && allowsType(fields, v):
+			default:
+				lost = append(lost, lostFromAPI(at+" "+key, v, fields[key])...)
+			}
+		}
+	case []any:
+		items, _ := now.([]any)
+		for _, v := range was {
+			if !slices.ContainsFunc(items, func(x any) bool { return lostFromAPI(at, v, x) == nil }) {
+				lost = append(lost, fmt.Sprintf("%s has lost %v", at, v))
+			}
+		}
+	default:
+		if was != now {
+			return []string{fmt.Sprintf("%s is %v, was %v", at, now, was)}
+		}
+	}
+	return lost
+}
+
+// allowsType reports whether a schema names no type, or several including the given one.
+func allowsType(schema map[string]any, name any) bool {
+	types, _ := schema["type"].([]any)
+	return schema["type"] == nil || slices.Contains(types, name)
+}
+
+// holds is the content of holds.json.
 type holds struct {
 	Experiments []map[string]any  `json:"experiments"`
 	Projects    map[string]any    `json:"projects"`
 	Users       map[string]any    `json:"users"`
-	Log         map[string]string `json:"log"`
-	Metrics     map[string]any    `json:"metrics"`
-	Files       map[string]any    `json:"files"`
-	// Answers are of other questions, by their paths.
-	Answers map[string]map[string]any `json:"answers"`
-	// MailPassword was stored in clear text.
-	MailPassword string `json:"mail_password"`
-	// Records are lines of the backup for which no answer stays the same: reservations pass, and the usage for fair share fades.
-	Records []string `json:"records"`
+	Log         map[string]string `json:"log"`     // by experiment
+	Metrics     map[string]any    `json:"metrics"` // of experiment 1
+	Files       map[string]any    `json:"files"`   // of experiment 1
+	More        map[string]any    `json:"more"`    // other responses, by path
 }
 
-func TestWhatReleasedVersionsStoredOpens(t *testing.T) {
-	t.Parallel()
-	for _, format := range released() {
-		folder, err := filepath.Abs(filepath.Join("testdata", "released", format))
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, err := os.ReadFile(filepath.Join(folder, "holds.json"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		var want holds
-		if err := json.Unmarshal(text, &want); err != nil {
-			t.Fatal(err)
-		}
-		t.Run("directory of format "+format, func(t *testing.T) {
-			t.Parallel()
-			l := &lab{t: t, dir: t.TempDir()}
-			t.Cleanup(l.end)
-			m := l.machine("lab-0", "--sim-gpus", "2")
-			execute(t, l.dir, "tar", "-xzf", filepath.Join(folder, "data.tar.gz"))
-			l.must(os.Rename(filepath.Join(l.dir, "data"), m.dir))
-			m.must("reset-identity", "--keep")
-			m.restart()
-			m.compare(want, true)
-			m.must("cluster", "raise")
-			l.waitVersion(fsm.Newest)
-			m.waitSealed(want.MailPassword)
-			m.compare(want, true)
-		})
-		t.Run("backup of format "+format, func(t *testing.T) {
-			t.Parallel()
-			l := &lab{t: t, dir: t.TempDir()}
-			t.Cleanup(l.end)
-			m := l.machine("fresh", "--sim-gpus", "2")
-			m.must("restore", filepath.Join(folder, "state.backup"), "--name", "fresh")
-			m.restart()
-			m.compare(want, false)
-		})
-	}
-}
+// compare checks that m returns all that the release returned. A backup has no files of runs.
+func (r release) compare(m *machine, files bool) {
+	t := m.lab.t
+	t.Helper()
+	var want holds
+	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
+	strict.DisallowUnknownFields() // or they would go unchecked
+	m.lab.must(strict.Decode(&want))
 
-// waitSealed waits until backups no longer have a mail server's password, if there is one.
-func (m *machine) waitSealed(password string) {
-	m.lab.t.Helper()
-	if password == "" {
-		return
-	}
-	m.lab.eventually(30*time.Second, "the mail server's password to be sealed", func() bool {
-		backup := m.must("backup", "-")
-		return !strings.Contains(backup, password) && strings.Contains(backup, fsm.MailPassword().Name)
-	})
-}
-
-// compare demands that everything that was answered then is answered now. A backup has no files of runs.
-func (m *machine) compare(want holds, files bool) {
-	m.lab.t.Helper()
 	for _, e := range want.Experiments {
 		id := fmt.Sprint(e["id"])
 		m.holds("experiment "+id, e, m.ask("/api/queue/"+id))
 	}
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
 	m.holds("users", want.Users, m.ask("/api/users"))
-	if len(want.Records) > 0 {
-		backup := m.must("backup", "-")
-		for _, record := range want.Records {
-			if !strings.Contains(backup, record) {
-				m.lab.t.Errorf("the state has lost %s", record)
+	for path, response := range want.More {
+		if path == "/api/secrets" && !files { // they are sealed for machines that a restore lacks
+			for _, secret := range response.(map[string]any)["secrets"].([]any) {
+				secret.(map[string]any)["machines"] = 0.0
 			}
 		}
+		m.holds(path, response, m.ask(path))
 	}
+	r.compareRecords(m)
 	if !files {
 		return
-	}
-	for path, answer := range want.Answers {
-		m.holds(path, answer, m.ask(path))
 	}
 	m.holds("files", want.Files, m.ask("/api/queue/1/files"))
 	m.holds("metrics", want.Metrics, m.ask("/api/queue/1/metrics"))
 	for id, text := range want.Log {
 		if got := m.must("logs", id); !strings.Contains(got, strings.TrimSpace(text)) {
-			m.lab.t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
+			t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
 		}
 	}
 }
 
-// moves are fields that tell of today, or of the last change, and not of what was stored; the archive has rounded the times of files. Addresses of
-// notifications are secrets, so answers shorten them.
-func moves() []string { return []string{"activity", "index", "position", "modified_at", "notify"} }
+// compareRecords checks the records for which no response is constant, such as the fading usage of
+// fair share, by comparing a new backup with the release's.
+func (r release) compareRecords(m *machine) {
+	t := m.lab.t
+	t.Helper()
+	backup := m.must("backup", "-")
+	for line := range bytes.Lines(r.read(t, "state.backup")) {
+		var x struct {
+			Table  string
+			Record json.RawMessage
+		}
+		m.lab.must(json.Unmarshal(line, &x))
+		switch x.Table {
+		case "shares", "histories", "usage":
+		case "reservations":
+			if time.Until(decodeJSON[struct{ To time.Time }](t, x.Record).To) < time.Hour {
+				continue
+			}
+		case "keys":
+			// Keys expire after seven days. Each start adds that of a join token, so killed.tar.*
+			// lacks the last one.
+			age := time.Since(time.Unix(0, decodeJSON[struct{ At int64 }](t, x.Record).At))
+			if age > 6*24*time.Hour || bytes.Contains(line, []byte("join-token-")) {
+				continue
+			}
+		default:
+			continue
+		}
+		if !strings.Contains(backup, string(line)) {
+			t.Errorf("the state has lost %s", line)
+		}
+	}
+}
 
-// holds walks what was answered and looks for the same now.
+// equivalent reports whether a field of a response changed in a way that loses nothing stored.
+func equivalent(key string, was, now any) bool {
+	switch key {
+	case "activity": // counts the days before today
+		return true
+	case "redirects": // the addresses at which the node listens now
+		return true
+	case "best": // guessed since version 8 for a project without a chosen metric
+		return was == nil
+	case "index": // of the last change, which includes measuring a run's files
+		before, _ := was.(float64)
+		after, ok := now.(float64)
+		return ok && after >= before
+	case "modified_at": // the archive rounds the times of files
+		before, beforeErr := time.Parse(time.RFC3339Nano, fmt.Sprint(was))
+		after, afterErr := time.Parse(time.RFC3339Nano, fmt.Sprint(now))
+		return beforeErr == nil && afterErr == nil && after.Sub(before).Abs() < time.Microsecond
+	}
+	return false
+}
+
+// holds checks that got has every value of want.
 func (m *machine) holds(at string, want, got any) {
 	m.lab.t.Helper()
 	switch want := want.(type) {
 	case map[string]any:
 		now, _ := got.(map[string]any)
 		for key, v := range want {
-			guessedNow := key == "best" && v == nil // a project without a chosen metric had no best experiment before version 8
-			if !slices.Contains(moves(), key) && !guessedNow {
+			if !equivalent(key, v, now[key]) {
 				m.holds(at+"."+key, v, now[key])
 			}
 		}
