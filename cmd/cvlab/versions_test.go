@@ -17,29 +17,32 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// firstRelease is the commit of the first released version; what it stored and said must be understood for ever.
-const firstRelease = "c9d313b"
+// The commits of the releases. Their data and their messages must always be understood.
+const (
+	firstRelease  = "c9d313b"  // state version 1
+	secondRelease = "e41a3922" // state version 11
+)
 
 // releasedBuild lets tests that run at once share one build.
 var releasedBuild sync.Mutex
 
-// releasedProgram builds the first released version from the repository's own history.
-func releasedProgram(t *testing.T) string {
+// releasedProgram builds a release from the repository's own history.
+func releasedProgram(t *testing.T, commit string) string {
 	t.Helper()
 	needs.Machine(t) // compiling a second program takes both cores for a minute
 	releasedBuild.Lock()
 	defer releasedBuild.Unlock()
-	program := testProgram.path + ".released"
+	program := testProgram.path + "." + commit
 	if _, err := os.Stat(program); err == nil {
 		return program
 	}
 	root := filepath.Join("..", "..")
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", firstRelease+"^{commit}").Run(); err != nil {
-		needs.Missing(t, "this clone has no history back to %s: clone all of it", firstRelease)
+	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		needs.Missing(t, "this clone has no history back to %s: clone all of it", commit)
 	}
 	dir := t.TempDir()
 	execute(t, root, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", dir)
-	execute(t, dir, "git", "checkout", "--quiet", firstRelease)
+	execute(t, dir, "git", "checkout", "--quiet", commit)
 	execute(t, dir, "go", "build", "-trimpath", noDebugInfo, "-o", program, "./cmd/cvlab") // with -trimpath a later run finds it in the cache
 	return program
 }
@@ -102,7 +105,7 @@ func (l *lab) waitVersion(version int) {
 // A cluster of the first release gets today's program everywhere at once. Nothing that it had is lost, and no job is touched.
 func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	t.Parallel()
-	released := releasedProgram(t)
+	released := releasedProgram(t, firstRelease)
 	l := newLabWith(t, []string{programVariable + released}, 3, "--sim-gpus", "1")
 	first := l.machines[0]
 	done := l.submit(first, api.AddRequest{Command: []string{"true"}, Name: "done"})
@@ -172,7 +175,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 // its checkpoint.
 func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	t.Parallel()
-	l := newLabWith(t, []string{programVariable + releasedProgram(t)}, 2, "--cpu-slots", "1")
+	l := newLabWith(t, []string{programVariable + releasedProgram(t, firstRelease)}, 2, "--cpu-slots", "1")
 	older, newer := l.machines[0], l.machines[1]
 	newer.terminate()
 	l.env = nil // today's program

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// A cluster of the last release is upgraded node by node while users submit through every node and
+// jobs run on every node.
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
+	t.Parallel()
+	released := []string{programVariable + releasedProgram(t, secondRelease)}
+	l := newLabWith(t, released, 3, "--sim-gpus", "1", "--cpu-slots", "1")
+	l.waitVersion(11)
+	var long []uint64
+	for _, m := range l.machines {
+		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0)})
+		l.eventually(time.Minute, "a job to start", func() bool { return len(l.witnessed(id)) == 1 })
+		long = append(long, id)
+	}
+	load := l.startLoad()
+	restart := func(m *machine, stop func(), env []string) {
+		t.Helper()
+		stop()
+		l.env = env
+		m.start("up")
+		m.waitLed()
+		load.waitForProgress()
+		load.paused(l.sameReplicas) // before the repair of replicas can hide a difference
+	}
+	load.waitForProgress()
+
+	// An upgraded node follows the release.
+	leader, followers := l.leader()
+	upgraded, last := followers[0], followers[1]
+	restart(upgraded, upgraded.terminate, nil)
+	restart(leader, leader.terminate, nil)
+	// The release follows an upgraded node.
+	for now, _ := l.leader(); now == last; now, _ = l.leader() {
+		restart(last, last.terminate, released)
+	}
+	l.waitVersion(11)
+	// A killed node leaves entries in the release's journal.
+	restart(last, last.kill, nil)
+
+	last.must("cluster", "raise")
+	l.waitVersion(fsm.Newest)
+	load.waitForProgress()
+	load.stop()
+
+	for _, id := range long {
+		if got := l.get(last, id); got.Status != fsm.Running || got.Attempt != 1 {
+			t.Errorf("experiment %d is %s in attempt %d after the upgrade", id, got.Status, got.Attempt)
+		}
+	}
+	l.letGo()
+	for _, id := range append(long, load.jobs...) {
+		l.waitStatus(last, id, fsm.Completed)
+		lines := l.witnessed(id)
+		if len(lines) != 2 || strings.TrimPrefix(lines[0], "start") != strings.TrimPrefix(lines[1], "end") {
+			t.Errorf("experiment %d recorded %v, want one process from start to end", id, lines)
+		}
+	}
+	l.sameReplicas()
+	for name, id := range load.acknowledged {
+		if got := l.get(last, id).Name; got != name {
+			t.Errorf("experiment %d is %q, and was acknowledged as %q", id, got, name)
+		}
+	}
+	queue, err := last.client().Queue(t.Context(), api.QueueQuery{})
+	l.must(err)
+	total := 0
+	for _, n := range queue.Counts {
+		total += n
+	}
+	if want := len(long) + len(load.acknowledged); total != want {
+		t.Errorf("%d experiments exist, %d were acknowledged", total, want)
+	}
+	t.Logf("%d submissions, of which %d ran", len(load.acknowledged), len(load.jobs))
+}
+
+// submissionLoad submits through every machine of a lab. Each submitter has one short job in the
+// queue at a time, and submits held experiments meanwhile, so the backlog stays small.
+type submissionLoad struct {
+	lab  *lab
+	stop func()
+	gate sync.RWMutex // read-locked during a submission
+
+	mu           sync.Mutex
+	acknowledged map[string]uint64 // IDs by name
+	jobs         []uint64
+	jobsThrough  map[*machine]int
+}
+
+func (l *lab) startLoad() *submissionLoad {
+	load := &submissionLoad{lab: l, acknowledged: map[string]uint64{}, jobsThrough: map[*machine]int{}}
+	token := l.tokenOf("ana")
+	ctx, cancel := context.WithCancel(l.t.Context())
+	var submitters sync.WaitGroup
+	for _, m := range l.machines {
+		submitters.Go(func() { load.submit(ctx, m, token) })
+	}
+	load.stop = func() { cancel(); submitters.Wait() }
+	l.t.Cleanup(load.stop)
+	return load
+}
+
+func (s *submissionLoad) submit(ctx context.Context, m *machine, token string) {
+	l, client := s.lab, m.clientOf(token, nil)
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	var job uint64
+	for i := 0; ctx.Err() == nil; i++ {
+		r := api.AddRequest{Name: fmt.Sprint(m.name, "-", i), Command: l.job("0", 0), Device: "cpu"}
+		r.Hold = job != 0 && len(l.witnessed(job)) < 2
+		s.gate.RLock()
+		added, err := client.Add(l.t.Context(), r) // not ctx: every outcome must be known
+		s.gate.RUnlock()
+		if err != nil || len(added.Experiments) != 1 {
+			l.t.Errorf("submission %s returned %d experiments: %v", r.Name, len(added.Experiments), err)
+			return
+		}
+		s.mu.Lock()
+		s.acknowledged[r.Name] = added.Experiments[0].ID
+		if !r.Hold {
+			job = added.Experiments[0].ID
+			s.jobs = append(s.jobs, job)
+			s.jobsThrough[m]++
+		}
+		s.mu.Unlock()
+		<-tick.C
+	}
+}
+
+// waitForProgress waits until further jobs were submitted through every machine, and have run.
+func (s *submissionLoad) waitForProgress() {
+	t := s.lab.t
+	t.Helper()
+	jobs := func(m *machine) int {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.jobsThrough[m]
+	}
+	for _, m := range s.lab.machines {
+		before := jobs(m)
+		s.lab.eventually(time.Minute, "jobs through "+m.name, func() bool {
+			return t.Failed() || jobs(m) > before+2
+		})
+	}
+	if t.Failed() {
+		t.FailNow()
+	}
+}
+
+// paused runs f while nothing is submitted.
+func (s *submissionLoad) paused(f func()) {
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	f()
+}
