@@ -1,0 +1,49 @@
+# shellcheck shell=bash
+# Functions that the scripts in this directory share. Source it from the repository's root.
+
+step() { printf '\n== %s (%ds)\n' "$*" "$SECONDS"; }
+
+# setup_full_run installs all that the tests need, and configures Go for a run that skips nothing.
+setup_full_run() {
+	# A missing requirement is a failure, and the tests that need the whole machine run too.
+	export CVLAB_TEST=all
+	# Releases are built with -trimpath, so nothing is compiled twice. No step uses a debugger.
+	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false'
+
+	local need missing=() needs=( # COMMAND:DEBIAN_PACKAGE
+		gcc:gcc git:git python3:python3
+		ip:iproute2 nft:nftables                # hosts in network namespaces
+		mkfs.ext4:e2fsprogs fsfreeze:util-linux # disks that hang
+		systemd-analyze:systemd                 # the unit file
+		chromium:chromium npm:npm               # the web UI and its types
+		etcd:etcd-server tsp:task-spooler       # peers in cmd/bench
+		# The release build for ARM.
+		aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu aarch64-linux-gnu-gcc:libc6-dev-arm64-cross
+		qemu-aarch64-static:qemu-user-static
+	)
+	for need in "${needs[@]}"; do
+		command -v "${need%%:*}" >/dev/null || missing+=("${need#*:}")
+	done
+	# Trainings are tested with Debian's PyTorch, the manual's examples with its requests.
+	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests' 2>/dev/null ||
+		missing+=(python3-torch python3-torchvision python3-yaml python3-requests)
+	if ((${#missing[@]})); then
+		apt-get update -q
+		DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
+			-o Dpkg::Options::=--force-unsafe-io "${missing[@]}"
+	fi
+}
+
+# check_layout fails if the top level has an entry that does not belong there, or if a Go file is
+# not formatted.
+check_layout() {
+	local extra unformatted
+	extra=$(git ls-files --cached --others --exclude-standard | cut -d/ -f1 | sort -u |
+		grep -vxE 'node|cluster|fsm|executor|ui|cmd|go\.mod|go\.sum|README\.md|\..*' || true)
+	[[ -z $extra ]] || { echo "the top level has more than the layout allows: $extra"; return 1; }
+	unformatted=$(gofmt -l node cluster fsm executor ui cmd)
+	[[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted"; return 1; }
+}
+
+# packages_with prints the packages that have a test file in which a pattern occurs.
+packages_with() { git grep -lE "$1" -- '*_test.go' | xargs -r dirname | sort -u | sed 's|^|./|'; }
