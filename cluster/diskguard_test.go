@@ -20,6 +20,13 @@ func calm(tuning *Tuning) {
 	tuning.SlowDisk, tuning.DeadDisk = time.Second, time.Hour
 }
 
+// noElectionTimer makes the election timer outlast a proposal, so a submission that succeeds after
+// a fault shows that the leader was replaced without it.
+func noElectionTimer(tuning *Tuning) {
+	calm(tuning)
+	tuning.Heartbeat, tuning.Lease = 2*proposeLimit, 2*proposeLimit
+}
+
 // ended waits for Run to end by itself and gives its error.
 func (m *machine) ended() error {
 	m.t.Helper()
@@ -53,17 +60,11 @@ func votingLab(t *testing.T, tune func(*Tuning)) (leader *machine, followers []*
 
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	t.Parallel()
-	leader, followers := votingLab(t, calm)
+	leader, followers := votingLab(t, noElectionTimer)
 	release := leader.disk.Hang()
 	defer release()
-	start := time.Now()
 	// This write lies in the leader's hung log; its key lets it be asked again from the next leader.
 	n := submit(t, followers[0], "while the disk hangs")
-	took := time.Since(start)
-	t.Logf("next answer after %v", took)
-	if took > leader.tuning.Heartbeat {
-		t.Errorf("the next answer took %v, no faster than the election timer", took)
-	}
 	if again := submit(t, followers[1], "while the disk hangs"); again != n {
 		t.Errorf("one key made experiments %d and %d", n, again)
 	}
@@ -96,14 +97,10 @@ func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
 func TestASuccessorIsNamedPastTheLoopThatHangs(t *testing.T) {
 	t.Parallel()
 	// Nothing closes here, so that no other way to a new leader is quicker than the timers.
-	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.SlowDisk = time.Hour })
+	leader, followers := votingLab(t, func(tuning *Tuning) { noElectionTimer(tuning); tuning.SlowDisk = time.Hour })
 	defer leader.disk.Hang()()
 	leader.member.passOn(t.Context())
-	start := time.Now()
 	submit(t, followers[0], "to the successor")
-	if took := time.Since(start); took > leader.tuning.Heartbeat {
-		t.Errorf("the next answer took %v, no faster than the election timer", took)
-	}
 	if id, known := followers[1].member.Leader(); !known || id == leader.member.ID() {
 		t.Error("the old leader is still taken for the leader")
 	}

@@ -48,13 +48,9 @@ func TestAFoundedClusterKeepsWhatItAcknowledged(t *testing.T) {
 
 func TestAloneItLeadsAtOnce(t *testing.T) {
 	m := newMachine(t, "solo")
-	m.tuning.Heartbeat, m.tuning.Lease = 5*time.Second, time.Second
-	start := time.Now()
+	m.tuning.Heartbeat, m.tuning.Lease = time.Hour, time.Second // it cannot wait for its election timer
 	m.start(found("lab"))
 	submit(t, m, "a")
-	if took := time.Since(start); took > 3*time.Second {
-		t.Fatalf("the only voter took %v for its first answer; it waited for its election timer", took)
-	}
 }
 
 func TestADirectoryWithoutClusterIsRefused(t *testing.T) {
@@ -120,19 +116,14 @@ func TestThreeMachinesBecomeThreeVotersAndAnyTakesWrites(t *testing.T) {
 
 func TestWritesOnAFollowerDoNotWaitForTheCommitTimer(t *testing.T) {
 	// Followers hear of a commit with the next entry, or after this timer.
-	all := tunedLab(t, 3, func(tuning *Tuning) { tuning.Commit = 20 * time.Second })
+	all := tunedLab(t, 3, func(tuning *Tuning) { tuning.Commit = time.Hour })
 	waitVoters(t, all[0], 3)
 	_, followers := leaderOf(t, all)
 	second := followers[0]
-	submit(t, second, "warm up")
-	start := time.Now()
 	for range 20 {
-		submit(t, second, "")
-	}
-	took := time.Since(start)
-	t.Logf("20 writes through a follower: %v", took)
-	if took > 5*time.Second {
-		t.Errorf("20 writes through a follower took %v", took)
+		if n := submit(t, second, ""); second.member.State().View().Experiment(n) == nil {
+			t.Fatalf("the follower was not notified of the commit of experiment %d", n)
+		}
 	}
 }
 
@@ -154,10 +145,7 @@ func TestAConfirmedReadSeesEveryEarlierAnswer(t *testing.T) {
 
 func TestAKilledLeaderIsReplacedByProof(t *testing.T) {
 	t.Parallel()
-	// So calm that only proof can be quick, also on a machine that stalls for a second.
-	all := tunedLab(t, 3, func(tuning *Tuning) {
-		tuning.Heartbeat, tuning.Lease, tuning.RPC = 5*time.Second, 2*time.Second, 5*time.Second
-	})
+	all := tunedLab(t, 3, noElectionTimer)
 	for _, m := range all {
 		waitVoters(t, m, 3)
 	}
@@ -178,13 +166,7 @@ func TestAKilledLeaderIsReplacedByProof(t *testing.T) {
 		return hearsOf(followers[0]) < time.Second && hearsOf(followers[1]) < time.Second
 	})
 	leader.kill()
-	start := time.Now()
 	submit(t, followers[0], "after the kill")
-	took := time.Since(start)
-	t.Logf("next answer after %v", took)
-	if took > leader.tuning.Heartbeat/2 {
-		t.Errorf("the next answer took %v, no faster than the election timer", took)
-	}
 	submit(t, followers[1], "after the kill")
 	next, _ := leaderOf(t, followers)
 	if heard := hearsOf(next); heard < 3*time.Second {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -77,26 +78,32 @@ func TestOnlyAnAnswerMakesAForwardCertain(t *testing.T) {
 	if _, err := hangsUp.call(t.Context(), "leader", request); !errors.Is(err, ErrUnknown) {
 		t.Errorf("a connection that broke after the request: %v, want ErrUnknown", err)
 	}
-	asked := make(chan struct{})
-	silent := talk(t, func(conn net.Conn) {
-		var r forwardRequest
-		_ = mesh.ReadFrame(conn, maxForward, &r)
-		close(asked)
-		_ = mesh.ReadFrame(conn, maxForward, &r)
+}
+
+func TestAForwardEndsWhenTheLeaderIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		request := forwardRequest{Op: opPropose, Entry: json.RawMessage(`{}`)}
+		asked := make(chan struct{})
+		silent := talk(t, func(conn net.Conn) {
+			var r forwardRequest
+			_ = mesh.ReadFrame(conn, maxForward, &r)
+			close(asked)
+			_ = mesh.ReadFrame(conn, maxForward, &r)
+		})
+		var group sync.WaitGroup
+		group.Go(func() {
+			<-asked
+			silent.keepOnly("another leader")
+		})
+		start := time.Now()
+		if _, err := silent.call(t.Context(), "leader", request); !errors.Is(err, ErrUnknown) {
+			t.Errorf("a leader that was replaced before it answered: %v, want ErrUnknown", err)
+		}
+		if time.Since(start) != 0 {
+			t.Error("the call waited for a leader that is none any more")
+		}
+		group.Wait()
 	})
-	var group sync.WaitGroup
-	group.Go(func() {
-		<-asked
-		silent.keepOnly("another leader")
-	})
-	start := time.Now()
-	if _, err := silent.call(t.Context(), "leader", request); !errors.Is(err, ErrUnknown) {
-		t.Errorf("a leader that was replaced before it answered: %v, want ErrUnknown", err)
-	}
-	if time.Since(start) > 5*time.Second {
-		t.Error("the call waited for a leader that is none any more")
-	}
-	group.Wait()
 }
 
 func TestAForwardKeepsItsConnection(t *testing.T) {

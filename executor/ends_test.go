@@ -162,7 +162,9 @@ func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
 			file := filepath.Join(t.TempDir(), "checkpoint")
-			b.start(b.job("1-1", "sh", "-c", c.script, file, os.Args[0]))
+			j := b.job("1-1", "sh", "-c", c.script, file, os.Args[0])
+			j.Grace = time.Hour // the run must end without it
+			b.start(j)
 			b.untilLog("1-1", "ready")
 			if err := b.Stop(t.Context(), "1-1", "enough"); err != nil {
 				t.Fatal(err)
@@ -172,7 +174,7 @@ func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 			if _, err := os.Stat(file); err != nil || !strings.Contains(log, "saved") || strings.Contains(log, "went on") {
 				t.Errorf("%v: %q", err, log)
 			}
-			if e.Reason != supervisor.ReasonStopped || e.EndedAt.Sub(e.StartedAt) > 4*time.Second {
+			if e.Reason != supervisor.ReasonStopped {
 				t.Errorf("got %+v", e)
 			}
 		})

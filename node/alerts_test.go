@@ -78,13 +78,14 @@ func TestSilentNodesAttemptsArePresumedFrozen(t *testing.T) {
 	f.start(f.View().Attempt(token))
 	f.start(f.assign(nodeA)) // this one holds
 	for heard, want := range map[time.Duration]int{4 * time.Minute: 0, 7 * time.Minute: 1} {
+		before := time.Now().Truncate(time.Second)
 		d := device(f.View(), f.View().Node(nodeA), membership.Health{Node: nodeA, Payload: []byte("{}"), Heard: heard}, true)
 		if len(d.Frozen) != want {
 			t.Fatalf("silent for %s: %+v", heard, d.Frozen)
 		}
 		if want == 1 {
 			x := d.Frozen[0]
-			if off := time.Until(x.Since.Add(2 * time.Minute)); !x.Presumed || x.Token != token || off > 5*time.Second || off < -5*time.Second {
+			if now := x.Since.Add(2 * time.Minute); !x.Presumed || x.Token != token || now.Before(before) || now.After(time.Now()) {
 				t.Errorf("silent for %s: %+v", heard, x)
 			}
 		}

@@ -88,6 +88,7 @@ func TestSystemdIsTold(t *testing.T) {
 	s := newSystemd(t, watchdog)
 	ready := make(chan struct{})
 	var asked atomic.Int32
+	began := time.Now()
 	stop := runNotifier(t, &notifier{ready: ready, alive: func(context.Context) error { asked.Add(1); return nil }})
 	if asked.Load() != 0 || len(s.times("READY=1")) != 0 {
 		t.Error("told before the node was ready")
@@ -95,8 +96,8 @@ func TestSystemdIsTold(t *testing.T) {
 	close(ready)
 	until(t, "READY and some signs of life", func() bool { return len(s.times("READY=1")) == 1 && len(s.times("WATCHDOG=1")) >= 7 })
 	signs := s.times("WATCHDOG=1")
-	// Three in every interval of systemd's: on average, since this machine may be busy.
-	if d := signs[6].Sub(signs[0]); d < 4*watchdog/3 {
+	// At most three per watchdog interval. Load can delay a sign, but cannot make one early.
+	if d := signs[6].Sub(began); d < 6*watchdog/3 {
 		t.Errorf("seven signs of life in %s, want one each %s", d, watchdog/3)
 	}
 	if len(s.times("STOPPING=1")) != 0 {

@@ -196,6 +196,7 @@ func TestSilentClientIsClosedAndHoldsNobodyUp(t *testing.T) {
 	}
 }
 
+// In each case, what the server must not wait for outlasts the test.
 func TestEndIsBounded(t *testing.T) {
 	t.Run("a stream that listens ends at once", func(t *testing.T) {
 		entered := make(chan struct{})
@@ -206,9 +207,7 @@ func TestEndIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-entered
-		if took := end(); took > 10*time.Second {
-			t.Errorf("took %s", took)
-		}
+		end()
 	})
 	t.Run("one that does not is cut off", func(t *testing.T) {
 		entered, release := make(chan struct{}), make(chan struct{})
@@ -222,23 +221,21 @@ func TestEndIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-entered
-		if took := end(); took < d.drain || took > 10*time.Second {
-			t.Errorf("took %s, want a little more than %s", took, d.drain)
+		if took := end(); took < d.drain {
+			t.Errorf("took %s, want at least %s", took, d.drain)
 		}
 		close(release)
 		handler.Wait()
 	})
 	t.Run("silent connections are closed", func(t *testing.T) {
 		d := newDoor(t, hello)
-		d.patience = time.Hour
+		d.patience, d.drain = time.Hour, time.Hour
 		end := d.open()
 		c := d.dial()
 		if _, body := d.get("http://" + d.addr); body == "" { // by now the silent one was accepted
 			t.Fatal("no answer")
 		}
-		if took := end(); took > 10*time.Second {
-			t.Errorf("took %s", took)
-		}
+		end()
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			t.Error("still open")
 		}

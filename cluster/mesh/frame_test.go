@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -67,20 +66,37 @@ func TestReadFrameRefuses(t *testing.T) {
 	}
 }
 
+// oversizedFrame announces 1 GiB and has one byte.
+const oversizedFrame = "\x3f\xff\xff\xff{"
+
+// bufferWatcher records the largest buffer that it was asked to fill.
+type bufferWatcher struct {
+	io.Reader
+	largest int
+}
+
+func (w *bufferWatcher) Read(p []byte) (int, error) {
+	w.largest = max(w.largest, cap(p))
+	return w.Reader.Read(p)
+}
+
 // A peer that announces much and sends little must not cost memory.
 func TestAnnouncedLengthAllocatesNothing(t *testing.T) {
-	stream := []byte{0x3f, 0xff, 0xff, 0xff, '{'} // 1 GiB
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for range 10 {
-		var n note
-		if err := ReadFrame(bytes.NewReader(stream), math.MaxInt32, &n); err == nil {
-			t.Fatal("half a frame was read")
-		}
+	r := &bufferWatcher{Reader: bytes.NewReader([]byte(oversizedFrame))}
+	if err := ReadFrame(r, math.MaxInt32, new(note)); err == nil {
+		t.Fatal("half a frame was read")
 	}
-	runtime.ReadMemStats(&after)
-	if grown := after.TotalAlloc - before.TotalAlloc; grown > 1<<20 {
-		t.Errorf("10 frames of one byte took %d bytes of memory", grown)
+	if r.largest > 100<<10 {
+		t.Errorf("a frame of one byte got a buffer of %d bytes", r.largest)
+	}
+}
+
+func BenchmarkAnnouncedLength(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		if err := ReadFrame(bytes.NewReader([]byte(oversizedFrame)), math.MaxInt32, new(note)); err == nil {
+			b.Fatal("half a frame was read")
+		}
 	}
 }
 

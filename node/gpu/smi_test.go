@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -173,17 +174,22 @@ func TestProcessesAreListedAgainWhenMemoryMoves(t *testing.T) {
 }
 
 func TestAHangingNvidiaSMIIsKilledWithItsChildren(t *testing.T) {
-	dir := fakeSMI(t, `sleep 1000 & echo $! > "$dir/child"; wait`)
+	dir := fakeSMI(t, `sleep 100000 & echo $! > "$dir/new"; mv "$dir/new" "$dir/child"; wait`)
 	s := openSMI(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	defer cancel()
-	before := time.Now()
+	watcher.Go(func() {
+		for tick := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-tick {
+			if _, err := os.Stat(filepath.Join(dir, "child")); err == nil {
+				cancel()
+			}
+		}
+	})
 	gpus, err := s.Probe(ctx)
 	if gpus != nil || err == nil {
 		t.Errorf("got %v, %v; want silence", gpus, err)
-	}
-	if d := time.Since(before); d > 10*time.Second {
-		t.Errorf("it took %s, want about the deadline", d)
 	}
 	data, err := os.ReadFile(filepath.Join(dir, "child"))
 	if err != nil {

@@ -105,7 +105,7 @@ func start() {
 
 // tab is a page that somebody looks at. No other test looks into its browser profile meanwhile.
 type tab struct {
-	t   *testing.T
+	t   testing.TB
 	ctx context.Context
 	lab *lab
 
@@ -510,7 +510,7 @@ func quoted(s string) string {
 }
 
 // signIn exchanges a token for the cookie of a session.
-func signIn(t *testing.T, url, token string) *http.Cookie {
+func signIn(t testing.TB, url, token string) *http.Cookie {
 	t.Helper()
 	resp, err := http.Post(url+"/login", "application/json", strings.NewReader(`{"token":`+quoted(token)+`}`))
 	if err != nil {

@@ -3,6 +3,7 @@ package browser
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -93,6 +94,35 @@ func (x *tab) heap() (size float64) {
 	return size
 }
 
+// retained counts the live JavaScript objects, and the elements of those that are collections.
+func (x *tab) retained() (n int) {
+	x.t.Helper()
+	const group, count = "retained", `function () {
+		const elements = (o) => { try { return (Array.isArray(o) ? o.length : o instanceof Map || o instanceof Set ? o.size : 0) } catch { return 0 } };
+		return this.reduce((n, o) => n + 1 + elements(o), 0);
+	}`
+	x.do(func(ctx context.Context) error {
+		root, err := chromedp.Call(ctx, runtime.Evaluate, runtime.EvaluateParams{Expression: "Object.prototype", ObjectGroup: group})
+		if err != nil {
+			return err
+		}
+		live, err := chromedp.Call(ctx, runtime.QueryObjects, runtime.QueryObjectsParams{PrototypeObjectID: root.Result.ObjectID, ObjectGroup: group})
+		if err != nil {
+			return err
+		}
+		sum, err := chromedp.Call(ctx, runtime.CallFunctionOn, runtime.CallFunctionOnParams{FunctionDeclaration: count, ObjectID: live.Objects.ObjectID})
+		if err != nil {
+			return err
+		}
+		if n, err = strconv.Atoi(string(sum.Result.Value)); err != nil {
+			return fmt.Errorf("count objects: %s: %w", sum.Result.Description, err)
+		}
+		_, err = chromedp.Call(ctx, runtime.ReleaseObjectGroup, runtime.ReleaseObjectGroupParams{ObjectGroup: group})
+		return err
+	})
+	return n
+}
+
 // A laptop slept for ten minutes: the clock has jumped, and the stream is dead without a word. What happened
 // meanwhile is there soon after, once. Without a look at the clock, the dead stream would be held for 20 s.
 func TestLaptopWakes(t *testing.T) {
@@ -118,17 +148,45 @@ func TestLaptopWakes(t *testing.T) {
 // Fifty machines tell their figures each second, over a line that hardly takes them. The newest are seen, and the 15,000 of five
 // minutes leave nothing behind.
 func TestSlowLine(t *testing.T) {
+	x, flood := slowLine(t)
+	retained := func() map[string]int {
+		return map[string]int{"page": x.retained(), "worker": x.worker().retained()}
+	}
+	before := retained()
+	flood(15_000)
+	for name, after := range retained() {
+		t.Logf("%s: %d objects and elements, after 15,000 more updates %d", name, before[name], after)
+		if after > before[name]+5000 {
+			t.Errorf("the %s retains old updates", name)
+		}
+	}
+}
+
+// BenchmarkSlowLine measures by how much 15,000 updates make the heaps of page and worker grow.
+func BenchmarkSlowLine(b *testing.B) {
+	x, flood := slowLine(b)
+	pageBefore, workerBefore := x.heap(), x.worker().heap()
+	for b.Loop() {
+		flood(15_000)
+	}
+	b.ReportMetric((x.heap()-pageBefore)/1e6, "page-MB")
+	b.ReportMetric((x.worker().heap()-workerBefore)/1e6, "worker-MB")
+}
+
+// slowLine opens Home with fifty machines over a slow line, and checks that updates arrive. flood
+// sends n more at full speed, and waits until they are shown.
+func slowLine(t testing.TB) (x *tab, flood func(n int)) {
 	var machines []fsm.Node
 	for i := range 50 {
 		machines = append(machines, machine(fmt.Sprintf("gpu-%d", i+1), "NVIDIA RTX A6000", 1, 48*gib))
 	}
 	l := newLab(t, machines...)
 	l.line.rate = 50_000 // "slow 3G"
-	x := l.open("/")
+	x = l.open("/")
 	x.until(`document.querySelectorAll(".gpu").length === 50`)
 	shown := func(use int) {
 		t.Helper()
-		x.until(fmt.Sprintf(`document.querySelector(".gpu[data-gpu='gpu-50:0'] .use").innerText.startsWith("%d")`, use))
+		x.until(fmt.Sprintf(`[...document.querySelectorAll(".gpu .use")].every((e) => e.textContent.startsWith("%d"))`, use))
 	}
 	for use := 41; use < 44; use++ {
 		l.change(func() {
@@ -142,26 +200,32 @@ func TestSlowLine(t *testing.T) {
 	}
 
 	told := eval[[]api.Device](x, `fetch("/api/devices").then((r) => r.json()).then((all) => all.devices)`)
-	flood := func(n int) {
-		for i := range n {
-			d := told[i%len(told)]
-			d.GPUs[0].Utilization = float64(50 + i/len(told)%50)
-			if err := l.streams()[0].tell("device", d); err != nil {
-				t.Fatal(err)
-			}
+	send := func(i, use int) {
+		d := told[i%len(told)]
+		d.GPUs[0].Utilization = float64(use)
+		if err := l.streams()[0].tell("device", d); err != nil {
+			t.Fatal(err)
 		}
-		x.until(fmt.Sprintf(`[...document.querySelectorAll(".gpu .use")].every((e) => e.innerText.startsWith("%d"))`, 50+(n-1)/len(told)%50))
+	}
+	// all sends one figure for every machine, and waits for it.
+	all := func(use int) {
+		for i := range told {
+			send(i, use)
+		}
+		shown(use)
+	}
+	flood = func(n int) {
+		const batch = 1000 // so that the timeout of a wait does not depend on n
+		for b := range n / batch {
+			for i := range batch - len(told) {
+				send(i, 50+i/len(told))
+			}
+			all(98 + b%2)
+		}
+		// The worker holds the last chunk that it read, which can be most of a batch if the
+		// browser fell behind. End with a small one.
+		all(45)
 	}
 	flood(5000) // until code is made and the small lines are drawn
-	page, worker := x.heap(), x.worker().heap()
-	flood(15_000)
-	for _, h := range []struct {
-		of            string
-		before, after float64
-	}{{"page", page, x.heap()}, {"worker", worker, x.worker().heap()}} {
-		t.Logf("%s: %.2f MB, after 15,000 more updates %.2f MB", h.of, h.before/1e6, h.after/1e6)
-		if h.after > h.before+1e6 {
-			t.Errorf("the %s keeps old news", h.of)
-		}
-	}
+	return x, flood
 }

@@ -32,7 +32,7 @@ const gib = 1 << 30
 // lab is a cluster of one process behind the real API and the real pages: a real state and the real planner; machines, output
 // and metrics are made up. Fields may be changed under mu.
 type lab struct {
-	t     *testing.T
+	t     testing.TB
 	state *fsm.State
 	srv   *server.Server
 	http  *httptest.Server
@@ -66,16 +66,18 @@ func machine(name, model string, gpus int, memory uint64) fsm.Node {
 }
 
 // newLab starts a lab of these machines, the first of which serves the pages and leads. Without any it is one with two GPUs.
-func newLab(t *testing.T, machines ...fsm.Node) *lab {
+func newLab(t testing.TB, machines ...fsm.Node) *lab {
 	t.Helper()
 	return labSince(t, time.Time{}, machines...)
 }
 
 // labSince is a lab whose first entries were made at a time of before; time in the state goes only forward. A test has one lab,
 // and runs beside those of others.
-func labSince(t *testing.T, since time.Time, machines ...fsm.Node) *lab {
+func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	t.Helper()
-	t.Parallel()
+	if t, ok := t.(*testing.T); ok {
+		t.Parallel()
+	}
 	if len(machines) == 0 {
 		machines = []fsm.Node{machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib)}
 	}

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // lab is a cluster of one process: a real state, whose log is a counter, and machines and output made of maps.
 type lab struct {
 	leaveErr error
-	t        *testing.T
+	t        testing.TB
 	state    *fsm.State
 	srv      *Server
 	log      bytes.Buffer
@@ -72,7 +72,7 @@ const (
 	tokenAdmin  = "cvu_admin-admin-admin-admin-adm"
 )
 
-func newLab(t *testing.T) *lab {
+func newLab(t testing.TB) *lab {
 	t.Helper()
 	l := &lab{t: t, state: fsm.New(), leader: nodeA, fresh: cluster.Fresh, freshened: make(chan struct{}), output: map[fsm.Token][]byte{}, uploads: map[string][]byte{}, snapshots: map[string]api.CodeSnapshot{}}
 	l.apply(&fsm.Found{Version: fsm.Newest, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4, GPUs: []fsm.GPU{{UUID: gpuA, Name: "RTX 4090", Memory: 24 << 30}}}})

@@ -87,9 +87,7 @@ func TestEventsOfSomeTopics(t *testing.T) {
 					name = after
 				}
 				if data, is := strings.CutPrefix(line, "data: "); is {
-					e.mu.Lock()
-					e.heard = append(e.heard, api.Event{Type: name, Data: []byte(data)})
-					e.mu.Unlock()
+					e.add(api.Event{Type: name, Data: []byte(data)})
 				}
 			}
 			return nil

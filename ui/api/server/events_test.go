@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -24,6 +25,8 @@ import (
 type ear struct {
 	mu     sync.Mutex
 	heard  []api.Event
+	known  map[uint64]api.Experiment // decoded once: tests poll it, and would starve the server
+	id     uint64
 	cancel context.CancelFunc
 	group  errgroup.Group
 }
@@ -34,14 +37,27 @@ func listen(t *testing.T, c *client.Client, last uint64) *ear {
 	e := &ear{cancel: cancel}
 	e.group.Go(func() error {
 		return c.Events(ctx, last, func(x api.Event) error {
-			e.mu.Lock()
-			defer e.mu.Unlock()
-			e.heard = append(e.heard, x)
+			e.add(x)
 			return nil
 		})
 	})
 	t.Cleanup(e.stop)
 	return e
+}
+
+func (e *ear) add(x api.Event) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.heard, e.id = append(e.heard, x), max(e.id, x.ID)
+	var body api.ExperimentsEvent
+	if x.Type == "experiment" && json.Unmarshal(x.Data, &body) == nil {
+		if e.known == nil {
+			e.known = map[uint64]api.Experiment{}
+		}
+		for _, y := range body.Experiments {
+			e.known[y.ID] = y
+		}
+	}
 }
 
 func (e *ear) stop() {
@@ -57,17 +73,9 @@ func (e *ear) events() []api.Event {
 
 // last gives the newest state of each experiment that was told, and the newest ID.
 func (e *ear) last() (map[uint64]api.Experiment, uint64) {
-	known, id := map[uint64]api.Experiment{}, uint64(0)
-	for _, x := range e.events() {
-		id = max(id, x.ID)
-		var body api.ExperimentsEvent
-		if x.Type == "experiment" && json.Unmarshal(x.Data, &body) == nil {
-			for _, y := range body.Experiments {
-				known[y.ID] = y
-			}
-		}
-	}
-	return known, id
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return maps.Clone(e.known), e.id
 }
 
 func (e *ear) has(kind string) bool {
@@ -176,20 +184,22 @@ func TestEventsOutliveDeadlinesButNotTokens(t *testing.T) {
 	defer resp.Body.Close()
 	lines := bufio.NewScanner(resp.Body)
 	began := time.Now()
-	sawLate := false
-	for lines.Scan() {
-		switch late := time.Since(began) > 2500*time.Millisecond; {
-		case !late:
-			l.setLeader(fmt.Sprint(time.Since(began))) // something to tell each second
-		case !sawLate:
-			sawLate = true
+	revoked, afterwards := false, 0
+	for changes := 0; lines.Scan(); {
+		if lines.Text() != "event: cluster" {
+			continue
+		}
+		if revoked {
+			if afterwards++; afterwards > 1 { // one may have been on its way
+				t.Fatal("the stream goes on with a revoked token")
+			}
+		} else if revoked = time.Since(began) > 2500*time.Millisecond; revoked {
 			l.apply(&fsm.Revoke{ID: "id-ana"})
 		}
-		if time.Since(began) > 8*time.Second {
-			t.Fatal("the stream goes on with a revoked token")
-		}
+		changes++
+		l.setLeader(fmt.Sprint(changes)) // causes the next event
 	}
-	if !sawLate {
+	if !revoked {
 		t.Errorf("the stream ended after %s: %v", time.Since(began), lines.Err())
 	}
 }

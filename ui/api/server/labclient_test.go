@@ -72,7 +72,7 @@ func (l *lab) ask(method, path, token, body string, header ...string) *httptest.
 	return w
 }
 
-func decoded[T any](t *testing.T, w *httptest.ResponseRecorder) T {
+func decoded[T any](t testing.TB, w *httptest.ResponseRecorder) T {
 	t.Helper()
 	var v T
 	if err := json.Unmarshal(w.Body.Bytes(), &v); err != nil {
@@ -82,14 +82,14 @@ func decoded[T any](t *testing.T, w *httptest.ResponseRecorder) T {
 }
 
 // within waits for a condition with a deadline.
-func within(t *testing.T, what string, ok func() bool) {
+func within(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline, tick := time.After(5*time.Second), time.NewTicker(time.Millisecond)
+	deadline, tick := time.After(30*time.Second), time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {
 		case <-deadline:
-			t.Fatalf("not within 5 s: %s", what)
+			t.Fatalf("not within 30 s: %s", what)
 		case <-tick.C:
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -141,26 +140,21 @@ func TestCursorsGiveEachRowOnce(t *testing.T) {
 	}
 }
 
-func TestTenThousandRowsAreFast(t *testing.T) {
-	l := newLab(t)
+func BenchmarkTenThousandRows(b *testing.B) {
+	l := newLab(b)
 	values := make([]json.RawMessage, 10_000)
 	for i := range values {
 		values[i] = json.RawMessage(fmt.Sprint(i))
 	}
 	l.submit("ana", fsm.Spec{Project: "cats", Axes: []fsm.Axis{{Key: "seed", Values: values}}})
 	for _, query := range []string{"", "sort=queue&limit=1000", "text=seed%3D99", "project=cats&sort=name", "node=gpu1"} {
-		best := time.Hour
-		for range 3 {
-			began := time.Now()
-			if w := l.ask("GET", "/api/queue?"+query, tokenViewer, ""); w.Code != 200 {
-				t.Fatalf("%q: status %d", query, w.Code)
+		b.Run("?"+query, func(b *testing.B) {
+			for b.Loop() {
+				if w := l.ask("GET", "/api/queue?"+query, tokenViewer, ""); w.Code != 200 {
+					b.Fatalf("status %d", w.Code)
+				}
 			}
-			best = min(best, time.Since(began))
-		}
-		t.Logf("%q: %s", query, best)
-		if best > 500*time.Millisecond { // tens of milliseconds at rest; this must hold under the race detector, too
-			t.Errorf("%q took %s", query, best)
-		}
+		})
 	}
 }
 

@@ -96,7 +96,7 @@ func (l *lab) want(status int, method, path, token, body string) *httptest.Respo
 }
 
 // privatePaths gives the ways to ask a route for the private project.
-func privatePaths(t *testing.T, row route) []string {
+func privatePaths(t testing.TB, row route) []string {
 	runs := []string{"1", "2", "3", "4"}
 	paths := []string{plainPath(row.path)}
 	for place, values := range map[string][]string{
@@ -129,7 +129,7 @@ func privatePaths(t *testing.T, row route) []string {
 }
 
 // privateBodies gives the requests by which a route could reach the private project.
-func privateBodies(t *testing.T, row route) (bodies []string) {
+func privateBodies(t testing.TB, row route) (bodies []string) {
 	if row.path == api.AssistantPath {
 		for tool, arguments := range map[string]string{
 			"lab": `{}`, "find_experiments": `{}`, "show_experiment": `{"id": 2}`, "explain_wait": `{"id": 3}`, "read_output": `{"id": 2}`, "read_metrics": `{"id": 2}`,
