@@ -14,10 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -134,28 +133,6 @@ func TestADifferingReplicaIsRepaired(t *testing.T) {
 	}
 }
 
-// forgeLastEntry rewrites the last log entry of a stopped machine under the same index and term,
-// which raft cannot detect.
-func forgeLastEntry(t *testing.T, m *machine, old, forged string) (index uint64) {
-	t.Helper()
-	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(m.dir), Member: true, Logger: testLog(t, m.name)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var l raft.Log
-	if index, err = log.Entries.LastIndex(); err == nil {
-		err = log.Entries.GetLog(index, &l)
-	}
-	if err != nil || !bytes.Contains(l.Data, []byte(old)) {
-		t.Fatalf("the last entry is %q: %v", l.Data, err)
-	}
-	l.Data, l.Extensions = bytes.ReplaceAll(l.Data, []byte(old), []byte(forged)), nil
-	if err := errors.Join(log.Entries.DeleteRange(index, index), log.Entries.StoreLog(&l), log.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return index
-}
-
 // The node crashed during a repair, with a wrong entry in its log. It resumes without waiting for
 // the leader's next mark, and the entry is gone afterwards.
 func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
@@ -168,7 +145,10 @@ func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
 	if err := odd.stop(); err != nil {
 		t.Fatal(err)
 	}
-	wrong := forgeLastEntry(t, odd, "genuine", "forged")
+	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(odd.dir), Member: true, Logger: testLog(t, odd.name)})
+	noError(t, err)
+	wrong, err := raftlogtest.Forge(log.Entries, "genuine", "forged")
+	noError(t, err, log.Close())
 	if err := os.WriteFile(odd.member.sync.differsFile(), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

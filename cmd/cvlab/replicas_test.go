@@ -11,31 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
 	"github.com/deveronica/cvlab/ui/api"
 )
-
-// forgeLog replaces a text in the log entries of a stopped node, keeping their indexes and terms.
-func (m *machine) forgeLog(old, forged string) {
-	l := m.lab
-	log, err := raftlog.Open(raftlog.Options{Dir: filepath.Join(m.dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler)})
-	l.must(err)
-	index, err := log.Entries.LastIndex()
-	l.must(err)
-	var suffix []*raft.Log
-	for found := false; !found; index-- {
-		entry := &raft.Log{}
-		l.must(log.Entries.GetLog(index, entry))
-		found = bytes.Contains(entry.Data, []byte(old))
-		entry.Data, entry.Extensions = bytes.ReplaceAll(entry.Data, []byte(old), []byte(forged)), nil
-		suffix = append([]*raft.Log{entry}, suffix...)
-	}
-	l.must(log.Entries.DeleteRange(suffix[0].Index, suffix[len(suffix)-1].Index))
-	l.must(log.Entries.StoreLogs(suffix))
-	l.must(log.Close())
-}
 
 // The repair of one node's replica is reported by every node, until the saved state is moved away.
 func TestARepairedReplicaIsReported(t *testing.T) {
@@ -46,7 +25,11 @@ func TestARepairedReplicaIsReported(t *testing.T) {
 	token := asked.token("prometheus", "viewer")
 	id := l.submit(odd, api.AddRequest{Command: []string{"true"}, Name: "genuine", Hold: true})
 	odd.terminate()
-	odd.forgeLog("genuine", "forged")
+	log, err := raftlog.Open(raftlog.Options{Dir: filepath.Join(odd.dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler)})
+	l.must(err)
+	_, err = raftlogtest.Forge(log.Entries, "genuine", "forged")
+	l.must(err)
+	l.must(log.Close())
 	// With this file the node requests a comparison when it starts, instead of within five minutes.
 	l.must(os.WriteFile(filepath.Join(odd.dir, "raft", "differs"), nil, 0o600))
 	odd.restart()
