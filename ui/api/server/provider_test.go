@@ -23,14 +23,14 @@ import (
 // university is an identity provider on loopback. Whoever comes there is signed in as the one it is told.
 type university struct {
 	*httptest.Server
-	t      *testing.T
+	t      testing.TB
 	key    *rsa.PrivateKey
 	claims map[string]any // of the person at the browser
 	info   map[string]any // the response of the user info endpoint
 	asked  map[string]url.Values
 }
 
-func newUniversity(t *testing.T) *university {
+func newUniversity(t testing.TB) *university {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func (u *university) visit(l *lab, change func(back url.Values)) *httptest.Respo
 }
 
 // signedIn gives who a browser is after a visit.
-func signedIn(t *testing.T, l *lab, w *httptest.ResponseRecorder) api.Me {
+func signedIn(t testing.TB, l *lab, w *httptest.ResponseRecorder) api.Me {
 	t.Helper()
 	for _, c := range w.Result().Cookies() {
 		if c.Name == "cvlab_session" {

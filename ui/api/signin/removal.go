@@ -15,7 +15,7 @@ import (
 // their pending experiments. Running experiments continue, and the response lists them.
 func (s *Handlers) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
-	s.CatchUpWithLeader(r.Context())
+	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not keep a user from being removed
 	before := s.Cluster.State().View()
 	stopped := before.ActivityOf(name, s.Cluster.Now())
 	stepwise := before.Version() < fsm.VersionOfIdentity
