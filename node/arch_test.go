@@ -31,8 +31,10 @@ var layers = map[string]int{
 	"ui/api": 1, "ui/api/analysis": 2,
 	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
 	"node/search":       1,
+	"node/powerloss":    0,
+	"cmd/fsyncmutants":  7,
 	"cmd/cvlab/trainer": 0, "cluster/archive/store": 0, "ui/docs": 0, "node/processes": 0,
-	"fsm/channel": -1, "fsm/message": -2, "fsm/strictjson": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1,
+	"fsm/channel": -1, "fsm/message": -2, "fsm/strictjson": -2, "fsm/credential": -1, "executor/account": -1, "executor/terminal": -1, "node/atomicfile": -1, "node/backoff": -1, "node/needs": -1, "node/bootid": -1,
 }
 
 // keepers says which package alone may import a library, and why.
