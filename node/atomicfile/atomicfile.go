@@ -1,4 +1,5 @@
 // Package atomicfile replaces small files as a whole: a reader sees the old content or the new one, never a part.
+// It also creates directories and renames files so that the change survives a power cut.
 package atomicfile
 
 import (
@@ -43,6 +44,39 @@ func replace(path string, data []byte, mode fs.FileMode, sync bool) (err error) 
 		return err
 	}
 	return os.Rename(f.Name(), path)
+}
+
+// MkdirAll is os.MkdirAll, and makes the names of dir and of the parents that it creates durable.
+func MkdirAll(dir string, mode fs.FileMode) error {
+	dir = filepath.Clean(dir)
+	parent := filepath.Dir(dir)
+	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) && parent != dir {
+		if err := MkdirAll(parent, mode); err != nil {
+			return err
+		}
+	}
+	_, missing := os.Stat(dir)
+	if err := os.MkdirAll(dir, mode); err != nil {
+		return err
+	}
+	// A directory that exists may come from a process that was killed before its sync. Its parent
+	// may also be unreadable or on a read-only file system, which must not stop the caller.
+	if err := SyncDir(parent); missing != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil
+}
+
+// Rename is os.Rename, and makes the change durable. The content of from must be durable already.
+func Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	// The new name comes first, so that the file has a name at all times.
+	if err := SyncDir(filepath.Dir(to)); err != nil || filepath.Dir(from) == filepath.Dir(to) {
+		return err
+	}
+	return SyncDir(filepath.Dir(from))
 }
 
 // SyncDir makes the names in a directory durable.
