@@ -22,6 +22,9 @@ const (
 	snapshotMeta = "meta.json"
 	snapshotData = "state.bin"
 	snapshotSum  = "seal"
+	// unfinishedSuffix follows a snapshot's ID in the name of an empty file that exists until the
+	// checksum does. It tells a snapshot that was interrupted from one that has lost its checksum.
+	unfinishedSuffix = ".unfinished"
 )
 
 // checksummedSnapshots puts a checksum on a snapshot's meta.json, which raft does not check: an index, a term or a list of
@@ -77,10 +80,41 @@ func (s *checksummedSink) Close() error {
 		return nil
 	}
 	s.closed = true
+	dir := filepath.Join(s.dir, s.ID())
+	if err := atomicfile.Write(dir+unfinishedSuffix, nil, 0o600); err != nil {
+		return errors.Join(err, s.SnapshotSink.Cancel())
+	}
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	return writeSnapshotSum(filepath.Join(s.dir, s.ID()))
+	if err := atomicfile.SyncDir(dir); err != nil { // raft syncs its files, but not their names
+		return err
+	}
+	if err := writeSnapshotSum(dir); err != nil {
+		return err
+	}
+	return os.Remove(dir + unfinishedSuffix)
+}
+
+// removeUnfinishedSnapshots removes the snapshots in dir whose Close has not succeeded. Nothing was
+// acknowledged or deleted on their account.
+func removeUnfinishedSnapshots(dir string) error {
+	entries, _ := os.ReadDir(dir) // inspect reports a directory that cannot be read
+	for _, e := range entries {
+		id, unfinished := strings.CutSuffix(e.Name(), unfinishedSuffix)
+		if !unfinished || id == "" {
+			continue
+		}
+		if _, err := os.Lstat(filepath.Join(dir, id, snapshotSum)); errors.Is(err, fs.ErrNotExist) {
+			if err := errors.Join(os.RemoveAll(filepath.Join(dir, id)), atomicfile.SyncDir(dir)); err != nil {
+				return err
+			}
+		}
+		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Cancel implements raft.SnapshotSink.

@@ -81,13 +81,13 @@ func quarantine(from, to string) error {
 	if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(to); err == nil {
 		to += time.Now().UTC().Format("-150405.000000000")
 	}
-	return errors.Join(os.Rename(from, to), atomicfile.SyncDir(filepath.Dir(to)), atomicfile.SyncDir(filepath.Dir(from)))
+	return atomicfile.Rename(from, to)
 }
 
 // QuarantineDir is where Quarantine moves files at a moment.

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/node/bootid"
 )
 
 // How long the log may be checked before it is opened. A disk reads 100 MB/s or more and a log has tens of MB, so after an
@@ -91,7 +93,7 @@ func (i inspection) connects(dir string, last LastIndex, marked bool) error {
 	case i.snapshots.badIndex > max(best, i.log.last):
 		return Damage(filepath.Join(dir, snapshotDir), reason,
 			fmt.Errorf("what it held up to entry %d is nowhere else", i.snapshots.badIndex))
-	case marked && last.holds(bootOf()) && last.Last > max(best, i.log.last):
+	case marked && last.holds(bootid.Current()) && last.Last > max(best, i.log.last):
 		return Damage(filepath.Join(dir, logFile), "",
 			fmt.Errorf("it ends with entry %d, and had %d entries", max(best, i.log.last), last.Last))
 	}

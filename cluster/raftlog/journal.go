@@ -12,8 +12,6 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-
-	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // Release e41a3922 wrote new entries to a journal and moved them to raft.db later, so a node that
@@ -32,6 +30,7 @@ const (
 )
 
 // migrateJournal appends the journal's entries to db and removes the journal. It is idempotent.
+// The caller syncs the directory.
 func migrateJournal(db Store, dir string) error {
 	last, err := db.LastIndex()
 	if err != nil {
@@ -48,8 +47,7 @@ func migrateJournal(db Store, dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	// A journal that came back after a power cut could revive entries that were deleted since.
-	return errors.Join(err, atomicfile.SyncDir(dir))
+	return err
 }
 
 func recordSum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }

@@ -163,12 +163,3 @@ func (w *LastIndexFile) close() error {
 	}
 	return nil
 }
-
-// bootOf names this boot of the machine, "" if that is not known.
-func bootOf() string {
-	text, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(text))
-}

@@ -13,6 +13,9 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/node/bootid"
 )
 
 const logFile = "raft.db"
@@ -46,15 +49,18 @@ type Log struct {
 // Open checks everything in a raft directory before any library reads it, and opens it. The error is a DamageError if this
 // node must not go on from it.
 func Open(o Options) (_ *Log, err error) {
-	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", err)
+	}
+	if err := removeUnfinishedSnapshots(filepath.Join(o.Dir, snapshotDir)); err != nil {
+		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	found, err := inspect(o.Dir, o.Logger)
 	if errors.Is(err, ErrDamaged) && !o.Member {
 		// A start was cut short before anything was promised on this log.
 		o.Logger.Warn("an unfinished log is made anew", "error", err)
 		found, err = inspection{}, os.RemoveAll(o.Dir)
-		err = errors.Join(err, os.MkdirAll(o.Dir, 0o700))
+		err = errors.Join(err, atomicfile.MkdirAll(o.Dir, 0o700))
 	}
 	if err != nil {
 		return nil, err
@@ -91,7 +97,7 @@ func Open(o Options) (_ *Log, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", err)
 	}
-	l.Last, err = openLastIndex(o.Dir, bootOf(), last, func(err error) {
+	l.Last, err = openLastIndex(o.Dir, bootid.Current(), last, func(err error) {
 		o.Logger.Warn("the last-index file of the log cannot be written; the log itself is whole", "error", err)
 	})
 	if err != nil {
@@ -110,6 +116,11 @@ func Open(o Options) (_ *Log, err error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, 3, NewRaftLogger(o.Logger))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open snapshots: %w", err), l.Last.close())
+	}
+	// The libraries sync their files but not the names. A journal that came back after a power cut
+	// could also revive entries that were deleted since.
+	if err := atomicfile.SyncDir(o.Dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("open consensus log: %w", err), l.Last.close())
 	}
 	l.Snapshots = &checksummedSnapshots{SnapshotStore: files, dir: filepath.Join(o.Dir, snapshotDir), lenient: found.lenient()}
 	return l, nil

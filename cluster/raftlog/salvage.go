@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/node/bootid"
 )
 
 // Salvaged is what can be read of a log that may be damaged.
@@ -99,7 +100,7 @@ func Create(dir string, n Beginning) error {
 	if err != nil {
 		return err
 	}
-	last, err := openLastIndex(dir, bootOf(), 0, func(error) {})
+	last, err := openLastIndex(dir, bootid.Current(), 0, func(error) {})
 	if err != nil {
 		return errors.Join(err, store.Close())
 	}
