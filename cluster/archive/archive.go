@@ -19,6 +19,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // Options say what an archive needs.
@@ -63,7 +64,6 @@ type Archive struct {
 
 	mu     sync.Mutex
 	revs   revTable
-	fresh  map[string]bool // runs whose record is not synced yet
 	taken  map[string]bool // runs whose copy somebody changes
 	own    map[string]*ownRun
 	tailed map[string]bool // directories that may have tails
@@ -104,12 +104,12 @@ func open(o Options) (*Archive, error) {
 	if o.Patience == 0 {
 		o.Patience = 30 * time.Minute
 	}
-	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: revTable{}, taken: map[string]bool{}, fresh: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
+	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: revTable{}, taken: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
 	if o.Cluster != nil {
 		a.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
 		a.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
 	}
-	err = errors.Join(os.MkdirAll(a.treesDir(), 0o700), os.MkdirAll(a.runsDir(), 0o700))
+	err = a.makeDirs()
 	if err == nil {
 		var list []runs.Ref
 		list, err = a.allRuns()
@@ -121,8 +121,17 @@ func open(o Options) (*Archive, error) {
 	return a, nil
 }
 
+func (a *Archive) makeDirs() error {
+	for _, dir := range []string{a.treesDir(), a.runsDir()} {
+		if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Close makes everything durable and frees what New has opened.
-func (a *Archive) Close() error { return errors.Join(a.flush(), a.store.Close()) }
+func (a *Archive) Close() error { return a.store.Close() }
 
 // isRecord says which of the files about an attempt are kept with its own.
 func isRecord(name string) bool {

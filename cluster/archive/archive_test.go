@@ -19,9 +19,15 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // newMachine gives a machine that is alone, with a run.
 func newMachine(t testing.TB, id string) *machine {

@@ -45,7 +45,7 @@ func (a *Archive) remake() error {
 		return nil
 	}
 	a.o.Logger.Warn("somebody has removed the archive of copies; a new one begins, and other machines fill it again", "directory", a.o.Dir)
-	if err := errors.Join(os.MkdirAll(a.treesDir(), 0o700), os.MkdirAll(a.runsDir(), 0o700)); err != nil {
+	if err := a.makeDirs(); err != nil {
 		return fmt.Errorf("make the archive again: %w", err)
 	}
 	a.recalled()

@@ -34,8 +34,8 @@ func (s *session) begin(run runs.Ref) (answer, error) {
 	return answer{Rev: r.Rev, Ended: r.Ended, NoTails: errors.Is(err, fs.ErrNotExist)}, nil
 }
 
-// commit writes a new record of the run. A copy never points to what is not there. It is not synced at once, as little as the original is by its
-// job: a sync would wait for the jobs' own writes. flush does it within seconds.
+// commit writes a new record of the run. A copy never points to what is not there, and is durable
+// before the sender counts it.
 func (s *session) commit(data []byte) (answer, error) {
 	r, err := decodeRecord(data)
 	if err != nil {

@@ -41,7 +41,7 @@ func (a *Archive) flushing(ctx context.Context) error {
 	}
 	lost := int64(0)
 	return every(ctx, flushEvery, func() {
-		if err := a.flush(); err != nil {
+		if err := a.store.Sync(); err != nil {
 			a.o.Logger.Warn("what has arrived in the archive is not durable yet", "error", err)
 		}
 		if now := a.store.Lost(); now != lost {

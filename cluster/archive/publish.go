@@ -43,6 +43,9 @@ const unpublished = "kept.new"
 // Read lists what lies at a path of the run with its digests, and keeps it as it was read. Where files can have no second names, what the run has
 // is read. Nothing may change meanwhile.
 func (p *Publisher) Read(ctx context.Context, run *RunDir, path string) ([]ManifestFile, error) {
+	if err := run.syncParents(path); err != nil {
+		return nil, err
+	}
 	err := p.link(ctx, run, path)
 	for _, impossible := range []error{unix.EXDEV, unix.EPERM, unix.EMLINK, unix.EOPNOTSUPP, unix.EACCES} {
 		if errors.Is(err, impossible) {
@@ -113,6 +116,38 @@ func (p *Publisher) link(ctx context.Context, run *RunDir, name string) error {
 		if err := linkFile(run, f, to); err != nil {
 			return fmt.Errorf("keep %s: %w", f.path, err)
 		}
+	}
+	// The job may replace the first names at any time, so the second ones must be durable.
+	return filepath.WalkDir(filepath.Join(p.Records, unpublished), func(dir string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		return atomicfile.SyncDir(dir)
+	})
+}
+
+// syncParents makes the names durable that lead from the data directory to name. A job that syncs
+// its checkpoint cannot know that the directories above it are new.
+func (d *RunDir) syncParents(name string) error {
+	const above = 3 // runs/EXPERIMENT, runs, and the data directory
+	err := d.inParent(name, func(dir int, _ string) error {
+		for level := range 1 + strings.Count(path.Clean(name), "/") + above {
+			fd, err := openAt(dir, "./"+strings.Repeat("../", level), unix.O_RDONLY|unix.O_DIRECTORY)
+			if errors.Is(err, fs.ErrPermission) {
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			// EINVAL: the file system cannot sync directories.
+			if err := errors.Join(unix.Fsync(fd), unix.Close(fd)); err != nil && !errors.Is(err, unix.EINVAL) {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("look at %s: %w", name, err)
 	}
 	return nil
 }

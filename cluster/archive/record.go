@@ -150,7 +150,8 @@ func (a *Archive) recordOf(run runs.Ref) (*record, error) {
 	return r, err
 }
 
-// writeRecord replaces a record as a whole; flush makes it durable.
+// writeRecord replaces a record as a whole. The record of a copy is durable when it returns, with
+// its chunks. The record of an own run only saves work: it is rebuilt from the files.
 func (a *Archive) writeRecord(r *record) error {
 	a.recalled()
 	data, err := r.encode()
@@ -158,37 +159,18 @@ func (a *Archive) writeRecord(r *record) error {
 		return err
 	}
 	dir := a.runDir(r.Run)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("write down a run's files: %w", err)
+	name := filepath.Join(dir, "record")
+	if r.Run.Node == a.o.Self {
+		if err = os.MkdirAll(dir, 0o700); err == nil {
+			err = atomicfile.WriteCached(name, data, 0o600)
+		}
+	} else if err = errors.Join(a.store.Sync(), atomicfile.MkdirAll(dir, 0o700)); err == nil {
+		err = atomicfile.Write(name, data, 0o600)
 	}
-	if err := atomicfile.WriteCached(filepath.Join(dir, "record"), data, 0o600); err != nil {
+	if err != nil {
 		return fmt.Errorf("write down a run's files: %w", err)
 	}
 	a.note(r)
-	return nil
-}
-
-// flush makes durable what has arrived: first the chunks, then the records that name them.
-func (a *Archive) flush() error {
-	a.mu.Lock()
-	fresh := a.fresh
-	a.fresh = map[string]bool{}
-	a.mu.Unlock()
-	if err := a.store.Sync(); err != nil {
-		return err
-	}
-	for key := range fresh {
-		f, err := os.Open(filepath.Join(a.runsDir(), key, "record"))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err == nil {
-			err = errors.Join(f.Sync(), f.Close())
-		}
-		if err != nil {
-			return fmt.Errorf("sync what is kept of a run: %w", err)
-		}
-	}
 	return nil
 }
 

@@ -111,9 +111,6 @@ func (a *Archive) adoptRun(ctx context.Context, run runs.Ref) error {
 	r.put(tails...)
 	r.Ended = true
 	r.Rev++
-	if err := a.store.Sync(); err != nil {
-		return err
-	}
 	if err := a.writeRecord(r); err != nil {
 		return err
 	}

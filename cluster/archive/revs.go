@@ -66,9 +66,6 @@ func (a *Archive) note(r *record) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.revs.set(r)
-	if r.Run.Node != a.o.Self { // the record of an own run only saves work: it is made again from the files
-		a.fresh[keyOf(r.Run)] = true
-	}
 }
 
 // noteGone remembers that there is no copy of a run any more.

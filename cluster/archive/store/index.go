@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/deveronica/cvlab/node/bootid"
 )
 
 // index finds chunks: a hash table in a file, so that the memory of a node does not grow with its archive. It is a help, never a proof:
@@ -111,11 +113,10 @@ func (x *index) writeHead() error {
 
 // bootID names this boot of the machine, in 36 letters: what was written without a sync is whole as long as it lasts.
 func bootID() string {
-	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil || len(data) < 36 {
-		return strings.Repeat("?", 36)
+	if id := bootid.Current(); len(id) == 36 {
+		return id
 	}
-	return string(data[:36])
+	return strings.Repeat("?", 36)
 }
 
 // cover makes the table durable and notes that all packs up to number are in it.

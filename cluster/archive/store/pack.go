@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // A pack is a file of records and, once it is full, a table of them:
@@ -103,6 +105,9 @@ func newPack(dir string, number uint32) (*packWriter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("begin a pack: %w", err)
 	}
+	if err := atomicfile.SyncDir(dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("begin a pack: %w", err), f.Close(), os.Remove(f.Name()))
+	}
 	return &packWriter{number: number, file: f}, nil
 }
 
@@ -150,12 +155,16 @@ func writeAll(f *os.File, pieces [][]byte, at int64) error {
 	return nil
 }
 
-// seal writes the table and closes the file. It is durable after syncPack.
+// seal writes the table, makes the pack durable and closes it. Only then may the index name its
+// chunks: the kernel can write the index first, and a chunk that it names is never stored again.
 func (p *packWriter) seal() error {
 	table := encodeTable(p.rows)
 	_, err := p.file.WriteAt(table, p.size)
 	if err == nil {
 		err = p.file.Truncate(p.size + int64(len(table)))
+	}
+	if err == nil {
+		err = syncPack(p.file.Name())
 	}
 	if err != nil {
 		return fmt.Errorf("end a pack: %w", err)

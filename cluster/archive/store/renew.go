@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // Gone says whether somebody has removed the directory, or its index, while it was open: what is written then is never found again.
@@ -26,7 +28,7 @@ func (s *Store) Renew() error {
 	defer s.syncing.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(s.dir, 0o700); err != nil {
 		return fmt.Errorf("make the archive again: %w", err)
 	}
 	table, err := openIndex(s.dir)
@@ -39,7 +41,7 @@ func (s *Store) Renew() error {
 		s.pack = nil
 	}
 	err = errors.Join(err, s.index.close())
-	s.index, s.dirty, s.last = table, nil, 0
+	s.index, s.last = table, 0
 	clear(s.fresh)
 	clear(s.here)
 	err = errors.Join(err, s.recover())

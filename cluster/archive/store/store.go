@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // Store is the content of one directory. All methods are safe for concurrent use.
@@ -24,7 +26,6 @@ type Store struct {
 	fresh map[Digest]place // what is in pack, and not in the index yet
 	next  uint32           // number of the next pack
 	last  uint32           // the newest pack that is sealed and in the index
-	dirty []uint32         // packs that are not synced yet
 	idle  int64            // bytes that were put since writeOut
 	limit int64            // of a pack in bytes; packLimit but in tests
 	here  map[uint32]bool  // packs that exist; what the index says of others is not believed
@@ -44,7 +45,7 @@ type Store struct {
 // Open opens the store of a directory, which it makes. What was being written when the last process died is kept up to its last
 // whole chunk.
 func Open(dir string, logger *slog.Logger) (*Store, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open the archive: %w", err)
 	}
 	codec, err := newCodec()
@@ -87,6 +88,8 @@ func (s *Store) recover() error {
 		rows, err := s.table(n)
 		if errors.Is(err, errNoTable) || s.index.boot != bootID() && !(s.index.anew && s.old(n, packs[len(packs)-1])) {
 			rows, err = s.mend(n)
+		} else if err == nil {
+			err = syncPack(packName(s.dir, n)) // the last process may have died while it sealed it
 		}
 		if err != nil {
 			// One pack that cannot be read is content that is missing here, and comes again from elsewhere.
@@ -157,10 +160,7 @@ func (s *Store) mend(n uint32) ([]row, error) {
 	if len(rows) == 0 {
 		return nil, errors.Join(f.Close(), os.Remove(f.Name()))
 	}
-	if err := p.seal(); err != nil {
-		return nil, err
-	}
-	return rows, syncPack(packName(s.dir, n))
+	return rows, p.seal()
 }
 
 // Lacks says which chunks are not here, one answer for each. Those that are here stay, as long as pins are held.
@@ -268,7 +268,6 @@ func (s *Store) sealLocked() error {
 	clear(s.fresh)
 	s.last = s.pack.number
 	s.here[s.last] = true
-	s.dirty = append(s.dirty, s.last)
 	s.pack = nil
 	return nil
 }
@@ -278,30 +277,38 @@ func (s *Store) Sync() error {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
 	s.mu.Lock()
-	dirty, last := s.dirty, s.last
-	if s.pack != nil && len(s.pack.rows) > 0 {
-		dirty = append(slices.Clone(dirty), s.pack.number)
-	}
+	open, last := s.pack, s.last
+	table, covered := s.index.file, s.index.covered
 	s.mu.Unlock()
-	for _, n := range dirty {
-		if err := syncPack(packName(s.dir, n)); err != nil {
+	if open != nil { // the others were synced when they were sealed
+		if err := syncPack(packName(s.dir, open.number)); err != nil {
 			return err
 		}
 	}
-	s.mu.Lock()
-	s.dirty = slices.DeleteFunc(s.dirty, func(n uint32) bool { return n <= last })
-	table, covered := s.index.file, s.index.covered
-	s.mu.Unlock()
 	if last == covered {
 		return nil
 	}
-	if err := table.Sync(); err != nil && !errors.Is(err, fs.ErrClosed) { // closed: a larger one took its place, which is synced
-		return fmt.Errorf("sync the archive: %w", err)
+	if err := syncTable(table); err != nil {
+		return err
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.index.covered = last
-	return s.index.writeHead()
+	table, err := s.index.file, s.index.writeHead()
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	// Prune may remove the newest packs next. The head must show that they existed, or their
+	// numbers would be used again while the table still names their chunks.
+	return syncTable(table)
+}
+
+// syncTable syncs the file of the index, unless a larger one, which is synced, has replaced it.
+func syncTable(table *os.File) error {
+	if err := table.Sync(); err != nil && !errors.Is(err, fs.ErrClosed) {
+		return fmt.Errorf("sync the archive: %w", err)
+	}
+	return nil
 }
 
 // Cut says whether the machine went down, as in a power cut, before everything here was durable. What listings name may be missing then.

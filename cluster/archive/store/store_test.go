@@ -11,9 +11,16 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func noise(seed uint64, n int) []byte {
 	p := make([]byte, n)

@@ -11,7 +11,7 @@ const writeOutEvery = 8 << 20
 
 // writeOut begins to write the newest packs to the disk, waits for nothing, and gives back the memory of what was written since the last time. Left to
 // itself the kernel would take new memory for every byte of a checkpoint, at the cost of what jobs have cached, and write it all at once when the next
-// sync comes. It is only a hint: Sync makes packs durable.
+// sync comes. It is only a hint: seal and Sync make packs durable.
 func writeOut(dir string, newest uint32) {
 	for n := max(newest, 2) - 1; n <= newest; n++ {
 		f, err := os.Open(packName(dir, n))

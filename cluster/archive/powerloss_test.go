@@ -1,0 +1,134 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/node/powerloss"
+)
+
+// machineIn opens the archive of a machine without a cluster in dir.
+func machineIn(dir string) (_ *machine, err error) {
+	m := &machine{id: "a", dir: dir, run: runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 3, Attempt: 1, Node: "a"}}
+	m.Archive, err = New(m.options())
+	return m, err
+}
+
+func poweredMachine(t *testing.T) (*powerloss.TestDisk, *machine) {
+	t.Helper()
+	disk := powerloss.New(t)
+	m, err := machineIn(disk.Dir)
+	must(t, err)
+	t.Cleanup(func() { must(t, m.Close()) })
+	return disk, m
+}
+
+func eachReboot(disk *powerloss.TestDisk, check func(powerloss.Crash, *machine) error) {
+	disk.EachCrash(func(c powerloss.Crash) error {
+		m, err := machineIn(c.Dir)
+		if err != nil {
+			return err
+		}
+		if warnings := m.Warnings(); len(warnings) > 0 {
+			return errors.Join(errors.New(warnings[0]), m.Close())
+		}
+		return errors.Join(check(c, m), m.Close())
+	})
+}
+
+func TestPowerLossWhileCodeIsSaved(t *testing.T) {
+	disk, m := poweredMachine(t)
+	d, err := m.Save(t.Context(), files(map[string]string{"train.py": "print(1)"}))
+	must(t, err)
+	saved := disk.Now()
+	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
+		if _, err := os.Stat(m.treePath(d)); err != nil && !c.After(saved) {
+			return nil
+		}
+		return m.Unpack(t.Context(), d, filepath.Join(c.Dir, "unpacked"))
+	})
+}
+
+// A keeper receives two versions of a file. From the first acknowledgement on it has one of them.
+func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
+	disk, m := poweredMachine(t)
+	run := m.run
+	run.Node = "b"
+	s := &session{a: m.Archive, link: &link{node: run.Node}, pins: m.store.Pin()}
+	_, err := s.begin(run)
+	must(t, err)
+	var acknowledged []powerloss.Moment
+	for i, text := range []string{"epoch 1", "epoch 2"} {
+		content, err := m.store.Write(t.Context(), bytes.NewReader([]byte(text)), s.pins)
+		must(t, err)
+		r := &record{Run: run, Rev: int64(i + 1), entries: []store.Entry{{Path: "last.pt", Mode: 0o644, Content: content}}}
+		data, err := r.encode()
+		must(t, err)
+		_, err = s.commit(data)
+		must(t, err)
+		acknowledged = append(acknowledged, disk.Now())
+	}
+	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
+		err := m.copied(run, "last.pt", "epoch 2")
+		switch {
+		case err == nil || c.After(acknowledged[1]):
+			return err
+		case c.After(acknowledged[0]):
+			return m.copied(run, "last.pt", "epoch 1")
+		}
+		return nil
+	})
+}
+
+// The job syncs its checkpoint and the directory that holds it. All other names are new.
+func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
+	disk, m := poweredMachine(t)
+	records := m.o.Records(m.run.Token.String())
+	const name = "checkpoints/last.pt"
+	must(t, os.MkdirAll(records, 0o700))
+	disk.Settle()
+	must(t, os.MkdirAll(m.path("checkpoints"), 0o700))
+	must(t, atomicfile.Write(m.path(name), []byte("epoch 1"), 0o644))
+
+	run, err := OpenRunDir(m.o.RunsDir, m.run)
+	must(t, err)
+	defer run.Close()
+	p := Publisher{Records: records, Sum: SumSHA256, Turn: func(context.Context) (func(), error) { return func() {}, nil }}
+	_, err = p.Read(t.Context(), run, name)
+	must(t, err)
+	must(t, p.Keep(1, []byte("manifest")))
+	published := disk.Now()
+	must(t, atomicfile.Write(m.path(name), []byte("epoch 2"), 0o644))
+	replaced := disk.Now()
+
+	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
+		want := map[string]string{}
+		if c.After(published) {
+			want[ManifestPath(1)], want[KeptPath(1, name)] = "manifest", "epoch 1"
+		}
+		if c.After(replaced) {
+			want[name] = "epoch 2"
+		}
+		for path, text := range want {
+			f, err := m.openOwn(m.run, path)
+			if err != nil {
+				return err
+			}
+			got := make([]byte, f.Size)
+			_, err = f.ReadAt(got, 0)
+			if err := errors.Join(err, f.Close()); err != nil || string(got) != text {
+				return fmt.Errorf("%s has %q, want %q (error: %v)", path, got, text, err)
+			}
+		}
+		return nil
+	})
+}
