@@ -20,9 +20,13 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
 	// Who has met damage never returns to raft, which would panic; see checksummedLog.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/deveronica/cvlab/cluster/raftlog.(*ChecksummedLog).guard"))
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // OldCluster is a cluster that a node has set aside to join another. One of Restore and Drop ends it.
@@ -22,12 +24,12 @@ func SetAsideCluster(dataDir string) (*OldCluster, error) {
 	if err := os.RemoveAll(filepath.Join(dataDir, oldClusterDir)); err != nil {
 		return nil, fmt.Errorf("set the old cluster aside: %w", err)
 	}
-	if err := os.Mkdir(filepath.Join(dataDir, oldClusterDir), 0o700); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Join(dataDir, oldClusterDir), 0o700); err != nil {
 		return nil, fmt.Errorf("set the old cluster aside: %w", err)
 	}
 	// cluster.json goes first and comes back last: it says that raft/ must be there.
 	for _, name := range []string{"cluster.json", "raft"} {
-		err := os.Rename(filepath.Join(dataDir, name), filepath.Join(dataDir, oldClusterDir, name))
+		err := atomicfile.Rename(filepath.Join(dataDir, name), filepath.Join(dataDir, oldClusterDir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, errors.Join(fmt.Errorf("set the old cluster aside: %w", err), a.Restore())
 		}
@@ -44,7 +46,7 @@ func (a *OldCluster) Restore() error {
 		}
 		err := os.RemoveAll(to)
 		if err == nil {
-			err = os.Rename(from, to)
+			err = atomicfile.Rename(from, to)
 		}
 		if err != nil {
 			return fmt.Errorf("bring the old cluster back: %w; it is in %s", err, filepath.Join(a.dir, oldClusterDir))

@@ -202,7 +202,7 @@ func finishSwap(dir string) error {
 	if err == nil && ready {
 		var there bool
 		if there, err = exists(to); err == nil && !there {
-			err = errors.Join(os.Rename(from, to), atomicfile.SyncDir(dir))
+			err = atomicfile.Rename(from, to)
 		}
 	}
 	if err != nil {
@@ -226,7 +226,7 @@ func (r *Recovery) build() error {
 	if err := r.writeLog(work, index, node); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(work, dir), atomicfile.SyncDir(r.o.Dir))
+	return atomicfile.Rename(work, dir)
 }
 
 // begin applies what opens the new epoch, as if it had been committed: the node is admitted if its key is new, by a token

@@ -307,7 +307,7 @@ func (e *epochs) epochProblems(now time.Time) []message.Message {
 // nothing there. A crash at any moment is settled by finishMove.
 func (e *epochs) moveOn(a joinAnswer) error {
 	old := filepath.Join(e.dir, outdatedDir)
-	err := errors.Join(os.RemoveAll(old), os.Rename(e.guard.raftDir(), old), atomicfile.SyncDir(e.dir))
+	err := errors.Join(os.RemoveAll(old), atomicfile.Rename(e.guard.raftDir(), old))
 	if err == nil {
 		err = e.file.Update(func(f *membership.ClusterFile) {
 			f.Phase, f.ID, f.Name, f.Epoch, f.GossipKeys = membership.PhaseJoined, a.ID, a.Name, a.Epoch, a.GossipKeys
@@ -328,7 +328,7 @@ func finishMove(dir string, f membership.ClusterFile, now time.Time) error {
 		return err
 	}
 	if have, err := exists(to); err != nil || !have && f.Phase == membership.PhaseMember {
-		return errors.Join(err, os.Rename(from, to), atomicfile.SyncDir(dir))
+		return errors.Join(err, atomicfile.Rename(from, to))
 	}
 	_, err := raftlog.Quarantine(dir, now, outdatedDir)
 	return err

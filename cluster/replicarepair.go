@@ -96,7 +96,7 @@ func (s *replicaSync) repair(ctx context.Context, m *markedState, majority []str
 // save writes a view to savedDir, and removes the oldest files beyond keptStates.
 func (s *replicaSync) save(v fsm.View) error {
 	var b bytes.Buffer
-	if err := errors.Join(v.Write(&b), os.MkdirAll(s.savedDir(), 0o700), atomicfile.SyncDir(s.guard.dir)); err != nil {
+	if err := errors.Join(v.Write(&b), atomicfile.MkdirAll(s.savedDir(), 0o700)); err != nil {
 		return err
 	}
 	name := fmt.Sprintf("state-%s-%d.backup", time.Now().UTC().Format("20060102T150405.000Z"), v.Index())

@@ -24,10 +24,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // TestMain lets the test binary be three programs: the tests, the supervisor, and the jobs and daemons the tests need.
 func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
 	if len(os.Args) > 2 {
 		switch os.Args[1] {
 		case "supervise":

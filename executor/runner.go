@@ -142,10 +142,7 @@ func Open(o Options) (*Runner, error) {
 		return nil, fmt.Errorf("open executor: %w", err)
 	}
 	o.AttemptsDir = dir
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("open executor: %w", err)
-	}
-	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil { // every record depends on this name
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open executor: %w", err)
 	}
 	if o.BootID == "" {

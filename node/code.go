@@ -167,7 +167,7 @@ func (c *code) tree(s api.CodeSnapshot, list []byte) iter.Seq2[archive.TreeFile,
 			if f.Path == worker.CodeList || f.Link != "" && fsm.LeadsOut(f.Path, f.Link) {
 				continue
 			}
-			if !c.yield(f, yield) {
+			if !c.yield(s, f, yield) {
 				return
 			}
 		}
@@ -175,7 +175,7 @@ func (c *code) tree(s api.CodeSnapshot, list []byte) iter.Seq2[archive.TreeFile,
 	}
 }
 
-func (c *code) yield(f api.CodeFile, yield func(archive.TreeFile, error) bool) bool {
+func (c *code) yield(s api.CodeSnapshot, f api.CodeFile, yield func(archive.TreeFile, error) bool) bool {
 	if f.Link != "" {
 		return yield(archive.TreeFile{Path: f.Path, Mode: 0o777, Link: f.Link}, nil)
 	}
@@ -188,7 +188,21 @@ func (c *code) yield(f api.CodeFile, yield func(archive.TreeFile, error) bool) b
 	if f.Executable {
 		mode = 0o755
 	}
-	return yield(archive.TreeFile{Path: f.Path, Mode: mode, Content: content}, nil)
+	hash := sha256.New()
+	if !yield(archive.TreeFile{Path: f.Path, Mode: mode, Content: io.TeeReader(content, hash)}, nil) {
+		return false
+	}
+	if hex.EncodeToString(hash.Sum(nil)) == f.SHA256 {
+		return true
+	}
+	// Uploads are not synced, so a power cut can leave the name and size without the content. It
+	// has probably hit others too: without them, the next submission uploads everything.
+	for _, other := range s.Files {
+		if other.Link == "" {
+			_ = os.Remove(filepath.Join(c.dir, other.SHA256)) // one that stays is checked again
+		}
+	}
+	return yield(archive.TreeFile{}, fmt.Errorf("the upload of %s was damaged on this machine's disk; submit again", f.Path))
 }
 
 // tidy deletes the oldest uploads when they need too much room.

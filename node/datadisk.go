@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/atomicfile"
 	"github.com/deveronica/cvlab/node/backoff"
 )
 
@@ -148,7 +149,7 @@ func MissingDisk(o Options) (message.Message, error) { return (&Opener{Options: 
 
 // Begin makes a data directory for an account, in which a service may found a cluster.
 func Begin(dataDir string, uid, gid int) error {
-	if err := os.MkdirAll(dataDir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dataDir, 0o700); err != nil {
 		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dataDir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)

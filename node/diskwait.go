@@ -114,7 +114,7 @@ func (o *Opener) say(sentence string) {
 
 // tryDisk says what a node would find: whether there is room for it, and whether a small file can be made durable.
 func tryDisk(dir string, limits raftlog.DiskLimits) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
 	}
 	if err := raftlog.RoomToStart(dir, limits); err != nil {

@@ -158,10 +158,7 @@ func copyProgram(from, to, like string) error {
 
 // swap puts a file in the place of another one, also for a machine that loses its power.
 func swap(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
-		return fmt.Errorf("replace the program: %w", err)
-	}
-	if err := atomicfile.SyncDir(filepath.Dir(to)); err != nil {
+	if err := atomicfile.Rename(from, to); err != nil {
 		return fmt.Errorf("replace the program: %w", err)
 	}
 	return nil

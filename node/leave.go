@@ -189,11 +189,11 @@ func forget(dataDir string) (kept string, err error) {
 		return "", err
 	}
 	kept = filepath.Join(dataDir, "left-"+id[:min(8, len(id))])
-	if err := os.MkdirAll(kept, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(kept, 0o700); err != nil {
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	for _, name := range []string{"runs", "attempts", "archive", "metrics"} {
-		if err := os.Rename(filepath.Join(dataDir, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Rename(filepath.Join(dataDir, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("forget the cluster: %w", err)
 		}
 	}
@@ -201,6 +201,9 @@ func forget(dataDir string) (kept string, err error) {
 		if err := os.RemoveAll(filepath.Join(dataDir, name)); err != nil {
 			return "", fmt.Errorf("forget the cluster: %w", err)
 		}
+	}
+	if err := atomicfile.SyncDir(dataDir); err != nil { // the note must outlast the files
+		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	return kept, dropNote(dataDir)
 }

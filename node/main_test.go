@@ -11,10 +11,14 @@ import (
 
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // TestMain lets the test binary be the supervisor, too, since a node starts its own program as one. Otherwise each would run all tests again.
 func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
 	if len(os.Args) > 2 && os.Args[1] == "supervise" {
 		os.Exit(supervisor.Command(os.Args[2:], os.Stderr))
 	}

@@ -110,7 +110,7 @@ func (n *Node) openData(context.Context) error {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	n.o.DataDir = dir
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
 	}
 	if err := n.checkFilesystem(dir); err != nil {

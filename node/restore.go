@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // RestoreOptions say where a backup becomes a cluster.
@@ -29,7 +30,7 @@ func Restore(o RestoreOptions, backup io.Reader) (_ *cluster.Recovery, err error
 			return nil, fmt.Errorf("find the host name: %w; give one with --name", err)
 		}
 	}
-	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(o.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the data directory: %w", err)
 	}
 	lockFile, err := lock(o.DataDir)

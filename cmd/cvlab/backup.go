@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/atomicfile"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
@@ -61,7 +62,7 @@ func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View,
 	if err = errors.Join(err, part.Sync(), part.Close()); err != nil {
 		return v, err
 	}
-	return v, os.Rename(part.Name(), file)
+	return v, atomicfile.Rename(part.Name(), file)
 }
 
 // copyBackup writes a backup and reads it as restore would.

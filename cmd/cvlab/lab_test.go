@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/powerloss"
 	"github.com/deveronica/cvlab/node/processes"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -32,6 +33,9 @@ var testProgram = struct{ path string }{}
 const noDebugInfo = "-ldflags=-w"
 
 func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
 	if len(os.Args) == 3 && os.Args[1] == gangJob {
 		if err := trainTogether(os.Args[2]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
