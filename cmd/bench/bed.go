@@ -31,6 +31,8 @@ type bed struct {
 	// slack is by how much the promised times may be exceeded, 1 for not at all; end is when a long form is to stop.
 	slack time.Duration
 	end   time.Time
+	// untimed disables within: tests check what happens, not how fast.
+	untimed bool
 	// requeues says that the faults may cost attempts that run: then the attempts must only not overlap.
 	requeues bool
 
@@ -57,7 +59,11 @@ func (b *bed) more(done, n int) bool {
 }
 
 // within judges a figure by what is promised.
-func (b *bed) within(d, limit time.Duration, what string) { b.must(atMost(d, limit*b.slack, what)) }
+func (b *bed) within(d, limit time.Duration, what string) {
+	if !b.untimed {
+		b.must(atMost(d, limit*b.slack, what))
+	}
+}
 
 // atMost judges a figure.
 func atMost(d, limit time.Duration, what string) error {

@@ -60,19 +60,14 @@ func (p failoverPart) name() string {
 }
 
 func (p failoverPart) measure(ctx context.Context) (err error) {
-	median, worst := 150.0, []bar{{Of: "max", Less: 1000}}
-	if p.cut {
-		median, worst = 2000, nil
+	var bars []bar
+	if !p.cut { // a cut measures the timers, and has no target
+		bars = []bar{{Of: "median", Less: 60}}
 	}
-	bars := append([]bar{{Of: "median", Less: median}}, worst...)
 	for _, name := range []string{floodName, survivorName, leaderName} {
 		p.b.r.figure(row{Part: p.name(), Name: name, Unit: "ms", Bars: bars})
 	}
-	start := row{Part: p.name(), Name: startName, Unit: "ms"}
-	if !p.cut { // a host that is cut off may be given work until it counts as silent, and then the work is taken back
-		start.Bars = []bar{{Of: "p99", Less: 2000}}
-	}
-	p.b.r.figure(start)
+	p.b.r.figure(row{Part: p.name(), Name: startName, Unit: "ms"})
 	var h *hosts
 	if p.cut {
 		if h, err = newHosts(ctx, 0, 3); err != nil {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // faultsPart does bad things to clusters and checks what they have promised.
@@ -21,6 +23,7 @@ type faultsPart struct {
 	seed     uint64
 	times    times
 	strict   bool      // the promised times hold as they are; else three times as long is fine, as on a busy machine
+	untimed  bool      // promised times are reported and not judged
 	parallel int       // clusters at the same time
 	end      time.Time // of the long form; zero in the short one
 }
@@ -28,7 +31,7 @@ type faultsPart struct {
 // times say how often a scenario does its fault in one run.
 type times struct {
 	leaderKills, allKills, writeKills, sweep, sweepKills int
-	keys, cuts, heals, places                            int
+	keys, cuts, heals, places, powerCuts                 int
 	pauses, aways                                        []time.Duration
 	partition                                            time.Duration
 	staleReads                                           int
@@ -37,14 +40,14 @@ type times struct {
 // shortForm is what one run does when each scenario runs once; longForm is the matrix's own.
 func shortForm() times {
 	return times{
-		leaderKills: 20, allKills: 5, writeKills: 50, sweep: 1000, sweepKills: 1, keys: 100, cuts: 1, heals: 1, places: 50,
+		leaderKills: 20, allKills: 5, writeKills: 50, sweep: 1000, sweepKills: 1, keys: 100, cuts: 1, heals: 1, places: 50, powerCuts: powerloss.Losses,
 		pauses: []time.Duration{2 * time.Second}, aways: []time.Duration{0, 3 * time.Second}, partition: 8 * time.Second, staleReads: 200,
 	}
 }
 
 func longForm() times {
 	return times{
-		leaderKills: 100, allKills: 50, writeKills: 500, sweep: 10_000, sweepKills: 3, keys: 1000, cuts: 250, heals: 250, places: 200,
+		leaderKills: 100, allKills: 50, writeKills: 500, sweep: 10_000, sweepKills: 3, keys: 1000, cuts: 250, heals: 250, places: 200, powerCuts: 100,
 		pauses: []time.Duration{2 * time.Second, 10 * time.Second, 60 * time.Second}, aways: []time.Duration{0, 5 * time.Second, 30 * time.Second},
 		partition: 60 * time.Second, staleReads: 5000,
 	}
@@ -93,6 +96,7 @@ func (b *bench) faultsCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&p.only, "only", nil, "only these scenarios, such as F01,F05")
 	c.Flags().Uint64Var(&p.seed, "seed", 0, "of what is chosen at random (default: another each time)")
 	c.Flags().BoolVar(&p.strict, "strict", false, "hold the times to what is promised (default: three times as long is fine)")
+	c.Flags().BoolVar(&p.untimed, "untimed", false, "report times without judging them, as the tests do")
 	c.Flags().IntVar(&p.parallel, "parallel", 4, "clusters at the same time; 1 for figures that are worth printing")
 	needPositive(c, "parallel", &p.parallel)
 	before(c, func() error {

@@ -205,7 +205,7 @@ func (b *bed) namedRefusal(ctx context.Context, full []*member) {
 				mu.Lock()
 				defer mu.Unlock()
 				b.got.worst = max(b.got.worst, d)
-				if d > answerLimit+time.Second*b.slack {
+				if !b.untimed && d > answerLimit+time.Second*b.slack {
 					b.must(fmt.Errorf("%s took %v to answer", m.name, d))
 				}
 				if err == nil && m == b.l.nodes[0] && (status == http.StatusInsufficientStorage || status == http.StatusServiceUnavailable) {

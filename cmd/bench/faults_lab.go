@@ -25,7 +25,7 @@ func (k kind) missing() string {
 	if _, err := exec.LookPath("nft"); err != nil {
 		return "needs nft"
 	}
-	if _, err := os.Stat("/dev/fuse"); k.disks == faultyDisks && err != nil {
+	if _, err := os.Stat("/dev/fuse"); (k.disks == faultyDisks || k.disks == powerDisks) && err != nil {
 		return "needs /dev/fuse"
 	}
 	return ""
@@ -87,7 +87,7 @@ func (p faultsPart) inLab(ctx context.Context, l *lab, s scenario, rnd *rand.Ran
 	err = l.try(ctx, func(ctx context.Context) {
 		bed := newBed(l, s.id, p.b.self, rnd, p.b.r.line)
 		defer func() { got = bed.got }()
-		bed.end = p.end
+		bed.end, bed.untimed = p.end, p.untimed
 		if !p.strict {
 			bed.slack = 3
 		}
@@ -137,7 +137,7 @@ func (p faultsPart) newLab(ctx context.Context, k kind) (f *faultLab, err error)
 	if k.forgetful {
 		o.env = append(o.env, "CVLAB_TEST_FORGET="+shortForget.String())
 	}
-	if k.disks == smallDisks {
+	if k.disks == smallDisks || k.disks == powerDisks {
 		o.env = append(o.env, "CVLAB_TEST_DISK=1MiB,4MiB")
 	}
 	if err := os.Mkdir(o.dir, 0o700); err != nil {

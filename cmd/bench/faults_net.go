@@ -125,7 +125,9 @@ func (b *bed) refuses(ctx context.Context, m *member, length time.Duration) {
 			b.must(fmt.Errorf("%s accepted experiment %d while it was cut off", m.name, id))
 		}
 		worst = max(worst, time.Since(began))
-		b.must(atMost(time.Since(began), answerLimit+500*time.Millisecond, "the time to a refusal of "+m.name))
+		if !b.untimed {
+			b.must(atMost(time.Since(began), answerLimit+500*time.Millisecond, "the time to a refusal of "+m.name))
+		}
 		b.pause(ctx, 50*time.Millisecond)
 	}
 }

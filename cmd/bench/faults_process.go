@@ -28,7 +28,6 @@ func processScenarios() []scenario {
 		{id: "F09", does: "daemon dies at each step of an attempt, back after 0.3 s", figure: "death to exit recorded", on: on, run: dyingWorker},
 		{id: "F06", does: "supervisor killed", figure: "kill to no process", on: other, run: killSupervisor},
 		{id: "F08", does: "daemon and supervisor killed together", figure: "kill to no process", on: other, run: killBoth},
-		{id: "F16", does: "everything killed at once, back with another boot ID", figure: "node back to attempt closed", on: other, run: powerCut},
 	}
 }
 
@@ -172,26 +171,5 @@ func (b *bed) requeuedOnce(ctx context.Context, id uint64, classes ...fsm.Class)
 	b.must(err)
 	if len(d.Attempts) != 2 || !slices.Contains(classes, d.Attempts[0].Class) {
 		b.must(fmt.Errorf("experiment %d was to be requeued once, as one of %v:%s", id, classes, story(d)))
-	}
-}
-
-// powerCut is F16: nothing runs any more, and the machines say so by another boot ID.
-func powerCut(ctx context.Context, b *bed, _ times) {
-	b.requeues = true
-	b.aJobEverywhere(ctx)
-	b.powerOff(ctx, b.l.nodes...)
-	h := b.history()
-	for _, id := range b.witnesses {
-		b.gone(ctx, 5*time.Second*b.slack, h.newest(id).pid)
-	}
-	back := time.Now()
-	b.powerOn(b.l.nodes...)
-	for _, id := range b.witnesses {
-		b.requeuedOnce(ctx, id, fsm.ClassNodeLost, fsm.ClassSupervisorLost)
-		d, err := b.detail(ctx, b.l.nodes[0], id)
-		b.must(err)
-		closed := d.Attempts[0].EndedAt.Sub(back)
-		b.got.add(closed)
-		b.within(closed, 10*time.Second, "the time until a returned node's attempt was closed")
 	}
 }

@@ -25,7 +25,7 @@ func TestFaultBed(t *testing.T) {
 		}
 	}
 	b := testBench(t)
-	p := faultsPart{b: b, times: times, parallel: 4, seed: 1}
+	p := faultsPart{b: b, times: times, parallel: 4, seed: 1, untimed: true}
 	verdicts := p.rounds(t.Context(), matrix)
 	if err := p.print(verdicts); err != nil {
 		t.Error(err)
@@ -118,7 +118,7 @@ func TestScenariosOfOneKindFollowEachOther(t *testing.T) {
 		}
 		ids = append(ids, s.id)
 	}
-	for _, id := range strings.Fields("F01 F02 F03 F05 F06 F08 F09 F15 F16 F18 F19 F20 F21 F28 F35 F36 F37 F38 F39 F40 F40b F41 F42 F44 F45 F46 F48 F49 F54 F69 F71 F72 F73 F74 F77 F78") {
+	for _, id := range strings.Fields("F01 F02 F03 F05 F06 F08 F09 F15 F16 F18 F19 F20 F21 F28 F35 F36 F37 F38 F39 F40 F40b F41 F42 F44 F45 F46 F48 F49 F54 F69 F71 F72 F73 F74 F77 F78 F79 F80") {
 		if !slices.Contains(ids, id) {
 			t.Errorf("%s is missing", id)
 		}
@@ -128,7 +128,7 @@ func TestScenariosOfOneKindFollowEachOther(t *testing.T) {
 func TestTheLongFormIsNeverShorter(t *testing.T) {
 	s, l := shortForm(), longForm()
 	if l.leaderKills < s.leaderKills || l.allKills < s.allKills || l.writeKills < s.writeKills || l.sweep < s.sweep ||
-		l.sweepKills < s.sweepKills || l.keys < s.keys || l.cuts < s.cuts || l.heals < s.heals || l.places < s.places ||
+		l.sweepKills < s.sweepKills || l.keys < s.keys || l.cuts < s.cuts || l.heals < s.heals || l.places < s.places || l.powerCuts < s.powerCuts ||
 		len(l.pauses) < len(s.pauses) || len(l.aways) < len(s.aways) || l.partition < s.partition || l.staleReads < s.staleReads {
 		t.Errorf("short %+v, long %+v", s, l)
 	}

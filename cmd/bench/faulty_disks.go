@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // diskKind is where the nodes of a cluster keep their data.
@@ -25,6 +26,7 @@ const (
 	plainDisks  diskKind = ""      // in a directory
 	faultyDisks diskKind = "fuse"  // on a file system of this program, which can hang, slow down and fail
 	smallDisks  diskKind = "small" // each on a memory disk of 64 MiB
+	powerDisks  diskKind = "power" // each on a disk that discards unsynced writes in a power cut
 )
 
 // disks are the disks of one cluster's nodes; nil are plain ones.
@@ -36,7 +38,8 @@ type disks struct {
 // disk is one node's.
 type disk struct {
 	dir    string
-	server *fuse.Server // nil for a memory disk
+	server *fuse.Server    // of a faulty disk
+	power  *powerloss.Disk // of a power-loss disk
 
 	mu     sync.Mutex
 	faults faults
@@ -67,9 +70,12 @@ func (d *disks) attach(dir string) (err error) {
 		return nil
 	}
 	x := &disk{dir: dir, healed: make(chan struct{})}
-	if d.kind == smallDisks {
+	switch d.kind {
+	case smallDisks:
 		err = unix.Mount("cvlab-bench", dir, "tmpfs", 0, "size=64m,mode=0700")
-	} else {
+	case powerDisks:
+		x.power, err = powerloss.Mount(dir)
+	default:
 		err = x.mount(dir + ".disk")
 	}
 	if err != nil {
@@ -96,7 +102,9 @@ func (d *disks) detach() error {
 	}
 	var all []error
 	for dir, x := range d.all {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+		if x.power != nil {
+			all = append(all, x.power.Close())
+		} else if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
 			all = append(all, fmt.Errorf("take the disk of %s away: %w", filepath.Base(dir), err))
 		} else if x.server != nil {
 			x.server.Wait()

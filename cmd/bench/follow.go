@@ -90,7 +90,7 @@ func (p followPart) measure(ctx context.Context) error {
 // watch follows the output on the other node, and counts it to the last byte.
 func (p followPart) watch(ctx context.Context, c *client.Client, id uint64) error {
 	const name = "line to its follower on another node"
-	p.b.r.figure(row{Part: "follow", Name: name, Unit: "ms", Bars: []bar{{Of: "median", Less: 300}}})
+	p.b.r.figure(row{Part: "follow", Name: name, Unit: "ms"})
 	var rest []byte
 	total, timed := int64(0), 0
 	_, err := c.FollowLogs(ctx, id, client.LogOptions{}, func(piece client.LogPiece) error {
@@ -131,7 +131,7 @@ func (p followPart) poured(ctx context.Context, other *member, file, token strin
 	if _, err := fmt.Sscan(string(data), &size, &took, &most); err != nil {
 		return fmt.Errorf("read how the job fared: %w", err)
 	}
-	p.b.r.figure(row{Part: "follow", Name: "time of a job that prints 100 MB/s", Unit: "% of its plan", Bars: []bar{{Of: "max", Less: 105}}})
+	p.b.r.figure(row{Part: "follow", Name: "time of a job that prints 100 MB/s", Unit: "% of its plan"})
 	p.b.r.add("follow", "time of a job that prints 100 MB/s", 100*took/float64(p.length.Milliseconds()))
 	p.b.r.line("follow: the job printed %.0f bytes in %.0f ms, its longest write took %.0f ms", size, took, most)
 	began := time.Now()

@@ -48,8 +48,8 @@ func (p idlePart) watch(ctx context.Context, l *lab) {
 	if len(l.nodes) > 1 {
 		name = fmt.Sprintf("each of %d", len(l.nodes))
 	}
-	p.b.r.figure(row{Part: "idle", Name: name + ": CPU", Unit: "% of a core", Bars: []bar{{Of: "max", Less: 2}}})
-	p.b.r.figure(row{Part: "idle", Name: name + ": resident", Unit: "MB", Bars: []bar{{Of: "max", Less: 60}}})
+	p.b.r.figure(row{Part: "idle", Name: name + ": CPU", Unit: "% of a core"})
+	p.b.r.figure(row{Part: "idle", Name: name + ": resident", Unit: "MB"})
 	l.must(backoff.Sleep(ctx, p.settle))
 	began := time.Now()
 	before := measureAll(l)

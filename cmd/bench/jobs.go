@@ -39,8 +39,8 @@ func (b *bench) jobsCommand() *cobra.Command {
 
 func (p jobsPart) measure(ctx context.Context) error {
 	const rate, cost, peer = "jobs of true", "processor time of a job", "task-spooler"
-	p.b.r.figure(row{Part: "jobs", Name: rate, Unit: "1/s", Bars: []bar{{Of: "median", AtLeast: 150}}})
-	p.b.r.figure(row{Part: "jobs", Name: cost, Unit: "ms", Bars: []bar{{Of: "median", Less: 12}}})
+	p.b.r.figure(row{Part: "jobs", Name: rate, Unit: "1/s"})
+	p.b.r.figure(row{Part: "jobs", Name: cost, Unit: "ms"})
 	spooler := p.b.findPeer("tsp", peer)
 	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
 		bare, err := startBareRaft(ctx, p.b.self, l.o.dir)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/bootid"
 	"github.com/deveronica/cvlab/node/processes"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -48,6 +49,7 @@ type member struct {
 	http, mesh, gossip string
 	host               *host    // nil on loopback
 	env                []string // of this node alone
+	bootID             string   // simulated, after a power cut
 	started            atomic.Pointer[processes.Process]
 }
 
@@ -145,6 +147,9 @@ func (l *lab) launch(m *member, command string, more ...string) {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = slices.Concat(processes.Environment(), l.o.env, m.env)
+	if m.bootID != "" {
+		cmd.Env = append(cmd.Env, bootid.TestVariable+"="+m.bootID)
+	}
 	p, err := processes.Start(cmd, m.log())
 	l.mustf(err, "%s", m.name)
 	m.started.Store(p)

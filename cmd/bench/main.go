@@ -30,9 +30,14 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 func main() {
+	if powerloss.Serve() {
+		return
+	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -13,11 +13,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/deveronica/cvlab/node/powerloss"
 	"github.com/deveronica/cvlab/node/processes"
 )
 
 // TestMain lets the test binary be the job that nodes run, as the real program is.
 func TestMain(m *testing.M) {
+	if powerloss.Serve() {
+		return
+	}
 	if len(os.Args) > 1 && os.Args[1] == "stamp" {
 		os.Exit(stamp(os.Args[2:], os.Stderr))
 	}

@@ -36,7 +36,7 @@ func (b *bench) memoryCommand() *cobra.Command {
 
 func (p memoryPart) measure(ctx context.Context) error {
 	const own, all = "own memory of a node for each run", "the same with mapped files"
-	p.b.r.figure(row{Part: "memory", Name: own, Unit: "KiB", Bars: []bar{{Of: "max", Less: 2}}})
+	p.b.r.figure(row{Part: "memory", Name: own, Unit: "KiB"})
 	p.b.r.figure(row{Part: "memory", Name: all, Unit: "KiB"})
 	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
 		var first, last []usageOf

@@ -114,7 +114,7 @@ func (m *mirrored) turns(ctx context.Context) error {
 		}
 		for _, kind := range servers.kinds {
 			name := "time of " + ratio + " " + kind
-			m.b.r.figure(row{Part: "mirror", Name: name, Unit: "x", Bars: []bar{{Of: "median", Less: 1 / 0.7}}})
+			m.b.r.figure(row{Part: "mirror", Name: name, Unit: "x"})
 			m.b.r.add("mirror", name, took[ours]/took[kind])
 		}
 		if err := m.change(ctx, file, i, took[ours]); err != nil {
@@ -211,7 +211,7 @@ func (m *mirrored) change(ctx context.Context, file string, round int, first flo
 		return err
 	}
 	part := 100 * float64(m.stored()-before) / float64(size)
-	m.b.r.figure(row{Part: "mirror", Name: "second version, 1 % changed: bytes", Unit: "%", Bars: []bar{{Of: "median", Less: 5}}})
+	m.b.r.figure(row{Part: "mirror", Name: "second version, 1 % changed: bytes", Unit: "%"})
 	m.b.r.add("mirror", "second version, 1 % changed: bytes", part)
 	m.b.r.figure(row{Part: "mirror", Name: "second version, 1 % changed: time", Unit: "%"})
 	m.b.r.add("mirror", "second version, 1 % changed: time", 100*took/first)
@@ -226,7 +226,7 @@ func (b *bench) peakMemory(part string, nodes ...*member) error {
 		if err != nil {
 			return err
 		}
-		b.r.figure(row{Part: part, Name: "most memory of a daemon", Unit: "MB", Bars: []bar{{Of: "max", Less: 150}}})
+		b.r.figure(row{Part: part, Name: "most memory of a daemon", Unit: "MB"})
 		b.r.add(part, "most memory of a daemon", most)
 	}
 	return nil

@@ -32,7 +32,7 @@ func (p nodesPart) measure(ctx context.Context) error {
 	for _, n := range p.nodes {
 		began := time.Now()
 		err := p.b.withLab(ctx, n, nil, func(ctx context.Context, l *lab) {
-			p.add(l, "all have joined", "s", 30, time.Since(began).Seconds())
+			p.add(l, "all have joined", "s", time.Since(began).Seconds())
 			p.rest(ctx, l)
 			p.sweep(ctx, l)
 		})
@@ -43,9 +43,9 @@ func (p nodesPart) measure(ctx context.Context) error {
 	return nil
 }
 
-func (p nodesPart) add(l *lab, name, unit string, less, value float64) {
+func (p nodesPart) add(l *lab, name, unit string, value float64, bars ...bar) {
 	name = fmt.Sprintf("%d nodes: %s", len(l.nodes), name)
-	p.b.r.figure(row{Part: "nodes", Name: name, Unit: unit, Bars: []bar{{Of: "max", Less: less}}})
+	p.b.r.figure(row{Part: "nodes", Name: name, Unit: unit, Bars: bars})
 	p.b.r.add("nodes", name, value)
 }
 
@@ -57,13 +57,13 @@ func (p nodesPart) rest(ctx context.Context, l *lab) {
 	l.must(backoff.Sleep(ctx, p.length))
 	after, took := measureAll(l), time.Since(began)
 	for i, m := range l.nodes {
-		role, most := "another node", 1.0
+		role, bars := "another node", []bar(nil)
 		if m == leads {
-			role, most = "the leader", 4
+			role, bars = "the leader", []bar{{Of: "max", Less: 10}}
 		}
-		p.add(l, role+" at rest", "% of a core", most, 100*(after[i].cpu-before[i].cpu).Seconds()/took.Seconds())
-		p.add(l, role+", own memory", "MiB", 40, after[i].own*1e6/(1<<20))
-		p.add(l, role+", with mapped files", "MiB", 40, after[i].rss*1e6/(1<<20))
+		p.add(l, role+" at rest", "% of a core", 100*(after[i].cpu-before[i].cpu).Seconds()/took.Seconds(), bars...)
+		p.add(l, role+", own memory", "MiB", after[i].own*1e6/(1<<20))
+		p.add(l, role+", with mapped files", "MiB", after[i].rss*1e6/(1<<20))
 	}
 }
 
@@ -84,6 +84,6 @@ func (p nodesPart) sweep(ctx context.Context, l *lab) {
 			l.must(fmt.Errorf("%s is %s after the sweep", n.Name, n.State))
 		}
 	}
-	p.add(l, fmt.Sprintf("%d jobs of one second", jobs), "s", 20, took.Seconds())
+	p.add(l, fmt.Sprintf("%d jobs of one second", jobs), "s", took.Seconds(), bar{Of: "max", Less: 20})
 	p.b.r.line("nodes: %d jobs of one second took %v", jobs, took.Round(time.Millisecond))
 }

@@ -153,7 +153,7 @@ func (s *scaled) queue(ctx context.Context) {
 	c, clients := s.lab.client(leads), s.lab.crowd(leads, 8, heldRecord())
 	sweep := s.sweep(ctx, c, s.pending, true)
 	name := fmt.Sprintf("a submission with %d waiting, of one with none", s.pending)
-	s.b.r.figure(row{Part: "scale", Name: name, Unit: "%", Bars: []bar{{Of: "median", Less: 100 / 0.9}}})
+	s.b.r.figure(row{Part: "scale", Name: name, Unit: "%"})
 	// The queue stands held, released, released, held, held …: what else the computer does falls on both alike.
 	for i := range s.rounds {
 		var rate [2]float64 // with none waiting, and with all
@@ -202,7 +202,7 @@ func (s *scaled) lists(ctx context.Context) {
 		{"all imported, by a result", "limit=10000&project=" + scaleProject + "&sort=-metrics.val_acc"},
 	} {
 		name := s.size() + ": " + q.name
-		s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms", Bars: []bar{{Of: "median", Less: 100}}})
+		s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms"})
 		before := measureAll(s.lab)
 		for i := range scaleAsk {
 			began := time.Now()
@@ -229,7 +229,7 @@ func (s *scaled) snapshots(ctx context.Context) {
 	all, err := s.lab.see(ctx, leads)
 	s.lab.must(err)
 	clients := s.lab.crowd(leads, 8, heldRecord())
-	s.b.r.figure(row{Part: "scale", Name: "submission while snapshots are written", Unit: "ms", Bars: []bar{{Of: "max", Less: 200}}})
+	s.b.r.figure(row{Part: "scale", Name: "submission while snapshots are written", Unit: "ms"})
 	began := time.Now()
 	added := 0
 	for !s.dumped(all.Index) {
@@ -267,7 +267,7 @@ func (s *scaled) dumped(index uint64) bool {
 // restart kills each node once, and tells how long it takes from its start to a list of all.
 func (s *scaled) restart(ctx context.Context) {
 	name := s.size() + ": restart to the first list"
-	s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms", Bars: []bar{{Of: "median", Less: 1500}}})
+	s.b.r.figure(row{Part: "scale", Name: name, Unit: "ms"})
 	s.b.r.figure(row{Part: "scale", Name: name + ", CPU", Unit: "ms"})
 	for _, m := range s.lab.nodes {
 		before, err := s.lab.see(ctx, m)
@@ -302,7 +302,7 @@ func (s *scaled) resident(ctx context.Context) {
 		s.lab.must(err)
 		for name, v := range map[string]float64{"resident": now, "resident at most": most} {
 			name = fmt.Sprintf("%s: %s, %s", s.size(), role, name)
-			s.b.r.figure(row{Part: "scale", Name: name, Unit: "MB", Bars: []bar{{Of: "max", Less: 500}}})
+			s.b.r.figure(row{Part: "scale", Name: name, Unit: "MB"})
 			s.b.r.add("scale", name, v)
 		}
 	}

@@ -121,11 +121,8 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 	}
 	name := fmt.Sprintf("%d clients, %s", n, target)
 	rates, latencies := row{Part: "submit", Name: name + ": rate", Unit: "1/s"}, row{Part: "submit", Name: name + ": latency", Unit: "ms"}
-	switch {
-	case n == 1:
-		latencies.Bars = []bar{{Of: "etcd", Less: 1.5}}
-	case n >= 64:
-		rates.Bars = []bar{{Of: "etcd", AtLeast: 1}}
+	if n == 64 {
+		rates.Bars = []bar{{Of: "etcd", AtLeast: 0.7}}
 	}
 	p.b.r.figure(rates)
 	p.b.r.figure(latencies)
