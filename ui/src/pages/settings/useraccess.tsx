@@ -1,4 +1,4 @@
-import type { JSX } from "preact";
+import type { JSX, TargetedSubmitEvent } from "preact";
 import { useState } from "preact/hooks";
 import type { MessageAnswer, RolePatch, User } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
@@ -23,7 +23,7 @@ export function Identity({ of: u, changed }: Props): JSX.Element {
     bind(false);
     changed();
   };
-  const submit = (e: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
+  const submit = (e: TargetedSubmitEvent<HTMLFormElement>): void => {
     e.preventDefault();
     const data = new FormData(e.currentTarget);
     const value = String(data.get("value")).trim();
