@@ -1,89 +1,264 @@
 package credential
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/base64"
-	"net/url"
+	"encoding/json"
+	"html"
+	"maps"
 	"slices"
 	"strings"
 )
 
-// LeastMasked is how long a value is that is hidden in output. Shorter ones would be found in words and figures that have nothing to do with it.
+// LeastMasked is the length of the shortest value that is masked. Shorter values would match
+// unrelated words and numbers.
 const LeastMasked = 8
 
-// Mask hides values in output. The zero Mask hides nothing.
-type Mask struct {
-	forms []string // the longest first
-}
+const (
+	// maxPattern is the length of the longest pattern. Longer values are split, so the context
+	// that a ranged read needs does not depend on them.
+	maxPattern = 64
+	// leastDecoded is the length of the shortest pattern: decoding removes quotes and backslashes.
+	leastDecoded = 4
+	// leastCut is how much of a value must precede the end of a growing text to be masked.
+	leastCut = 4
+	// maxSpan is the most text that one pattern can cover, with escapes and line breaks.
+	maxSpan = 32 * maxPattern
+)
 
-// NewMask makes a mask for values, each also as base64, in a URL, and line by line.
+// Mask hides values in text, whether they are literal, escaped (see decoder) or in base64. It reads
+// the text once, however many values there are. The zero Mask hides nothing. A Mask is safe for
+// concurrent use.
+type Mask struct{ patterns *automaton }
+
+// NewMask returns a mask for values, for each of their lines, and for the strings in values that
+// are JSON documents.
 func NewMask(values []string) Mask {
-	var m Mask
-	add := func(form string) {
-		if len(form) >= LeastMasked && !slices.Contains(m.forms, form) {
-			m.forms = append(m.forms, form)
-		}
-	}
+	set := patternSet{}
 	for _, v := range values {
-		if v = strings.TrimSpace(v); len(v) < LeastMasked {
-			continue
-		}
-		add(v)
-		add(strings.TrimRight(base64.StdEncoding.EncodeToString([]byte(v)), "="))
-		add(url.QueryEscape(v))
-		for line := range strings.Lines(v) {
-			if line = strings.TrimSpace(line); !strings.HasPrefix(line, "-----") {
-				add(line)
-			}
+		set.addValue(v)
+		var document any
+		if json.Unmarshal([]byte(v), &document) == nil {
+			set.addStrings(document)
 		}
 	}
-	slices.SortStableFunc(m.forms, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
-	return m
+	if len(set) == 0 {
+		return Mask{}
+	}
+	return Mask{newAutomaton(slices.Sorted(maps.Keys(set)))}
 }
 
-// Reach is how many bytes before and behind a part of an output one must see to hide what is cut by its ends.
+type patternSet map[string]struct{}
+
+func (set patternSet) addStrings(document any) {
+	switch x := document.(type) {
+	case string:
+		set.addValue(x)
+	case []any:
+		for _, item := range x {
+			set.addStrings(item)
+		}
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(x)) {
+			set.addStrings(x[key])
+		}
+	}
+}
+
+func (set patternSet) addValue(v string) {
+	if v = strings.TrimSpace(v); len(v) < LeastMasked {
+		return
+	}
+	set.addText(v)
+	for line := range strings.Lines(v) {
+		if line = strings.TrimSpace(line); len(line) >= LeastMasked && !strings.HasPrefix(line, "-----") {
+			set.addText(line)
+		}
+	}
+	// Base64 depends on the value's offset in the encoded data, modulo 3. The characters at both
+	// ends also depend on the neighbouring bytes, unless the data ends with the value.
+	for offset := range 3 {
+		data := append(make([]byte, offset), v...)
+		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
+			text, first := encoding.EncodeToString(data), (offset*8+5)/6
+			set.add(text[first:])
+			set.add(text[first : len(data)*8/6])
+		}
+	}
+}
+
+// addText adds text, and what the decoder makes of its escaped forms.
+func (set patternSet) addText(text string) {
+	set.add(text)
+	set.add(decoded(text))
+	set.add(decoded(strings.ReplaceAll(text, " ", "+")))
+	if entities := html.EscapeString(text); entities != text {
+		set.add(decoded(entities))
+		set.add(decoded(strings.NewReplacer("&#34;", "&quot;", "&#39;", "&#x27;").Replace(entities)))
+	}
+}
+
+// add adds a pattern in pieces. They overlap, so that a text which ends inside a long value always
+// ends at least LeastMasked bytes into a piece.
+func (set patternSet) add(pattern string) {
+	if len(pattern) < leastDecoded {
+		return
+	}
+	for at := 0; at+maxPattern < len(pattern); at += maxPattern - LeastMasked {
+		set[pattern[at:at+maxPattern]] = struct{}{}
+	}
+	set[pattern[max(0, len(pattern)-maxPattern):]] = struct{}{}
+}
+
+// Reach returns how many bytes before and after a part of a text must be masked along with it to
+// hide the values that cross its ends. It is 0 for a mask that hides nothing.
 func (m Mask) Reach() int {
-	if len(m.forms) == 0 {
+	if m.patterns == nil {
 		return 0
 	}
-	return len(m.forms[0]) - 1
+	return maxSpan + maxEscape
 }
 
-// Text gives a text with *** in place of the values.
+// Size returns the approximate memory of the mask in bytes.
+func (m Mask) Size() int {
+	if m.patterns == nil {
+		return 0
+	}
+	return m.patterns.size()
+}
+
+// Contains reports whether text has one of the values.
+func (m Mask) Contains(text []byte) bool { return len(m.find(text, false)) > 0 }
+
+// Text returns text with *** in place of the values.
 func (m Mask) Text(text string) string {
-	for _, form := range m.forms {
-		text = strings.ReplaceAll(text, form, "***")
+	var b strings.Builder
+	done := 0
+	for _, s := range m.find([]byte(text), false) {
+		b.WriteString(text[done:s.from])
+		b.WriteString("***")
+		done = s.to
 	}
-	return text
+	return b.String() + text[done:]
 }
 
-// InPlace writes stars over the values, as many as a value is long: so places in an output stay where they are. What the end of the text cuts off
-// is hidden too, from its fourth character on.
-func (m Mask) InPlace(text []byte) {
-	for _, form := range m.forms {
-		for at := 0; ; at += len(form) {
-			i := bytes.Index(text[at:], []byte(form))
-			if i < 0 {
-				break
-			}
-			at += i
-			stars(text[at : at+len(form)])
-		}
-		for n := min(len(form)-1, len(text)); n >= leastCut; n-- {
-			if strings.HasPrefix(form, string(text[len(text)-n:])) {
-				stars(text[len(text)-n:])
-				break
+// InPlace overwrites the values with stars. Offsets and line breaks stay where they are. The text
+// may continue, so the beginning of a value at its end is hidden too.
+func (m Mask) InPlace(text []byte) { overwrite(text, m.find(text, true)) }
+
+// InPlaceFinal is InPlace for a text that does not continue: it changes complete values only.
+func (m Mask) InPlaceFinal(text []byte) { overwrite(text, m.find(text, false)) }
+
+func overwrite(text []byte, found spans) {
+	for _, s := range found {
+		for i := s.from; i < s.to; i++ {
+			if text[i] != '\n' && text[i] != '\r' {
+				text[i] = '*'
 			}
 		}
 	}
 }
 
-// leastCut is how much of a value must have been printed to be taken for it.
-const leastCut = 4
+type span struct{ from, to int }
 
-func stars(b []byte) {
-	for i := range b {
-		b[i] = '*'
+// spans are sorted and disjoint.
+type spans []span
+
+// add merges in a span that ends after the beginning of every other.
+func (all *spans) add(from, to int) {
+	kept := *all
+	for len(kept) > 0 && kept[len(kept)-1].to > from {
+		last := kept[len(kept)-1]
+		from, to, kept = min(from, last.from), max(to, last.to), kept[:len(kept)-1]
+	}
+	*all = append(kept, span{from, to})
+}
+
+// find returns the spans of text that hold values.
+func (m Mask) find(text []byte, growing bool) spans {
+	if m.patterns == nil || len(text) == 0 {
+		return nil
+	}
+	s := scan{automaton: m.patterns}
+	d := decoder{text: text}
+	for at := 0; at < len(text); {
+		if b := text[at]; s.literal == s.decoded && !d.indent && isPlain(b) {
+			s.decoded = s.next(s.decoded, b) // the usual case: one step serves both states
+			s.literal = s.decoded
+			if s.noteStart(at); s.match[s.decoded] > 0 {
+				s.matchLiteral(at + 1)
+				s.matchDecoded(at + 1)
+			}
+			at++
+			continue
+		}
+		if growing && d.endsInEscape(at) {
+			s.matchPrefix(s.decodedPrefix(), leastCut, len(text))
+		}
+		out, end := d.next(at)
+		for i := at; i < end; i++ {
+			s.literal = s.next(s.literal, text[i])
+			s.matchLiteral(i + 1)
+		}
+		for _, b := range out {
+			s.decoded = s.next(s.decoded, b)
+			s.noteStart(at)
+			s.matchDecoded(end)
+		}
+		at = end
+	}
+	if growing {
+		least := leastCut
+		if text[len(text)-1] == '\n' { // most lines are complete, and few values are wrapped
+			least = LeastMasked
+		}
+		n := int(s.depth[s.literal])
+		s.matchPrefix(prefix{n, len(text) - n}, least, len(text))
+		s.matchPrefix(s.decodedPrefix(), least, len(text))
+	}
+	return s.found
+}
+
+// scan runs the automaton over the literal and the decoded text side by side. The literal state is
+// needed because what precedes a value can turn its first bytes into an escape.
+type scan struct {
+	*automaton
+	literal, decoded state
+	starts           [maxPattern]int // offsets in the text of the latest decoded bytes, as a ring
+	count            uint            // of decoded bytes
+	found            spans
+}
+
+func (s *scan) noteStart(offset int) {
+	s.starts[s.count%maxPattern] = offset
+	s.count++
+}
+
+// start returns the offset in the text of the last n decoded bytes.
+func (s *scan) start(n uint8) int { return s.starts[(s.count-uint(n))%maxPattern] }
+
+func (s *scan) matchLiteral(end int) {
+	if n := int(s.match[s.literal]); n >= LeastMasked {
+		s.found.add(end-n, end)
+	}
+}
+
+func (s *scan) matchDecoded(end int) {
+	if n := s.match[s.decoded]; n > 0 {
+		if from := s.start(n); end-from >= LeastMasked && end-from <= maxSpan {
+			s.found.add(from, end)
+		}
+	}
+}
+
+// prefix is the beginning of a pattern: its length, and its offset in the text.
+type prefix struct{ length, from int }
+
+func (s *scan) decodedPrefix() prefix {
+	return prefix{int(s.depth[s.decoded]), s.start(s.depth[s.decoded])}
+}
+
+func (s *scan) matchPrefix(p prefix, least, end int) {
+	if p.length >= least && end-p.from <= maxSpan {
+		s.found.add(p.from, end)
 	}
 }

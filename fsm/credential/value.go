@@ -20,6 +20,13 @@ func IsValue(name, value string) bool {
 	}
 }
 
+// IsVariable reports whether an environment variable holds a credential. It asks less of the value
+// than IsValue, because variables named like keys are seldom anything else.
+func IsVariable(name, value string) bool {
+	return IsValue(name, value) || len(Find(value)) > 0 ||
+		IsName(name) && strings.ContainsAny(value, "0123456789") && !ordinary().MatchString(value) && !number().MatchString(value)
+}
+
 // IsName says whether a setting of that name may be a credential, depending on its value.
 func IsName(name string) bool {
 	sure, maybe := nameSays(name)

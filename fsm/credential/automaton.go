@@ -1,0 +1,75 @@
+package credential
+
+import "bytes"
+
+// state is a node of an automaton's trie; 0 is the root.
+type state int32
+
+// automaton finds many patterns in one pass (Aho-Corasick). Its nodes are numbered breadth first,
+// so the children of a node are adjacent and a node takes 11 bytes.
+type automaton struct {
+	label    []byte  // the byte that leads to a node
+	children []state // those of node n are children[n] to children[n+1]-1
+	fail     []state // the longest proper suffix that is also in the trie
+	depth    []uint8
+	match    []uint8 // the length of the longest pattern that ends at a node, or 0
+	// dense has all transitions of the root and its children, where a scan spends most of its time.
+	dense [][256]state
+}
+
+// newAutomaton builds an automaton from sorted, distinct patterns of 1 to 255 bytes.
+func newAutomaton(patterns []string) *automaton {
+	a := &automaton{label: []byte{0}, depth: []uint8{0}, match: []uint8{0}}
+	// The queue has, for each node without children yet, the patterns that pass through it.
+	for n, queue := state(0), [][]string{patterns}; len(queue) > 0; n, queue = n+1, queue[1:] {
+		rest, depth := queue[0], a.depth[n]
+		if len(rest[0]) == int(depth) {
+			a.match[n], rest = depth, rest[1:]
+		}
+		a.children = append(a.children, state(len(a.label)))
+		for len(rest) > 0 {
+			b, same := rest[0][depth], 1
+			for same < len(rest) && rest[same][depth] == b {
+				same++
+			}
+			a.label, a.depth, a.match = append(a.label, b), append(a.depth, depth+1), append(a.match, 0)
+			queue, rest = append(queue, rest[:same]), rest[same:]
+		}
+	}
+	a.children = append(a.children, state(len(a.label)))
+	a.fail = make([]state, len(a.label))
+	for n := range state(len(a.label)) {
+		a.link(n)
+	}
+	return a
+}
+
+// link completes node n and sets the failure links of its children. Earlier nodes must be linked.
+func (a *automaton) link(n state) {
+	a.match[n] = max(a.match[n], a.match[a.fail[n]])
+	var row [256]state
+	if a.depth[n] == 1 {
+		row = a.dense[0]
+	}
+	for child := a.children[n]; child < a.children[n+1]; child++ {
+		row[a.label[child]] = child
+		if n > 0 {
+			a.fail[child] = a.next(a.fail[n], a.label[child])
+		}
+	}
+	if a.depth[n] <= 1 {
+		a.dense = append(a.dense, row)
+	}
+}
+
+func (a *automaton) next(s state, b byte) state {
+	for ; int(s) >= len(a.dense); s = a.fail[s] {
+		first := a.children[s]
+		if i := bytes.IndexByte(a.label[first:a.children[s+1]], b); i >= 0 {
+			return first + state(i)
+		}
+	}
+	return a.dense[s][b]
+}
+
+func (a *automaton) size() int { return 11*len(a.label) + 4*256*len(a.dense) }
