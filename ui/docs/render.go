@@ -260,7 +260,7 @@ func plain(n ast.Node, source string) string {
 	// The function returns no error.
 	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if t, is := n.(*ast.Text); is && entering {
-			b.Write(util.UnescapePunctuations(t.Value([]byte(source))))
+			b.Write(util.UnescapePunctuations([]byte(source[t.Segment.Start:t.Segment.Stop])))
 		}
 		return ast.WalkContinue, nil
 	})

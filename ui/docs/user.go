@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/renderer"
 	"github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
@@ -40,6 +39,8 @@ func (e *TooComplexError) Error() string { return fmt.Sprintf("line %d is too co
 const (
 	maxDepth = 40
 	maxCells = 100_000
+	// maxEscapedPipes limits \| in table cells with code: the parser compares each with all others.
+	maxEscapedPipes = 2000
 	// maxLinkBytes is for all links together: each reference repeats the address that it refers to.
 	maxLinkBytes = 4 << 20
 )
@@ -49,9 +50,14 @@ func ReadUserText(source string, isBlock func(language string) bool) (Document, 
 	if line := costlyLine(source); line > 0 {
 		return Document{}, &TooComplexError{Line: line}
 	}
-	m, data := markdown(extension.Strikethrough, extension.Linkify, extension.TaskList), []byte(source)
+	data := []byte(source)
+	work := newBudget(len(data))
+	m := markdown(work)
 	m.Renderer().AddOptions(renderer.WithNodeRenderers(util.Prioritized(userNodes{}, 1)))
 	root := m.Parser().Parse(text.NewReader(data))
+	if work.exhausted() {
+		return Document{}, &TooComplexError{Line: 1 + bytes.Count(data[:work.offset], []byte("\n"))}
+	}
 	u := userText{source: data, isBlock: isBlock, line: 1}
 	if err := u.prepare(root, 0); err != nil {
 		return Document{}, err
@@ -85,21 +91,29 @@ func xmlRune(r rune) rune {
 	return r
 }
 
-// costlyLine finds what would already be too much for the parser: very deep lists or quotes, and tables, whose short rows it fills with cells.
+// costlyLine returns the line at which tables become too large, or 0. The table parser fills short
+// rows with cells, and a budget cannot interrupt it.
 func costlyLine(source string) int {
 	number, columns, cells := 0, 0, 0
+	pipes, ticks, previous := 0, 0, ""
+	count := func(line string) {
+		if strings.Contains(line, "`") && strings.Contains(line, `\|`) {
+			pipes, ticks = pipes+strings.Count(line, `\|`), ticks+strings.Count(line, "`")
+		}
+	}
 	for line := range strings.Lines(source) {
 		number++
-		rest := strings.TrimLeft(line, " \t>-+*.)0123456789")
-		markers := line[:len(line)-len(rest)]
 		switch {
-		case strings.TrimSpace(line) == "":
+		case strings.Trim(line, " \t\r\n") == "":
 			columns = 0
-		case strings.Trim(line, " \t\r\n>|-:") == "" && strings.Contains(line, "|"):
+		case strings.Trim(line, " \t\r\n\v\f>|-:") == "" && strings.Contains(line, "-"):
 			columns = max(columns, strings.Count(line, "|")+1)
+			count(previous) // the header
 		}
-		depth := strings.Count(markers, ">") + strings.Count(markers, "- ") + strings.Count(markers, "* ") + strings.Count(markers, "+ ") + strings.Count(markers, ". ")
-		if cells += columns; cells > maxCells || depth > 5*maxDepth {
+		if previous = line; columns > 0 {
+			count(line)
+		}
+		if cells += columns; cells > maxCells || pipes*ticks > 2*maxEscapedPipes*maxEscapedPipes {
 			return number
 		}
 	}
