@@ -75,6 +75,18 @@ type endpoint struct {
 	Http *http.Client
 }
 
+// url returns the address of a request. It is the only place that escapes paths and queries.
+func (e endpoint) url(path string, query url.Values) string {
+	target := *e.base
+	target.Path += path
+	target.RawQuery = query.Encode()
+	return target.String()
+}
+
+// segment returns a name as one element of an unescaped path. The server splits paths after decoding
+// them, so a slash is replaced to keep the name from selecting another route.
+func segment(name string) string { return strings.ReplaceAll(name, "/", "%2F") }
+
 // NewClient makes a client; it connects to nothing yet.
 func New(o Options) (*Client, error) {
 	c := &Client{token: o.Token, retryFor: o.RetryFor, stale: o.Stale}

@@ -92,7 +92,7 @@ func (c *Client) DrainNow(ctx context.Context, node string) error {
 
 // KillOrphan ends an attempt that runs on a node and that the state does not know. The path is the one that older servers have, too.
 func (c *Client) KillOrphan(ctx context.Context, node, token string) error {
-	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/strays/"+url.PathEscape(token)+"/kill")})
+	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/strays/"+segment(token)+"/kill")})
 }
 
 // Resume undoes Drain.
@@ -110,7 +110,7 @@ func (c *Client) RemoveNode(ctx context.Context, node string, off bool) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: nodePath(node, ""), query: q})
 }
 
-func nodePath(node, what string) string { return "/api/devices/" + url.PathEscape(node) + what }
+func nodePath(node, what string) string { return "/api/devices/" + segment(node) + what }
 
 // Me says whose token this client carries.
 func (c *Client) Me(ctx context.Context) (api.Me, error) {
@@ -131,7 +131,7 @@ func (c *Client) Tokens(ctx context.Context) ([]api.TokenInfo, error) {
 
 // RevokeToken takes a token back, by ID.
 func (c *Client) RevokeToken(ctx context.Context, id string) (said string, err error) {
-	out, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/tokens/" + url.PathEscape(id)})
+	out, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/tokens/" + segment(id)})
 	return out.Message, err
 }
 
@@ -142,12 +142,12 @@ func (c *Client) Reindex(ctx context.Context) (api.ReindexAnswer, error) {
 
 // Project gives one project.
 func (c *Client) Project(ctx context.Context, name string) (api.Project, error) {
-	return Get[api.Project](ctx, c, "/api/projects/"+url.PathEscape(name), nil)
+	return Get[api.Project](ctx, c, "/api/projects/"+segment(name), nil)
 }
 
 // PatchProject changes what people say of a project, and gives it as it is then.
 func (c *Client) PatchProject(ctx context.Context, name string, p api.ProjectPatch) (api.Project, error) {
-	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/" + url.PathEscape(name), body: p})
+	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/" + segment(name), body: p})
 }
 
 // PatchReaders changes who reads a project.
@@ -192,7 +192,7 @@ func (c *Client) SetAccounts(ctx context.Context, p api.AccountsPatch) (api.Acco
 
 // PatchUser changes what a person may do, or as whom their experiments run.
 func (c *Client) PatchUser(ctx context.Context, name string, p api.RolePatch) (api.MessageAnswer, error) {
-	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/users/" + url.PathEscape(name), body: p})
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/users/" + segment(name), body: p})
 }
 
 // RemoveUser revokes a user's access and stops their work. The response's Removal lists what was

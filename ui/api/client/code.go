@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
-	"strings"
 	"sync"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -39,7 +39,7 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 	least, vain := int64(-1), 0
 	for {
 		var got api.CodeShipped
-		err := c.send(ctx, api.CodePath, "application/json", bytes.NewReader(question), &got)
+		err := c.send(ctx, api.CodePath, nil, "application/json", bytes.NewReader(question), &got)
 		if err == nil && got.Digest != "" {
 			done.Digest = got.Digest
 			return done, nil
@@ -85,7 +85,7 @@ func (c *Client) sendCode(ctx context.Context, missing []api.CodeGap, files map[
 		out.CloseWithError(err)
 		packed <- err
 	})
-	err := c.send(ctx, api.CodeFilesPath, "application/x-tar", in, nil)
+	err := c.send(ctx, api.CodeFilesPath, nil, "application/x-tar", in, nil)
 	in.CloseWithError(io.ErrClosedPipe)
 	packing.Wait()
 	if own := <-packed; errors.Is(own, errOwnFile) {
@@ -134,12 +134,9 @@ func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile)
 }
 
 // send makes one request with a long body to one server, whose answer may take as long as it needs.
-func (c *Client) send(ctx context.Context, path, kind string, body io.Reader, out any) error {
+func (c *Client) send(ctx context.Context, path string, query url.Values, kind string, body io.Reader, out any) error {
 	_, e := c.server(0)
-	target := *e.base
-	path, query, _ := strings.Cut(path, "?")
-	target.Path, target.RawQuery = target.Path+path, query
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), body)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url(path, query), body)
 	if err != nil {
 		return fmt.Errorf("make request: %w", err)
 	}

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -24,7 +23,7 @@ func (c *Client) Subscribe(ctx context.Context, q api.SubscriptionRequest) (api.
 
 // Unsubscribe ends a subscription, by its ID.
 func (c *Client) Unsubscribe(ctx context.Context, id string) error {
-	return c.do(ctx, call{method: http.MethodDelete, path: "/api/notifications/" + url.PathEscape(id)})
+	return c.do(ctx, call{method: http.MethodDelete, path: "/api/notifications/" + segment(id)})
 }
 
 // TestNotification has a notification sent now.

@@ -36,7 +36,7 @@ func staleOf(h http.Header) *api.Stale {
 // call is one request of a Client.
 type call struct {
 	method string
-	path   string
+	path   string // not escaped, and without a query
 	query  url.Values
 	body   any     // nil for none
 	key    string  // idempotency key; writes get one when it is empty
@@ -263,10 +263,7 @@ func retryPause(round int, last bool) time.Duration {
 func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte) (*http.Response, bool, error) {
 	var sent atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
-	target := *e.base
-	target.Path += q.path
-	target.RawQuery = q.query.Encode()
-	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, target.String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query), bytes.NewReader(body))
 	if err != nil {
 		return nil, false, fmt.Errorf("make request: %w", err)
 	}

@@ -20,9 +20,9 @@ func (c *Client) Secrets(ctx context.Context) (api.SecretsAnswer, error) {
 
 // RemoveSecret forgets a secret, the caller's own where no project is named.
 func (c *Client) RemoveSecret(ctx context.Context, name, project string) (api.MessageAnswer, error) {
-	path := "/api/secrets/" + url.PathEscape(name)
+	q := url.Values{}
 	if project != "" {
-		path += "?project=" + url.QueryEscape(project)
+		q.Set("project", project)
 	}
-	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: path})
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/secrets/" + segment(name), query: q})
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 
 	"github.com/deveronica/cvlab/node/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -15,12 +16,12 @@ import (
 
 // SendProgram sends a program to the asked node, which tries it. Without keep it is dropped there.
 func (c *Client) SendProgram(ctx context.Context, content io.Reader, keep bool) (api.Program, error) {
-	path := api.ProgramPath
+	q := url.Values{}
 	if !keep {
-		path += "?dry_run=1"
+		q.Set("dry_run", "1")
 	}
 	var p api.Program
-	err := c.send(ctx, path, "application/octet-stream", content, &p)
+	err := c.send(ctx, api.ProgramPath, q, "application/octet-stream", content, &p)
 	return p, err
 }
 
@@ -38,7 +39,7 @@ func (c *Client) TakeProgram(ctx context.Context, node string, step api.ProgramS
 		return of, fmt.Errorf("encode request: %w", err)
 	}
 	for try := range 6 + len(c.Servers) {
-		err = c.send(ctx, nodePath(node, "/program"), "application/json", bytes.NewReader(body), &of)
+		err = c.send(ctx, nodePath(node, "/program"), nil, "application/json", bytes.NewReader(body), &of)
 		if no, refused := errors.AsType[*api.Error](err); err == nil || refused && no.Status != http.StatusServiceUnavailable {
 			return of, err
 		}
