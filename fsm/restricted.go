@@ -63,6 +63,18 @@ func (v View) Hides(experiment uint64) bool {
 	return e != nil && v.hides(e.User, e.Project)
 }
 
+// SubmissionsOfCode returns the first experiment of each submission that runs a snapshot of code,
+// oldest first. Hidden submissions are left out.
+func (v View) SubmissionsOfCode(digest string) []*Experiment {
+	var first []*Experiment
+	for _, b := range v.batches.all() {
+		if b.Spec.Code == digest && !v.Hides(b.ID) {
+			first = append(first, v.Experiment(b.ID))
+		}
+	}
+	return first
+}
+
 // HidesCode says whether a snapshot of code is used by hidden experiments and by no others.
 func (v View) HidesCode(digest string) (hidden bool) {
 	if !v.Restricted() {

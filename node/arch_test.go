@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"cluster": 2, "cluster/raftlog": 1, "cluster/raftlog/raftlogtest": 1, "cluster/membership": 1, "cluster/membership/gossiptest": 2, "cluster/archive": 2, "cluster/runs": 1, "executor": 2, "ui": 2, "ui/metrics": 2, "ui/api/client": 2, "ui/api/present": 2,
 	"ui/api": 1, "ui/api/analysis": 2,
 	"fsm": 0, "fsm/spec": 0, "fsm/sched": 0, "cluster/mesh": 0, "executor/supervisor": 0, "node/gpu": 0,
+	"node/runaccess":    2,
 	"node/search":       1,
 	"node/powerloss":    0,
 	"cmd/fsyncmutants":  7,

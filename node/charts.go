@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api/curves"
-	"github.com/deveronica/cvlab/ui/api/output"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -29,7 +29,7 @@ type charts struct {
 	peers  *peers
 	// runs holds the files of this machine's attempts, cache the columns made from them, both by experiment and attempt.
 	runs, cache string
-	files       output.Runs
+	files       runaccess.Source
 	memory      *gpuMemory
 	telemetry   *telemetry
 	commit      func(context.Context, fsm.Entry) (fsm.Result, error)

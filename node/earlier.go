@@ -13,22 +13,30 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api/output"
+	"github.com/deveronica/cvlab/node/runaccess"
 )
 
 // mostOfARun is how much is copied when nobody has named what is needed of a run.
 const mostOfARun = 20 << 30
 
-// earlierFiles brings files that earlier runs have written to runs of this machine.
-type earlierFiles struct{ runs output.Runs }
+// jobFiles copies files of earlier runs into a new run, as that run's owner may read them.
+type jobFiles struct{ gate *runaccess.Gate }
 
 // Bring implements worker.Earlier.
+func (j jobFiles) Bring(ctx context.Context, user string, of *fsm.Attempt, from string, root *os.Root, name string) error {
+	return earlierFiles{j.gate.ForJob(user)}.Bring(ctx, of, from, root, name)
+}
+
+// earlierFiles brings files that earlier runs have written to runs of this machine.
+type earlierFiles struct{ runs runaccess.Source }
+
+// Bring copies a file, or the files below a directory that the source does not deny.
 func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, root *os.Root, name string) error {
 	run, err := runs.Of(of), fs.ErrNotExist
 	if from != "." { // all of them
 		err = e.copy(ctx, run, from, root, name)
 	}
-	if err == nil || errors.Is(err, archive.ErrWrite) || ctx.Err() != nil {
+	if err == nil || errors.Is(err, archive.ErrWrite) || errors.Is(err, runaccess.ErrDenied) || ctx.Err() != nil {
 		return err
 	}
 	found, room := false, int64(mostOfARun) // it may be a directory
@@ -50,7 +58,7 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 				return fmt.Errorf("bring the files of an attempt: they have more than %d GiB", mostOfARun>>30)
 			}
 			found = true
-			if err := e.copy(ctx, run, x.Path, root, path.Join(name, rest)); err != nil {
+			if err := e.copy(ctx, run, x.Path, root, path.Join(name, rest)); err != nil && !errors.Is(err, runaccess.ErrDenied) {
 				return err
 			}
 		}

@@ -36,6 +36,7 @@ import (
 	"github.com/deveronica/cvlab/node/gpu"
 	"github.com/deveronica/cvlab/node/leader"
 	"github.com/deveronica/cvlab/node/notify"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/api/server"
@@ -54,6 +55,7 @@ type Node struct {
 	marks    []string        // what tells this machine from others, for them
 	sealed   hpke.PrivateKey // opens secrets that were sealed for this machine
 	vault    *vault
+	gate     *runaccess.Gate
 	token    string
 	certs    *certificates
 
@@ -241,6 +243,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.peers = newPeers(dial, logger.With("component", "peers"))
 	n.machines = &machines{member: n.member, peers: n.peers, logger: logger.With("component", "machines")}
 	n.vault = &vault{key: n.sealed, self: n.member.ID(), state: n.member.State(), commit: n.member.Commit, announce: n.member.Announce, logger: logger.With("component", "secrets")}
+	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Values)
 	n.notifier = notify.New(notify.Options{
 		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
 	})
@@ -248,7 +251,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.memory = &gpuMemory{state: n.member.State(), monitor: n.monitor, owners: n.owners, kill: n.runner.Revoke, logger: logger.With("component", "GPU memory")}
 	n.charts = &charts{
 		self: n.member.ID(), member: n.member, peers: n.peers, runs: filepath.Join(n.o.DataDir, "runs"), cache: filepath.Join(n.o.DataDir, "metrics"),
-		files: n.archive, logger: logger.With("component", "metrics"), away: n.away, commit: n.member.Commit, memory: n.memory,
+		files: n.gate.Shared(), logger: logger.With("component", "metrics"), away: n.away, commit: n.member.Commit, memory: n.memory,
 		telemetry: newTelemetry(n.monitor, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
 	n.gpuLoads = &gpuLoads{self: n.member.ID(), state: n.member.State(), reading: n.monitor.Reading, peak: n.memory.peak, commit: n.member.Commit, logger: logger.With("component", "GPU load")}
@@ -306,12 +309,12 @@ func (n *Node) Run(ctx context.Context) error {
 		Checkpoints: n.archive, Secrets: n.vault.Values,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
-		Results: n.charts.Final, GPULoad: n.gpuLoads.of, Earlier: earlierFiles{n.archive},
+		Results: n.charts.Final, GPULoad: n.gpuLoads.of, Earlier: jobFiles{n.gate},
 		Login: func(ctx context.Context) map[string]string {
 			return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 		}, Environments: n.o.Environments,
 		ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
-		RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, Kit: n.o.Kit, KitFailed: n.kit.again, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"), Logger: n.o.Logger.With("component", "worker"),
+		RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: account(), Kit: n.o.Kit, KitFailed: n.kit.again, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"), Logger: n.o.Logger.With("component", "worker"),
 	})
 	n.kit.code, n.kit.try = w.KitCode, w.TryKit
 	n.machines.keeper = w // before anybody can ask: the servers start below

@@ -13,13 +13,13 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api/output"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // runFiles are the files of a run from which its metrics are read.
 type runFiles struct {
-	runs output.Runs
+	runs runaccess.Source
 	run  runs.Ref
 	// dir is the run's directory if it is of this machine: that is looked through each second, and not all of it.
 	dir metrics.Dir
@@ -44,9 +44,14 @@ func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
 	return found, nil
 }
 
-// Open implements metrics.Files.
+// Open implements metrics.Files. All readers of a run see its metrics, so a file that they may not
+// read, such as a shell's transcript, has none.
 func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
-	return f.runs.Open(ctx, f.run, path)
+	file, err := f.runs.Open(ctx, f.run, path)
+	if errors.Is(err, runaccess.ErrDenied) {
+		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return file, err
 }
 
 func nameOf(a *fsm.Attempt) string {

@@ -27,6 +27,7 @@ func (p *program) preview(ctx context.Context, c *client.Client, r api.AddReques
 		return p.printJSON(made)
 	}
 	p.warn(made.Warnings)
+	p.noteSecrets(made.Secrets)
 	each := ""
 	if made.Count > 1 {
 		each = "each "

@@ -79,6 +79,7 @@ func (p *program) newShell(ctx context.Context, f *submitFlags, command []string
 		return err
 	}
 	p.warn(added.Warnings)
+	p.noteSecrets(added.Secrets)
 	return p.attach(ctx, added.Experiments[0].ID, true)
 }
 

@@ -39,6 +39,7 @@ func (p *program) printDetail(_ uint64, d api.Detail) error {
 	}
 	line("options", params(d.Spec.Options))
 	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
+	line("secrets", api.SecretsText(d.Secrets))
 	line("submitted", d.CreatedAt.Local().Format(time.DateTime))
 	if d.StartedAt != nil && d.EndedAt != nil {
 		line("took", span(d.EndedAt.Sub(*d.StartedAt)))

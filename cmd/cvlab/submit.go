@@ -162,6 +162,7 @@ func (p *program) printAdded(a api.Added, key string) error {
 		}{a, key})
 	}
 	p.warn(a.Warnings)
+	p.noteSecrets(a.Secrets)
 	switch n := len(a.Experiments); {
 	case n == 1:
 		fmt.Fprintf(p.stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, plain(a.Experiments[0].Name))
@@ -171,6 +172,13 @@ func (p *program) printAdded(a api.Added, key string) error {
 		p.next("watch them with: cvlab queue")
 	}
 	return nil
+}
+
+// noteSecrets tells the submitter which stored secrets a submission receives.
+func (p *program) noteSecrets(secrets []api.ReceivedSecret) {
+	if len(secrets) > 0 {
+		fmt.Fprintf(p.stderr, "secrets: %s\n", plain(api.SecretsText(secrets)))
+	}
 }
 
 // add submits. What can never start, and at a terminal what is very much, is added only after a yes.

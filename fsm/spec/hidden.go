@@ -271,16 +271,33 @@ func requestTexts(r *Request) []*string {
 
 var standIns = pattern(hiddenValue + `_([0-9]+)_([0-9]+)`)
 
-// MaskOf hides the secrets of a spec in the output of its runs. more are others that the runs get.
-func MaskOf(s *fsm.Spec, more ...string) credential.Mask {
-	values := slices.Clone(more)
+// SecretValues returns what must be masked in the output of a spec's runs: the credentials that are
+// recognised in it, and the values of its other private variables.
+func SecretValues(s *fsm.Spec) (credentials, others []string) {
 	for _, x := range Secrets(s) {
-		values = append(values, x.Text)
+		credentials = append(credentials, x.Text)
 	}
+	if len(s.Env) == 0 {
+		return credentials, nil
+	}
+	private := Private(s)
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
-		if value := s.Env[name]; credential.IsValue(name, value) || len(credential.Find(value)) > 0 {
-			values = append(values, value)
+		value := s.Env[name]
+		_, isPrivate := slices.BinarySearch(private, name)
+		switch {
+		case credential.IsVariable(name, value):
+			credentials = append(credentials, value)
+		case isPrivate:
+			others = append(others, value)
 		}
 	}
-	return credential.NewMask(values)
+	return credentials, others
+}
+
+// Reveals reports whether a spec has the text of a secret where Hidden would have hidden it, whether
+// or not it is still recognised there.
+func Reveals(s *fsm.Spec, secret Secret) bool {
+	own := *s
+	return slices.ContainsFunc(Secrets(s), func(x Secret) bool { return x.Text == secret.Text }) ||
+		len(secret.Text) >= leastHidden && slices.ContainsFunc(written(&own), func(text *string) bool { return strings.Contains(*text, secret.Text) })
 }

@@ -3,10 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
-	"os"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,7 +12,6 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/backoff"
 )
 
@@ -141,6 +136,11 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task) {
 		start.Anew = t.anew
 	}
 	r, err := w.insist(ctx, start)
+	if errors.Is(err, errRejected) {
+		w.discard(ctx, token)
+		w.reportNotReady(ctx, token, err)
+		return
+	}
 	if err != nil {
 		return // the daemon ends; the next one finds the record
 	}
@@ -298,9 +298,9 @@ func (w *Worker) commitFinish(ctx context.Context, token fsm.Token, o outcome) (
 	if w.o.GPULoad != nil && w.o.Cluster.State().View().Version() >= fsm.VersionOfUsage {
 		finish.Load = w.o.GPULoad(token)
 	}
-	r, err := w.insist(ctx, finish)
+	r, err := w.insistOnFinish(ctx, finish)
 	if err == nil && r.Code == fsm.NotFound && w.readopt(ctx, token) {
-		r, err = w.insist(ctx, finish)
+		r, err = w.insistOnFinish(ctx, finish)
 	}
 	if err == nil && r.Refused() {
 		w.log(ctx, token, "the report was not taken", "why", r.Message)
@@ -343,63 +343,6 @@ func (w *Worker) forget(ctx context.Context, token fsm.Token) {
 	if err := w.o.Records.Forget(ctx, token.String()); err != nil && ctx.Err() == nil {
 		w.log(ctx, token, "the record could not be closed", "error", err)
 	}
-}
-
-// insist proposes until the cluster has answered. Start and Finish are harmless to repeat. It fails only when ctx ends.
-func (w *Worker) insist(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		r, err := w.o.Cluster.Commit(ctx, fsm.Entry{By: w.o.Cluster.ID(), At: time.Now().UTC(), Command: c})
-		if err == nil {
-			return r, nil
-		}
-		if ctx.Err() != nil {
-			return fsm.Result{}, fmt.Errorf("propose %s: %w", c.Kind(), ctx.Err())
-		}
-		w.o.Logger.DebugContext(ctx, "not committed yet, trying again", "command", c.Kind(), "error", err)
-		if backoff.Sleep(ctx, wait) != nil {
-			return fsm.Result{}, fmt.Errorf("propose %s: %w", c.Kind(), ctx.Err())
-		}
-	}
-}
-
-// tailSize is how much of the output is read for the one line that says why it failed: launchers put the tracebacks of all ranks behind it.
-const tailSize = 64 << 10
-
-func (w *Worker) outputTail(token fsm.Token) []byte {
-	f, err := supervisor.OpenRegular(w.o.Records.LogPath(token.String()), os.O_RDONLY)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil
-	}
-	tail := make([]byte, min(info.Size(), tailSize))
-	n, _ := f.ReadAt(tail, info.Size()-int64(len(tail)))
-	return w.masked(token, tail[:n])
-}
-
-// masked hides the secrets of a run in the end of its output, which everybody reads as the reason of its failure.
-func (w *Worker) masked(token fsm.Token, text []byte) []byte {
-	if len(text) == 0 {
-		return nil
-	}
-	v := w.o.Cluster.State().View()
-	a := v.Attempt(token)
-	if a == nil {
-		return text
-	}
-	e := v.Experiment(a.Experiment)
-	if e == nil {
-		return text
-	}
-	var values []string
-	if w.o.Secrets != nil {
-		secrets, _ := w.o.Secrets(e.User, e.Project) // what cannot be opened here was not given to the run
-		values = slices.Collect(maps.Values(secrets))
-	}
-	return []byte(spec.MaskOf(v.Spec(e), values...).Text(string(text)))
 }
 
 // adopt takes up what the executor found at its start.

@@ -12,13 +12,15 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/runaccess"
 )
 
 // Earlier brings files that earlier runs have written to this machine, from wherever they or copies of them are.
 type Earlier interface {
 	// Bring copies a file, or all that is below a directory, of an attempt to a name below root, and checks what it has copied. Every file has the
 	// time of change fsm.CodeTime. The error wraps fs.ErrNotExist if the attempt has written nothing of that path.
-	Bring(ctx context.Context, of *fsm.Attempt, path string, root *os.Root, name string) error
+	// Files are copied as user may read them; the error wraps runaccess.ErrDenied if not at all.
+	Bring(ctx context.Context, user string, of *fsm.Attempt, path string, root *os.Root, name string) error
 }
 
 // bringEarlier puts the files of earlier runs that an experiment names to where its program starts.
@@ -33,7 +35,7 @@ func (w *Worker) bringEarlier(ctx context.Context, o Order, job *executor.Job) e
 	defer root.Close()
 	return w.whileWanted(ctx, o.Attempt.Token, job, func(ctx context.Context) error {
 		for _, f := range o.Spec.Files {
-			if err := w.bringOne(ctx, f, root); err != nil {
+			if err := w.bringOne(ctx, o.Experiment.User, f, root); err != nil {
 				return err
 			}
 		}
@@ -42,14 +44,16 @@ func (w *Worker) bringEarlier(ctx context.Context, o Order, job *executor.Job) e
 }
 
 // bringOne takes a file from the newest attempt that has it.
-func (w *Worker) bringOne(ctx context.Context, f fsm.EarlierFile, root *os.Root) error {
+func (w *Worker) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
 	attempts := slices.Collect(w.o.Cluster.State().View().Attempts(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
-		err := w.o.Earlier.Bring(ctx, a, f.Path, root, f.Name)
+		err := w.o.Earlier.Bring(ctx, user, a, f.Path, root, f.Name)
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, runaccess.ErrDenied):
+			return err
 		case errors.Is(err, archive.ErrWrite) || ctx.Err() != nil:
 			return fmt.Errorf("bring %s of experiment %d: %w", f.Path, f.Experiment, err)
 		default:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -24,6 +25,9 @@ func (w *Worker) environment(ctx context.Context, o Order, dir string, meeting *
 		env = w.loginOf(ctx, o.person)
 	} else {
 		env = maps.Clone(w.login(ctx))
+		if o.Experiment.User != w.o.NodeUser {
+			w.withholdCredentials(ctx, env, o.Experiment.User)
+		}
 	}
 	maps.Copy(env, o.Spec.Env)
 	if o.Spec.NeedsKit() && !w.o.Kit.UV && env[noBytecode] == "" {
@@ -109,6 +113,29 @@ func own() map[string]string {
 		}
 	}
 	return env
+}
+
+// withholdCredentials removes the daemon's credentials from the environment of another user's job.
+func (w *Worker) withholdCredentials(ctx context.Context, env map[string]string, user string) {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if isCredential(name, env[name]) {
+			names = append(names, name)
+			delete(env, name)
+		}
+	}
+	if len(names) > 0 {
+		w.o.Logger.InfoContext(ctx, "variables of the node that hold credentials are not passed on; share them with cvlab secret set --project", "user", user, "variables", names)
+	}
+}
+
+// isCredential reports whether a variable of the daemon looks like a key, a token or a password, or
+// is an address with one, as that of a proxy can be.
+func isCredential(name, value string) bool {
+	if strings.HasSuffix(strings.ToLower(name), "_proxy") { // the scheme is optional there
+		return strings.Contains(value, "@")
+	}
+	return name != "PATH" && (credential.IsVariable(name, value) || credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value))
 }
 
 // daemonsOwn says whether a variable is the daemon's business: its settings and secrets, and what systemd gave it.

@@ -28,12 +28,13 @@ type member struct {
 
 	mu      sync.Mutex
 	log     [][]byte
-	applied int            // entries that own has
-	behind  bool           // own gets nothing new
-	held    chan struct{}  // Commit waits until it is closed
-	lost    int            // so many answers are lost after the commit
-	away    bool           // nothing is committed
-	tried   map[string]int // commits asked for, by kind
+	applied int                     // entries that own has
+	behind  bool                    // own gets nothing new
+	held    chan struct{}           // Commit waits until it is closed
+	lost    int                     // so many answers are lost after the commit
+	away    bool                    // nothing is committed
+	tried   map[string]int          // commits asked for, by kind
+	rejects func(fsm.Command) error // fails a commit; nil for none
 	story   *story
 }
 
@@ -66,6 +67,11 @@ func (c *member) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
 		case <-held:
 		case <-ctx.Done():
 			return fsm.Result{}, ctx.Err()
+		}
+	}
+	if c.rejects != nil {
+		if err := c.rejects(e.Command); err != nil {
+			return fsm.Result{}, err
 		}
 	}
 	if away {

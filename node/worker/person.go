@@ -173,6 +173,7 @@ func (w *Worker) askLogin(ctx context.Context, p *account.Person) map[string]str
 			env[k] = v
 		}
 	}
+	w.withholdCredentials(ctx, env, p.Name)
 	ctx, cancel := context.WithTimeout(ctx, loginTime)
 	defer cancel()
 	for _, how := range []string{"-lic", "-lc"} {

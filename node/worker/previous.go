@@ -36,7 +36,7 @@ func (w *Worker) bringPrevious(ctx context.Context, o Order, job *executor.Job, 
 	into := filepath.Join(w.runDir(o.Attempt.Experiment, o.Attempt.Number), previousDir)
 	token := o.Attempt.Token
 	return w.whileWanted(ctx, token, job, func(watch context.Context) error {
-		err := w.copyPrevious(watch, old, from, into)
+		err := w.copyPrevious(watch, o.Experiment.User, old, from, into)
 		if err == nil {
 			job.Env = append(job.Env, "CVLAB_PREVIOUS_DIR="+into)
 			return nil
@@ -60,7 +60,7 @@ func (w *Worker) before(o Order) *fsm.Attempt {
 	return nil
 }
 
-func (w *Worker) copyPrevious(ctx context.Context, old *fsm.Attempt, from, into string) error {
+func (w *Worker) copyPrevious(ctx context.Context, user string, old *fsm.Attempt, from, into string) error {
 	if err := os.MkdirAll(into, 0o755); err != nil {
 		return fmt.Errorf("bring the files of attempt %d: %w", old.Number, err)
 	}
@@ -69,7 +69,7 @@ func (w *Worker) copyPrevious(ctx context.Context, old *fsm.Attempt, from, into 
 		return fmt.Errorf("bring the files of attempt %d: %w", old.Number, err)
 	}
 	defer root.Close()
-	return w.o.Earlier.Bring(ctx, old, from, root, ".")
+	return w.o.Earlier.Bring(ctx, user, old, from, root, ".")
 }
 
 // dropPrevious removes the copies when the attempt has ended: they are no results of it.

@@ -27,6 +27,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/runaccess"
 )
 
 // Cluster is what the worker needs of this node's membership.
@@ -71,6 +72,8 @@ type Options struct {
 	RunsDir string
 	// NodeName is told to jobs.
 	NodeName string
+	// NodeUser is the user who runs the node. Only their jobs inherit its credentials.
+	NodeUser string
 	// ServerURL is where jobs reach this node, and AccessToken makes the token with which an attempt does so; nil for none.
 	ServerURL   string
 	AccessToken func(attempt fsm.Token) (string, error)
@@ -116,7 +119,8 @@ type Order struct {
 
 // Worker runs the attempts of one machine.
 type Worker struct {
-	o Options
+	o     Options
+	masks *runaccess.MaskCache
 
 	mu    sync.Mutex
 	began time.Time           // when Run was called
@@ -206,7 +210,7 @@ func New(o Options) *Worker {
 	if o.Boottime == nil {
 		o.Boottime = executor.Boottime
 	}
-	w := &Worker{o: o, tasks: map[fsm.Token]*task{}, kick: make(chan struct{}), heard: make(chan struct{}), reading: make(chan struct{}, 1), code: codeStore{dir: o.CodeDir}}
+	w := &Worker{masks: runaccess.NewMaskCache(o.Secrets), o: o, tasks: map[fsm.Token]*task{}, kick: make(chan struct{}), heard: make(chan struct{}), reading: make(chan struct{}, 1), code: codeStore{dir: o.CodeDir}}
 	if o.Renewals == nil {
 		w.open()
 	}

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // SecretRequest gives a secret its value. Without a project it is the caller's own.
 type SecretRequest struct {
@@ -24,4 +27,30 @@ type Secret struct {
 	SetAt   time.Time `json:"set_at"`
 	// Machines is how many machines can open it. With 0 it must be set again.
 	Machines int `json:"machines"`
+}
+
+// The sources of a ReceivedSecret.
+const (
+	SecretOfUser    = "user"
+	SecretOfProject = "project"
+)
+
+// ReceivedSecret names a stored secret that a run receives as an environment variable.
+type ReceivedSecret struct {
+	Name    string `json:"name"`
+	Source  string `json:"source"`  // "user" for the submitter's own, or "project"
+	Project string `json:"project"` // empty for the submitter's own
+	By      string `json:"by"`      // who set it
+}
+
+// SecretsText lists received secrets with their sources, in English.
+func SecretsText(secrets []ReceivedSecret) string {
+	words := make([]string, len(secrets))
+	for i, s := range secrets {
+		words[i] = s.Name + " (your own)"
+		if s.Source == SecretOfProject {
+			words[i] = s.Name + " (project " + s.Project + ", set by " + s.By + ")"
+		}
+	}
+	return strings.Join(words, ", ")
 }

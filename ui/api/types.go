@@ -109,6 +109,9 @@ type Detail struct {
 	Timeline    []Moment     `json:"timeline"`
 	// Tail are the last lines of output of an attempt that failed; they outlive the machine that has the rest.
 	Tail string `json:"tail"`
+	// Secrets are the stored secrets that it would receive now or, once started, those it received
+	// that are unchanged since. The owner's own are listed only to the owner.
+	Secrets []ReceivedSecret `json:"secrets"`
 }
 
 // Spec is what an experiment asks for, in words people use.
@@ -254,6 +257,8 @@ type Added struct {
 	// Job is the first in the shape of cvlab-kit, whose scripts read job.experiment_uid.
 	Job      *UpstreamJob `json:"job,omitempty"`
 	Warnings []Problem    `json:"warnings,omitempty"`
+	// Secrets are the stored secrets that the experiments would receive if they started now.
+	Secrets []ReceivedSecret `json:"secrets"`
 	// Index is the log index of the submission (header X-Cvlab-Index).
 	Index uint64 `json:"-"`
 }
@@ -268,6 +273,8 @@ type Preview struct {
 	Search      *Search       `json:"search"` // null for a grid
 	Spec        Spec          `json:"spec"`
 	Warnings    []Problem     `json:"warnings"`
+	// Secrets are the stored secrets that the experiments would receive if they started now.
+	Secrets []ReceivedSecret `json:"secrets"`
 	// Mistake says why none of it can ever start; it is there only then.
 	Mistake *Problem `json:"mistake,omitempty"`
 	// Fits says what would start at once; null when nobody could tell just now.

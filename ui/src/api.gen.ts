@@ -60,6 +60,7 @@ export interface AddRequest {
 export interface Added {
   experiments: Array<Experiment> | null;
   job?: UpstreamJob | null;
+  secrets: Array<ReceivedSecret> | null;
   sweep: number | null;
   warnings?: Array<Problem> | null;
 }
@@ -186,6 +187,7 @@ export interface Checked {
   project: string;
   proposal: Proposal | null;
   search: Search | null;
+  secrets: Array<ReceivedSecret> | null;
   spec: Spec;
   warnings: Array<Problem> | null;
 }
@@ -439,6 +441,7 @@ export interface Detail {
   project: string;
   reason: string;
   rerun_of: number | null;
+  secrets: Array<ReceivedSecret> | null;
   spec: Spec;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -1101,6 +1104,7 @@ export interface Preview {
   project: string;
   proposal: Proposal | null;
   search: Search | null;
+  secrets: Array<ReceivedSecret> | null;
   spec: Spec;
   warnings: Array<Problem> | null;
 }
@@ -1260,6 +1264,13 @@ export interface ReadersPatch {
   private?: boolean | null;
   project: string;
   remove?: Array<string> | null;
+}
+
+export interface ReceivedSecret {
+  by: string;
+  name: string;
+  project: string;
+  source: string;
 }
 
 export interface ReindexAnswer {

@@ -100,6 +100,7 @@ func (t tools) preview(ctx context.Context, in submission) (string, error) {
 		l.line("%d of them would start at once.", p.Fits.Now)
 		l.unless(p.Fits.Waiting, "The rest waits: %s")
 	}
+	l.unless(api.SecretsText(p.Secrets), "It receives the secrets %s")
 	for _, w := range p.Warnings {
 		l.line("warning: %s %s", clean(w.Message), clean(w.Hint))
 	}

@@ -67,8 +67,11 @@ func WithCaller(r *http.Request, c Caller) *http.Request {
 }
 
 // CallerOf says who a request comes from.
-func CallerOf(r *http.Request) Caller {
-	c, _ := r.Context().Value(callerKey{}).(Caller)
+func CallerOf(r *http.Request) Caller { return CallerIn(r.Context()) }
+
+// CallerIn returns the caller of the request from whose context ctx is derived.
+func CallerIn(ctx context.Context) Caller {
+	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c
 }
 

@@ -11,16 +11,21 @@ import (
 // View gives the state as the caller may read it. Whatever an answer says of runs and projects comes from here.
 func (s *Base) View(r *http.Request) fsm.View {
 	v, c := s.Cluster.State().View(), CallerOf(r)
-	admin := c.Role.Allows(fsm.Admin)
-	if admin && c.Access != nil {
-		if now := v.AccessByID(c.Access.ID); now != nil { // a stream outlives a change of role
-			admin = now.Role.Allows(fsm.Admin)
-		}
-	}
-	if admin {
+	if IsAdmin(v, c) {
 		return v
 	}
 	return v.For(c.User)
+}
+
+// IsAdmin reports whether the caller is an administrator now: a stream outlives a change of role.
+func IsAdmin(v fsm.View, c Caller) bool {
+	admin := c.Role.Allows(fsm.Admin)
+	if admin && c.Access != nil {
+		if now := v.AccessByID(c.Access.ID); now != nil {
+			admin = now.Role.Allows(fsm.Admin)
+		}
+	}
+	return admin
 }
 
 // Readable gives an experiment whose content may be read. Output, files and curves are not in the state, so the view alone does not hide them.

@@ -90,8 +90,10 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 		return handler.Answer(w, http.StatusOK, out)
 	}
 	id, name := q.node()
-	page, err := s.Runs.List(r.Context(), q.run(), cursor, limit)
+	page, err := s.files(r.Context()).List(r.Context(), q.run(), cursor, limit)
 	switch {
+	case Refusal(err) != nil:
+		return Refusal(err)
 	case errors.Is(err, fs.ErrNotExist) && q.attempt.Open():
 		out.Note = out.Codes.Say("note", message.New("api.attempt_about_to_start", "attempt", q.attempt.Number, "node", name))
 		return handler.Answer(w, http.StatusOK, out)
@@ -104,7 +106,7 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 		return s.NotNow(r, err, message.New("api.files_unavailable", "node", name))
 	}
 	if cursor == "" {
-		if out.Copies, err = s.Runs.Copies(r.Context(), q.run()); err != nil {
+		if out.Copies, err = s.files(r.Context()).Copies(r.Context(), q.run()); err != nil {
 			return s.NotNow(r, err, message.New("api.files_unavailable", "node", name))
 		}
 	}
@@ -114,9 +116,6 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 	}
 	published := q.presenter.View.Checkpoints(q.e.ID)
 	for _, f := range page.Files {
-		if private(r, q.e, f.Path) {
-			continue
-		}
 		out.Files = append(out.Files, api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
 		})
@@ -167,15 +166,12 @@ func (s *Handlers) File(w http.ResponseWriter, r *http.Request) error {
 	if q.attempt == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
 	}
-	if err := s.mayRead(r, q, name); err != nil {
-		return err
-	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	if r.URL.Query().Has("sha256") {
 		return s.fileSum(w, r, q, name)
 	}
-	f, err := s.Runs.Open(r.Context(), q.run(), name)
+	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
 	if err != nil {
 		return s.fileError(r, q, name, err)
 	}
@@ -187,7 +183,7 @@ func (s *Handlers) File(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Cache-Control", "private, no-cache")
 	h.Set("ETag", `"`+f.Version+`"`)
 	h.Set("X-Cvlab-Attempt", strconv.Itoa(q.attempt.Number))
-	http.ServeContent(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, s.shownTo(r, q, f))
+	http.ServeContent(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, f)
 	return nil
 }
 
@@ -201,6 +197,9 @@ func filePath(r *http.Request) (string, error) {
 }
 
 func (s *Handlers) fileError(r *http.Request, q asked, file string, err error) error {
+	if refusal := Refusal(err); refusal != nil {
+		return refusal
+	}
 	_, node := q.node()
 	file = message.Clip(file, 100)
 	switch {
@@ -228,7 +227,7 @@ func (s *Handlers) fileSum(w http.ResponseWriter, r *http.Request, q asked, file
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), handler.Timeout)
 	defer cancel()
-	sum, err := s.sumShown(ctx, r, q, file, runs.Part{From: int64(from), Most: size})
+	sum, err := s.files(ctx).Sum(ctx, q.run(), file, runs.Part{From: int64(from), Most: size})
 	if err != nil {
 		return s.fileError(r, q, file, err)
 	}

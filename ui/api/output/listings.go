@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/media"
 )
 
@@ -77,7 +78,7 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 }
 
 // get gives the media of an attempt. Without refresh any complete listing will do.
-func (all *listings) get(ctx context.Context, from Runs, run runs.Ref, open, refresh bool) (*grouped, error) {
+func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
 	good := func(g *grouped) bool {
 		return g != nil && !g.partial && (!refresh || g.open == open && time.Now().Before(g.until))
 	}
@@ -120,7 +121,7 @@ func (all *listings) get(ctx context.Context, from Runs, run runs.Ref, open, ref
 }
 
 // list goes on through the files for a while, and says whether it has come to their end.
-func (l *listing) list(ctx context.Context, from Runs, run runs.Ref, open bool) (over bool, err error) {
+func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref, open bool) (over bool, err error) {
 	if l.cursor == "" {
 		l.open = open
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/present"
@@ -128,6 +129,8 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
+		case errors.Is(err, runaccess.ErrDenied):
+			return err
 		case err != nil && a.Open():
 			// Not started yet, or its node is away: it may come back for hours.
 			if err := l.pause(ctx, followPause/4); err != nil {

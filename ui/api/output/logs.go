@@ -2,6 +2,7 @@ package output
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/curves"
 	"github.com/deveronica/cvlab/ui/api/handler"
@@ -33,15 +35,12 @@ const (
 // Output answers the routes that give what runs have written: their output, files and metrics, and what their machines measured meanwhile.
 type Handlers struct {
 	*handler.Base
-	Runs    Runs
+	Gate    *runaccess.Gate // the only way to the files of runs
 	Charts  curves.Charts
 	Waiting interface {
 		// Reasons gives for each of these waiting experiments why it waits; unknown ones are left out.
 		Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
 	}
-
-	Secrets Secrets // nil where none are stored
-	masks   masks
 
 	listings   listings
 	thumbnails media.Thumbnails
@@ -110,6 +109,9 @@ func (s *Handlers) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.At
 	if nodes := max(1, view.Spec(e).Device.Nodes); q.rank >= nodes {
 		return q, nil, nil, api.NewError(http.StatusNotFound, message.New("api.rank_not_found", "experiment", e.ID, "rank", q.rank), message.New("api.ranks", "nodes", nodes))
 	}
+	if err := s.files(r.Context()).Check(e.ID, runs.Output); err != nil {
+		return q, nil, nil, cmp.Or(Refusal(err), err)
+	}
 	return q, e, partOf(attemptOf(view, e, q.attempt), q.rank), nil
 }
 
@@ -171,6 +173,9 @@ func (s *Handlers) logSize(ctx context.Context, a *fsm.Attempt) (size int64, inc
 }
 
 func (s *Handlers) logError(r *http.Request, a *fsm.Attempt, err error) error {
+	if refusal := Refusal(err); refusal != nil {
+		return refusal
+	}
 	node := present.New(s.View(r)).NodeName(a.Node)
 	if errors.Is(err, fs.ErrNotExist) && a.FilesDeleted {
 		return api.NewError(http.StatusNotFound, s.deleted(a))
@@ -220,20 +225,4 @@ func (s *Handlers) readAll(ctx context.Context, a *fsm.Attempt, from, to int64) 
 		at += int64(len(c.Data))
 	}
 	return b.Bytes()[:to-from], nil
-}
-
-// Runs reads what runs have written, wherever it lies. Paths are below the run directory, with slashes, and valid as fs.ValidPath has it;
-// runs.Output is what the run has printed. Nothing but regular files is ever opened. What is not there (any more) gives an error that
-// wraps fs.ErrNotExist; other errors wrap runs.ErrNotRegular or runs.ErrChanged, or are of the way there.
-type Runs interface {
-	// List gives up to limit files, from where the page before has named as Next; "" begins. That is base64 for URLs, without padding.
-	List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
-	// Open opens one file for reading.
-	Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error)
-	// Follow gives a part of a file that may still grow.
-	Follow(ctx context.Context, run runs.Ref, path string, part runs.Part) (runs.Chunk, error)
-	// Sum gives the SHA-256 of a part of a file, which is read where it lies. A file that ends before gives runs.ErrChanged.
-	Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error)
-	// Copies counts the machines besides the run's own that have a copy of all that it has written.
-	Copies(ctx context.Context, run runs.Ref) (int, error)
 }

@@ -96,7 +96,7 @@ func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*med
 			out.Note = out.Codes.Say("note", message.New("media.many_files", "limit", maxMediaFiles))
 		}
 	}
-	if g, err := s.listings.get(r.Context(), s.Runs, q.run(), q.attempt.Open(), refresh); err == nil {
+	if g, err := s.listings.get(r.Context(), s.Gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
 		add(g)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		_, node := q.node()
@@ -109,7 +109,7 @@ func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*med
 		if a == nil || a.FilesDeleted || q.rank >= len(a.Parts()) {
 			continue
 		}
-		if g, err := s.listings.get(ctx, s.Runs, runs.OfRank(a, q.rank), false, refresh); err == nil {
+		if g, err := s.listings.get(ctx, s.Gate.Shared(), runs.OfRank(a, q.rank), false, refresh); err == nil {
 			add(g)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			out.Note = out.Codes.Say("note", message.New("media.earlier_missing"))

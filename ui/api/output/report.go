@@ -69,14 +69,14 @@ func (s ReportSource) Pictures(ctx context.Context, e *fsm.Experiment) (pictures
 
 // Picture implements report.Source.
 func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt int, file string) ([]byte, string, error) {
-	q, r := s.asked(e, attempt), s.request.WithContext(ctx)
+	q := s.asked(e, attempt)
 	if q.attempt == nil {
 		return nil, "", fs.ErrNotExist
 	}
-	if err := s.handlers.mayRead(r, q, file); err != nil {
-		return nil, "", err
+	f, err := s.handlers.files(s.request.Context()).Open(ctx, q.run(), file)
+	if refusal := Refusal(err); refusal != nil {
+		return nil, "", refusal
 	}
-	f, err := s.handlers.Runs.Open(ctx, q.run(), file)
 	if err != nil {
 		return nil, "", fmt.Errorf("open picture: %w", err)
 	}
@@ -90,7 +90,7 @@ func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt in
 	if f.Size > maxEmbedded {
 		return nil, "", media.ErrTooLarge
 	}
-	data, err := io.ReadAll(s.handlers.shownTo(r, q, f))
+	data, err := io.ReadAll(f)
 	if err != nil {
 		return nil, "", fmt.Errorf("read picture: %w", err)
 	}

@@ -110,7 +110,7 @@ func (s *Handlers) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Connection-Allowlist", "(response-origin)") // also WebRTC, in the browsers that know it
 	h.Set("X-DNS-Prefetch-Control", "off")
-	serve(w, r, f, "", s.shownTo(r, q, f))
+	serve(w, r, f, "", f)
 	return nil
 }
 

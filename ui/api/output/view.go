@@ -38,10 +38,7 @@ func (s *Handlers) open(r *http.Request, q asked, fits func(name string) bool) (
 	if !fits(name) {
 		return nil, api.NewError(http.StatusUnsupportedMediaType, message.New("media.not_viewable", "file", message.Clip(name, 100)))
 	}
-	if err := s.mayRead(r, q, name); err != nil {
-		return nil, err
-	}
-	f, err := s.Runs.Open(r.Context(), q.run(), name)
+	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
 	if err != nil {
 		return nil, s.fileError(r, q, name, err)
 	}
@@ -64,7 +61,7 @@ func (s *Handlers) ViewFile(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer func() { _ = f.Close() }()
 	tag := fmt.Sprintf(`"%s-%d-%s-%d"`, q.attempt.Token, q.rank, f.Version, side)
-	content, kind := s.shownTo(r, q, f), ""
+	content, kind := io.ReadSeeker(f), ""
 	if side > 0 && media.KindOf(f.Path) == api.MediaImage && r.Header.Get("If-None-Match") != tag {
 		small, err := s.thumbnails.Of(r.Context(), tag+f.Path, f, f.Size, side)
 		if errors.Is(err, media.ErrTooLarge) {
@@ -132,7 +129,7 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("wait to read a table: %w", err)
 	}
 	data := make([]byte, min(f.Size, media.MaxTableBytes+1))
-	if _, err := io.ReadFull(s.shownTo(r, q, f), data); err != nil {
+	if _, err := io.ReadFull(f, data); err != nil {
 		return s.fileError(r, q, f.Path, err)
 	}
 	return handler.Answer(w, http.StatusOK, media.ReadTable(f.Path, data, offset, limit))

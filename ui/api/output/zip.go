@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
 )
@@ -26,7 +27,7 @@ func (s *Handlers) Zip(w http.ResponseWriter, r *http.Request) error {
 	if q.attempt == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
 	}
-	page, err := s.Runs.List(r.Context(), q.run(), "", defaultFiles)
+	page, err := s.files(r.Context()).List(r.Context(), q.run(), "", defaultFiles)
 	if err != nil {
 		return s.fileError(r, q, ".", err)
 	}
@@ -65,7 +66,7 @@ func (s *Handlers) writeZip(w io.Writer, r *http.Request, q asked, dir string, p
 		if _, err := handler.Readable(s.View(r), q.e.ID); err != nil || !s.StillSignedIn(r) {
 			return errors.Join(err, handler.ErrSignedOut)
 		}
-		if page, err = s.Runs.List(r.Context(), q.run(), page.Next, defaultFiles); err != nil {
+		if page, err = s.files(r.Context()).List(r.Context(), q.run(), page.Next, defaultFiles); err != nil {
 			return err
 		}
 	}
@@ -76,14 +77,8 @@ func (s *Handlers) addFile(z *zip.Writer, r *http.Request, q asked, dir, name st
 	if !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
 		return nil
 	}
-	if err := s.mayRead(r, q, name); err != nil {
-		if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status < http.StatusInternalServerError {
-			return nil
-		}
-		return err
-	}
-	f, err := s.Runs.Open(r.Context(), q.run(), name)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, runs.ErrNotRegular) {
+	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, runs.ErrNotRegular) || errors.Is(err, runaccess.ErrDenied) {
 		return nil
 	} else if err != nil {
 		return err
@@ -91,7 +86,7 @@ func (s *Handlers) addFile(z *zip.Writer, r *http.Request, q asked, dir, name st
 	defer func() { _ = f.Close() }()
 	entry, err := z.CreateHeader(&zip.FileHeader{Name: dir + "/" + name, Method: zip.Deflate, Modified: f.Modified})
 	if err == nil {
-		_, err = io.CopyN(entry, s.shownTo(r, q, f), f.Size)
+		_, err = io.CopyN(entry, f, f.Size)
 	}
 	return err
 }

@@ -161,7 +161,7 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 // Detail shows one experiment with everything that is known of it.
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
-	d := api.Detail{Experiment: s.Experiment(e), Tail: tailOf(e), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
+	d := api.Detail{Experiment: s.Experiment(e), Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	if asked.Rerun > 0 {
 		d.RerunOf = &asked.Rerun
 	}
@@ -204,8 +204,10 @@ func StatusMessage(s fsm.Status) message.Message {
 	return message.New("api.status", "status", message.Word(s))
 }
 
-func tailOf(e *fsm.Experiment) string {
-	if e.Results == nil {
+// tailOf returns the end of a failed run's output. Earlier releases stored it for interactive runs
+// too, whose transcripts are private.
+func tailOf(e *fsm.Experiment, s *fsm.Spec) string {
+	if e.Results == nil || s.Interactive {
 		return ""
 	}
 	return e.Results.Tail

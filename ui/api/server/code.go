@@ -70,7 +70,9 @@ func (s *Server) code(w http.ResponseWriter, r *http.Request) error {
 	if out.Digest, err = s.o.Code.Keep(r.Context(), c); err != nil {
 		return err
 	}
-	if s.View(r).HidesCode(out.Digest) { // a private project has the same tree; the owner gives this one another digest
+	// A private project or another user's secrets may restrict the same tree. The caller has shipped
+	// it too, and an owner gives it another digest.
+	if _, left, err := s.codeFor(r, out.Digest); err != nil || len(left) > 0 {
 		c.Owner = handler.CallerOf(r).User
 		if out.Digest, err = s.o.Code.Keep(r.Context(), c); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,22 +15,28 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
+	"github.com/deveronica/cvlab/ui/api/output"
 )
 
-// credentialsIn names the files of shipped code that hold credentials.
-func (s *Server) credentialsIn(ctx context.Context, digest string, c *api.CodeSnapshot) ([]string, error) {
+// maxScanned is the size of the largest shipped file that is searched for secrets. Larger files
+// are data.
+const maxScanned = 1 << 20
+
+// credentialsIn returns the files of shipped code that hold credentials or one of the masks' values.
+func (s *Server) credentialsIn(ctx context.Context, digest string, c *api.CodeSnapshot, masks []credential.Mask) ([]string, error) {
 	var names []string
 	for _, f := range c.Files {
-		if strings.HasPrefix(f.Path, api.CodeOwnFiles) || f.Link != "" {
+		if strings.HasPrefix(f.Path, api.CodeOwnFiles) {
 			continue
 		}
-		found := credential.IsFile(f.Path)
-		if !found && credential.MayBeFile(f.Path) && f.Size > 0 && f.Size <= credential.MostRead {
+		found := f.Link == "" && credential.IsFile(f.Path) || containsAny(masks, []byte(f.Path+"\x00"+f.Link))
+		suspect := credential.MayBeFile(f.Path) && f.Size <= credential.MostRead
+		if !found && f.Link == "" && f.Size > 0 && (suspect || len(masks) > 0 && f.Size <= maxScanned) {
 			text, err := s.codeFile(ctx, digest, f.Path)
 			if err != nil {
 				return nil, err
 			}
-			found = credential.InFile(f.Path, text)
+			found = suspect && credential.InFile(f.Path, text) || containsAny(masks, text)
 		}
 		if found {
 			names = append(names, f.Path)
@@ -38,52 +45,72 @@ func (s *Server) credentialsIn(ctx context.Context, digest string, c *api.CodeSn
 	return names, nil
 }
 
+func containsAny(masks []credential.Mask, text []byte) bool {
+	return slices.ContainsFunc(masks, func(m credential.Mask) bool { return m.Contains(text) })
+}
+
 func (s *Server) codeFile(ctx context.Context, digest, name string) ([]byte, error) {
 	f, err := s.o.Code.File(ctx, digest, name)
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(f, credential.MostRead))
+	text, err := io.ReadAll(io.LimitReader(f, maxScanned))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	return text, nil
 }
 
-// codeFor gives the part of shipped code that a caller may read: without files that hold somebody else's credentials, whose names it gives.
+// codeFor returns the part of shipped code that the caller may read, and the names of the files that
+// are left out because they hold another user's credentials.
 func (s *Server) codeFor(r *http.Request, digest string) (c *api.CodeSnapshot, left []string, err error) {
+	caller := handler.CallerOf(r)
 	whole, err := s.snapshotOf(r, digest)
-	if err != nil || handler.CallerOf(r).Role.Allows(fsm.Admin) {
+	if err != nil || caller.Role.Allows(fsm.Admin) || whole.Owner == caller.User {
 		return whole, nil, err
 	}
-	names, err := s.credentialsIn(r.Context(), digest, whole)
-	if err != nil || len(names) == 0 || ownsCode(s.Cluster.State().View(), handler.CallerOf(r).User, digest, whole) {
-		return whole, nil, err
+	users := s.Cluster.State().View().SubmissionsOfCode(digest)
+	// Where no owner was noted, the code belongs to its first user. Later ones may only have rerun it.
+	if whole.Owner == "" && (len(users) == 0 || users[0].User == caller.User) {
+		return whole, nil, nil
+	}
+	var masks []credential.Mask
+	for _, e := range users {
+		if e.User != cmp.Or(whole.Owner, users[0].User) {
+			continue
+		}
+		m, err := s.gate.Masks(e)
+		if err != nil {
+			return nil, nil, cmp.Or(output.Refusal(err), err)
+		}
+		if m.Credentials.Reach() > 0 && !slices.Contains(masks, m.Credentials) {
+			masks = append(masks, m.Credentials)
+		}
+	}
+	names, err := s.credentialsIn(r.Context(), digest, whole, masks)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(names) == 0 && !containsAny(masks, []byte(whole.Diff)) {
+		return whole, nil, nil
 	}
 	part := *whole
 	part.Files = slices.DeleteFunc(slices.Clone(whole.Files), func(f api.CodeFile) bool {
 		return slices.Contains(names, f.Path) || strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") // which may have their earlier content
 	})
 	part.Owner = ""
-	part.Diff = credential.WithoutFiles(whole.Diff, func(name, _ string) bool { return slices.Contains(names, name) || credential.IsFile(name) })
-	return &part, names, nil
-}
-
-// ownsCode says whether code was shipped by a person. Who shipped it was not noted by earlier versions: then it is whoever has used it.
-func ownsCode(v fsm.View, user, digest string, c *api.CodeSnapshot) bool {
-	if c.Owner != "" {
-		return c.Owner == user
+	part.Diff = credential.WithoutFiles(whole.Diff, func(name, patch string) bool {
+		return slices.Contains(names, name) || credential.IsFile(name) || containsAny(masks, []byte(patch))
+	})
+	if len(names) == 0 { // only removed lines have a secret
+		names = []string{".git"}
 	}
-	used := false
-	for e := range v.Experiments() {
-		if v.Spec(e).Code == digest {
-			if e.User == user {
-				return true
-			}
-			used = true
+	for i := range names {
+		for _, m := range masks {
+			names[i] = m.Text(names[i])
 		}
 	}
-	return !used
+	return &part, names, nil
 }
 
 // codeToRun gives the name of the code that a caller's experiment runs when it asks for that of a digest, and warns of what it lacks.

@@ -41,9 +41,9 @@ func givesOwnSecrets(r *http.Request, e *fsm.Experiment, old, made *fsm.Spec) er
 	if c := handler.CallerOf(r); c.User == e.User || c.Role.Allows(fsm.Admin) {
 		return nil
 	}
-	left, keys := spec.Secrets(made), []string{}
+	var keys []string
 	for _, x := range spec.Secrets(old) {
-		if slices.ContainsFunc(left, func(y spec.Secret) bool { return x.Text == y.Text }) && !slices.Contains(keys, x.Name()) {
+		if spec.Reveals(made, x) && !slices.Contains(keys, x.Name()) {
 			keys = append(keys, x.Name())
 		}
 	}

@@ -37,6 +37,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	d := presenter.Detail(e)
+	d.Secrets, d.Checkpoints = experimentSecrets(presenter.View, r, e), s.maskPaths(r, e, d.Checkpoints)
 	shown := []api.Experiment{d.Experiment}
 	s.output.FillIn(r.Context(), presenter.View, shown)
 	s.still(r.Context(), presenter.View, shown)
@@ -92,7 +93,21 @@ func (s *Server) checkpoints(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, api.CheckpointsAnswer{Checkpoints: presenter.Checkpoints(e.ID)})
+	return handler.Answer(w, http.StatusOK, api.CheckpointsAnswer{Checkpoints: s.maskPaths(r, e, presenter.Checkpoints(e.ID))})
+}
+
+// maskPaths hides secrets in the paths of an experiment's checkpoints from other users.
+func (s *Server) maskPaths(r *http.Request, e *fsm.Experiment, list []api.Checkpoint) []api.Checkpoint {
+	if len(list) == 0 || handler.MayChange(handler.CallerOf(r), e) == nil {
+		return list
+	}
+	masks, err := s.gate.Masks(e)
+	for i := range list {
+		if list[i].Path = masks.Credentials.Text(list[i].Path); err != nil {
+			list[i].Path = "***"
+		}
+	}
+	return list
 }
 
 // stampStale says in an answer's header whom this node waits for when there is no leader.

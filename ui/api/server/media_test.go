@@ -19,6 +19,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -120,7 +121,7 @@ func (f losingRuns) Open(ctx context.Context, run runs.Ref, path string) (*runs.
 
 func TestAnArchiveThatBreaksOffIsAFailedDownload(t *testing.T) {
 	l := labWithMedia(t, map[string]string{"a": strings.Repeat("a", 200_000), "b": "b"})
-	l.srv.output.Runs = losingRuns{runsOf{l}}
+	l.srv.output.Gate = runaccess.New(losingRuns{runsOf{l}}, l.state.View, nil)
 	r, err := http.NewRequestWithContext(t.Context(), "GET", l.serve()+"/api/queue/1/zip", nil)
 	if err != nil {
 		t.Fatal(err)

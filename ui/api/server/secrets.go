@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
+	"maps"
+	"math"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,12 +16,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
-	"github.com/deveronica/cvlab/ui/api/output"
 )
 
 // Secrets seals values for the machines of the cluster, and opens them here.
 type Secrets interface {
-	output.Secrets
+	// Values returns the secrets that a user's runs in a project receive; see runaccess.Secrets.
+	Values(user, project string) (map[string]string, error)
 	// Seal encrypts a value for every machine, or for those that are named.
 	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
 	// Value opens one, "" if there is none.
@@ -34,6 +37,43 @@ func (s *Server) listSecrets(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// secretsOf lists the stored secrets that a user's run of a spec receives, as far as they were set
+// before a log index. A user's own secrets are listed only to that user.
+func secretsOf(v fsm.View, r *http.Request, user string, s *fsm.Spec, before uint64) []api.ReceivedSecret {
+	byName := map[string]*fsm.Secret{}
+	for x := range v.Secrets() { // those of projects come first, and the user's replace them
+		applies := x.User == user || x.Project == s.ProjectName()
+		if _, overridden := s.Env[x.Name]; applies && !overridden && x.Index < before {
+			byName[x.Name] = x
+		}
+	}
+	list := []api.ReceivedSecret{}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		switch x := byName[name]; {
+		case x.User == "" && !v.HidesProject(x.Project):
+			list = append(list, api.ReceivedSecret{Name: name, Source: api.SecretOfProject, Project: x.Project, By: x.By})
+		case x.User == handler.CallerOf(r).User:
+			list = append(list, api.ReceivedSecret{Name: name, Source: api.SecretOfUser, By: x.By})
+		}
+	}
+	return list
+}
+
+// submissionSecrets lists the secrets that the caller's runs of a spec would receive now.
+func (s *Server) submissionSecrets(r *http.Request, submitted *fsm.Spec) []api.ReceivedSecret {
+	return secretsOf(s.View(r), r, handler.CallerOf(r).User, submitted, math.MaxUint64)
+}
+
+// experimentSecrets lists the secrets that a waiting experiment would receive now, or those of its
+// newest attempt that have not been replaced or removed since.
+func experimentSecrets(v fsm.View, r *http.Request, e *fsm.Experiment) []api.ReceivedSecret {
+	before := e.Token.Index
+	if e.Status == fsm.Pending || e.Status == fsm.Held {
+		before = math.MaxUint64
+	}
+	return secretsOf(v, r, e.User, v.Spec(e), before)
 }
 
 // holders counts the machines that can open a secret. After a restore the lost machines are still members, and their copies help nobody.
@@ -65,6 +105,9 @@ func (s *Server) setSecret(w http.ResponseWriter, r *http.Request) error {
 	}
 	if q.Value == "" || len(q.Value) > fsm.MaxSecret {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.secret_size", "secret", q.Name, "limit", fsm.MaxSecret))
+	}
+	if q.Project == new(fsm.Spec).ProjectName() && !handler.CallerOf(r).Role.Allows(fsm.Admin) {
+		return api.NewError(http.StatusForbidden, message.New("api.default_secret_admin", "project", q.Project), message.New("api.default_secret_hint"))
 	}
 	// Other people's runs get a project's secrets, and PATH or LD_PRELOAD would have them run what somebody else wants.
 	if q.Project != "" && !credential.IsName(q.Name) && !handler.CallerOf(r).Role.Allows(fsm.Admin) {

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/assistant"
 	"github.com/deveronica/cvlab/ui/api/curves"
@@ -26,7 +27,8 @@ import (
 type Options struct {
 	Cluster  handler.Cluster
 	Machines Machines
-	Runs     output.Runs
+	// Runs has the unmasked files of runs. Handlers read them through Server.gate.
+	Runs runaccess.Store
 	// Secrets seals and opens the values that runs get as variables; nil for a server that keeps none.
 	Secrets Secrets
 	Charts  curves.Charts
@@ -61,6 +63,7 @@ type Options struct {
 type Server struct {
 	*handler.Base
 	o        Options
+	gate     *runaccess.Gate
 	signin   *signin.Handlers
 	output   *output.Handlers
 	kit      *kitapi.Handlers
@@ -81,10 +84,16 @@ func New(o Options) (*Server, error) {
 		return nil, errors.New("make API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
+	var secrets runaccess.Secrets
+	if o.Secrets != nil {
+		secrets = o.Secrets.Values
+	}
+	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, secrets)
+	o.Runs = nil // so that no handler can bypass the gate
 	s := &Server{
-		Base: base, o: o, bodyTime: handler.Timeout * 8 / 10,
+		Base: base, o: o, gate: gate, bodyTime: handler.Timeout * 8 / 10,
 		signin: signin.New(base, o.NodeName, o.Joins),
-		output: &output.Handlers{Secrets: o.Secrets, Base: base, Runs: o.Runs, Charts: o.Charts, Waiting: o.Machines},
+		output: &output.Handlers{Base: base, Gate: gate, Charts: o.Charts, Waiting: o.Machines},
 		kit:    &kitapi.Handlers{Base: base, Charts: o.Charts},
 	}
 	if o.Secrets != nil {

@@ -57,6 +57,7 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, key string, c *f
 		return err
 	}
 	w.Header().Set(api.HeaderKey, key)
+	out.Secrets = s.submissionSecrets(r, &c.Spec)
 	lowered := lowerUrgent(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.nowOf(view), user, &c.Spec, false)...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
@@ -118,7 +119,7 @@ func (s *Server) preview(w http.ResponseWriter, r *http.Request) error {
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
-		Mistake:  mistaken(s.View(r), made),
+		Mistake: mistaken(s.View(r), made), Secrets: s.submissionSecrets(r, &made.Spec),
 		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
 	if made.Spec.NeedsKit() {
@@ -302,7 +303,7 @@ func (s *Server) rerun(w http.ResponseWriter, r *http.Request) error {
 	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
 		return err
 	}
-	if err := maySubmit(presenter.View, r, &made.Spec); err != nil {
+	if err := s.maySubmit(presenter.View, r, &made.Spec); err != nil {
 		return err
 	}
 	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {

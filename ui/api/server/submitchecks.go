@@ -10,9 +10,9 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/handler"
 	"github.com/deveronica/cvlab/ui/api/output"
@@ -59,8 +59,10 @@ func mistaken(v fsm.View, made *spec.Result) *api.Problem {
 }
 
 // maySubmit refuses a submission to a project, or with files of an earlier run, that the caller may not read.
-func maySubmit(v fsm.View, r *http.Request, s *fsm.Spec) error {
-	for _, f := range s.Files {
+// The worker checks the files again when it copies them.
+func (s *Server) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) error {
+	user := handler.CallerOf(r).User
+	for _, f := range submitted.Files {
 		if v.Experiment(f.Experiment) == nil {
 			return api.NewError(http.StatusNotFound, message.New("api.earlier_run_not_found", "experiment", f.Experiment, "name", f.Name))
 		}
@@ -68,19 +70,22 @@ func maySubmit(v fsm.View, r *http.Request, s *fsm.Spec) error {
 		if err != nil {
 			return err
 		}
-		// config.yaml has the secrets of its submission in it.
-		if handler.MayChange(handler.CallerOf(r), e) != nil && (credential.IsFile(f.Path) || f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0) {
+		if refusal := output.Refusal(s.gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {
+			return refusal
+		}
+		// A config with stars in place of its keys would be of no use.
+		if e.User != user && f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0 {
 			return api.NewError(http.StatusForbidden, message.New("api.file_private", "file", f.Path, "user", e.User))
 		}
 	}
-	return handler.MayUse(v, s.ProjectName())
+	return handler.MayUse(v, submitted.ProjectName())
 }
 
 // earlier checks the files of earlier runs that a submission names. One that has not ended yet is waited for; of one that has, the file must be
 // there. What cannot be asked just now is left to the start.
 func (s *Server) earlier(r *http.Request, made *spec.Result) error {
 	ctx, v := r.Context(), s.View(r)
-	if err := maySubmit(v, r, &made.Spec); err != nil {
+	if err := s.maySubmit(v, r, &made.Spec); err != nil {
 		return err
 	}
 	for _, f := range made.Spec.Files {
@@ -94,7 +99,11 @@ func (s *Server) earlier(r *http.Request, made *spec.Result) error {
 		if e.FilesDeleted != nil {
 			return api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 		}
-		if !s.mayHave(ctx, v, f) {
+		found, refusal := mayHave(ctx, s.gate.ForJob(handler.CallerOf(r).User), v, f)
+		if refusal != nil {
+			return refusal
+		}
+		if !found {
 			return api.NewError(http.StatusUnprocessableEntity, message.New("api.earlier_file_not_found", "experiment", f.Experiment, "path", f.Path),
 				message.New("api.list_earlier_files", "experiment", f.Experiment))
 		}
@@ -102,20 +111,22 @@ func (s *Server) earlier(r *http.Request, made *spec.Result) error {
 	return nil
 }
 
-// mayHave says whether an attempt of a run has a file, or a directory, of that name, or whether nobody can tell.
-func (s *Server) mayHave(ctx context.Context, v fsm.View, f fsm.EarlierFile) bool {
+// mayHave reports whether an attempt of a run has a file or directory of that name, or nobody can
+// tell now. It returns a refusal for a file that the reader may not have.
+func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, f fsm.EarlierFile) (found bool, refusal error) {
 	for a := range v.Attempts(f.Experiment) {
-		file, err := s.o.Runs.Open(ctx, runs.Of(a), f.Path)
+		file, err := files.Open(ctx, runs.Of(a), f.Path)
 		if err == nil {
-			return file.Close() == nil || true
+			_ = file.Close() // it was opened only to see that it can be
+			return true, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
-			return true
+			return true, output.Refusal(err)
 		}
-		page, err := s.o.Runs.List(ctx, runs.Of(a), "", output.MaxFiles)
+		page, err := files.List(ctx, runs.Of(a), "", output.MaxFiles)
 		if err != nil || page.Next != "" || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, f.Path+"/") }) {
-			return true
+			return true, nil
 		}
 	}
-	return false
+	return false, nil
 }

@@ -4,6 +4,7 @@ import { bytes, duration, number } from "../../lib/format";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { SearchPreview } from "../../parts/search";
+import { ReceivedSecrets } from "../../parts/secrets";
 import { deviceOf } from "./device";
 
 function Places({ list, go }: { list: readonly Problem[]; go: (line: number, column: number) => void }) {
@@ -116,6 +117,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {warnings.length > 0 && <section><h2 class="warn">{t("execute.warnings")}</h2><Places list={warnings} go={go} /></section>}
       {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
+      {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
       {command.length > 0 && (
         <section class="plan-command">
           <div class="row"><h2>{t(p.count > 1 ? "execute.command.first" : "execute.command")}</h2><button type="button" class="bare" onClick={() => go(...commandAt(config))}>{t("execute.command.edit")}</button></div>

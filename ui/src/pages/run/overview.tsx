@@ -8,6 +8,7 @@ import { devices } from "../../live/live";
 import { Command, Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
 import { Said } from "../../parts/said";
+import { ReceivedSecrets } from "../../parts/secrets";
 import { Glance } from "./glance";
 import { Notes } from "./notes";
 import { byImportance } from "./order";
@@ -65,6 +66,7 @@ export function Overview({ run, goal }: { run: Detail; goal: string }) {
             <Pair name={t("queue.priority")}>{t(`queue.priority.${run.priority as "low" | "normal" | "high" | "urgent"}`)}</Pair>
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
+          {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
           {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
             {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>

@@ -1,0 +1,176 @@
+package runaccess
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm/credential"
+)
+
+// List implements Source. It leaves out the files that are denied by their names.
+func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
+	g, err := f.grant(run.Experiment)
+	if err != nil {
+		return runs.Page{}, err
+	}
+	var page runs.Page
+	for hidden := false; ; after = page.Next {
+		more, err := f.gate.store.List(ctx, run, after, max(1, limit-len(page.Files)))
+		if err != nil {
+			return runs.Page{}, err
+		}
+		page.Next, page.Source, page.Omitted = more.Next, more.Source, max(page.Omitted, more.Omitted)
+		for _, file := range more.Files {
+			if g.check(file.Path) == nil {
+				page.Files = append(page.Files, file)
+			} else {
+				hidden = true
+			}
+		}
+		// A cursor is the last name, so a page must not end at a secret one. Nor may its length
+		// tell where such a name sorts.
+		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
+		if page.Next == "" || !g.names.Contains(last) && (!hidden || len(page.Files) >= limit) {
+			return page, nil
+		}
+	}
+}
+
+// Copies counts the machines besides the run's own that have a copy of all its files.
+func (f Files) Copies(ctx context.Context, run runs.Ref) (int, error) {
+	if _, err := f.grant(run.Experiment); err != nil {
+		return 0, err
+	}
+	return f.gate.store.Copies(ctx, run)
+}
+
+// Open implements Source.
+func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
+	g, err := f.grant(run.Experiment)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.check(name); err != nil {
+		return nil, err
+	}
+	file, err := f.gate.store.Open(ctx, run, name)
+	if err != nil {
+		return nil, err
+	}
+	masked, err := g.inspect(run, name, file)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	if masked.mask.Reach() == 0 {
+		return file, nil
+	}
+	masked.from, masked.size = file.Content, file.Size
+	return &runs.Reader{File: file.File, Version: file.Version, Content: masked}, nil
+}
+
+// binaryProbe is how much of a file is searched for a NUL byte to tell binary data from text.
+const binaryProbe = 8000
+
+// inspect denies a file that holds credentials, and chooses the mask for any other.
+func (g *grant) inspect(run runs.Ref, name string, file *runs.Reader) (*maskedFile, error) {
+	if name == runs.Output { // a killed job may have printed half a secret
+		return &maskedFile{mask: g.output, growing: true}, nil
+	}
+	suspects := slices.DeleteFunc(g.origins(name), func(o origin) bool { return g.privileged || !credential.MayBeFile(o.name) })
+	if len(suspects) == 0 && g.text.Reach() == 0 {
+		return &maskedFile{}, nil
+	}
+	size := int64(binaryProbe)
+	if len(suspects) > 0 {
+		size = credential.MostRead
+	}
+	head := make([]byte, min(file.Size, size))
+	if err := readAt(file, head, 0); err != nil {
+		return nil, fmt.Errorf("read %s: %w", g.names.Text(name), err)
+	}
+	if slices.ContainsFunc(suspects, func(o origin) bool { return credential.InFile(o.name, head) }) {
+		return nil, g.holdsCredentials(name)
+	}
+	if bytes.IndexByte(head[:min(len(head), binaryProbe)], 0) >= 0 {
+		return &maskedFile{mask: g.binary}, nil
+	}
+	a := g.view.Attempt(run.Token)
+	return &maskedFile{mask: g.text, growing: a == nil || a.Open()}, nil
+}
+
+// Sum returns the SHA-256 of a part of a file as Open would return it.
+func (f Files) Sum(ctx context.Context, run runs.Ref, name string, part runs.Part) ([]byte, error) {
+	file, err := f.Open(ctx, run, name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if _, masked := file.Content.(*maskedFile); !masked {
+		return f.gate.store.Sum(ctx, run, name, part) // computed on the machine that has the file
+	}
+	if part.From+int64(part.Most) > file.Size {
+		return nil, runs.ErrChanged
+	}
+	sum := sha256.New()
+	if _, err = file.Seek(part.From, io.SeekStart); err == nil {
+		_, err = io.CopyN(sum, file, int64(part.Most))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return sum.Sum(nil), nil
+}
+
+// Output returns a part of what a run has printed.
+func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.Chunk, error) {
+	if err := f.Check(run.Experiment, runs.Output); err != nil {
+		return runs.Chunk{}, err
+	}
+	c, err := f.gate.store.Follow(ctx, run, runs.Output, part)
+	if err != nil {
+		return runs.Chunk{}, err
+	}
+	g, err := f.grant(run.Experiment) // again: rights and secrets may have changed during the wait
+	if err != nil {
+		return runs.Chunk{}, err
+	}
+	reach := int64(g.output.Reach())
+	if len(c.Data) == 0 || reach == 0 {
+		return c, nil
+	}
+	// A secret may begin before this part, or end after it.
+	before, err := f.outputRange(ctx, run, max(0, c.From-reach), c.From)
+	if err != nil {
+		return runs.Chunk{}, err
+	}
+	after, err := f.outputRange(ctx, run, c.Next, min(c.Size, c.Next+reach))
+	if err != nil {
+		return runs.Chunk{}, err
+	}
+	text := slices.Concat(before, c.Data, after)
+	g.output.InPlace(text)
+	c.Data = text[len(before) : len(before)+len(c.Data)]
+	return c, nil
+}
+
+// outputRange returns the unmasked output between two offsets.
+func (f Files) outputRange(ctx context.Context, run runs.Ref, from, to int64) (data []byte, err error) {
+	for from < to {
+		c, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{From: from, Most: int(to - from)})
+		if err != nil {
+			return nil, err
+		}
+		if len(c.Data) == 0 {
+			return nil, runs.ErrChanged
+		}
+		data, from = append(data, c.Data...), from+int64(len(c.Data))
+	}
+	return data, nil
+}

@@ -1,0 +1,210 @@
+package runaccess
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+var (
+	// ErrDenied is the cause of a *message.Error that says why a reader may not have a file.
+	ErrDenied = errors.New("access denied")
+	// ErrSealed means that this node cannot decrypt, and so cannot mask, a secret of the run.
+	ErrSealed = errors.New("a secret of the run cannot be masked on this node")
+)
+
+// Source lists and opens the files of runs. Paths are below the run directory and valid for
+// fs.ValidPath; runs.Output is what the run has printed. Only regular files are opened. Errors wrap
+// fs.ErrNotExist, runs.ErrNotRegular or runs.ErrChanged, or come from the network.
+type Source interface {
+	// List returns up to limit files, after the previous page's Next; "" starts the listing.
+	List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
+	// Open opens one file for reading.
+	Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error)
+}
+
+// Store has the unmasked files of all runs, on whichever machine they are.
+type Store interface {
+	Source
+	// Follow returns a part of a file that may still grow.
+	Follow(ctx context.Context, run runs.Ref, path string, part runs.Part) (runs.Chunk, error)
+	// Sum returns the SHA-256 of a part of a file, or runs.ErrChanged if the file ends before.
+	Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error)
+	// Copies counts the machines besides the run's own that have a copy of all its files.
+	Copies(ctx context.Context, run runs.Ref) (int, error)
+}
+
+// Gate hands out a Store's files as each reader may see them. It is safe for concurrent use.
+type Gate struct {
+	store Store
+	view  func() fsm.View
+	masks *MaskCache
+}
+
+// New returns a gate for store. view returns the current, unrestricted state.
+func New(store Store, view func() fsm.View, secrets Secrets) *Gate {
+	return &Gate{store: store, view: view, masks: NewMaskCache(secrets)}
+}
+
+// Masks returns the masks of an experiment, for its text that is not in the store.
+func (g *Gate) Masks(e *fsm.Experiment) (Masks, error) { return g.masks.Of(g.view(), e) }
+
+type readerKind int
+
+const (
+	userReader readerKind = iota
+	jobReader
+	sharedReader
+)
+
+// Files is the store as one reader sees it. It implements Source. Rights are checked on every call.
+type Files struct {
+	gate  *Gate
+	kind  readerKind
+	user  string
+	admin bool
+}
+
+// ForUser returns the files that a caller of the API may read.
+func (g *Gate) ForUser(user string, admin bool) Files {
+	return Files{gate: g, kind: userReader, user: user, admin: admin}
+}
+
+// ForJob returns the files that may be copied into a user's run. The user's own are exact. Those of
+// others are masked even for an administrator, because everybody reads the run that receives them.
+func (g *Gate) ForJob(user string) Files { return Files{gate: g, kind: jobReader, user: user} }
+
+// Shared returns the files from which data for all readers of a run is derived, such as metrics and
+// media listings. Whoever serves that data must check that the caller reads the run's project.
+func (g *Gate) Shared() Files { return Files{gate: g, kind: sharedReader} }
+
+// grant is what a reader may have of one experiment.
+type grant struct {
+	view       fsm.View
+	experiment *fsm.Experiment
+	// privileged is set for the owner and for administrators, who may read every file.
+	privileged   bool
+	names        credential.Mask
+	output       credential.Mask
+	text, binary credential.Mask
+}
+
+func (f Files) grant(experiment uint64) (*grant, error) {
+	v := f.gate.view()
+	e := v.Experiment(experiment)
+	if e == nil {
+		return nil, fmt.Errorf("experiment %d: %w", experiment, fs.ErrNotExist)
+	}
+	owner := f.kind != sharedReader && f.user == e.User
+	g := &grant{view: v, experiment: e, privileged: owner || f.admin}
+	if owner && f.kind == jobReader {
+		return g, nil
+	}
+	if !g.privileged && !f.readsProject(v, e) {
+		return nil, message.Err("api.run_private", "experiment", e.ID, "user", e.User).Because(ErrDenied)
+	}
+	m, err := f.gate.masks.Of(v, e)
+	switch {
+	case owner:
+		g.output = m.Credentials
+	case f.admin:
+		g.output = m.All
+	case f.kind == sharedReader: // a secret that a restore has lost must not cost a run its curves
+		g.names, g.output, g.text, g.binary = m.Credentials, m.Credentials, m.Credentials, m.Credentials
+	case err != nil:
+		return nil, err
+	default:
+		g.names, g.output, g.text, g.binary = m.Credentials, m.All, m.All, m.Credentials
+	}
+	return g, nil
+}
+
+func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
+	if f.kind == sharedReader || !v.For(f.user).Hides(e.ID) {
+		return true
+	}
+	if f.kind == jobReader { // roles belong to tokens, and a submission does not record its token
+		for a := range v.AllAccess() {
+			if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == f.user && a.Role == fsm.Admin && !a.Expired(time.Now()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Check returns the error with which a file would be denied by its name. The file need not exist.
+func (f Files) Check(experiment uint64, name string) error {
+	g, err := f.grant(experiment)
+	if err != nil {
+		return err
+	}
+	return g.check(name)
+}
+
+func (g *grant) check(name string) error {
+	if !fs.ValidPath(name) { // the rules below compare names
+		return fmt.Errorf("read %q: %w", name, fs.ErrNotExist)
+	}
+	if g.privileged {
+		return nil
+	}
+	for _, o := range g.origins(name) {
+		if o.name == runs.Output && g.view.Spec(o.experiment).Interactive {
+			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
+		}
+		// While a run is open, its copy of the code has what git and the file list know of such files.
+		if credential.IsFile(o.name) || strings.HasPrefix(o.name, codeDir+".git/") || strings.HasPrefix(o.name, codeDir+api.CodeOwnFiles) {
+			return g.holdsCredentials(name)
+		}
+	}
+	if name != runs.Output && g.names.Contains([]byte(name)) {
+		return g.holdsCredentials(name)
+	}
+	return nil
+}
+
+func (g *grant) holdsCredentials(name string) error {
+	return message.Err("api.file_private", "file", message.Clip(g.names.Text(name), 100), "user", g.experiment.User).Because(ErrDenied)
+}
+
+// codeDir is where a run has its shipped code, and starts.
+const codeDir = "code/"
+
+// origin is a name that a file has, or had before --file copied it.
+type origin struct {
+	experiment *fsm.Experiment
+	name       string
+}
+
+// maxOrigins bounds the search through copies of copies.
+const maxOrigins = 64
+
+// origins returns a file's own name and its names in earlier runs: a copy is as private as its source.
+func (g *grant) origins(name string) []origin {
+	all := []origin{{g.experiment, name}}
+	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {
+		for _, f := range g.view.Spec(all[i].experiment).Files {
+			for _, place := range []string{f.Name, codeDir + f.Name} {
+				rest, ok := strings.CutPrefix(all[i].name, place)
+				if !ok || rest != "" && rest[0] != '/' {
+					continue
+				}
+				if source := g.view.Experiment(f.Experiment); source != nil {
+					all = append(all, origin{source, path.Join(f.Path, rest)})
+				}
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,110 @@
+package runaccess
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// Secrets returns the stored secrets of a user's runs in a project. If this node cannot decrypt
+// one, it returns the others and an error.
+type Secrets func(user, project string) (map[string]string, error)
+
+// Masks hide the secrets of one submission.
+type Masks struct {
+	// Credentials hides stored secrets, and the keys and passwords recognised in the submission.
+	Credentials credential.Mask
+	// All also hides every other --env value. Those are mostly ordinary words, such as a model's
+	// name, so they are left alone in file names, metric names and binary files.
+	All credential.Mask
+}
+
+// Limits of a MaskCache. It is emptied when it exceeds one.
+const (
+	maxCachedBytes       = 64 << 20
+	maxCachedSubmissions = 10_000
+)
+
+// MaskCache builds masks and shares them among submissions with the same secrets. It is safe for
+// concurrent use.
+type MaskCache struct {
+	secrets Secrets
+
+	mu           sync.Mutex
+	stored       secretsVersion
+	bySubmission map[uint64]Masks
+	byValues     map[[sha256.Size]byte]credential.Mask
+	size         int
+}
+
+// secretsVersion changes whenever a secret is set or removed, because log indexes only grow.
+type secretsVersion struct{ count, indexes uint64 }
+
+// NewMaskCache returns an empty cache. secrets may be nil where none are stored.
+func NewMaskCache(secrets Secrets) *MaskCache { return &MaskCache{secrets: secrets} }
+
+// Of returns the masks of an experiment; v must be unrestricted. If a stored secret cannot be
+// decrypted here, the masks lack it and the error wraps ErrSealed.
+func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
+	var stored secretsVersion
+	for s := range v.Secrets() {
+		stored.count, stored.indexes = stored.count+1, stored.indexes+s.Index
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if m, ok := c.bySubmission[e.Batch]; ok && c.stored == stored {
+		return m, nil
+	}
+	if c.byValues == nil || c.stored != stored || c.size > maxCachedBytes || len(c.bySubmission) >= maxCachedSubmissions {
+		c.stored, c.size = stored, 0
+		c.bySubmission, c.byValues = map[uint64]Masks{}, map[[sha256.Size]byte]credential.Mask{}
+	}
+	credentials, others, err := c.values(v, e)
+	m := Masks{Credentials: c.mask(credentials), All: c.mask(slices.Concat(credentials, others))}
+	if err != nil {
+		return m, fmt.Errorf("%w: %w", ErrSealed, err)
+	}
+	c.bySubmission[e.Batch] = m
+	return m, nil
+}
+
+// values collects the secrets of an experiment and of the owner's earlier runs that it takes files
+// from, directly or not: those files arrive unmasked.
+func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others []string, err error) {
+	seen, projects := map[uint64]bool{e.Batch: true}, map[string]bool{}
+	for queue := []*fsm.Experiment{e}; len(queue) > 0; queue = queue[1:] {
+		s := v.Spec(queue[0])
+		keys, rest := spec.SecretValues(s)
+		credentials, others = append(credentials, keys...), append(others, rest...)
+		if project := queue[0].Project; c.secrets != nil && !projects[project] {
+			projects[project] = true
+			stored, failed := c.secrets(e.User, project)
+			if credentials = slices.AppendSeq(credentials, maps.Values(stored)); failed != nil {
+				err = failed
+			}
+		}
+		for _, f := range s.Files {
+			if source := v.Experiment(f.Experiment); source != nil && source.User == e.User && !seen[source.Batch] {
+				seen[source.Batch], queue = true, append(queue, source)
+			}
+		}
+	}
+	return credentials, others, err
+}
+
+func (c *MaskCache) mask(values []string) credential.Mask {
+	values = slices.Compact(slices.Sorted(slices.Values(values)))
+	key := sha256.Sum256(fmt.Appendf(nil, "%q", values))
+	m, ok := c.byValues[key]
+	if !ok {
+		m = credential.NewMask(values)
+		c.byValues[key], c.size = m, c.size+m.Size()
+	}
+	return m
+}
