@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +19,9 @@ import (
 func TestMain(m *testing.M) {
 	if nodetest.Supervise(os.Args[1:]) {
 		return
+	}
+	if len(os.Args) == 2 && os.Args[1] == greetArgument {
+		log.Fatal(greet())
 	}
 	// memberlist does not wait for a probe that is under way; it ends within a second.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
