@@ -55,11 +55,11 @@ func (c calls) check(name string, got any, err error, ok bool) {
 }
 
 // refused is check for a call that reaches its handler, which must refuse it with a message.
-func (c calls) refused(name string, err error, code string) {
+func (c calls) refused(name string, err error, detail string) {
 	c.t.Helper()
 	e, ok := errors.AsType[*api.Error](err)
-	if c.tested[name] = true; !ok || e.Codes.Of("detail", e.Detail).Code() != code {
-		c.t.Errorf("%s: %#v (%[2]v), want %s", name, err, code)
+	if c.tested[name] = true; !ok || !strings.Contains(e.Detail, detail) {
+		c.t.Errorf("%s: %v, want %q", name, err, detail)
 	}
 }
 
@@ -230,7 +230,7 @@ func (c calls) projects(x *client.Client) {
 	project, err = x.Project(ctx, oddProject)
 	c.check("Project", project, err, project.Notes == "noted")
 	_, err = x.Project(ctx, oddProject+"/experiments") // must not reach the route of that name
-	c.refused("Project", err, "api.project_not_found")
+	c.refused("Project", err, "no experiment belongs")
 	projects, err := x.Projects(ctx)
 	c.check("Projects", projects, err, len(projects.Projects) == 1)
 	readers, err := x.PatchReaders(ctx, api.ReadersPatch{Project: oddProject, Add: []string{"boss"}})
@@ -325,6 +325,8 @@ func (c calls) users(x *client.Client) {
 	c.check("Tokens", tokens, err, slices.ContainsFunc(tokens, func(i api.TokenInfo) bool { return i.ID == made.ID && i.Role == fsm.Viewer }))
 	text, err := x.RevokeToken(ctx, made.ID)
 	c.check("RevokeToken", text, err, text != "")
+	said, err = x.RemoveUser(ctx, name)
+	c.check("RemoveUser", said, err, said.Removal != nil)
 	accounts, err := x.SetAccounts(ctx, api.AccountsPatch{Rule: fsm.AccountOfNode, FirstID: 2_100_001_000, LastID: 2_100_003_000})
 	c.check("SetAccounts", accounts, err, accounts.FirstID == 2_100_001_000)
 
@@ -428,7 +430,7 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 	text, err = readAll(x.Certificates(ctx))
 	c.check("Certificates", text, err, strings.Contains(text, "BEGIN CERTIFICATE"))
 	_, err = x.RaiseVersion(ctx)
-	c.refused("RaiseVersion", err, "?")
+	c.refused("RaiseVersion", err, "the newest")
 
 	draining := func() bool {
 		devices, err := x.Devices(ctx)
@@ -443,13 +445,13 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 	c.check("ProgramOf", program, err, program.Version == "test")
 	// These would replace the test's own process or cluster; the tests of cmd/cvlab carry them out.
 	_, err = x.SendProgram(ctx, strings.NewReader("no program"), false)
-	c.refused("SendProgram", err, "?")
+	c.refused("SendProgram", err, "no cvlab")
 	_, err = x.TakeProgram(ctx, other.ID(), api.ProgramStep{})
-	c.refused("TakeProgram", err, "?")
-	c.refused("JoinOther", x.JoinOther(ctx, other.Client().URL(), "no token"), "?")
-	c.refused("KillOrphan", x.KillOrphan(ctx, m.Name(), "1-999999"), "?")
+	c.refused("TakeProgram", err, "send it again")
+	c.refused("JoinOther", x.JoinOther(ctx, other.Client().URL(), "no token"), "not a join token")
+	c.refused("KillOrphan", x.KillOrphan(ctx, m.Name(), "1-999999"), "no orphaned attempt 1-999999")
 
 	other.Stop()
 	c.check("RemoveNode", nil, x.RemoveNode(ctx, other.Name(), true), m.View().Node(other.ID()).Removed)
-	c.refused("Leave", x.Leave(ctx), "?")
+	c.refused("Leave", x.Leave(ctx), "the only machine")
 }

@@ -1,10 +1,12 @@
 package browser
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // sealer stands for the keys of the lab's machines.
@@ -39,5 +41,22 @@ func TestSecretsOnAPage(t *testing.T) {
 	x.until(`document.querySelectorAll("td").length === 0`)
 	for range l.state.View().Secrets() {
 		t.Error("the secret was not removed")
+	}
+}
+
+func TestReceivedSecretsAreListed(t *testing.T) {
+	l := newLab(t)
+	var copies []fsm.SealedCopy
+	for n := range l.state.View().Nodes() {
+		copies = append(copies, fsm.SealedCopy{Node: n.ID, Data: []byte("sealed")})
+	}
+	l.apply("minji", &fsm.SetSecret{Secret: fsm.SecretName{User: "minji", Name: "HF_TOKEN"}, Copies: copies})
+	l.apply("ana", &fsm.SetSecret{Secret: fsm.SecretName{Project: "cats", Name: "TEAM_KEY"}, Copies: copies})
+	id := l.submit("minji", "", spec.Request{Command: []string{"python", "train.py"}, Project: "cats"})[0]
+	x := l.openAs("minji", fsm.Member, "/queue")
+	for _, page := range []string{"/runs/%d?tab=overview", "/execute?from=%d"} {
+		x.goTo(fmt.Sprintf(page, id))
+		x.read("HF_TOKEN your own", "[data-secret]")
+		x.read("TEAM_KEY project cats, set by ana", "[data-secret]")
 	}
 }

@@ -198,5 +198,5 @@ func (c *Client) PatchUser(ctx context.Context, name string, p api.RolePatch) (a
 // RemoveUser revokes a user's access and stops their work. The response's Removal lists what was
 // stopped and what still runs; it is nil from servers of older releases.
 func (c *Client) RemoveUser(ctx context.Context, name string) (api.MessageAnswer, error) {
-	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/users/" + url.PathEscape(name)})
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/users/" + segment(name)})
 }
