@@ -21,7 +21,14 @@ import (
 )
 
 // manualMarks leaves it to the test to commit marks.
-func manualMarks(t *Tuning) { t.CompareEvery = time.Hour }
+func manualMarks(t *Tuning) { marksEvery(time.Hour)(t) }
+
+func marksEvery(interval time.Duration) func(*Tuning) {
+	return func(t *Tuning) {
+		steady(t)
+		t.CompareEvery = interval
+	}
+}
 
 // corrupt changes the state of one replica, as a memory error or a wrong log entry would.
 func corrupt(t *testing.T, m *machine, notes string) {
@@ -230,7 +237,7 @@ func TestARaiseIsAMark(t *testing.T) {
 // node that starts from the leader's snapshot. They do find a real one.
 func TestReplicasAreComparedContinuously(t *testing.T) {
 	t.Parallel()
-	often := func(t *Tuning) { t.CompareEvery = 400 * time.Millisecond }
+	often := marksEvery(400 * time.Millisecond)
 	leader, all := votingLab(t, often)
 	all = append(all, leader)
 	submitted := 0
@@ -267,7 +274,7 @@ func TestReplicasAreComparedContinuously(t *testing.T) {
 // A replica that skips entries applies no marks, so it has no digest to compare.
 func TestAReplicaThatMissesMarksIsOverdue(t *testing.T) {
 	t.Parallel()
-	_, followers := votingLab(t, func(t *Tuning) { t.CompareEvery = 200 * time.Millisecond })
+	_, followers := votingLab(t, marksEvery(200*time.Millisecond))
 	r := followers[0].member.replica
 	r.applying.Lock()
 	r.ahead = 1 << 40

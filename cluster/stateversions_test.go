@@ -35,6 +35,7 @@ func ofBefore(o *Options) { o.Found, o.foundedAs = &Founding{Name: "lab"}, fsm.O
 func labOfBefore(t *testing.T, after time.Duration) []*machine {
 	all := []*machine{newMachine(t, "m0"), newMachine(t, "m1"), newMachine(t, "m2")}
 	for _, m := range all {
+		steady(&m.tuning)
 		m.tuning.RaiseAfter = after
 	}
 	all[0].start(ofBefore)
