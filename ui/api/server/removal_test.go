@@ -3,6 +3,7 @@ package server
 import (
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,14 +99,12 @@ func TestTerminalsCloseWhenTheRightIsLost(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, open, done := newLab(t), false, make(chan struct{})
+				l, open := newLab(t), false
 				l.srv.o.Attachments = openTerminal{open: &open}
 				l.start(l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}}))
-				go func() {
-					defer close(done)
-					l.ask("GET", "/api/queue/1/terminal", c.token, "")
-				}()
-				defer func() { <-done }()
+				var request sync.WaitGroup
+				request.Go(func() { l.ask("GET", "/api/queue/1/terminal", c.token, "") })
+				defer request.Wait()
 				if synctest.Wait(); !open {
 					t.Fatal("the terminal did not open")
 				}
