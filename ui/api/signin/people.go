@@ -254,7 +254,7 @@ func (s *Handlers) patchAccount(w http.ResponseWriter, r *http.Request, name str
 	case !announces && c.Subject == "" && !view.Knows(name):
 		return api.NewError(http.StatusNotFound, message.New("api.user_unknown", "user", name), message.Plain("cvlab user list"))
 	}
-	if _, err := s.Commit(w, r, c); err != nil {
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	if c.SignsInAs != nil || c.Subject != "" {
