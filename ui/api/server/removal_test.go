@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,13 +77,13 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 // openTerminal keeps a terminal open until the server ends its request.
 type openTerminal struct {
 	Attachments
-	open *bool
+	open *atomic.Bool
 }
 
 func (a openTerminal) Terminal(_ http.ResponseWriter, r *http.Request, _ string, _ fsm.Token, _ string) error {
-	*a.open = true
+	a.open.Store(true)
 	<-r.Context().Done()
-	*a.open = false
+	a.open.Store(false)
 	return nil
 }
 
@@ -99,19 +100,19 @@ func TestTerminalsCloseWhenTheRightIsLost(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, open := newLab(t), false
-				l.srv.o.Attachments = openTerminal{open: &open}
+				l, open := newLab(t), new(atomic.Bool)
+				l.srv.o.Attachments = openTerminal{open: open}
 				l.start(l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}}))
 				var request sync.WaitGroup
 				request.Go(func() { l.ask("GET", "/api/queue/1/terminal", c.token, "") })
 				defer request.Wait()
-				if synctest.Wait(); !open {
+				if synctest.Wait(); !open.Load() {
 					t.Fatal("the terminal did not open")
 				}
 				l.apply(&c.change)
 				time.Sleep(handler.RecheckTime)
-				if synctest.Wait(); open != c.staysOpen {
-					t.Errorf("open = %t, want %t", open, c.staysOpen)
+				if synctest.Wait(); open.Load() != c.staysOpen {
+					t.Errorf("open = %t, want %t", open.Load(), c.staysOpen)
 				}
 			})
 		})
