@@ -140,8 +140,9 @@ func (p *publisher) look(ctx, reading context.Context, last bool) {
 		if p.tryPublish(ctx, reading, run, a, c) {
 			break
 		}
-		if reading.Err() != nil {
-			return // looked at again by the next daemon, or too late
+		// A context is canceled before its children, so reading may not report the shutdown yet.
+		if ctx.Err() != nil || reading.Err() != nil {
+			return // the next daemon checks again, or the attempt ended too long ago
 		}
 	}
 	for _, c := range candidates {
