@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 
 	"github.com/hashicorp/raft"
 

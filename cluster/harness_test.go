@@ -19,8 +19,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 func TestMain(m *testing.M) {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // keptStates is how many differing states stay in the data directory.

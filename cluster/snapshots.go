@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // Raft makes a snapshot after a number of entries, but one entry may hold a sweep of 10,000. What counts is how long a start would take to

@@ -23,8 +23,8 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // TestMain lets the test binary be three programs: the tests, the supervisor, and the jobs and daemons the tests need.

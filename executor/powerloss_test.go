@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // One attempt is prepared and ends, and another is discarded. No power cut leaves a

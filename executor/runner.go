@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/node/atomicfile"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 const (

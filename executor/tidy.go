@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // What is kept of settled attempts: their records help people for a while, and hold environments, so not for ever.

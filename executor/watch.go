@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/node/backoff"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/login1"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // awake keeps a machine from going to sleep by itself while experiments run on it: a desktop does, when nobody touches it for a while.

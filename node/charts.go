@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/runaccess"
-	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // charts reads the metrics of attempts. What runs here it follows all the time, so that a question waits for no file; of the runs of other machines

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/atomicfile"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // credentials keep the token by which programs of this machine's own account reach their node: whoever can read DATA is

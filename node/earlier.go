@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/runaccess"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // mostOfARun is how much is copied when nobody has named what is needed of a run.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
 func TestGPUsAreJudged(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
 // gpuLoads measures for how long the attempts of this machine hold GPUs that do nothing.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
 // A GPU counts as idle for as long as it was seen to do nothing; what nobody has seen is not known. A restart goes on from what the cluster was told.

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
 // gpuUse is who had how much of one GPU's memory at one measurement.

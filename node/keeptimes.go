@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // keepTimes has files deleted whose keep time is over, while this machine leads.

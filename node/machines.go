@@ -14,9 +14,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
-	"github.com/deveronica/cvlab/node/gpu"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // machines answers how the nodes feel and why experiments wait. Health reports go to the leader, so the leader answers from what

@@ -9,9 +9,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 // TestMain lets the test binary be the supervisor, too, since a node starts its own program as one. Otherwise each would run all tests again.

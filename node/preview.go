@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // previewRequest asks the leader what would become of a submission.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // RestoreOptions say where a backup becomes a cluster.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/runaccess"
 	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // runFiles are the files of a run from which its metrics are read.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/search"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"golang.org/x/sync/errgroup"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // before lays out a data directory as earlier versions left it: only its own mode kept others out.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/gpu"
-	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // systemEvery is how often a run's own system figures are noted in its first hour; afterwards once a minute, so that a run of

@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // planCache keeps what costs a plan, for all the pages and nodes that ask each second.

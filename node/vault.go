@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // vault seals secrets for the machines of the cluster, and opens those that were sealed for this one. The state has nothing but what it sealed, and

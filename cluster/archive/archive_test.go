@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/powerloss"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 

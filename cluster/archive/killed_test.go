@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )

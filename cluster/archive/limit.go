@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // limiter keeps what is sent below a rate.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
 // Peer is another machine of the cluster.

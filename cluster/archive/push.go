@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
 // sender brings content to one other machine.

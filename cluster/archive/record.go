@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // record is what a machine knows of the files of one run: of its own, to tell what has changed since it was read; of another's, what it

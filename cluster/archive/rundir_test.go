@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // A job may give a second name to a file that it may not read, and cvlab may be able to read it. Its own second names are its own.

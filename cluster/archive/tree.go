@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/archive/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // Digest names a tree of files by what is in it: names, permissions and bytes, not times.

@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // fileFormat is the version of cluster.json; it grows only when an older program could misread it.

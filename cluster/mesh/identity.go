@@ -23,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // idLength is the length of a node ID in characters: 130 bits of SHA-256, beyond any collision search.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // Marks are what tells one machine from another. A node's key is bound to those of the machine it was made on, so that a

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // ErrDamaged marks files in the data directory that this program cannot go on from; see DamageError.

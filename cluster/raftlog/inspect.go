@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/node/bootid"
+	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
 // How long the log may be checked before it is opened. A disk reads 100 MB/s or more and a log has tens of MB, so after an

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
-	"github.com/deveronica/cvlab/node/bootid"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
 // Salvaged is what can be read of a log that may be damaged.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // Space keeps an eye on the room of the data directory, and the reserve in it.

@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // bareRaft is three processes in which net/http hands each request's body to hashicorp/raft on raft-boltdb. They have no accounts, no JSON,

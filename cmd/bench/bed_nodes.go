@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // holdings are what the daemons of a cluster hold together. Who leads holds more than the others, so only the sum stays.

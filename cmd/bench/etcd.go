@@ -18,7 +18,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // etcd is a cluster of three etcd processes with their default settings.

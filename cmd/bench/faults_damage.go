@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 func damageScenarios() []scenario {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // netScenarios cut hosts off each other. This program reaches all of them throughout.

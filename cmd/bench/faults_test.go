@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // TestFaultBed does every fault of the matrix that the bed knows, each in its short form, with all checks. That takes the machine

@@ -15,8 +15,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/backoff"
-	"github.com/deveronica/cvlab/node/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
 // diskKind is where the nodes of a cluster keep their data.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 func needDisks(t *testing.T) {

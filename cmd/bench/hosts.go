@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // hosts is a network of its own on this computer: one network namespace for each node, joined by a bridge on which this

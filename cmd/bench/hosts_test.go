@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // TestACutHostIsSilent makes two hosts, as root; anybody else is told that only root can.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // idlePart measures what a node costs its machine when nothing is to do.

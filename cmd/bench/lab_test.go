@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
-	"github.com/deveronica/cvlab/node/needs"
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

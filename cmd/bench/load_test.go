@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // TestAClusterUnderLoadStaysCalm is the load in short: nothing that ran all the time was touched, and everything was counted.

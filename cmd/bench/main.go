@@ -31,7 +31,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/deveronica/cvlab/node/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
 func main() {

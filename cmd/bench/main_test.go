@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/deveronica/cvlab/node/powerloss"
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // TestMain lets the test binary be the job that nodes run, as the real program is.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // nodesPart measures how the cost of a cluster grows with the number of its machines.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // rsyncServers are what rsync copies to on this computer: its own daemon, which sends in the clear, and, where there is one, an sshd, which is how

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cmd/bench/sim"
+	"github.com/deveronica/cvlab/cmd/bench/internal/sim"
 )
 
 // simPart plays traces through the planner. It starts no node.

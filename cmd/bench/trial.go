@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // trial is something that is done to a cluster step by step. As in a test, the first step that goes wrong ends all of it: must does what

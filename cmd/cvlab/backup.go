@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/atomicfile"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	dice "math/rand/v2"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/trainer"
+	"github.com/deveronica/cvlab/cmd/internal/trainer"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/ui/api/assistant"
+	"github.com/deveronica/cvlab/ui/assistant"
 )
 
 func (p *program) mcpCommand() *cobra.Command {

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/processes"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // person runs cvlab as somebody at a terminal of their own: an empty home, and only the environment they set.

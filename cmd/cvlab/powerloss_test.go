@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
 func TestPowerLossAfterABackup(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
-	"github.com/deveronica/cvlab/ui/api/server"
+	"github.com/deveronica/cvlab/ui/server"
 )
 
 // releasedFixtures has one directory per release, written by testdata/genreleased.py:

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/node"
-	"github.com/deveronica/cvlab/node/needs"
-	"github.com/deveronica/cvlab/node/processes"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

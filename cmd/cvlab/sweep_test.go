@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/analysis"
 )
 
 func TestSweepSaysWhatToRunNext(t *testing.T) {

@@ -4,7 +4,7 @@
 //
 // It finds every sync in the product, removes one at a time, and expects the test that syncs.txt
 // names for it to fail. PATTERN is a regular expression that selects some of them. Run it as root
-// in the root of the module; the tests mount a disk of node/powerloss.
+// in the root of the module; the tests mount a disk of executor/lib/powerloss.
 //
 // Each package is compiled only once: an overlay puts every sync behind a condition, and an
 // environment variable names the one to skip. The sources are not changed.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // TestNewSymbolsAreFound shows that the check can fail: a program that is linked with the library of this computer is too new for an older one.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // Names of the files in an attempt's directory.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // lookedRenames finds what was renamed into a directory by looking at it, for a machine whose inotify watches are used up by editors and

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/atomicfile"
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // RenamesFile is where a supervisor notes what its job has renamed into its checkpoint directory.

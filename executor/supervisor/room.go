@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"golang.org/x/sys/unix"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // smallDisk gives a file on a disk of 8 MiB, and fills what is left when asked to.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/node/backoff"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // sharedDir is memory that looks like a directory. What a killed job leaves there takes memory until somebody removes it, and data loaders die

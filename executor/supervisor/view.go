@@ -20,9 +20,9 @@ import (
 	"github.com/coder/websocket"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	conversation "github.com/deveronica/cvlab/executor/terminal"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // atOnce is how many assignments are in flight together. They share Raft's group commit, so a sweep that starts on a

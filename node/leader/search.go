@@ -1,8 +1,8 @@
 package leader
 
 import (
+	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/search"
 )
 
 // samplers choose the values of the trials that one plan starts, by sweep. The values travel in the Assign, so a trial gets them exactly

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // explore plays seeds on all cores and gives the first overlap, and how many attempts took over from an expired one.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/node/nodetest"
 )
 

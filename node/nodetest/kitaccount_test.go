@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	procs "github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
-	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/node/nodetest"
-	procs "github.com/deveronica/cvlab/node/processes"
 )
 
 // tellingKit makes a checkout whose imports and whose git configuration write down who runs them.

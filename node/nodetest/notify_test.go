@@ -12,8 +12,8 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/internal/notify"
 	"github.com/deveronica/cvlab/node/nodetest"
-	"github.com/deveronica/cvlab/node/notify"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

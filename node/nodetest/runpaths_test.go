@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/server"
+	"github.com/deveronica/cvlab/ui/server"
 )
 
 // routesWithRunBytes has every route whose response can contain something that a run has written or
@@ -112,7 +112,7 @@ func wantClassified(t *testing.T, all, with, without []string) {
 	t.Helper()
 	for _, name := range all {
 		if slices.Contains(with, name) == slices.Contains(without, name) {
-			t.Errorf("%s must be listed once, as a path with or without a run's bytes; those go through node/runaccess", name)
+			t.Errorf("%s must be listed once, as a path with or without a run's bytes; those go through ui/runaccess", name)
 		}
 	}
 	for _, name := range slices.Concat(with, without) {

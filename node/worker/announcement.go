@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // announcement is what `cvlab ckpt done` leaves in the checkpoint directory: a job's word that something is whole. It works

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 )
 
 // A start that was broken off after the directory was given away begins in a new one: root writes nothing where the person could have put a link.

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/runaccess"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // Earlier brings files that earlier runs have written to this machine, from wherever they or copies of them are.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	consensus "github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // errRejected marks a command that the cluster will not accept however often it is proposed.

@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/runaccess"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 func TestRejectedFinishStillEndsTheAttempt(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/needs"
 )
 
 // A kit is tried by its own program's imports, in its own environment, and none of it runs.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 )
 
 func TestLauncherArgv(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
-	"github.com/deveronica/cvlab/node/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
 // pythonFiles are read by every Python of a run, at its start. They keep runs that download one data set at once from destroying it.

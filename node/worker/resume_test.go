@@ -18,9 +18,9 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/backoff"
 )
 
 // Programs of state version 4 read only the SHA-256 of a checkpoint's files. What was published for them stays usable when the cluster goes on.

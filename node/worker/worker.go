@@ -27,7 +27,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/runaccess"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // Cluster is what the worker needs of this node's membership.

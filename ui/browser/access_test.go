@@ -8,7 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // busy is the furnished lab with curves, output and files of what runs. It gives a run whose first machine was lost.

@@ -26,8 +26,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"go.uber.org/goleak"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/needs"
 	"github.com/deveronica/cvlab/node/nodetest"
 )
 

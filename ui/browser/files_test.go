@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/api/server"
+	"github.com/deveronica/cvlab/ui/server"
 )
 
 // written is a file of a run: its content, and a greater size where that is not what matters.

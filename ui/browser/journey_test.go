@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api/signin"
+	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 // The tutorial's steps 3 and 4 without a mouse, in Korean: sign in, submit, see it run, read its output, cancel it.

@@ -22,9 +22,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/server"
-	"github.com/deveronica/cvlab/ui/api/signin"
 	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/server"
+	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 const gib = 1 << 30

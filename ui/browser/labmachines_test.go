@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/present"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 type machinesOf struct{ l *lab }

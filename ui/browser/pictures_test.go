@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/node/needs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // TestPictures takes the pictures of README.md and the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures

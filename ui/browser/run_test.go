@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/curves"
+	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // module bundles some of the pages' modules and puts what they export into the tab under a name.

@@ -9,7 +9,7 @@ import (
 
 // Pages search by themselves what they have, and find what the API finds.
 func TestPagesSearchAsTheAPI(t *testing.T) {
-	data, err := os.ReadFile("../api/present/testdata/search.json")
+	data, err := os.ReadFile("../present/testdata/search.json")
 	if err != nil {
 		t.Fatal(err)
 	}

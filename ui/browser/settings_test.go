@@ -13,7 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/ui/api/signin"
+	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 func TestSettings(t *testing.T) {

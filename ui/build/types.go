@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/ui/api/server"
+	"github.com/deveronica/cvlab/ui/server"
 )
 
 // schema is the part of JSON Schema that the API's description uses.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/atomicfile"
 )
 
 // Run is the metrics of one attempt. Update reads what is new in its files; everything else answers from what was read. It is

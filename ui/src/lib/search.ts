@@ -1,7 +1,7 @@
 import type { Experiment } from "../api.gen";
 
 // A filter answers while it is typed, so the pages search by themselves what they have. They find what the API finds
-// (ui/api/present/search.go): ui/api/present/testdata/search.json has searches with what each finds, and tests of both read it.
+// (ui/present/search.go): ui/present/testdata/search.json has searches with what each finds, and tests of both read it.
 
 /** when is the time that the text means, as milliseconds since 1970: from the first to before the second. */
 interface Term { field: string; sign: string; text: string; number: number; when?: readonly [number, number] }

@@ -11,7 +11,7 @@ const tokens = /\x1b(?:\[([0-?]*)[ -/]*([@-~])|\][^\x07\x1b]*(?:\x07|\x1b\\)?|[ 
 /**
  * What a terminal shows of a line in the end. Colours become classes; of a progress bar, which writes over itself after each \r,
  * only the last state is left. What cannot be seen but changes how text reads is shown by its number. The server searches by the
- * same rule (ui/api/output/loglines.go).
+ * same rule (ui/server/internal/output/loglines.go).
  */
 export function spans(line: string): Span[] {
   const style = new Style();

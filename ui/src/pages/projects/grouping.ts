@@ -30,7 +30,7 @@ export function groupName(e: ResultRow, by: Grouping): string {
   return by.keys.filter((k) => by.keys.length === 1 || k.of(e) !== null).map((k) => `${k.name} ${(typeof k.of(e) === "number" ? k.of(e) : show(k.of(e), false)) ?? ""}`.replace(/ $/, " –")).join(", ") || "–";
 }
 
-/** Puts rows that come with the best first into groups, in the order of ui/api/analysis/groups.go. */
+/** Puts rows that come with the best first into groups, in the order of ui/analysis/groups.go. */
 export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Ranking | null | undefined): Group[] {
   const all = [...Map.groupBy(rows, (e) => groupName(e, by))].map(([name, list]) => {
     const count = (outcome: string) => list.filter((e) => e.outcome === outcome).length;

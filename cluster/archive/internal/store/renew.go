@@ -1,0 +1,51 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+)
+
+// Gone says whether somebody has removed the directory, or its index, while it was open: what is written then is never found again.
+func (s *Store) Gone() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return false
+	}
+	opened, err1 := s.index.file.Stat()
+	now, err2 := os.Stat(s.index.path)
+	return err1 == nil && (errors.Is(err2, os.ErrNotExist) || err2 == nil && !os.SameFile(opened, now))
+}
+
+// Renew makes the directory again that somebody has removed, and takes up the packs that are there still. All else is missing from now on.
+func (s *Store) Renew() error {
+	s.pruning.Lock()
+	defer s.pruning.Unlock()
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := atomicfile.MkdirAll(s.dir, 0o700); err != nil {
+		return fmt.Errorf("make the archive again: %w", err)
+	}
+	table, err := openIndex(s.dir)
+	if err != nil {
+		return err
+	}
+	next := s.next
+	if s.pack != nil {
+		err = s.pack.file.Close()
+		s.pack = nil
+	}
+	err = errors.Join(err, s.index.close())
+	s.index, s.last = table, 0
+	clear(s.fresh)
+	clear(s.here)
+	err = errors.Join(err, s.recover())
+	s.next = max(s.next, next) // who reads an old pack must not meet a new one under its name
+	s.lost.Add(1)
+	return err
+}

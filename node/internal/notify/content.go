@@ -1,0 +1,297 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// Content is what a notification says; as JSON it is what a webhook gets.
+type Content struct {
+	// ID is the same at each try.
+	ID      string `json:"id"`
+	Cluster string `json:"cluster"`
+	Title   string `json:"title"`
+	Text    string `json:"text"`
+	// URL is the page of the only event, or that of the cluster.
+	URL    string  `json:"url,omitempty"`
+	Events []Event `json:"events"`
+	// More is how many events there were besides.
+	More int `json:"more,omitempty"`
+}
+
+// Event is one thing that has happened.
+type Event struct {
+	// Event is "ended", "failed", "idle", "lost", or "test".
+	Event string `json:"event"`
+	Title string `json:"title"`
+	Text  string `json:"text,omitempty"`
+	URL   string `json:"url,omitempty"`
+
+	Experiment uint64 `json:"experiment,omitempty"`
+	Name       string `json:"name,omitempty"`
+	Project    string `json:"project,omitempty"`
+	User       string `json:"user,omitempty"`
+	Status     string `json:"status,omitempty"`
+	// Class and Reason say why it failed, ExitCode is that of its program.
+	Class     string     `json:"class,omitempty"`
+	Reason    string     `json:"reason,omitempty"`
+	ExitCode  *int       `json:"exit_code,omitempty"`
+	Machine   string     `json:"machine,omitempty"`
+	Back      bool       `json:"back,omitempty"` // a lost machine answers again
+	StartedAt *time.Time `json:"started_at,omitempty"`
+	EndedAt   *time.Time `json:"ended_at,omitempty"`
+	Seconds   float64    `json:"seconds,omitempty"`
+	// Metrics are the last values.
+	Metrics map[string]fsm.Real `json:"metrics,omitempty"`
+	Sweep   *Sweep              `json:"sweep,omitempty"`
+}
+
+// Sweep counts the experiments of a sweep.
+type Sweep struct {
+	Count     int `json:"count"`
+	Completed int `json:"completed"`
+	Failed    int `json:"failed"`
+	Cancelled int `json:"cancelled"`
+	// Stopped are the trials that a search has stopped early; they are not among Cancelled.
+	Stopped int   `json:"stopped_early,omitempty"`
+	Best    *Best `json:"best,omitempty"`
+}
+
+// Best is the best result of a sweep, by what its project is compared by.
+type Best struct {
+	Metric     string   `json:"metric"`
+	Value      fsm.Real `json:"value"`
+	Experiment uint64   `json:"experiment"`
+}
+
+// writer makes the text of one notification.
+type writer struct {
+	view     fsm.View
+	language message.Language
+	// address is where people open the cluster's pages, "" if nobody knows.
+	address string
+}
+
+func (w writer) say(code string, args ...any) string {
+	return message.New(code, args...).In(w.language)
+}
+
+// compose says what a notification tells. It depends only on the state, so that another leader says the same.
+func (w writer) compose(n *fsm.Notification) Content {
+	id, name, _ := w.view.Cluster()
+	c := Content{ID: id + "-" + n.ID(), Cluster: name, URL: w.address, Events: []Event{}, More: n.More}
+	for _, h := range n.Happened {
+		c.Events = append(c.Events, w.event(h))
+	}
+	c.summarize(w)
+	return c
+}
+
+// maxNamed is how many events the text names one by one.
+const maxNamed = 10
+
+func (c *Content) summarize(w writer) {
+	if len(c.Events) == 1 && c.More == 0 {
+		e := c.Events[0]
+		c.Title, c.Text, c.URL = e.Title, e.Text, cmp.Or(e.URL, c.URL)
+		return
+	}
+	c.Title = w.say("notify.title_several", "count", len(c.Events)+c.More, "cluster", c.Cluster)
+	var lines []string
+	for _, e := range c.Events[:min(maxNamed, len(c.Events))] {
+		lines = append(lines, e.Title)
+		if e.Reason != "" {
+			lines = append(lines, "  "+e.Reason)
+		}
+	}
+	if left := len(c.Events) + c.More - maxNamed; left > 0 {
+		lines = append(lines, w.say("notify.more", "count", left))
+	}
+	c.Text = strings.Join(lines, "\n")
+}
+
+func (w writer) event(h fsm.Happening) Event {
+	x := Event{Event: string(h.Event), Back: h.Back, Machine: w.nodeName(h.Node)}
+	e := w.view.Experiment(h.Experiment)
+	if e == nil {
+		w.machine(&x)
+		return x
+	}
+	x.Experiment, x.Name, x.Project, x.User = e.ID, present.New(w.view).Name(e), e.Project, e.User
+	x.URL = w.page(fmt.Sprintf("/runs/%d", e.ID))
+	lines := []string{w.say("notify.facts", "project", e.Project, "user", e.User)}
+	a := w.view.Attempt(h.Attempt)
+	switch {
+	case h.Sweep:
+		lines = append(lines, w.sweep(&x, e, h)...)
+	case h.Event == fsm.EventLost:
+		x.Title = w.say("notify.title_lost", "node", x.Machine)
+		lines = []string{w.say("notify.lost_run", "experiment", e.ID, "name", x.Name)}
+	case h.Event == fsm.EventIdle && a != nil:
+		gpus := 0
+		for _, p := range a.Parts() {
+			gpus += len(p.GPUs)
+		}
+		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", x.Name, "gpus", gpus)
+		lines = append(lines, w.say("notify.idle_since", "gpus", gpus, "node", x.Machine))
+	default:
+		lines = append(lines, w.end(&x, e, a, h)...)
+	}
+	x.Text = strings.Join(lines, "\n")
+	return x
+}
+
+// machine tells of a machine alone.
+func (w writer) machine(x *Event) {
+	x.URL = w.page("/")
+	if x.Back {
+		x.Title = w.say("notify.title_back", "node", x.Machine)
+		return
+	}
+	x.Title = w.say("notify.title_lost", "node", x.Machine)
+	x.Text = w.say("notify.lost_machine", "minutes", int(lostAfter.Minutes()))
+}
+
+// end tells how one experiment ended. Its attempt still says so when it has another one by now.
+func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening) []string {
+	status, reason := e.Status, e.Message
+	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled {
+		p := a.Blamed()
+		x.Machine, x.ExitCode, x.Class = w.nodeName(p.Node), a.ExitCode, string(a.Class)
+		if e.Token != a.Token || !e.Status.Ended() && e.Status != fsm.Held {
+			status, reason = fsm.Failed, a.Message
+		}
+		if a.Class == fsm.ClassCompleted {
+			status = fsm.Completed
+		}
+	}
+	x.Status, x.Reason = string(status), reason.In(w.language)
+	x.Title = w.say(map[fsm.Status]string{
+		fsm.Completed: "notify.title_completed", fsm.Cancelled: "notify.title_cancelled", fsm.Held: "notify.title_held",
+	}[status], "experiment", e.ID, "name", x.Name)
+	if status == fsm.Failed {
+		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", x.Name)
+	}
+	var lines []string
+	if a != nil && !a.StartedAt.IsZero() {
+		ended := a.EndedAt
+		if ended.IsZero() {
+			ended = h.At
+		}
+		ran := ended.Sub(a.StartedAt)
+		x.StartedAt, x.EndedAt, x.Seconds = &a.StartedAt, &ended, ran.Seconds()
+		lines = append(lines, w.say("notify.ran", "duration", short(ran), "node", x.Machine))
+	}
+	if status == fsm.Failed && x.Reason == "" && x.ExitCode != nil {
+		x.Reason = w.say("notify.exit_code", "code", *x.ExitCode)
+	}
+	if x.Reason != "" {
+		lines = append(lines, x.Reason)
+	}
+	return append(lines, w.metrics(x, e)...)
+}
+
+// maxMetrics is how many last values the text names.
+const maxMetrics = 5
+
+func (w writer) metrics(x *Event, e *fsm.Experiment) []string {
+	if e.Results == nil || len(e.Results.Metrics) == 0 {
+		return nil
+	}
+	x.Metrics = map[string]fsm.Real{}
+	var words []string
+	for _, m := range e.Results.Metrics {
+		x.Metrics[m.Name] = m.Last
+		if len(words) < maxMetrics && !math.IsNaN(float64(m.Last)) {
+			words = append(words, m.Name+" "+number(m.Last))
+		}
+	}
+	if len(words) == 0 {
+		return nil
+	}
+	return []string{w.say("notify.last", "metrics", words)}
+}
+
+// sweep counts the experiments of the sweep to which e belongs.
+func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
+	b := w.view.Batch(e.Batch)
+	s := &Sweep{Count: b.Count}
+	x.Sweep = s
+	var lines []string
+	ended := true
+	members := analysis.Members(w.view, b)
+	for _, one := range members {
+		switch one.Status {
+		case fsm.Completed:
+			s.Completed++
+		case fsm.Cancelled:
+			if one.StoppedEarly() {
+				s.Stopped++
+			} else {
+				s.Cancelled++
+			}
+		case fsm.Failed, fsm.Held:
+			if s.Failed++; s.Failed == 1 {
+				x.Reason = one.Message.In(w.language)
+				lines = append(lines, w.say("notify.first_reason", "experiment", one.ID, "reason", cmp.Or(x.Reason, string(one.Class))))
+			}
+		}
+		ended = ended && one.Status.Ended()
+	}
+	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
+	if best, value := analysis.Best(slices.DeleteFunc(members, func(one *fsm.Experiment) bool { return one.Status != fsm.Completed }), ranking); best != nil {
+		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID}
+	}
+	if s.Stopped > 0 {
+		lines = append(lines, w.say("search.stopped_count", "count", s.Stopped))
+	}
+	x.Status = string(fsm.Running)
+	code := "notify.title_sweep_failing"
+	if ended {
+		if x.Status, code = string(fsm.Completed), "notify.title_sweep_completed"; s.Failed > 0 {
+			x.Status, code = string(fsm.Failed), "notify.title_sweep_failed"
+		}
+	}
+	x.Name = b.Spec.Name
+	if x.Name == "" || strings.Contains(x.Name, "{") { // it has the values of one experiment
+		x.Name = e.Project
+	}
+	x.Title = w.say(code, "name", x.Name, "count", s.Count, "completed", s.Completed, "failed", s.Failed)
+	if s.Best != nil {
+		lines = append(lines, w.say("notify.best", "metric", s.Best.Metric, "value", number(s.Best.Value), "experiment", s.Best.Experiment))
+	}
+	return lines
+}
+
+func (w writer) nodeName(id string) string {
+	if n := w.view.Node(id); n != nil {
+		return n.Name
+	}
+	return id
+}
+
+func (w writer) page(path string) string {
+	if w.address == "" {
+		return ""
+	}
+	return strings.TrimSuffix(w.address, "/") + path
+}
+
+func number(v fsm.Real) string { return fmt.Sprintf("%.4g", float64(v)) }
+
+// short writes a duration as people say it: 2h13m, 45s.
+func short(d time.Duration) string {
+	if d >= time.Minute {
+		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
+	}
+	return d.Round(time.Second).String()
+}

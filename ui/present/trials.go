@@ -1,0 +1,96 @@
+package present
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/search"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// SearchPlan shows what a spec without secrets asks of its search; nil for a grid.
+func SearchPlan(sp *fsm.Spec) *api.Search {
+	s := sp.Search
+	if s == nil {
+		return nil
+	}
+	x := &api.Search{
+		Method: string(s.Method), Trials: s.Trials, RandomTrials: search.RandomTrials(s), Seed: s.Seed, MaxParallel: sp.MaxParallel,
+		Metric: s.Metric, Goal: s.Goal, Guessed: s.Guessed || s.Metric == "", Stop: cmp.Or(string(s.Stop), "none"), Factor: s.Factor,
+		Checks: []api.SearchCheck{}, Counts: map[fsm.Status]int{},
+	}
+	for _, r := range s.Ranges {
+		shown := api.SearchRange{Key: r.Key, Choices: []string{}, Min: r.Min, Max: r.Max, Step: r.Step, Log: r.Log, Integer: r.Integer}
+		for _, c := range r.Choices {
+			shown.Choices = append(shown.Choices, plainValue(c))
+		}
+		x.Ranges = append(x.Ranges, shown)
+	}
+	if s.FirstCheck > 0 {
+		x.Checks = append(x.Checks, api.SearchCheck{Values: search.CheckAt(s, 0)})
+	}
+	return x
+}
+
+// SearchOf shows the search that an experiment is a trial of; nil if it is none.
+func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
+	b := s.batch(trial.Batch)
+	x := SearchPlan(&b.Spec)
+	if x == nil {
+		return nil
+	}
+	x.Sweep = b.ID
+	x.Metric, x.Goal = s.View.Objective(b)
+	var best, completed *fsm.Experiment
+	bestScore := math.NaN()
+	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+		e := s.View.Experiment(id)
+		countTrial(x, b.Spec.Search, e)
+		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
+			best, bestScore = e, score
+		}
+		if e.Status == fsm.Completed {
+			completed = e
+		}
+	}
+	switch {
+	case best != nil:
+		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal)}
+	case completed != nil && (x.Method != string(fsm.SearchRandom) || b.Spec.Search.Stop != ""):
+		x.Warning = x.Codes.Say("warning", noScores(x.Metric, completed.Results))
+	}
+	return x
+}
+
+func countTrial(x *api.Search, s *fsm.Search, e *fsm.Experiment) {
+	for i := range e.Checks() {
+		if x.Checks[i].Reached++; i+1 == len(x.Checks) && i+1 < fsm.MaxChecks {
+			x.Checks = append(x.Checks, api.SearchCheck{Values: search.CheckAt(s, i+1)})
+		}
+	}
+	if !e.StoppedEarly() {
+		x.Counts[e.Status]++
+		return
+	}
+	x.StoppedEarly++
+	x.Checks[e.Trial.StoppedAt-1].Stopped++
+}
+
+// noScores says why no trial has a score though one has completed with these results, which may be nil. It is empty when the metric has diverged.
+func noScores(metric string, r *fsm.Results) message.Message {
+	if metric == "" || r == nil || len(r.Metrics) == 0 {
+		return message.New("search.metric_unknown")
+	}
+	var names []string
+	for _, m := range r.Metrics {
+		names = append(names, m.Name)
+	}
+	if slices.Contains(names, metric) {
+		return message.Message{}
+	}
+	return message.New("search.metric_missing", "metric", metric, "metrics", strings.Join(names, ", "))
+}

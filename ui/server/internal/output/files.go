@@ -1,0 +1,263 @@
+package output
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"mime"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/media"
+)
+
+// Limits of one question about files.
+const (
+	defaultFiles = 1000
+	MaxFiles     = 10_000
+)
+
+// asked is which attempt a request means.
+type asked struct {
+	presenter *present.Presenter
+	e         *fsm.Experiment
+	number    int          // of the attempt that was named; 0 for the newest
+	attempt   *fsm.Attempt // nil before the first
+	rank      int
+}
+
+func (s *Handlers) asked(r *http.Request) (asked, error) {
+	q := asked{presenter: present.New(s.View(r))}
+	var err error
+	if q.e, err = handler.ExperimentOf(q.presenter.View, r); err != nil {
+		return q, err
+	}
+	if q.number, err = handler.BoundedInt(r.URL.Query(), "attempt", 0, 0, 1<<31-1); err != nil {
+		return q, err
+	}
+	if q.attempt = attemptOf(q.presenter.View, q.e, q.number); q.attempt == nil && q.number > 0 {
+		return q, noAttempt(q.e, q.number)
+	}
+	return q, nil
+}
+
+// askedFiles is asked for what one machine of a gang has written.
+func (s *Handlers) askedFiles(r *http.Request) (asked, error) {
+	q, err := s.asked(r)
+	if err == nil && q.attempt != nil {
+		q.rank, err = handler.BoundedInt(r.URL.Query(), "rank", 0, 0, len(q.attempt.Parts())-1)
+	}
+	return q, err
+}
+
+func (q asked) run() runs.Ref { return runs.OfRank(q.attempt, q.rank) }
+
+// node is the machine whose run directory is meant.
+func (q asked) node() (id, name string) {
+	id = q.run().Node
+	return id, q.presenter.NodeName(id)
+}
+
+// Files lists what an attempt has written.
+func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
+	q, err := s.askedFiles(r)
+	if err != nil {
+		return err
+	}
+	limit, err := handler.BoundedInt(r.URL.Query(), "limit", defaultFiles, 1, MaxFiles)
+	if err != nil {
+		return err
+	}
+	cursor := r.URL.Query().Get("cursor")
+	if _, err := base64.RawURLEncoding.DecodeString(cursor); err != nil {
+		return present.BadCursor()
+	}
+	out := api.RunFiles{Files: []api.RunFile{}}
+	if q.attempt == nil {
+		out.Note = out.Codes.Say("note", message.New("api.not_started", "experiment", q.e.ID))
+		return handler.Answer(w, http.StatusOK, out)
+	}
+	id, name := q.node()
+	page, err := s.files(r.Context()).List(r.Context(), q.run(), cursor, limit)
+	switch {
+	case Refusal(err) != nil:
+		return Refusal(err)
+	case errors.Is(err, fs.ErrNotExist) && q.attempt.Open():
+		out.Note = out.Codes.Say("note", message.New("api.attempt_about_to_start", "attempt", q.attempt.Number, "node", name))
+		return handler.Answer(w, http.StatusOK, out)
+	case errors.Is(err, fs.ErrNotExist) && q.attempt.FilesDeleted:
+		out.Note = out.Codes.Say("note", s.deleted(q.attempt))
+		return handler.Answer(w, http.StatusOK, out)
+	case errors.Is(err, fs.ErrNotExist):
+		return api.NewError(http.StatusNotFound, message.New("api.files_not_found", "attempt", q.attempt.Number, "experiment", q.e.ID), message.New("api.ran_on", "node", name))
+	case err != nil:
+		return s.NotNow(r, err, message.New("api.files_unavailable", "node", name))
+	}
+	if cursor == "" {
+		if out.Copies, err = s.files(r.Context()).Copies(r.Context(), q.run()); err != nil {
+			return s.NotNow(r, err, message.New("api.files_unavailable", "node", name))
+		}
+	}
+	out.Next, out.Passed, out.Source = page.Next, page.Omitted, cmp.Or(q.presenter.NodeName(page.Source), page.Source)
+	if len(page.Files) == 0 && cursor == "" && page.Source != "" && page.Source != id {
+		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))
+	}
+	published := q.presenter.View.Checkpoints(q.e.ID)
+	for _, f := range page.Files {
+		out.Files = append(out.Files, api.RunFile{
+			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
+		})
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// deleted says that the files of an attempt were deleted.
+func (s *Handlers) deleted(a *fsm.Attempt) message.Message {
+	e := *s.Cluster.State().View().Experiment(a.Experiment)
+	if e.Token != a.Token {
+		e.FilesDeleted = nil // that is about the newest attempts
+	}
+	return present.FilesDeleted(&e)
+}
+
+// kindOf guesses what a file is for.
+func kindOf(file string, published []*fsm.Checkpoint) string {
+	for _, k := range published {
+		if file == k.Path || strings.HasPrefix(file, k.Path+"/") {
+			return "checkpoint"
+		}
+	}
+	base := path.Base(file)
+	switch ext := path.Ext(base); {
+	case strings.HasPrefix(file, "checkpoints/"), ext == ".ckpt", ext == ".pt", ext == ".pth", ext == ".safetensors":
+		return "checkpoint"
+	case ext == ".csv", base == "metrics.jsonl", strings.HasPrefix(base, "events.out.tfevents"):
+		return "metrics"
+	case file == "config.yaml":
+		return "config"
+	case ext == ".log", ext == ".out", ext == ".err":
+		return "log"
+	}
+	return "other"
+}
+
+// File gives one file. Whatever it is, a browser saves it and does not show it: runs write what they like, also pages with scripts.
+func (s *Handlers) File(w http.ResponseWriter, r *http.Request) error {
+	q, err := s.askedFiles(r)
+	if err != nil {
+		return err
+	}
+	name, err := filePath(r)
+	if err != nil {
+		return err
+	}
+	if q.attempt == nil {
+		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{})
+	if r.URL.Query().Has("sha256") {
+		return s.fileSum(w, r, q, name)
+	}
+	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
+	if err != nil {
+		return s.fileError(r, q, name, err)
+	}
+	defer f.Close()
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(name)}))
+	h.Set("Content-Security-Policy", "sandbox; default-src 'none'; frame-ancestors 'none'")
+	h.Set("Cache-Control", "private, no-cache")
+	h.Set("ETag", `"`+f.Version+`"`)
+	h.Set("X-Cvlab-Attempt", strconv.Itoa(q.attempt.Number))
+	http.ServeContent(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, f)
+	return nil
+}
+
+// filePath is the file's name from the request. A name that means different things to different programs is refused.
+func filePath(r *http.Request) (string, error) {
+	name := handler.PathValue(r, "path")
+	if len(name) > api.MaxFilePath || strings.ContainsRune(name, 0) || !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
+		return "", api.NewError(http.StatusBadRequest, message.New("api.path_invalid", "file", message.Clip(name, 100)), message.New("api.files_endpoint"))
+	}
+	return name, nil
+}
+
+func (s *Handlers) fileError(r *http.Request, q asked, file string, err error) error {
+	if refusal := Refusal(err); refusal != nil {
+		return refusal
+	}
+	_, node := q.node()
+	file = message.Clip(file, 100)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && q.attempt.FilesDeleted:
+		return api.NewError(http.StatusNotFound, s.deleted(q.attempt))
+	case errors.Is(err, fs.ErrNotExist):
+		return api.NewError(http.StatusNotFound, message.New("api.file_not_found", "attempt", q.attempt.Number, "experiment", q.e.ID, "file", file),
+			message.New("api.list_files", "experiment", q.e.ID))
+	case errors.Is(err, runs.ErrNotRegular):
+		return api.NewError(http.StatusConflict, message.New("api.file_unreadable", "file", file, "reason", runs.ErrNotRegular))
+	case errors.Is(err, runs.ErrChanged):
+		return api.NewError(http.StatusConflict, message.New("api.file_unreadable", "file", file, "reason", runs.ErrChanged), message.New("api.read_again"))
+	}
+	return s.NotNow(r, err, message.New("api.file_unavailable", "node", node))
+}
+
+func (s *Handlers) fileSum(w http.ResponseWriter, r *http.Request, q asked, file string) error {
+	from, err := handler.BoundedInt(r.URL.Query(), "from", 0, 0, 1<<62)
+	if err != nil {
+		return err
+	}
+	size, err := handler.BoundedInt(r.URL.Query(), "sha256", 0, 0, api.MaxSum)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), handler.Timeout)
+	defer cancel()
+	sum, err := s.files(ctx).Sum(ctx, q.run(), file, runs.Part{From: int64(from), Most: size})
+	if err != nil {
+		return s.fileError(r, q, file, err)
+	}
+	return handler.Answer(w, http.StatusOK, api.FileSum{From: int64(from), Size: int64(size), SHA256: hex.EncodeToString(sum)})
+}
+
+func noAttempt(e *fsm.Experiment, number int) *api.Error {
+	return api.NewError(http.StatusNotFound, message.New("api.attempt_not_found", "experiment", e.ID, "attempt", number), message.New("api.attempts_made", "attempts", e.Attempts))
+}
+
+// followPause is how long a stream waits before it asks again for what is not there yet.
+const followPause = time.Second
+
+// attemptOf gives the attempt with the number, the newest for 0, nil if there is none.
+func attemptOf(view fsm.View, e *fsm.Experiment, number int) *fsm.Attempt {
+	if number == 0 || number == e.Attempts {
+		return view.Attempt(e.Token)
+	}
+	for a := range view.Attempts(e.ID) {
+		if a.Number == number {
+			return a
+		}
+	}
+	return nil
+}
+
+// partOf gives an attempt as its machine of that rank sees it.
+func partOf(a *fsm.Attempt, rank int) *fsm.Attempt {
+	if a == nil {
+		return nil
+	}
+	return a.ByRank(rank)
+}

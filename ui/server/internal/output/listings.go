@@ -1,0 +1,147 @@
+package output
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/media"
+)
+
+// Limits of the listings of media files.
+const (
+	maxMediaFiles = 200_000 // of one attempt
+	maxListed     = 400_000 // of all attempts that are remembered
+	// listingTime is how long one request lists files. The next request goes on from there.
+	listingTime = time.Second
+	// How long a listing is used while its attempt runs, and afterwards. Copies of an ended attempt may still be completed.
+	runningAge = 2 * time.Second
+	endedAge   = 5 * time.Minute
+)
+
+// listings remembers the media files of the attempts that people look at, since a slider asks for them at each step.
+type listings struct {
+	mu    sync.Mutex
+	byRun map[runs.Ref]*listing
+}
+
+// listing is the media of one attempt on one machine.
+type listing struct {
+	used time.Time // guarded by listings.mu, as are size and done
+	size int
+	done *grouped
+
+	turn   chan struct{} // held by the request that lists; guards the rest
+	files  []runs.File
+	cursor string
+	spent  time.Duration
+	open   bool // the attempt was running when this pass began
+}
+
+// grouped is what a listing has found. It is not changed once it is made.
+type grouped struct {
+	series       []*media.Series
+	files        int
+	partial, cut bool // the first pass is not over; there were too many files
+	open         bool
+	until        time.Time
+}
+
+// of gives the listing of a run, and forgets those that were not used for the longest time when there are too many files.
+func (all *listings) of(run runs.Ref) (*listing, *grouped) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	l := all.byRun[run]
+	if l == nil {
+		if all.byRun == nil {
+			all.byRun = map[runs.Ref]*listing{}
+		}
+		l = &listing{turn: make(chan struct{}, 1)}
+		all.byRun[run] = l
+	}
+	l.used = time.Now()
+	for {
+		total, oldest := 0, run
+		for ref, x := range all.byRun {
+			if total += x.size + maxListed/1000; x.used.Before(all.byRun[oldest].used) {
+				oldest = ref
+			}
+		}
+		if total <= maxListed || oldest == run {
+			return l, l.done
+		}
+		delete(all.byRun, oldest)
+	}
+}
+
+// get gives the media of an attempt. Without refresh any complete listing will do.
+func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
+	good := func(g *grouped) bool {
+		return g != nil && !g.partial && (!refresh || g.open == open && time.Now().Before(g.until))
+	}
+	l, done := all.of(run)
+	if good(done) {
+		return done, nil
+	}
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for the list of files: %w", ctx.Err())
+	}
+	if _, done = all.of(run); good(done) {
+		return done, nil
+	}
+	over, err := l.list(ctx, from, run, open)
+	if err != nil {
+		return nil, err
+	}
+	if !over && done != nil && !done.partial {
+		stale := *done
+		stale.partial = !open // nobody would ask again for a run that has ended
+		return &stale, nil
+	}
+	if !over && done != nil && len(l.files) < 2*done.files { // grouping after each page would take longer than the listing
+		return done, nil
+	}
+	done = &grouped{files: len(l.files), series: media.Group(l.files, run.Attempt), partial: !over, cut: over && l.cursor != "", open: l.open, until: time.Now().Add(endedAge)}
+	if l.open {
+		done.until = time.Now().Add(max(runningAge, 10*l.spent)) // listing takes a tenth of the time at most
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	l.done, l.size = done, len(l.files)
+	if over {
+		l.files, l.cursor, l.spent = nil, "", 0
+	}
+	return done, nil
+}
+
+// list goes on through the files for a while, and says whether it has come to their end.
+func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref, open bool) (over bool, err error) {
+	if l.cursor == "" {
+		l.open = open
+	}
+	began := time.Now()
+	defer func() { l.spent += time.Since(began) }()
+	for {
+		page, err := from.List(ctx, run, l.cursor, MaxFiles)
+		if err != nil {
+			return false, err
+		}
+		for _, f := range page.Files {
+			if media.IsResult(f) {
+				l.files = append(l.files, f)
+			}
+		}
+		if l.cursor = page.Next; l.cursor == "" || len(l.files) >= maxMediaFiles {
+			return true, nil
+		}
+		if time.Since(began) > listingTime {
+			return false, nil
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package output
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/media"
+)
+
+// Limits of one question about media.
+const (
+	maxSeries      = 200
+	joinedAttempts = 20
+	earlierTime    = 3 * time.Second // for all earlier attempts, whose machines may be gone
+)
+
+// Media lists the series of pictures, videos, sounds, pages and tables of an experiment.
+func (s *Handlers) Media(w http.ResponseWriter, r *http.Request) error {
+	q, err := s.askedFiles(r)
+	if err != nil {
+		return err
+	}
+	out, err := s.mediaOf(r, q)
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// CompareMedia answers for several experiments at once. One whose machine does not answer costs only itself.
+func (s *Handlers) CompareMedia(w http.ResponseWriter, r *http.Request) error {
+	v := s.View(r)
+	ids, err := handler.ParseIDs(r.URL.Query()["id"], comparedAtOnce)
+	if err != nil {
+		return err
+	}
+	all := make([]asked, len(ids))
+	for i, id := range ids {
+		e, err := handler.Readable(v, id)
+		if err != nil {
+			return err
+		}
+		all[i] = asked{presenter: present.New(v), e: e, attempt: v.Attempt(e.Token)}
+	}
+	out := api.MediaComparison{Runs: make([]api.Media, len(ids))}
+	var g sync.WaitGroup
+	for i, q := range all {
+		g.Go(func() {
+			m, err := s.mediaOf(r, q)
+			if err != nil {
+				_, node := q.node()
+				m.Note = m.Codes.Say("note", message.New("api.files_unavailable", "node", node))
+			}
+			out.Runs[i] = m
+		})
+	}
+	g.Wait()
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+func (s *Handlers) mediaOf(r *http.Request, q asked) (api.Media, error) {
+	series, out, err := s.series(r, q, true)
+	if len(series) > maxSeries {
+		out.Note = out.Codes.Say("note", message.New("media.many_series", "limit", maxSeries, "series", len(series)))
+	}
+	for _, x := range series[:min(len(series), maxSeries)] {
+		out.Series = append(out.Series, x.MediaSeries)
+	}
+	return out, err
+}
+
+// series gives those of the attempt that was named; else of the newest, joined with those before it. The answer lacks only the series.
+func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*media.Series, out api.Media, err error) {
+	out = api.Media{Experiment: q.e.ID, Series: []api.MediaSeries{}}
+	if q.attempt == nil {
+		return nil, out, nil
+	}
+	if q.attempt.FilesDeleted {
+		out.Note = out.Codes.Say("note", s.deleted(q.attempt))
+		return nil, out, nil
+	}
+	add := func(g *grouped) {
+		series, out.Listing = media.Join(series, g.series), out.Listing || g.partial
+		if g.cut {
+			out.Note = out.Codes.Say("note", message.New("media.many_files", "limit", maxMediaFiles))
+		}
+	}
+	if g, err := s.listings.get(r.Context(), s.Gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
+		add(g)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		_, node := q.node()
+		return nil, out, s.NotNow(r, err, message.New("api.files_unavailable", "node", node))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), earlierTime)
+	defer cancel()
+	for number := q.attempt.Number - 1; q.number == 0 && number > max(0, q.attempt.Number-joinedAttempts); number-- {
+		a := attemptOf(q.presenter.View, q.e, number)
+		if a == nil || a.FilesDeleted || q.rank >= len(a.Parts()) {
+			continue
+		}
+		if g, err := s.listings.get(ctx, s.Gate.Shared(), runs.OfRank(a, q.rank), false, refresh); err == nil {
+			add(g)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			out.Note = out.Codes.Say("note", message.New("media.earlier_missing"))
+		}
+	}
+	return series, out, nil
+}
+
+// MediaFiles lists the files of one series: all, those of one step, or those of one sample.
+func (s *Handlers) MediaFiles(w http.ResponseWriter, r *http.Request) error {
+	q, err := s.askedFiles(r)
+	if err != nil {
+		return err
+	}
+	query := r.URL.Query()
+	offset, limit, err := window(r, defaultFiles, MaxFiles)
+	if err != nil {
+		return err
+	}
+	step, err := strconv.ParseFloat(query.Get("step"), 64)
+	if err != nil && query.Has("step") {
+		return api.NewError(http.StatusBadRequest, message.New("api.step_invalid", "field", "step"))
+	}
+	series, _, err := s.series(r, q, false)
+	if err != nil {
+		return err
+	}
+	id, sample := query.Get("series"), query.Get("sample")
+	i := slices.IndexFunc(series, func(x *media.Series) bool { return x.ID == id })
+	if i < 0 {
+		return api.NewError(http.StatusNotFound, message.New("media.no_series", "series", message.Clip(id, 100), "experiment", q.e.ID))
+	}
+	out, anyStep, anySample := api.MediaFiles{Files: []api.MediaFile{}}, !query.Has("step"), !query.Has("sample")
+	for _, f := range series[i].All {
+		if (anyStep || f.Step == step) && (anySample || f.Sample == sample) {
+			if out.Total++; out.Total > offset && len(out.Files) < limit {
+				out.Files = append(out.Files, f)
+			}
+		}
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// window reads which part of a list is wanted.
+func window(r *http.Request, usual, most int) (offset, limit int, err error) {
+	if offset, err = handler.BoundedInt(r.URL.Query(), "offset", 0, 0, 1<<30); err != nil {
+		return 0, 0, err
+	}
+	limit, err = handler.BoundedInt(r.URL.Query(), "limit", usual, 1, most)
+	return offset, limit, err
+}

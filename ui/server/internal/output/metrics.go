@@ -1,0 +1,141 @@
+package output
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Limits of one question.
+const (
+	defaultPoints  = 500
+	maxCompared    = 100
+	comparedAtOnce = 16
+)
+
+// Metrics gives the series of one experiment.
+func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
+	of, err := s.asked(r)
+	if err != nil {
+		return err
+	}
+	q, err := ParseMetrics(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	m := api.Metrics{Experiment: of.e.ID, Series: []api.MetricSeries{}}
+	if q.Attempt = of.attempt; q.Attempt == nil { // it has not begun
+		return handler.Answer(w, http.StatusOK, m)
+	}
+	m.Attempt = q.Attempt.Number
+	got, err := s.curves(r.Context(), of.presenter.View, &m, q, of.number == 0)
+	node := of.presenter.NodeName(q.Attempt.Node)
+	switch {
+	case q.Attempt.FilesDeleted:
+		m.Error = m.Codes.Say("error", s.deleted(q.Attempt))
+	case errors.Is(err, fs.ErrNotExist):
+		m.Error = m.Codes.Say("error", message.New("api.run_files_not_found", "node", node))
+	case err != nil:
+		return s.NotNow(r, err, message.New("api.metrics_unavailable", "node", node))
+	}
+	m.Series, m.Notes = api.NonNil(got.Series), got.Notes
+	return handler.Answer(w, http.StatusOK, m)
+}
+
+// curves asks for an attempt, joined with those before it unless one was named.
+func (s *Handlers) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
+	if !whole {
+		got, err := s.Charts.Metrics(ctx, q)
+		curves.Settle(got.Series)
+		return got, err
+	}
+	got, from, err := curves.Joined(ctx, s.Charts, v, q)
+	if len(from) > 1 {
+		m.Attempts = from
+	}
+	return got, err
+}
+
+// Compare answers for several experiments at once. One whose machine does not answer costs only itself.
+func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	q, err := ParseMetrics(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	ids, err := handler.ParseIDs(r.URL.Query()["id"], maxCompared)
+	if err != nil {
+		return err
+	}
+	experiments := make([]*fsm.Experiment, len(ids))
+	for i, id := range ids {
+		if experiments[i], err = handler.Readable(presenter.View, id); err != nil {
+			return err
+		}
+	}
+	return handler.Answer(w, http.StatusOK, api.Comparison{Runs: s.curvesOfAll(r.Context(), presenter, experiments, q, s.draw)})
+}
+
+// ParseMetrics reads the keys, points, range and smoothing that a query asks for.
+func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
+	q := curves.MetricsRequest{From: math.Inf(-1), To: math.Inf(1), Points: defaultPoints}
+	for _, word := range v["keys"] {
+		for one := range strings.SplitSeq(word, ",") {
+			if one != "" {
+				q.Keys = append(q.Keys, one)
+			}
+		}
+	}
+	q.Keys = append(q.Keys, v["key"]...) // as they are: a name may hold a comma
+	var err error
+	if text := v.Get("points"); text != "" {
+		if q.Points, err = strconv.Atoi(text); err != nil || q.Points < 0 || q.Points > curves.MaxPoints {
+			return q, api.NewError(http.StatusBadRequest, message.New("api.number_out_of_range", "field", "points", "min", 0, "max", curves.MaxPoints), message.New("api.zero_points"))
+		}
+	}
+	for name, to := range map[string]*float64{"from": &q.From, "to": &q.To} {
+		if text := v.Get(name); text != "" {
+			if *to, err = strconv.ParseFloat(text, 64); err != nil || math.IsNaN(*to) {
+				return q, api.NewError(http.StatusBadRequest, message.New("api.step_invalid", "field", name))
+			}
+		}
+	}
+	if text := v.Get("smoothing"); text != "" {
+		if q.Smoothing, err = strconv.ParseFloat(text, 64); err != nil || !(q.Smoothing >= 0 && q.Smoothing <= metrics.MaxSmoothing) {
+			return q, api.NewError(http.StatusBadRequest, message.New("api.number_out_of_range", "field", "smoothing", "min", 0, "max", metrics.MaxSmoothing), message.New("api.smoothing_example"))
+		}
+	}
+	return q, nil
+}
+
+// progress fills in how far the running ones of a list are.
+func (s *Handlers) progress(ctx context.Context, list []api.Experiment) {
+	var ids []uint64
+	for _, e := range list {
+		if e.Status == fsm.Running && !e.Hidden {
+			ids = append(ids, e.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	known := s.Charts.Progress(ctx, ids)
+	for i := range list {
+		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
+			list[i].Progress = &p
+		}
+	}
+}

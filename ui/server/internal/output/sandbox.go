@@ -1,0 +1,138 @@
+package output
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/media"
+)
+
+// SandboxPath is followed by a ticket and the path of a file, so that the relative addresses in a page lead to the files beside it.
+const SandboxPath = "/api/sandbox/"
+
+// sandboxPolicy lets a page run its scripts without an origin. Browsers send no cookie for such a page, and it reads only answers that
+// allow all origins, which no other route does. It has no forms, popups or downloads, and loads nothing from other hosts.
+const sandboxPolicy = "sandbox allow-scripts; default-src 'self' data: blob:; script-src 'self' 'unsafe-inline' 'unsafe-eval' data: blob:; " +
+	"style-src 'self' 'unsafe-inline' data: blob:; object-src 'none'; form-action 'none'; frame-ancestors 'self'"
+
+const ticketLife = 8 * time.Hour
+
+// ticket stands in for the cookie of a viewer, for the files of one attempt only.
+type ticket struct {
+	Access     string `json:"a"`
+	Experiment uint64 `json:"e"`
+	Attempt    int    `json:"n"`
+	Rank       int    `json:"r"`
+	Until      int64  `json:"u"`
+}
+
+// tickets signs with a key that only this process knows. The viewer's address is signed too, since scripts can read their ticket.
+type tickets struct {
+	once sync.Once
+	key  string
+}
+
+func (t *tickets) sign(r *http.Request, body string) string {
+	t.once.Do(func() { t.key = rand.Text() })
+	address, _, _ := net.SplitHostPort(r.RemoteAddr)
+	mac := hmac.New(sha256.New, []byte(t.key))
+	mac.Write([]byte(address + " " + body))
+	return body + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
+}
+
+func (t *tickets) read(r *http.Request, text string) (x ticket, ok bool) {
+	body, _, _ := strings.Cut(text, ".")
+	data, err := base64.RawURLEncoding.DecodeString(body)
+	ok = err == nil && hmac.Equal([]byte(text), []byte(t.sign(r, body))) && json.Unmarshal(data, &x) == nil && time.Now().Unix() < x.Until
+	return x, ok
+}
+
+// WithoutTicket gives a path as it may be logged.
+func WithoutTicket(path string) string {
+	if rest, found := strings.CutPrefix(path, SandboxPath); found {
+		_, file, _ := strings.Cut(rest, "/")
+		return SandboxPath + "***/" + file
+	}
+	return path
+}
+
+// Sandbox gives the address at which a frame can show an HTML file.
+func (s *Handlers) Sandbox(w http.ResponseWriter, r *http.Request) error {
+	q, err := s.askedFiles(r)
+	if err != nil {
+		return err
+	}
+	f, err := s.open(r, q, func(name string) bool { return media.KindOf(name) == api.MediaHTML })
+	if err != nil {
+		return err
+	}
+	_ = f.Close() // it was opened only to see that it can be
+	data, err := json.Marshal(ticket{handler.CallerOf(r).Access.ID, q.e.ID, q.attempt.Number, q.rank, time.Now().Add(ticketLife).Unix()})
+	if err != nil {
+		return fmt.Errorf("write a ticket: %w", err)
+	}
+	at := url.URL{Path: SandboxPath + s.tickets.sign(r, base64.RawURLEncoding.EncodeToString(data)) + "/" + handler.PathValue(r, "path")}
+	return handler.Answer(w, http.StatusOK, api.Sandbox{URL: at.EscapedPath()})
+}
+
+// Sandboxed gives a page, or what it loads, as the holder of the ticket may read it now.
+func (s *Handlers) Sandboxed(w http.ResponseWriter, r *http.Request) error {
+	h := w.Header()
+	h.Set("Content-Security-Policy", sandboxPolicy)
+	r, q, err := s.holder(r)
+	if err != nil {
+		return err
+	}
+	// In a frame, the policy of the page around it keeps a script from going to another site. A tab of its own has no such page.
+	if r.Header.Get("Sec-Fetch-Dest") == "document" {
+		return api.NewError(http.StatusForbidden, message.New("media.sandbox_only"))
+	}
+	f, err := s.open(r, q, func(name string) bool { return media.TypeOf(name) != "" && !credential.IsFile(name) })
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	h.Set("Access-Control-Allow-Origin", "*")
+	h.Set("Connection-Allowlist", "(response-origin)") // also WebRTC, in the browsers that know it
+	h.Set("X-DNS-Prefetch-Control", "off")
+	serve(w, r, f, "", f)
+	return nil
+}
+
+// holder gives the request as one of the person who got its ticket, and the attempt that the ticket is for.
+func (s *Handlers) holder(r *http.Request) (*http.Request, asked, error) {
+	ended := api.NewError(http.StatusForbidden, message.New("media.sandbox_ended"))
+	x, ok := s.tickets.read(r, handler.PathValue(r, "ticket"))
+	if !ok {
+		return r, asked{}, ended
+	}
+	access := s.Cluster.State().View().AccessByID(x.Access)
+	if access == nil || access.Expired(s.Cluster.Now()) {
+		return r, asked{}, ended
+	}
+	r = handler.WithCaller(r, handler.Caller{User: access.User, Role: access.Role, Access: access})
+	q := asked{presenter: present.New(s.View(r)), number: x.Attempt, rank: x.Rank}
+	var err error
+	if q.e, err = handler.Readable(q.presenter.View, x.Experiment); err != nil {
+		return r, q, err
+	}
+	if q.attempt = attemptOf(q.presenter.View, q.e, x.Attempt); q.attempt == nil || x.Rank >= len(q.attempt.Parts()) {
+		return r, q, ended
+	}
+	return r, q, nil
+}

@@ -1,0 +1,75 @@
+package output
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// FirstCurves lists the series of up to 100 experiments, with points for one of them. That is all that a page needs for its first chart.
+// The caller has checked that they may be read.
+func (s *Handlers) FirstCurves(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, key string, q curves.MetricsRequest) []api.Metrics {
+	q.Keys = []string{key}
+	return s.curvesOfAll(ctx, presenter, experiments[:min(len(experiments), maxCompared)], q, s.listAndDraw)
+}
+
+// curvesOfAll reads the curves of several experiments side by side. One whose machine does not answer costs only itself.
+func (s *Handlers) curvesOfAll(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, q curves.MetricsRequest,
+	read func(context.Context, fsm.View, *api.Metrics, curves.MetricsRequest) error,
+) []api.Metrics {
+	out := make([]api.Metrics, len(experiments))
+	var g sync.WaitGroup
+	slots := make(chan struct{}, comparedAtOnce)
+	for i := range out {
+		m := &out[i]
+		*m = api.Metrics{Experiment: experiments[i].ID, Series: []api.MetricSeries{}}
+		a := presenter.View.Attempt(experiments[i].Token)
+		if a == nil {
+			continue
+		}
+		m.Attempt = a.Number
+		node := presenter.NodeName(a.Node)
+		one := q
+		one.Attempt = a
+		g.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			if err := read(ctx, presenter.View, m, one); err != nil {
+				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", node))
+				s.Log.DebugContext(ctx, "metrics of a comparison", "experiment", m.Experiment, "error", err)
+			}
+		})
+	}
+	g.Wait()
+	return out
+}
+
+func (s *Handlers) draw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
+	got, err := s.curves(ctx, v, m, q, true)
+	if err == nil {
+		m.Series, m.Notes = api.NonNil(got.Series), got.Notes
+	}
+	return err
+}
+
+func (s *Handlers) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
+	if err := s.draw(ctx, v, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
+		return err
+	}
+	at := slices.IndexFunc(m.Series, func(x api.MetricSeries) bool { return x.Key == q.Keys[0] })
+	if at < 0 {
+		return nil
+	}
+	drawn, err := s.curves(ctx, v, m, q, true)
+	if err == nil && len(drawn.Series) == 1 {
+		m.Series[at] = drawn.Series[0]
+	}
+	return err
+}

@@ -1,0 +1,200 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/docs"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/media"
+)
+
+// Source reads what is not in the replicated state, with the rights of the reader.
+type Source interface {
+	// Series gives the curves of these metrics with at most so many points each. No keys means all, and no points only their names.
+	Series(ctx context.Context, e *fsm.Experiment, keys []string, points int, smoothing float64) ([]api.MetricSeries, error)
+	// Pictures gives each series of pictures with its files. The note says why there may be more than these.
+	Pictures(ctx context.Context, e *fsm.Experiment) (series [][]api.MediaFile, note message.Message)
+	// Picture gives a picture of an attempt, 0 for the newest, in a size for embedding. The error may be media.ErrTooLarge.
+	Picture(ctx context.Context, e *fsm.Experiment, attempt int, file string) (data []byte, mediaType string, err error)
+}
+
+// Reader shows reports to one person.
+type Reader struct {
+	// View is the state as that person may read it.
+	View   fsm.View
+	Source Source
+	Now    time.Time
+}
+
+// Normalize gives a text as it is stored, whichever editor saved it: without a byte order mark, and with one kind of line end.
+func Normalize(text string) string {
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, "\uFEFF"))
+}
+
+// page is one reading of a report.
+type page struct {
+	Reader
+	presenter *present.Presenter
+	author    string
+
+	body     []docs.Node
+	blocks   []api.ReportBlock
+	problems []api.Problem
+	private  map[string]bool
+	colors   map[uint64]int
+	rankings map[string]*api.Ranking // by project
+	// headings are the levels, as written, of the headings that the walk is under.
+	headings []string
+}
+
+// Content gives what a text shows now. In its searches, user:me is the author, so that all readers get the same experiments.
+func (r Reader) Content(ctx context.Context, text, author string) (api.ReportContent, error) {
+	p, err := r.read(ctx, text, author)
+	if err != nil {
+		return api.ReportContent{}, err
+	}
+	body, err := json.Marshal(api.NonNil(p.body))
+	if err != nil {
+		return api.ReportContent{}, fmt.Errorf("write the elements of a report: %w", err)
+	}
+	return api.ReportContent{
+		Body: body, Blocks: api.NonNil(p.blocks), Problems: api.NonNil(p.problems), PrivateProjects: api.NonNil(slices.Sorted(maps.Keys(p.private))),
+	}, nil
+}
+
+// maxProblems is how many mistakes are listed.
+const maxProblems = 100
+
+func (r Reader) read(ctx context.Context, text, author string) (*page, error) {
+	p := &page{Reader: r, presenter: present.New(r.View), author: author, private: map[string]bool{}, colors: map[uint64]int{}, rankings: map[string]*api.Ranking{}}
+	doc, err := docs.ReadUserText(text, func(language string) bool { _, is := kindOf(language); return is })
+	if tooComplex, is := errors.AsType[*docs.TooComplexError](err); is {
+		p.problems = []api.Problem{problemAt(tooComplex.Line, "", message.New("report.too_complex"))}
+		p.body = []docs.Node{element("pre", nil, docs.Node{Text: text})}
+		return p, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read a report: %w", err)
+	}
+	p.body = p.checked(doc.Body)
+	for i, source := range doc.Blocks {
+		b := parseBlock(source)
+		if i >= maxBlocks {
+			b.fail(b.Line, "", message.New("report.too_many_blocks", "most", maxBlocks))
+		}
+		if len(b.Problems) == 0 {
+			p.fill(ctx, b)
+		}
+		p.blocks, p.problems = append(p.blocks, b.ReportBlock), append(p.problems, b.Problems...)
+	}
+	for _, line := range conflictLines(text) {
+		p.problems = append(p.problems, problemAt(line, "conflict", message.New("report.conflict")))
+	}
+	slices.SortStableFunc(p.problems, func(a, b api.Problem) int { return cmp.Compare(a.Line, b.Line) })
+	p.problems = p.problems[:min(len(p.problems), maxProblems)]
+	return p, nil
+}
+
+func element(name string, attributes map[string]string, inside ...docs.Node) docs.Node {
+	if attributes == nil {
+		attributes = map[string]string{}
+	}
+	return docs.Node{Name: name, Attributes: attributes, Inside: inside}
+}
+
+// checked makes a user's elements safe to show: links lead only to the web, and no picture is fetched from another site.
+func (p *page) checked(nodes []docs.Node) []docs.Node {
+	out := make([]docs.Node, 0, len(nodes))
+	for _, n := range nodes {
+		n.Inside = p.checked(n.Inside)
+		switch n.Name {
+		case "h1", "h2", "h3", "h4", "h5", "h6":
+			n.Name = p.heading(n.Name)
+		case "input": // of a task list
+			n = docs.Node{Text: map[bool]string{false: "☐", true: "☑"}[hasKey(n.Attributes, "checked")]}
+		case "img":
+			n = p.picture(n)
+		case "a":
+			if n.Attributes["href"] = linkTarget(n.Attributes["href"]); n.Attributes["href"] == "" {
+				out = append(out, n.Inside...)
+				continue
+			}
+		}
+		out = append(out, n)
+	}
+	return out
+}
+
+func hasKey(m map[string]string, key string) bool {
+	_, has := m[key]
+	return has
+}
+
+// heading numbers the levels from 2 without gaps, since the title is the only h1 and screen readers rely on the order.
+func (p *page) heading(written string) string {
+	for len(p.headings) > 0 && p.headings[len(p.headings)-1] >= written {
+		p.headings = p.headings[:len(p.headings)-1]
+	}
+	p.headings = append(p.headings, written)
+	return "h" + strconv.Itoa(min(len(p.headings)+1, 6))
+}
+
+// linkTarget gives where a link may lead, "" for nowhere.
+func linkTarget(address string) string {
+	u, err := url.Parse(address)
+	switch {
+	case err != nil:
+		return ""
+	case strings.HasPrefix(address, "#"):
+		return "#" + docs.HeadingPrefix + u.Fragment
+	case u.Scheme == "http", u.Scheme == "https", u.Scheme == "mailto", u.Scheme == "" && u.Host == "" && strings.HasPrefix(address, "/") && !strings.HasPrefix(address, "//"):
+		return address
+	}
+	return ""
+}
+
+// picture turns ![text](17/samples/a.png) into ["picture", {"run": "17", "path": "samples/a.png", "alt": "text"}]. Embedded data stays as it is.
+func (p *page) picture(n docs.Node) docs.Node {
+	address, alt := n.Attributes["src"], n.Attributes["alt"]
+	if strings.HasPrefix(address, "data:image/") {
+		return element("img", map[string]string{"src": address, "alt": alt})
+	}
+	line, _ := strconv.Atoi(n.Attributes["data-line"]) // docs always writes a number
+	plain, _ := url.PathUnescape(address)              // what cannot be read names no experiment
+	run, file, _ := strings.Cut(plain, "/")
+	id, err := strconv.ParseUint(run, 10, 64)
+	text := docs.Node{Text: cmp.Or(alt, address)}
+	switch e := p.View.Experiment(id); {
+	case err != nil || !fs.ValidPath(file) || media.KindOf(file) != api.MediaImage:
+		p.problems = append(p.problems, problemAt(line, "", message.New("report.picture_foreign")))
+		if target := linkTarget(address); target != "" {
+			return element("a", map[string]string{"href": target}, text)
+		}
+	case e == nil:
+		p.problems = append(p.problems, problemAt(line, "", message.New("report.runs_missing", "experiments", []uint64{id})))
+	case !e.Hidden:
+		p.notePrivate(e)
+		return element("picture", map[string]string{"run": strconv.FormatUint(id, 10), "path": file, "alt": text.Text})
+	}
+	return text
+}
+
+func (p *page) notePrivate(e *fsm.Experiment) {
+	if said := p.View.Project(e.Project); said != nil && said.Private {
+		p.private[e.Project] = true
+	}
+}

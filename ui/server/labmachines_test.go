@@ -1,0 +1,84 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+type machinesOf struct{ l *lab }
+
+func (m machinesOf) Devices(context.Context) ([]api.Device, time.Duration) {
+	m.l.mu.Lock()
+	defer m.l.mu.Unlock()
+	return slices.Clone(m.l.devices), 700 * time.Millisecond
+}
+
+func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.Message {
+	out := map[uint64]message.Message{}
+	for _, id := range ids {
+		out[id] = message.Plain(fmt.Sprintf("experiment %d waits for a GPU", id))
+	}
+	return out
+}
+
+func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
+	if id == 666 {
+		return api.Explanation{}, errors.New("dial leader: refused")
+	}
+	return api.Explanation{Sentence: "waits for a GPU", Nodes: []api.NodeReason{{Node: nodeA, Name: "gpu1", Sentence: "has 0 of 1 GPUs free"}}, Start: "1 more free GPU"}, nil
+}
+
+func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
+	return present.Spans(sched.Input{View: m.l.state.View(), Now: m.l.Now()})
+}
+
+// Fits says that one of them starts on gpu1.
+func (m machinesOf) Fits(_ context.Context, _ string, s *fsm.Spec, count int) (api.Fits, error) {
+	if s.Name == "nobody knows" {
+		return api.Fits{}, cluster.ErrNoLeader
+	}
+	return api.Fits{Now: 1, On: []api.FitOn{{Node: nodeA, Name: "gpu1", Count: 1, GPUs: []int{0}}}, Waiting: fmt.Sprintf("the other %d wait", count-1)}, nil
+}
+
+// KillOrphan takes the orphan out of the list, as a node does.
+func (m machinesOf) KillOrphan(_ context.Context, node string, token fsm.Token, by string) error {
+	m.l.mu.Lock()
+	defer m.l.mu.Unlock()
+	for i, d := range m.l.devices {
+		for j, s := range d.Strays {
+			if d.ID == node && s.Token == token {
+				m.l.devices[i].Strays = slices.Delete(slices.Clone(d.Strays), j, j+1)
+				m.l.killed = append(m.l.killed, token.String()+" by "+by)
+				return nil
+			}
+		}
+	}
+	if node == nodeB {
+		return errors.New("dial: refused")
+	}
+	return fmt.Errorf("kill: %w", fs.ErrNotExist)
+}
+
+type joinsOf struct{ l *lab }
+
+func (j joinsOf) CreateJoinToken(_ context.Context, by string, uses int, ttl time.Duration) (string, *fsm.Access, error) {
+	a := fsm.Access{ID: "join1", Kind: fsm.AccessJoin, Secret: bytes.Repeat([]byte{7}, 16), Uses: uses, ExpiresAt: time.Now().Add(ttl)}
+	_, err := j.l.commit(fsm.Entry{By: by, At: time.Now(), Command: &fsm.Grant{Access: a}})
+	return "cvj1_join1_secret_check", &a, err
+}
+
+func (j joinsOf) Leave(context.Context, string) error { return j.l.leaveErr }
+
+func (j joinsOf) JoinOther(context.Context, string, string) error { return nil }

@@ -1,0 +1,165 @@
+package server
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// training plays a program whose loss depends on what it has learned, whatever it calls its steps.
+type training struct {
+	learned int     // epochs before the first row
+	epochs  int     // that it trains
+	base    int     // the number of its first step
+	stride  int     // how many steps an epoch has; 0 is 1
+	began   float64 // seconds since 1970; 0 for a file without times
+	noise   float64
+}
+
+func (r training) file() string {
+	b := strings.Builder{}
+	b.WriteString("step,time,loss,val_acc\n")
+	for i := range r.epochs {
+		at, acc, epoch := "", "", r.learned+i+1
+		if r.began > 0 {
+			at = fmt.Sprintf("%.3f", r.began+float64(10*(i+1)))
+		}
+		if epoch%5 == 0 {
+			acc = fmt.Sprint(1 - 1/float64(epoch))
+		}
+		jump := r.noise * float64((epoch*7919+r.learned)%13-6) / 6
+		step := (i + r.base) * max(1, r.stride)
+		fmt.Fprintf(&b, "%d,%s,%v,%s\n", step, at, 10/float64(epoch+4)+jump, acc)
+	}
+	return b.String()
+}
+
+// A program that goes on from a checkpoint may count from the beginning again; one that has not read its checkpoint does so rightly.
+func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
+	began := float64(time.Now().Unix())
+	whole := func(base, last int) string {
+		return fmt.Sprintf("loss: %d to %d, %d values, ", base, last, last-base+1)
+	}
+	for name, tt := range map[string]struct {
+		first, second, third training
+		two, three           string // how the curve begins with the second and the third attempt
+	}{
+		"from 1": {
+			training{epochs: 26, base: 1, began: began}, training{learned: 20, epochs: 20, base: 1, began: began + 500}, training{learned: 40, epochs: 10, base: 1, began: began + 900},
+			whole(1, 40), whole(1, 50),
+		},
+		"from 0": {
+			training{epochs: 26, began: began}, training{learned: 20, epochs: 20, began: began + 500}, training{learned: 40, epochs: 10, began: began + 900},
+			whole(0, 39), whole(0, 49),
+		},
+		"in steps of 50": {
+			training{epochs: 26, base: 1, stride: 50, began: began}, training{learned: 20, epochs: 20, base: 1, stride: 50, began: began + 500}, training{learned: 40, epochs: 10, base: 1, stride: 50, began: began + 900},
+			"loss: 50 to 2000, 40 values, ", "loss: 50 to 2500, 50 values, ",
+		},
+		"noisy": {
+			training{epochs: 26, base: 1, began: began, noise: 0.03}, training{learned: 20, epochs: 20, base: 1, began: began + 500, noise: 0.03}, training{learned: 40, epochs: 10, base: 1, began: began + 900, noise: 0.03},
+			whole(1, 40), whole(1, 50),
+		},
+		"only the second counts again": {
+			training{epochs: 26, base: 1, began: began}, training{learned: 20, epochs: 20, base: 1, began: began + 500}, training{learned: 40, epochs: 10, base: 21, began: began + 900},
+			whole(1, 40), whole(1, 50),
+		},
+		"without times": {
+			training{epochs: 30, base: 1}, training{learned: 20, epochs: 20, base: 1}, training{learned: 40, epochs: 10, base: 1},
+			whole(1, 40), whole(1, 50),
+		},
+		"one epoch so far": {
+			training{epochs: 26, base: 1, began: began}, training{learned: 20, epochs: 1, base: 1, began: began + 500}, training{learned: 20, epochs: 1, base: 1, began: began + 900},
+			whole(1, 21), "",
+		},
+		"the checkpoint was not read": {
+			training{epochs: 26, base: 1, began: began}, training{epochs: 20, base: 1, began: began + 500}, training{epochs: 50, base: 1, began: began + 900, noise: 0.01},
+			whole(1, 20), whole(1, 50),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t)
+			runs := writtenRuns{t: t, dirs: map[fsm.Token]string{}}
+			id := l.submit("ana", fsm.Spec{Retries: 5, Device: fsm.Device{Kind: fsm.DeviceCPU}})
+			var before *fsm.Attempt
+			for i, r := range []training{tt.first, tt.second, tt.third} {
+				from := began + []float64{0, 500, 900}[i]
+				at := func(seconds float64, c fsm.Command) fsm.Result {
+					t.Helper()
+					res, err := l.commit(fsm.Entry{By: "machinery", At: time.Unix(int64(from+seconds), 0).UTC(), Command: c})
+					if err != nil || res.Refused() {
+						t.Fatal(c.Kind(), res.Message, err)
+					}
+					return res
+				}
+				token := at(0, &fsm.Assign{Experiment: id, Node: nodeA}).Token
+				start := &fsm.Start{Token: token, Node: nodeA, BootID: "b"}
+				if before != nil {
+					start.Resumed = &fsm.Resumed{Token: before.Token, Seq: 1}
+				}
+				at(0, start)
+				runs.write(token, "a.csv", r.file())
+				at(209, &fsm.Publish{
+					Token: token, Node: nodeA, Seq: 1, Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("a", 64),
+					Written: time.Unix(int64(from)+204, 0).UTC(), // behind the 20th row
+				})
+				for seq := range 2 * fsm.KeptCheckpoints * i { // which makes the state forget the first one's
+					at(220, &fsm.Publish{Token: token, Node: nodeA, Seq: uint64(seq + 2), Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("b", 64)})
+				}
+				at(300, &fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassPreempted})
+				before = l.state.View().Attempt(token)
+				if want := []string{"", tt.two, tt.three}[i]; want != "" {
+					checkCurve(t, l, runs, before, want)
+				}
+			}
+		})
+	}
+}
+
+func checkCurve(t *testing.T, l *lab, runs writtenRuns, a *fsm.Attempt, want string) {
+	t.Helper()
+	q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1), Points: 1000}
+	got, _, err := curves.Joined(t.Context(), runs, l.state.View(), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := ""
+	for _, s := range got.Series {
+		text += fmt.Sprintf("%s: %v to %v, %d values, ", s.Key, s.FirstStep, s.LastStep, s.Count)
+		for i := range s.Steps {
+			if i > 0 && s.Steps[i] <= s.Steps[i-1] {
+				t.Errorf("%s goes back to %v", s.Key, s.Steps[i])
+			}
+			if s.Key == "val_acc" && a.Resumed != nil && i > 0 && s.Values[i] < s.Values[i-1] {
+				t.Errorf("%s is %v at %v: pieces of two trainings", s.Key, s.Values[i], s.Steps[i])
+			}
+		}
+	}
+	if !strings.HasPrefix(text, want) {
+		t.Errorf("attempt %d: got %s; want %s", a.Number, text, want)
+	}
+	// A part of the curve is that part, wherever an attempt has begun.
+	whole := got.Series[0]
+	for _, keys := range [][]string{nil, {"loss"}} {
+		q.Keys, q.From, q.To = keys, float64(whole.Steps[len(whole.Steps)/3]), float64(whole.Steps[len(whole.Steps)*9/10])
+		part, _, err := curves.Joined(t.Context(), runs, l.state.View(), q)
+		if err != nil || len(part.Series) == 0 {
+			t.Fatal(part, err)
+		}
+		var steps, values []api.Number
+		for i, s := range whole.Steps {
+			if float64(s) >= q.From && float64(s) <= q.To {
+				steps, values = append(steps, s), append(values, whole.Values[i])
+			}
+		}
+		if got := part.Series[0]; fmt.Sprint(got.Steps, got.Values) != fmt.Sprint(steps, values) || got.Count != whole.Count {
+			t.Errorf("from %v to %v: steps %v, values %v; want %v, %v", q.From, q.To, got.Steps, got.Values, steps, values)
+		}
+	}
+}

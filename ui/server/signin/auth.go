@@ -1,0 +1,201 @@
+package signin
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// cookieName is the cookie that carries a browser's session.
+const cookieName = "cvlab_session"
+
+// The beginnings of secrets, so that people and scanners recognise them.
+const (
+	userPrefix    = "cvu_"
+	sessionPrefix = "cvs_"
+	loginPrefix   = "cvl_"
+)
+
+// SignIn knows who makes a request, and answers the routes with which people sign in and manage their tokens.
+type Handlers struct {
+	*handler.Base
+	NodeName string
+	Joins    JoinTokens
+	// Secrets keeps that of the identity provider; nil where none are stored.
+	Secrets ClientSecrets
+	links   *loginLinks
+	failed  *failures
+}
+
+// ClientSecrets keeps the secret by which the cluster proves itself to its identity provider.
+type ClientSecrets interface {
+	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
+	Value(name fsm.SecretName) (string, error)
+}
+
+// JoinTokens makes the tokens with which machines join.
+type JoinTokens interface {
+	// CreateJoinToken makes and commits a token. Its text is returned this once and stored nowhere.
+	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
+}
+
+// NewSignIn makes a SignIn that knows of no wrong token and no link yet.
+func New(base *handler.Base, nodeName string, joins JoinTokens) *Handlers {
+	return &Handlers{Base: base, NodeName: nodeName, Joins: joins, links: newLoginLinks(), failed: newFailures()}
+}
+
+// NewLink makes a path that signs a browser in as the administrator, once and within 15 minutes, on this node only.
+func (s *Handlers) NewLink() string { return "/login?code=" + s.links.create() }
+
+// NewUserToken makes a token for a user: its text, shown once, and the record to commit with fsm.Grant. The zero time means that it does
+// not expire.
+func NewUserToken(user string, role fsm.Role, ends time.Time) (text string, access fsm.Access) {
+	return newAccess(fsm.AccessUser, userPrefix, user, role, ends)
+}
+
+func newAccess(kind fsm.AccessKind, prefix, user string, role fsm.Role, ends time.Time) (string, fsm.Access) {
+	text := prefix + strings.ToLower(rand.Text()+rand.Text()) // 2 × 130 bits
+	return text, fsm.Access{ID: strings.ToLower(rand.Text()[:10]), Kind: kind, User: user, Role: role, Secret: SecretOf(text), ExpiresAt: ends}
+}
+
+// SecretOf is what the state holds of a token. One SHA-256 is enough: the text has 256 random bits, so there is nothing to
+// guess, and looking it up by its hash tells nothing by its timing.
+func SecretOf(text string) []byte {
+	sum := sha256.Sum256([]byte(text))
+	return sum[:]
+}
+
+// Identified finds out who asks. It refuses nobody by itself, since some routes are open; serve does, by role.
+func (s *Handlers) Identified(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var c handler.Caller
+		if !isProbe(r.URL.Path) {
+			c = s.identify(r)
+		}
+		next.ServeHTTP(w, handler.WithCaller(r, c))
+	})
+}
+
+// isProbe says whether a path is asked by programs that watch the process, which must not wait for the cluster.
+func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" }
+
+func (s *Handlers) identify(r *http.Request) handler.Caller {
+	for name := range r.URL.Query() {
+		if SecretKey(name) && r.URL.Path != "/login" {
+			return handler.Caller{Refused: api.NewError(http.StatusUnauthorized, message.New("api.token_in_url"), message.New("api.send_authorization"))}
+		}
+	}
+	text, kind, refused := credentials(r)
+	if refused != nil || text == "" {
+		return handler.Caller{Refused: refused}
+	}
+	if kind == fsm.AccessUser && strings.HasPrefix(text, api.AttemptTokenPrefix) {
+		return s.identifyAttempt(r, text)
+	}
+	if !s.isLocal(text) {
+		if err := s.WaitUntilFresh(r.Context()); err != nil {
+			return handler.Caller{Refused: err}
+		}
+	}
+	if c := s.holder(text, kind); c.Access != nil {
+		return c
+	}
+	if now, _ := s.Cluster.Freshness(); now == cluster.Stale {
+		return handler.Caller{Refused: handler.NotReady(message.New("start.token"))}
+	}
+	if kind == fsm.AccessSession {
+		// Not counted: a browser sends an old cookie with everything, and must not lock its own sign-in by that.
+		return handler.Caller{Refused: api.NewError(http.StatusUnauthorized, message.New("api.session_ended"), message.New("api.sign_in_again"))}
+	}
+	if strings.HasPrefix(text, userPrefix) && !s.failed.refuses(AddressOf(r)) { // it may have been made on another node a moment ago
+		if err := s.CatchUpWithLeader(r.Context()); err != nil {
+			return handler.Caller{Refused: err}
+		}
+		if c := s.holder(text, kind); c.Access != nil {
+			return c
+		}
+	}
+	return handler.Caller{Refused: s.failed.add(AddressOf(r), message.New("api.token_unknown"))}
+}
+
+// credentials gives the token text and the kind of token it may be; an Authorization header wins over the cookie.
+func credentials(r *http.Request) (string, fsm.AccessKind, *api.Error) {
+	if header := r.Header.Get("Authorization"); header != "" {
+		scheme, text, _ := strings.Cut(header, " ")
+		if !strings.EqualFold(scheme, "Bearer") || strings.TrimSpace(text) == "" {
+			return "", "", api.NewError(http.StatusUnauthorized, message.New("api.authorization_invalid"))
+		}
+		return strings.TrimSpace(text), fsm.AccessUser, nil
+	}
+	cookie, err := r.Cookie(cookieName)
+	if err != nil {
+		return "", "", nil
+	}
+	return cookie.Value, fsm.AccessSession, nil
+}
+
+// holder gives who holds a token that is good now.
+func (s *Handlers) holder(text string, kind fsm.AccessKind) handler.Caller {
+	view := s.Cluster.State().View()
+	a := view.AccessBySecret(SecretOf(text))
+	if a == nil && s.isLocal(text) {
+		a = s.Local
+	}
+	if a == nil || a.Kind != kind || a.Expired(s.Cluster.Now()) || view.Orphaned(a) {
+		return handler.Caller{}
+	}
+	return handler.Caller{User: a.User, Role: a.Role, Access: a}
+}
+
+// isLocal says whether a text is the token of this machine's own programs.
+func (s *Handlers) isLocal(text string) bool {
+	return s.Local != nil && subtle.ConstantTimeCompare(s.Local.Secret, SecretOf(text)) == 1
+}
+
+// Allowed says whether the caller may have what needs this role.
+func (s *Handlers) Allowed(need fsm.Role, r *http.Request) error {
+	c := handler.CallerOf(r)
+	switch {
+	case need == Anyone:
+		return nil
+	case c.Refused != nil:
+		return c.Refused
+	case c.Access == nil:
+		return api.NewError(http.StatusUnauthorized, message.New("api.sign_in_first"), message.New("api.how_to_sign_in"))
+	case !c.Role.Allows(need):
+		return api.NewError(http.StatusForbidden, message.New("api.role_too_low", "role", message.Word(c.Role), "needed", message.Word(need)), message.New("api.ask_for_role"))
+	}
+	return nil
+}
+
+// secretKeys are the names under which people put secrets into a query, where they do not belong.
+func SecretKey(name string) bool {
+	switch strings.ToLower(name) {
+	case "token", "access_token", "api_key", "apikey", "code", "auth", "password", "secret", "bearer":
+		return true
+	}
+	return false
+}
+
+// AddressOf gives the address that a request comes from, without the port.
+func AddressOf(r *http.Request) string {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return r.RemoteAddr
+	}
+	return host
+}
+
+// Anyone is the role of the few open routes: they tell nothing about the lab.
+const Anyone fsm.Role = ""

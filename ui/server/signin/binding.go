@@ -1,0 +1,171 @@
+package signin
+
+import (
+	"cmp"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// userFor returns the user and the role of an account, and binds the account at its first login.
+// The account's name at the provider only suggests the name of a new user: its owner may choose it.
+func (s *Handlers) userFor(w http.ResponseWriter, r *http.Request, p *fsm.IdentityProvider, k known) (string, fsm.Role, error) {
+	view := s.Cluster.State().View()
+	user := view.PersonOf(k.identity())
+	bound := user != nil
+	if announced := view.PersonAnnounced(k.as()); !bound && announced != nil && sameAddress(announced.SignsInAs, k.email) {
+		user = announced
+	}
+	role := k.admitted(p, user)
+	switch {
+	case role == "":
+		return "", "", api.NewError(http.StatusForbidden, message.New("api.not_admitted", "account", k.called()), k.admissionHint(p))
+	case user != nil && user.Blocked:
+		return "", "", api.NewError(http.StatusForbidden, message.New("api.user_blocked", "user", user.Name), message.New("api.ask_unblock", "user", user.Name))
+	case bound:
+		return user.Name, role, nil
+	case user == nil:
+		name, err := k.newName(view)
+		if err != nil {
+			return "", "", err
+		}
+		user = &fsm.Person{Name: name}
+	}
+	_, err := s.Propose(w, r, fsm.Entry{By: user.Name, At: time.Now(), Command: &fsm.SignIn{Name: user.Name, Subject: k.identity(), As: k.as()}})
+	return user.Name, role, err
+}
+
+// admitted returns the role of the first rule that matches, or "". user is who the account is bound
+// to or was announced for, or nil.
+func (k known) admitted(p *fsm.IdentityProvider, user *fsm.Person) fsm.Role {
+	for _, a := range p.Admit {
+		if k.matches(a.Who, user) {
+			return a.Role
+		}
+	}
+	return ""
+}
+
+func (k known) matches(who string, user *fsm.Person) bool {
+	if group, is := strings.CutPrefix(who, "group:"); is {
+		return slices.Contains(k.groups, group)
+	}
+	if domain, is := strings.CutPrefix(who, "@"); is {
+		_, own, _ := strings.Cut(k.email, "@")
+		return sameAddress(own, domain)
+	}
+	if strings.Contains(who, "@") {
+		return sameAddress(k.email, who)
+	}
+	return who == "*" || user != nil && strings.EqualFold(who, user.Name)
+}
+
+// sameAddress compares e-mail addresses or domains without regard to case. Comparing the lengths
+// keeps the Kelvin sign and the long s from passing for k and s.
+func sameAddress(a, b string) bool { return a != "" && len(a) == len(b) && strings.EqualFold(a, b) }
+
+// admissionHint returns what to do about an account that no rule admits.
+func (k known) admissionHint(p *fsm.IdentityProvider) message.Message {
+	for _, a := range p.Admit {
+		if usual().MatchString(a.Who) && strings.EqualFold(a.Who, k.name) {
+			return k.bindingHint(a.Who)
+		}
+	}
+	if k.unverified {
+		return message.New("api.email_unverified")
+	}
+	return message.New("api.ask_admission")
+}
+
+// bindingHint returns the command with which an administrator binds the account to a user.
+func (k known) bindingHint(user string) message.Message {
+	command := "cvlab user bind " + shellWord(user) + " " + shellWord(k.subject)
+	if k.email != "" {
+		command = "cvlab user sign-in " + shellWord(user) + " " + shellWord(k.email)
+	}
+	return message.New("api.ask_binding", "command", command)
+}
+
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w@%+=:,./-]+$`) })
+
+// shellWord quotes s for a POSIX shell if needed. Subjects often contain "|".
+func shellWord(s string) string {
+	if plainWord().MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// usual are names that Unix takes for people.
+var usual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z_][a-z0-9_.-]{0,31}$`) })
+
+// newName returns the name under which an unknown account may register.
+func (k known) newName(v fsm.View) (string, error) {
+	name, _, _ := strings.Cut(strings.ToLower(k.name), "@")
+	var why message.Message
+	switch announced := v.PersonAnnounced([]string{k.name}); {
+	case announced != nil: // probably that user, but a name proves nothing
+		name, why = announced.Name, message.New("api.name_no_proof", "account", message.Clip(k.name, 64))
+	case !usual().MatchString(name) || name == adminUser || !account.ValidName(name) || name == "root":
+		name, why = "NAME", message.New("api.name_unusable", "name", message.Clip(k.name, 64))
+	case v.NameTaken(name):
+		why = message.New("api.name_taken", "user", name)
+	case v.Version() < fsm.VersionOfIdentity: // it would run as the Unix account of that name
+		why = message.New("api.registration_before_upgrade")
+	default:
+		return name, nil
+	}
+	return "", api.NewError(http.StatusForbidden, why, k.bindingHint(name))
+}
+
+// maxSubject is the longest subject that OpenID Connect allows, and enough for an e-mail address.
+const maxSubject = 255
+
+// bindingOf checks the part of a request that binds or unbinds a user, and adds it to c.
+func bindingOf(v fsm.View, p api.RolePatch, c *fsm.SetPerson) error {
+	switch {
+	case p.Subject != nil && p.SignsInAs != nil:
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.subject_and_address"))
+	case p.SignsInAs != nil && *p.SignsInAs != "":
+		if !strings.Contains(*p.SignsInAs, "@") {
+			return api.NewError(http.StatusUnprocessableEntity, message.New("api.name_no_proof", "account", message.Clip(*p.SignsInAs, 64)), message.New("api.bind_by_address", "user", c.Name))
+		}
+		c.SignsInAs = p.SignsInAs
+		return cmp.Or(handler.CheckText("user", c.Name, 64), handler.CheckText("signs_in_as", *p.SignsInAs, maxSubject))
+	case p.Subject != nil && *p.Subject != "":
+		if v.IdentityProvider() == nil {
+			return api.NewError(http.StatusConflict, message.New("api.no_provider"), message.Plain("cvlab cluster sign-in set"))
+		}
+		c.Subject = fsm.Identity(v.IdentityProvider().Issuer, *p.Subject)
+		return cmp.Or(handler.CheckText("user", c.Name, 64), handler.CheckText("subject", *p.Subject, maxSubject))
+	case p.Subject != nil || p.SignsInAs != nil:
+		c.SignsInAs = new("")
+	}
+	return nil
+}
+
+// signOutUnbound ends the sessions that a user opened with an account they are no longer bound to.
+func (s *Handlers) signOutUnbound(w http.ResponseWriter, r *http.Request, before fsm.View, name string) error {
+	after := s.Cluster.State().View()
+	if was, is := before.Person(name), after.Person(name); is.Subject != "" && was != nil && was.Subject == is.Subject {
+		return nil
+	}
+	for a := range after.SessionsFrom(fsm.FromProvider) {
+		if a.User != name {
+			continue
+		}
+		if err := s.followUp(w, r, &fsm.Revoke{ID: a.ID}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package signin
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// derive ties a new token, login code or session to the token behind the credential that requested
+// it. A session or login code passes on its own parent, so signing out revokes nothing else and a
+// detour through the browser gains nothing.
+func (s *Handlers) derive(a, credential *fsm.Access) error {
+	id := credential.Parent()
+	if credential.Kind == fsm.AccessUser {
+		id = credential.ID
+	}
+	view := s.Cluster.State().View()
+	switch parent := view.AccessByID(id); {
+	case parent != nil:
+		a.LimitTo(parent)
+		if view.Version() >= fsm.VersionOfOrigins {
+			a.From = id
+		}
+	case credential.Kind == fsm.AccessSession && credential.From == "":
+		a.LimitTo(credential) // too old to record whether it came from a token
+	case id == "", credential == s.Local: // a node's own token works before it is committed
+	default:
+		return api.NewError(http.StatusUnauthorized, message.New("state.parent_token_ended"))
+	}
+	return nil
+}
+
+// tokenInfo describes a token without its secret.
+func tokenInfo(v fsm.View, a *fsm.Access, now time.Time) api.TokenInfo {
+	return api.TokenInfo{
+		ID: a.ID, Kind: a.Kind, User: a.User, Role: a.Role, Uses: a.Uses, By: a.By, CreatedAt: a.CreatedAt,
+		Expires: api.TimeOrNull(a.ExpiresAt), Expired: a.Expired(now) || v.Orphaned(a), Parent: a.Parent(),
+	}
+}
+
+// RevokeToken revokes a token and all that derives from it.
+func (s *Handlers) RevokeToken(w http.ResponseWriter, r *http.Request) error {
+	id, view := handler.PathValue(r, "token"), s.Cluster.State().View()
+	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
+		return err
+	}
+	if view.Version() < fsm.VersionOfIdentity {
+		// This state version keeps the descendants, and nodes of older releases accept them. Children
+		// go first, so that a repeated request finds the rest.
+		for _, a := range slices.Backward(s.Cluster.State().View().Descendants(id)) {
+			if err := s.followUp(w, r, &fsm.Revoke{ID: a.ID}); err != nil {
+				return err
+			}
+		}
+	}
+	said := revoked(id, view.Descendants(id), s.Cluster.Now())
+	if token := view.AccessByID(id); token != nil && token.Kind == fsm.AccessUser {
+		if left := s.sessionsOfOld(token.User); len(left) > 0 {
+			said = append(said, message.New("api.sessions_left", "user", token.User, "count", len(left), "command", "cvlab token revoke "+strings.Join(left, " ")))
+		}
+	}
+	return handler.Done(w, message.All(said))
+}
+
+// maxNamedTokens is how many descendants the response to a revocation names.
+const maxNamedTokens = 10
+
+// revoked describes what ended with the token id.
+func revoked(id string, descendants []*fsm.Access, now time.Time) []message.Message {
+	var tokens []string
+	sessions := 0
+	for _, a := range descendants {
+		switch {
+		case a.Expired(now):
+		case a.Kind == fsm.AccessSession:
+			sessions++
+		default:
+			tokens = append(tokens, a.ID)
+		}
+	}
+	said := []message.Message{message.New("api.token_revoked", "token", id)}
+	if sessions > 0 {
+		said[0] = message.New("api.token_revoked_sessions", "token", id, "sessions", sessions)
+	}
+	if len(tokens) > 0 {
+		children := message.New("api.child_tokens_revoked", "tokens", tokens[:min(len(tokens), maxNamedTokens)])
+		if more := len(tokens) - maxNamedTokens; more > 0 {
+			children = message.New("state.and_more", "messages", children, "more", more)
+		}
+		said = append(said, children)
+	}
+	return said
+}
+
+// followUp commits a further command of a request, whose idempotency key belongs to the first one.
+// A refusal is no error: it means that the command's target has ended or changed by itself.
+func (s *Handlers) followUp(w http.ResponseWriter, r *http.Request, c fsm.Command) error {
+	result, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: c})
+	if result.Code == fsm.NotFound || result.Code == fsm.Conflict {
+		return nil
+	}
+	return err
+}

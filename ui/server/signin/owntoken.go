@@ -1,0 +1,51 @@
+package signin
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// ownTokenLife is the longest lifetime of a token that users create for themselves.
+const ownTokenLife = 90 * 24 * time.Hour
+
+// OwnTokens lists the caller's tokens without their secrets.
+func (s *Handlers) OwnTokens(w http.ResponseWriter, r *http.Request) error {
+	out, who, now := api.TokensAnswer{Tokens: []api.TokenInfo{}}, handler.CallerOf(r).User, s.Cluster.Now()
+	view := s.Cluster.State().View()
+	for a := range view.AllAccess() {
+		if a.Kind != fsm.AccessUser || a.User != who {
+			continue
+		}
+		if info := tokenInfo(view, a, now); !info.Expired {
+			out.Tokens = append(out.Tokens, info)
+		}
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// CreateOwnToken makes a token for the caller's command line and scripts. It allows what the caller may do, and no more.
+func (s *Handlers) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
+	who := handler.CallerOf(r)
+	text, a := NewUserToken(who.User, who.Role, s.Cluster.Ends(ownTokenLife))
+	if err := s.derive(&a, who.Access); err != nil {
+		return err
+	}
+	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: s.loginCommand(r.Context())})
+}
+
+// RevokeOwnToken takes one of the caller's tokens back.
+func (s *Handlers) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
+	a := s.Cluster.State().View().AccessByID(handler.PathValue(r, "token"))
+	if a == nil || a.Kind != fsm.AccessUser || a.User != handler.CallerOf(r).User {
+		return api.NewError(http.StatusNotFound, message.New("api.token_not_yours"), message.Plain("GET /api/me/tokens"))
+	}
+	return s.RevokeToken(w, r)
+}

@@ -1,0 +1,280 @@
+package signin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// ListUsers lists people with their experiments.
+func (s *Handlers) ListUsers(w http.ResponseWriter, r *http.Request) error {
+	view, now := s.Cluster.State().View(), s.Cluster.Now()
+	by := map[string]*api.User{}
+	get := func(name string) *api.User {
+		if by[name] == nil {
+			by[name] = &api.User{Name: name, Counts: map[fsm.Status]int{}}
+		}
+		return by[name]
+	}
+	for a := range view.AllAccess() {
+		if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && !a.Expired(now) {
+			if u := get(a.User); a.Role.Allows(u.Role) || u.Role == "" {
+				u.Role = a.Role
+			}
+		}
+	}
+	for p := range view.People() {
+		if p.Subject != "" || p.SignsInAs != "" {
+			get(p.Name)
+		}
+	}
+	for sub := range view.Subscriptions() { // they outlast their user's tokens
+		get(sub.User)
+	}
+	for e := range view.Experiments() {
+		u := get(e.User)
+		u.Experiments++
+		u.DiskBytes += e.DiskBytes
+		u.Counts[e.Status]++
+	}
+	used := map[string]fsm.Used{}
+	view.Usage(0, now, func(k fsm.UsageKey, u fsm.Used) {
+		sum := used[k.User]
+		sum.Add(u)
+		used[k.User] = sum
+	})
+	out := make([]api.User, 0, len(by))
+	for _, u := range by {
+		sum := present.UsageSum(used[u.Name])
+		u.GPUSeconds, u.IdleGPUSeconds, u.WaitedSeconds = sum.GPUSeconds, sum.IdleGPUSeconds, sum.WaitedSeconds
+		if p := view.Person(u.Name); p != nil {
+			u.Account, u.UserID, u.AllowSetuid = p.Account, p.ID, p.MayGain
+			u.OnlyUserID, u.Removed = p.OnlyID(), p.Removed || p.Blocked && u.Role == ""
+			if handler.CallerOf(r).Role.Allows(fsm.Admin) {
+				u.Issuer, u.Subject = p.Identity()
+				u.SignsInAs, u.Blocked = p.SignsInAs, p.Blocked
+			}
+		}
+		out = append(out, *u)
+	}
+	slices.SortFunc(out, func(a, b api.User) int { return strings.Compare(a.Name, b.Name) })
+	return handler.Answer(w, http.StatusOK, api.UsersAnswer{Users: out})
+}
+
+// Me says whose token this is.
+func (s *Handlers) Me(w http.ResponseWriter, r *http.Request) error {
+	c := handler.CallerOf(r)
+	return handler.Answer(w, http.StatusOK, api.Me{User: c.User, Role: c.Role, Token: c.Access.ID, Expires: api.TimeOrNull(c.Access.ExpiresAt), Experiment: c.Experiment,
+		Urgent: handler.MayPassOthers(s.Cluster.State().View(), c)})
+}
+
+// ListTokens lists tokens without their secrets.
+func (s *Handlers) ListTokens(w http.ResponseWriter, _ *http.Request) error {
+	out := api.TokensAnswer{Tokens: []api.TokenInfo{}}
+	view, now := s.Cluster.State().View(), s.Cluster.Now()
+	for a := range view.AllAccess() {
+		out.Tokens = append(out.Tokens, tokenInfo(view, a, now))
+	}
+	slices.SortStableFunc(out.Tokens, func(a, b api.TokenInfo) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// Limits of a join token.
+const (
+	maxUses    = 1000
+	maxJoinTTL = 30 * 24 * time.Hour
+	// maxLoginTTL is for an invitation by mail.
+	maxLoginTTL = 7 * 24 * time.Hour
+)
+
+// CreateToken makes a token for a person, for a sign-in, or for machines that join.
+func (s *Handlers) CreateToken(w http.ResponseWriter, r *http.Request) error {
+	var q api.TokenRequest
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	switch q.Kind {
+	case fsm.AccessJoin:
+		return s.createJoinToken(w, r, q)
+	case fsm.AccessUser, fsm.AccessLogin:
+		return s.createUserToken(w, r, q)
+	}
+	return api.NewError(http.StatusUnprocessableEntity, message.New("api.token_kind_unknown", "kind", message.Clip(string(q.Kind), 50)))
+}
+
+func (s *Handlers) createJoinToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
+	uses, ttl := cmp.Or(q.Uses, 1), cmp.Or(time.Duration(q.TTL), time.Hour)
+	if q.User != "" || q.Role != "" {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_token_with_user"))
+	}
+	if uses < 1 || uses > maxUses || ttl > maxJoinTTL {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_token_limits", "limit", maxUses))
+	}
+	text, a, err := s.Joins.CreateJoinToken(r.Context(), handler.CallerOf(r).User, uses, ttl)
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)})
+}
+
+func (s *Handlers) createUserToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
+	if err := handler.CheckText("user", q.User, 64); err != nil {
+		return err
+	}
+	if strings.TrimSpace(q.User) != q.User || q.User == "" {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.user_missing"), message.Plain("cvlab token create --user NAME --role member"))
+	}
+	if !q.Role.Valid() {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_unknown", "role", message.Clip(string(q.Role), 50)))
+	}
+	if q.Uses != 0 {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.user_token_with_uses"))
+	}
+	var ends time.Time
+	if q.TTL > 0 {
+		ends = s.Cluster.Ends(time.Duration(q.TTL))
+	}
+	text, a := NewUserToken(q.User, q.Role, ends)
+	if q.Kind == fsm.AccessLogin {
+		if time.Duration(q.TTL) > maxLoginTTL {
+			return api.NewError(http.StatusUnprocessableEntity, message.New("api.login_code_limit"))
+		}
+		text, a = newAccess(fsm.AccessLogin, loginPrefix, q.User, q.Role, s.Cluster.Ends(cmp.Or(time.Duration(q.TTL), linkLife)))
+	}
+	if who := handler.CallerOf(r); who.User == q.User {
+		if err := s.derive(&a, who.Access); err != nil {
+			return err
+		}
+	}
+	// Without the caller's key: each request makes a secret of its own, so a repeat is another command.
+	if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
+		return err
+	}
+	made := api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)}
+	if q.Kind == fsm.AccessUser {
+		made.Login = s.loginCommand(r.Context())
+	}
+	return handler.Answer(w, http.StatusCreated, made)
+}
+
+// loginCommand signs the command line of another computer in to this node, whose ID proves that it is the right one.
+func (s *Handlers) loginCommand(ctx context.Context) string {
+	id := s.Cluster.Status(ctx).Answered.ID
+	if n := s.Cluster.State().View().Node(id); n != nil && n.HTTP != "" {
+		return "cvlab login https://" + n.HTTP + " --fingerprint " + id
+	}
+	return ""
+}
+
+// sessionsOfOld are a person's browsers that were signed in before sessions knew their tokens.
+func (s *Handlers) sessionsOfOld(user string) (ids []string) {
+	now := s.Cluster.Now()
+	for a := range s.Cluster.State().View().SessionsFrom("") {
+		if a.User == user && !a.Expired(now) {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
+// ListSessions shows where one is signed in, the newest first.
+func (s *Handlers) ListSessions(w http.ResponseWriter, r *http.Request) error {
+	who := handler.CallerOf(r)
+	all := handler.Flag(r, "all")
+	if all && !who.Role.Allows(fsm.Admin) {
+		return api.NewError(http.StatusForbidden, message.New("api.sessions_of_others"))
+	}
+	out, now := api.SessionsAnswer{Sessions: []api.Session{}}, s.Cluster.Now()
+	for a := range s.Cluster.State().View().AllAccess() {
+		if a.Kind == fsm.AccessSession && !a.Expired(now) && (all || a.User == who.User) {
+			out.Sessions = append(out.Sessions, api.Session{
+				ID: a.ID, User: a.User, Role: a.Role, CreatedAt: a.CreatedAt, Expires: a.ExpiresAt, Current: a.ID == who.Access.ID,
+			})
+		}
+	}
+	slices.SortStableFunc(out.Sessions, func(a, b api.Session) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// RevokeSession signs a browser out.
+func (s *Handlers) RevokeSession(w http.ResponseWriter, r *http.Request) error {
+	id, who := handler.PathValue(r, "session"), handler.CallerOf(r)
+	a := s.Cluster.State().View().AccessByID(id)
+	if a == nil || a.Kind != fsm.AccessSession || a.User != who.User && !who.Role.Allows(fsm.Admin) {
+		return api.NewError(http.StatusNotFound, message.New("api.session_not_found"), message.New("api.list_sessions"))
+	}
+	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
+		return err
+	}
+	return handler.Done(w, message.New("api.session_revoked"))
+}
+
+// PatchUser changes what a person may do.
+func (s *Handlers) PatchUser(w http.ResponseWriter, r *http.Request) error {
+	var p api.RolePatch
+	if err := handler.ReadBody(r, &p, false); err != nil {
+		return err
+	}
+	name := handler.PathValue(r, "name")
+	if p.Account != nil || p.AllowSetuid != nil || p.SignsInAs != nil || p.Subject != nil || p.Blocked != nil {
+		return s.patchAccount(w, r, name, p)
+	}
+	if !p.Role.Valid() {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_invalid"))
+	}
+	if _, err := s.Commit(w, r, &fsm.SetRole{User: name, Role: p.Role}); err != nil {
+		return err
+	}
+	return handler.Done(w, message.New("api.role_changed", "user", name, "role", message.Word(p.Role)))
+}
+
+// patchAccount changes a user's Unix account, or their account at the identity provider.
+func (s *Handlers) patchAccount(w http.ResponseWriter, r *http.Request, name string, p api.RolePatch) error {
+	view := s.Cluster.State().View()
+	c := &fsm.SetPerson{Name: name, Account: p.Account, MayGain: p.AllowSetuid, Blocked: p.Blocked}
+	if err := bindingOf(view, p, c); err != nil {
+		return err
+	}
+	announces := c.SignsInAs != nil && *c.SignsInAs != ""
+	switch {
+	case p.Role != "": // two changes could end half done
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_and_account"))
+	case p.Account != nil && *p.Account != "" && !account.ValidName(*p.Account):
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.account_name", "account", message.Clip(*p.Account, 64)))
+	case !announces && c.Subject == "" && !view.Knows(name):
+		return api.NewError(http.StatusNotFound, message.New("api.user_unknown", "user", name), message.Plain("cvlab user list"))
+	}
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
+		return err
+	}
+	if c.SignsInAs != nil || c.Subject != "" {
+		if err := s.signOutUnbound(w, r, view, name); err != nil {
+			return err
+		}
+	}
+	now := cmp.Or(s.Cluster.State().View().Person(name), &fsm.Person{})
+	switch {
+	case announces:
+		return handler.Done(w, message.New("api.sign_in_announced", "user", name, "account", *c.SignsInAs))
+	case c.Subject != "":
+		issuer, subject := now.Identity()
+		return handler.Done(w, message.New("api.user_bound", "user", name, "issuer", issuer, "subject", subject))
+	case c.SignsInAs != nil:
+		return handler.Done(w, message.New("api.user_unbound", "user", name))
+	case p.Blocked != nil && !*p.Blocked:
+		return handler.Done(w, message.New("api.user_unblocked", "user", name))
+	case now.OnlyID():
+		return handler.Done(w, message.New("api.account_only_id", "user", name))
+	}
+	return handler.Done(w, message.New("api.account_changed", "user", name, "account", cmp.Or(now.Account, name)))
+}

@@ -1,0 +1,202 @@
+package signin
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// callbackPath is where the identity provider sends browsers back to.
+const callbackPath = "/login/callback"
+
+// Provider shows an administrator where people sign in.
+func (s *Handlers) Provider(w http.ResponseWriter, r *http.Request) error {
+	p := s.Cluster.State().View().IdentityProvider()
+	if p == nil {
+		return handler.Answer(w, http.StatusOK, api.IdentityProvider{Admit: []api.Admission{}, Redirects: s.redirects(r, "")})
+	}
+	out := api.IdentityProvider{
+		Issuer: p.Issuer, ClientID: p.ClientID, Title: p.Title, Claim: p.Claim, Address: p.Address, TrustEmail: p.TrustEmail, Authorities: p.Authorities,
+		Admit: []api.Admission{}, Redirects: s.redirects(r, p.Address),
+	}
+	for _, a := range p.Admit {
+		out.Admit = append(out.Admit, api.Admission(a))
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// redirects are the addresses under which people may come back: that of a proxy, or else one for each machine.
+func (s *Handlers) redirects(r *http.Request, address string) []string {
+	if address != "" {
+		return []string{strings.TrimRight(address, "/") + callbackPath}
+	}
+	all := []string{ownAddress(r, "") + callbackPath}
+	for n := range s.Cluster.State().View().Nodes() {
+		if _, port, err := net.SplitHostPort(n.HTTP); err == nil && !n.Removed && !n.NoUI {
+			all = append(all, "https://"+net.JoinHostPort(n.Name, port)+callbackPath)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// ownAddress is the address of the pages as a browser has it.
+func ownAddress(r *http.Request, proxy string) string {
+	scheme := "http://"
+	if r.TLS != nil {
+		scheme = "https://"
+	}
+	if proxy != "" {
+		return strings.TrimRight(proxy, "/")
+	}
+	return scheme + r.Host
+}
+
+// SetProvider says where people sign in, once the provider has answered as it should.
+func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
+	var q api.IdentityProvider
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	p := fsm.IdentityProvider{
+		Issuer: strings.TrimSpace(q.Issuer), ClientID: strings.TrimSpace(q.ClientID), Title: q.Title, Claim: q.Claim, Address: q.Address, TrustEmail: q.TrustEmail, Authorities: q.Authorities,
+	}
+	if p.Issuer != "" && !strings.Contains(p.Issuer, "://") {
+		p.Issuer = "https://" + p.Issuer
+	}
+	for _, a := range q.Admit {
+		p.Admit = append(p.Admit, fsm.Admission(a))
+	}
+	if err := handler.CheckText("title", q.Title, api.MaxName); err != nil {
+		return err
+	}
+	ctx, err := contextFor(r.Context(), &p)
+	if err == nil {
+		_, err = oidc.NewProvider(ctx, p.Issuer)
+	}
+	if err != nil {
+		return providerFailed(err)
+	}
+	if r.URL.Query().Get("dry_run") == "1" {
+		return handler.Done(w, message.New("api.provider_answers", "provider", p.Issuer))
+	}
+	if q.ClientSecret != "" {
+		if s.Secrets == nil {
+			return handler.Unavailable(message.New("api.no_secrets"))
+		}
+		copies, err := s.Secrets.Seal(fsm.ClientSecret(), q.ClientSecret)
+		if err != nil {
+			return err
+		}
+		// Without the request's key, which belongs to the second change.
+		if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetSecret{Secret: fsm.ClientSecret(), Copies: copies}}); err != nil {
+			return err
+		}
+	}
+	if _, err := s.Commit(w, r, &fsm.SetIdentityProvider{Provider: &p}); err != nil {
+		return err
+	}
+	return handler.Done(w, message.New("api.provider_set", "provider", p.Issuer))
+}
+
+// RemoveProvider ends signing in with accounts of the identity provider.
+func (s *Handlers) RemoveProvider(w http.ResponseWriter, r *http.Request) error {
+	if s.Cluster.State().View().Secret(fsm.ClientSecret()) != nil {
+		if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.RemoveSecret{Secret: fsm.ClientSecret()}}); err != nil {
+			return err
+		}
+	}
+	if _, err := s.Commit(w, r, &fsm.SetIdentityProvider{}); err != nil {
+		return err
+	}
+	return handler.Done(w, message.New("api.provider_removed"))
+}
+
+func providerFailed(err error) error {
+	return api.NewError(http.StatusBadGateway, message.New("api.provider_failed", "error", message.Clip(err.Error(), 300)), message.New("api.provider_hint"))
+}
+
+var errPlainIssuer = errors.New("its address has to begin with https://")
+
+// contextFor is one in which the provider is asked: only by a secured connection, with the authorities that were set, and for a limited time.
+func contextFor(ctx context.Context, p *fsm.IdentityProvider) (context.Context, error) {
+	u, err := url.Parse(p.Issuer)
+	if err != nil {
+		return nil, fmt.Errorf("read the address of the provider: %w", err)
+	}
+	if ip := net.ParseIP(u.Hostname()); u.Scheme != "https" && (ip == nil || !ip.IsLoopback()) {
+		return nil, errPlainIssuer
+	}
+	known, err := x509.SystemCertPool()
+	if err != nil {
+		known = x509.NewCertPool()
+	}
+	if p.Authorities != "" && !known.AppendCertsFromPEM([]byte(p.Authorities)) {
+		return nil, errors.New("the authorities are no certificates in PEM")
+	}
+	return oidc.ClientContext(ctx, &http.Client{Timeout: 8 * time.Second, Transport: small{&http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: 5 * time.Second,
+		DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext, TLSClientConfig: &tls.Config{RootCAs: known, MinVersion: tls.VersionTLS12},
+	}}}), nil
+}
+
+// small bounds what the provider can make a node read.
+type small struct{ http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t small) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(r)
+	if err == nil {
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.LimitReader(resp.Body, 1<<20), resp.Body}
+	}
+	return resp, err
+}
+
+// provider gives what the identity provider says of itself, and how the cluster asks it.
+func (s *Handlers) provider(ctx context.Context, r *http.Request, p *fsm.IdentityProvider) (*oidc.Provider, *oauth2.Config, error) {
+	found, err := oidc.NewProvider(ctx, p.Issuer)
+	if err != nil {
+		return nil, nil, providerFailed(err)
+	}
+	secret := ""
+	if s.Secrets != nil {
+		if secret, err = s.Secrets.Value(fsm.ClientSecret()); err != nil {
+			return nil, nil, api.NewError(http.StatusServiceUnavailable, message.New("api.provider_secret"), message.New("api.provider_secret_hint"))
+		}
+	}
+	var offers struct {
+		Scopes []string `json:"scopes_supported"`
+	}
+	scopes := []string{oidc.ScopeOpenID, "profile", "email"}
+	if err := found.Claims(&offers); err == nil && slices.Contains(offers.Scopes, "groups") {
+		scopes = append(scopes, "groups")
+	}
+	return found, &oauth2.Config{ClientID: p.ClientID, ClientSecret: secret, Endpoint: found.Endpoint(), RedirectURL: ownAddress(r, p.Address) + callbackPath, Scopes: scopes}, nil
+}
+
+func hostOf(address string) string {
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		return u.Host
+	}
+	return address
+}

@@ -1,0 +1,104 @@
+package signin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// RemoveUser revokes a user's access, ends their shells, subscriptions and reservations, and holds
+// their pending experiments. Running experiments continue, and the response lists them.
+func (s *Handlers) RemoveUser(w http.ResponseWriter, r *http.Request) error {
+	name := handler.PathValue(r, "name")
+	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not keep a user from being removed
+	before := s.Cluster.State().View()
+	stopped := before.ActivityOf(name, s.Cluster.Now())
+	stepwise := before.Version() < fsm.VersionOfIdentity
+	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
+	if stepwise && (err == nil || result.Code == fsm.NotFound && before.Mentions(name)) {
+		err = s.stopStepwise(w, r, name)
+	}
+	if err != nil {
+		return err
+	}
+	running := s.Cluster.State().View().ActivityOf(name, s.Cluster.Now()).Running
+	removal := &api.UserRemoval{
+		Shells: orEmpty(stopped.Shells), Held: orEmpty(stopped.Pending), Running: orEmpty(running),
+		Subscriptions: len(stopped.Subscriptions), Reservations: orEmpty(stopped.Reservations),
+	}
+	if len(running) > 0 {
+		removal.CancelCommand = "cvlab cancel " + ranges(running)
+	}
+	out := api.MessageAnswer{Removal: removal}
+	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise))
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// stopStepwise does in several entries what SetRole does in one from fsm.VersionOfIdentity on.
+// After a failure, repeating the request does the rest.
+func (s *Handlers) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
+	view := s.Cluster.State().View()
+	commands := view.ActivityOf(name, s.Cluster.Now()).Stop(name)
+	if p := view.Person(name); p != nil && p.SignsInAs != "" && !p.Blocked {
+		commands = append(commands, &fsm.SetPerson{Name: name, Blocked: new(true)})
+	}
+	for _, c := range commands {
+		if err := s.followUp(w, r, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func describeRemoval(name string, x *api.UserRemoval, stepwise bool) message.Message {
+	said := []message.Message{message.New("api.user_removed", "user", name)}
+	if len(x.Shells) > 0 {
+		said = append(said, message.New("api.removal_shells", "experiments", ranges(x.Shells)))
+	}
+	if x.Subscriptions > 0 {
+		said = append(said, message.New("api.removal_subscriptions", "count", x.Subscriptions))
+	}
+	if len(x.Reservations) > 0 {
+		said = append(said, message.New("api.removal_reservations", "reservations", x.Reservations))
+	}
+	if len(x.Held) > 0 {
+		said = append(said, message.New("api.removal_held", "experiments", ranges(x.Held)))
+	}
+	if len(x.Running) > 0 && stepwise {
+		said = append(said, message.New("api.removal_before_upgrade"))
+	}
+	if len(x.Running) > 0 {
+		said = append(said, message.New("api.removal_running", "experiments", ranges(x.Running), "command", x.CancelCommand))
+	}
+	return message.All(said)
+}
+
+// ranges formats sorted experiment IDs as the command line reads them, such as "3 5-9".
+func ranges(ids []uint64) string {
+	var words []string
+	for len(ids) > 0 {
+		n := 1
+		for n < min(len(ids), fsm.MaxBatch) && ids[n] == ids[n-1]+1 {
+			n++
+		}
+		word := fmt.Sprint(ids[0])
+		if n > 1 {
+			word += fmt.Sprint("-", ids[n-1])
+		}
+		words, ids = append(words, word), ids[n:]
+	}
+	return strings.Join(words, " ")
+}
+
+// orEmpty keeps an empty list from being encoded as null.
+func orEmpty(ids []uint64) []uint64 {
+	if ids == nil {
+		return []uint64{}
+	}
+	return ids
+}
