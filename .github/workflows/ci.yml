@@ -1,0 +1,31 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call: # from the release workflow
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      # The scripts install Debian packages. The fault tests create network namespaces and mount
+      # disks, and --init reaps the processes that they orphan.
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # upgrade tests, apidiff and the linter use earlier releases
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run

@@ -1,0 +1,43 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 18 * * *"
+  workflow_dispatch:
+    inputs:
+      seed:
+        description: Seed of a run to repeat (default random)
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [properties, fuzz, faults, fsync]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: golang:1.26-bookworm # see ci.yml
+      options: --privileged --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/nightly "$STEP"
+        env:
+          STEP: ${{ matrix.step }}
+          SEED: ${{ inputs.seed }}
+      - name: Save failing inputs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failing-inputs-${{ matrix.step }}
+          path: |
+            **/testdata/fuzz
+            **/testdata/rapid
+          if-no-files-found: ignore
