@@ -34,8 +34,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/leader"
 	"github.com/deveronica/cvlab/node/internal/notify"
-	"github.com/deveronica/cvlab/node/leader"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -302,7 +302,7 @@ func (n *Node) Run(ctx context.Context) error {
 	orders := make(chan worker.Order, 64)
 	l := leader.New(leader.Options{
 		Cluster: n.member, Health: &leaderHealth{machines: n.machines, member: n.member}, Logger: n.o.Logger.With("component", "leader"),
-		Self: n.member.ID(), Voters: n.voters, Lease: n.o.Lease,
+		Self: n.member.ID(), Voters: n.voters, Lease: leader.LeaseTimes(n.o.Lease),
 	})
 	renew := &renewals{member: n.member, peers: n.peers, leader: l, others: n.members}
 	w := worker.New(worker.Options{

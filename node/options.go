@@ -10,7 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/leader"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -74,7 +73,7 @@ type Options struct {
 	ArchiveSize int64
 
 	// Lease are the times of leases; zero values mean the usual ones.
-	Lease leader.LeaseTimes
+	Lease LeaseTimes
 	// Clock is this machine's clock; default: the real one. Tests let one be wrong.
 	Clock func() time.Time
 	// Forget is how long a dead member is gossiped to before it is forgotten; default: as in membership.GossipTuning.
@@ -95,6 +94,10 @@ type Options struct {
 	Version    string
 	Logger     *slog.Logger
 }
+
+// LeaseTimes overrides the lease length (default 5 min) and the time that a machine may take to
+// stop an attempt after its lease has expired (default 20 s). Only tests shorten them.
+type LeaseTimes struct{ Length, Margin time.Duration }
 
 // ErrOption marks an option that cannot be meant; the error names it.
 var ErrOption = errors.New("wrong option")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/leader"
+	"github.com/deveronica/cvlab/node/internal/leader"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/leader"
+	"github.com/deveronica/cvlab/node/internal/leader"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/leader"
+	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -192,7 +192,7 @@ func TestQuorumLostRestartsNothing(t *testing.T) {
 }
 
 func TestHiddenLeaseSetting(t *testing.T) {
-	for text, want := range map[string]leader.LeaseTimes{"": {}, "6s,1s": {Length: 6 * time.Second, Margin: time.Second}} {
+	for text, want := range map[string]node.LeaseTimes{"": {}, "6s,1s": {Length: 6 * time.Second, Margin: time.Second}} {
 		if got, err := testLease(text); err != nil || got != want {
 			t.Errorf("%q gives %v, %v", text, got, err)
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node"
-	"github.com/deveronica/cvlab/node/leader"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -123,17 +122,17 @@ func testDuration(variable string) (time.Duration, error) {
 
 // testLease reads the hidden setting by which tests make leases short: their length and the margin for stopping a process, such
 // as "6s,1s". All machines of a cluster must have the same.
-func testLease(text string) (leader.LeaseTimes, error) {
+func testLease(text string) (node.LeaseTimes, error) {
 	if text == "" {
-		return leader.LeaseTimes{}, nil
+		return node.LeaseTimes{}, nil
 	}
 	length, margin, _ := strings.Cut(text, ",")
 	f, err := time.ParseDuration(length)
 	k, kerr := time.ParseDuration(margin)
 	if err = errors.Join(err, kerr); err != nil || f <= 0 || k <= 0 {
-		return leader.LeaseTimes{}, usage("CVLAB_TEST_LEASE=%q: want LENGTH,MARGIN such as 6s,1s (%w)", text, err)
+		return node.LeaseTimes{}, usage("CVLAB_TEST_LEASE=%q: want LENGTH,MARGIN such as 6s,1s (%w)", text, err)
 	}
-	return leader.LeaseTimes{Length: f, Margin: k}, nil
+	return node.LeaseTimes{Length: f, Margin: k}, nil
 }
 
 // testDisk reads the hidden setting by which tests fit a node on a small file system: the size of its reserve and the free
