@@ -26,7 +26,7 @@ func (a attachmentsOf) Port(w http.ResponseWriter, _ *http.Request, node string,
 func TestWhoIsLedToTerminals(t *testing.T) {
 	l := newLab(t)
 	var led []string
-	l.srv.o.Attachments = attachmentsOf{&led}
+	l.restart(func(o *Options) { o.Attachments = attachmentsOf{&led} })
 	shell := l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}})
 	token := l.start(shell)
 	batch := l.submit("ana", fsm.Spec{Command: []string{"true"}})

@@ -82,12 +82,20 @@ func newLab(t testing.TB) *lab {
 	}{"vera": {tokenViewer, fsm.Viewer}, "ana": {tokenAna, fsm.Member}, "bob": {tokenBob, fsm.Member}, "root": {tokenAdmin, fsm.Admin}} {
 		l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-" + user, Kind: fsm.AccessUser, User: user, Role: x.role, Secret: signin.SecretOf(x.token)}})
 	}
-	srv, err := New(l.options())
+	l.restart(func(*Options) {})
+	return l
+}
+
+// restart replaces the server with one whose options are those of the lab, modified by change.
+func (l *lab) restart(change func(*Options)) {
+	l.t.Helper()
+	o := l.options()
+	change(&o)
+	srv, err := New(o)
 	if err != nil {
-		t.Fatal(err)
+		l.t.Fatal(err)
 	}
 	l.srv = srv
-	return l
 }
 
 func (l *lab) options() Options {

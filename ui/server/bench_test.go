@@ -69,7 +69,7 @@ func BenchmarkQueue(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				w := httptest.NewRecorder()
-				if err := srv.queue(w, httptest.NewRequest("GET", "/api/queue?"+c.query, nil)); err != nil {
+				if err := srv.experiments.List(w, httptest.NewRequest("GET", "/api/queue?"+c.query, nil)); err != nil {
 					b.Fatal(err)
 				}
 				b.SetBytes(int64(w.Body.Len()))
@@ -79,7 +79,7 @@ func BenchmarkQueue(b *testing.B) {
 	for _, c := range asks {
 		measure(c)
 	}
-	for name, answer := range map[string]func(http.ResponseWriter, *http.Request) error{"projects": srv.listProjects, "sweeps": srv.listSweeps} {
+	for name, answer := range map[string]func(http.ResponseWriter, *http.Request) error{"projects": srv.projects.List, "sweeps": srv.results.ListSweeps} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				if err := answer(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)); err != nil {

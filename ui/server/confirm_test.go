@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/submit"
 )
 
 // TestWhatCannotStartIsAskedAbout says: a client that can ask a person is told of mistakes before anything is queued; others are served as ever.
@@ -22,7 +23,7 @@ func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 		w := l.ask("POST", "/api/queue/add", tokenAna, string(body), api.HeaderAsk+": "+ask)
 		return w.Code, decoded[api.Error](t, w)
 	}
-	many := "agent: a\nseed: [" + strings.Repeat("1, ", askAbove) + "2]\n"
+	many := "agent: a\nseed: [" + strings.Repeat("1, ", submit.AskAbove) + "2]\n"
 	for _, c := range []struct{ name, config, ask, says string }{
 		{"a list that is data", "MODEL: {SIZES: [1, 2, 3]}", api.AskMistakes, "none of these 3 experiments can start: this is a config of detectron2"},
 		{"a W&B sweep", "method: grid\nparameters: {lr: {values: [1, 2]}}", api.AskMistakes, "W&B"},

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 )
 
 // The description lists every route, each with its role, and refers only to what it holds.
@@ -22,7 +24,7 @@ func TestDescriptionIsComplete(t *testing.T) {
 	}
 	n := 0
 	for _, row := range (&Server{}).routes() {
-		op := doc.Paths[plainPath(row.path)][strings.ToLower(row.method)]
+		op := doc.Paths[openapi.PlainPath(row.path)][strings.ToLower(row.method)]
 		if op == nil || op["summary"] == "" {
 			t.Errorf("%s %s is not described", row.method, row.path)
 			continue
@@ -56,7 +58,7 @@ func TestDescriptionIsComplete(t *testing.T) {
 func TestRoutesAreStatedOnce(t *testing.T) {
 	seen := map[string]bool{}
 	for _, row := range (&Server{}).routes() {
-		name := row.method + " " + plainPath(row.path)
+		name := row.method + " " + openapi.PlainPath(row.path)
 		if seen[name] {
 			t.Errorf("%s is there twice", name)
 		}

@@ -1,10 +1,14 @@
-// Package server answers the REST API on every node, from the node's own replica of the state; changes go through the leader.
+// Package server serves the REST API on every node. Reads come from the node's own replica of the
+// state, and changes go through the leader.
 //
 //	srv, err := server.New(server.Options{Cluster: member, Machines: machines, Runs: runs, …})
 //	http.Server{Handler: srv.Handler(), …}
 //
-// Begin to read at the table in routes.go, which names every route with its method, role and handler; the router, the description of the API
-// and the security tests are made from it. guard.go has what stands before the handlers, which lie in the file of their subject: submit.go and
-// submitchecks.go for new experiments, actions.go for changes, list.go and conditions.go for what is shown of them, events.go for what is new. A request passes, from outside in: limits, allowed hosts, cross-origin protection, sign-in, access log, router. Whoever
-// is not signed in gets nothing but the health checks, the sign-in page and the static pages.
+// Start with the table in routes.go, which lists every route with its method, role and handler. The
+// router, the OpenAPI document and the access tests are derived from it. The handlers are in the
+// packages under internal, one for each resource, and in package signin.
+//
+// A request passes through size limits, the host check, cross-origin protection, authentication,
+// the access log and the router, in that order. Without credentials, only the health probes, the
+// sign-in page and the static files of the web UI are available.
 package server

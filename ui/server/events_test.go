@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
+	"github.com/deveronica/cvlab/ui/server/internal/events"
 )
 
 // ear hears events in the background and remembers them.
@@ -135,7 +136,7 @@ func TestEventsResume(t *testing.T) {
 	_, seen := first.last()
 	first.stop()
 
-	values := make([]json.RawMessage, 3*perEvent+7)
+	values := make([]json.RawMessage, 3*events.PerEvent+7)
 	for i := range values {
 		values[i] = json.RawMessage(fmt.Sprint(i))
 	}

@@ -11,26 +11,26 @@ import (
 
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/code"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/machines"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
+	"github.com/deveronica/cvlab/ui/server/internal/submit"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 // maxBody bounds a request: a config of 1 MiB, which JSON may make longer by escaping it, and room for the rest.
-const (
-	maxConfig = 1 << 20
-	maxBody   = 2*maxConfig + 64<<10
-)
+const maxBody = 2*submit.MaxConfig + 64<<10
 
 // bodyLimit is how long a request may be: code and programs have limits of their own.
 func bodyLimit(path string) int64 {
 	switch path {
 	case api.CodePath:
-		return maxCodeList
+		return code.MaxList
 	case api.CodeFilesPath:
 		return api.MaxCode + api.MaxCodeFiles*2<<10 // with the heads between the files
 	case api.ProgramPath:
-		return maxProgram
+		return machines.MaxProgram
 	}
 	return maxBody
 }
@@ -80,13 +80,13 @@ func hostOf(hostport string) string {
 }
 
 func (s *Server) knows(host string) bool {
-	if host == "localhost" || net.ParseIP(host) != nil || host != "" && strings.EqualFold(host, s.o.NodeName) {
+	if host == "localhost" || net.ParseIP(host) != nil || host != "" && strings.EqualFold(host, s.nodeName) {
 		return true
 	}
-	if s.o.AllowedHosts == nil || host == "" {
+	if s.allowedHosts == nil || host == "" {
 		return false
 	}
-	for _, name := range s.o.AllowedHosts() {
+	for _, name := range s.allowedHosts() {
 		if strings.EqualFold(strings.TrimSuffix(name, "."), host) {
 			return true
 		}

@@ -20,7 +20,6 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // labWithMedia has experiment 1 of ana, which has a secret in its config and has written these files.
@@ -121,7 +120,7 @@ func (f losingRuns) Open(ctx context.Context, run runs.Ref, path string) (*runs.
 
 func TestAnArchiveThatBreaksOffIsAFailedDownload(t *testing.T) {
 	l := labWithMedia(t, map[string]string{"a": strings.Repeat("a", 200_000), "b": "b"})
-	l.srv.output.Gate = runaccess.New(losingRuns{runsOf{l}}, l.state.View, nil)
+	l.restart(func(o *Options) { o.Runs = losingRuns{runsOf{l}} })
 	r, err := http.NewRequestWithContext(t.Context(), "GET", l.serve()+"/api/queue/1/zip", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -78,7 +78,7 @@ func TestNamesOfASweep(t *testing.T) {
 // The preview tells at once what the kit will ask for, and proposes a config that has it. Shipped code may have a kit of its own.
 func TestThePreviewKnowsTheKit(t *testing.T) {
 	l := newLab(t)
-	l.srv.o.Kit = func(context.Context) *spec.Inventory {
+	l.srv.submit.Kit = func(context.Context) *spec.Inventory {
 		return &spec.Inventory{
 			Agents:     map[string]spec.Agent{"supervised": {Needs: []string{"metric", "model"}}},
 			Components: map[string][]string{"metric": {"accuracy"}, "model": {"resnet18"}},

@@ -8,7 +8,7 @@ import (
 // Addresses and the password of the mail server are secrets.
 func TestAddressesOfNotificationsAreSecret(t *testing.T) {
 	l := newLab(t)
-	l.srv.o.Secrets = sealer{}
+	l.restart(func(o *Options) { o.Secrets = sealer{} })
 	for _, body := range []string{`{"url": "https://hooks.example/s3cret-own"}`, `{"url": "https://hooks.example/s3cret-team", "project": "cats", "on": ["failed"]}`} {
 		if w := l.ask("POST", "/api/notifications", tokenAna, body); w.Code != 201 {
 			t.Fatalf("%s: %d %s", body, w.Code, w.Body)

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
@@ -104,7 +105,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 // parameterOf gives what a route means by a name.
 func parameterOf(row route, name string) parameter {
 	all := parameters()
-	if p, own := all[plainPath(row.path)+" "+name]; own {
+	if p, own := all[openapi.PlainPath(row.path)+" "+name]; own {
 		return p
 	}
 	return all[name]

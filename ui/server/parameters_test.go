@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
@@ -64,7 +65,7 @@ func TestReleasedParametersAreTaken(t *testing.T) {
 	}
 	rows := map[string]route{}
 	for _, row := range (&Server{}).routes() {
-		rows[row.method+" "+plainPath(row.path)] = row
+		rows[row.method+" "+openapi.PlainPath(row.path)] = row
 		for _, name := range row.taken() {
 			if p := parameterOf(row, name); p.kind == "" && row.role != signin.Anyone {
 				t.Errorf("%s %s: nobody says what %s does", row.method, row.path, name)

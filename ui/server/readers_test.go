@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 )
 
 // privateProject is a canary of its own, since answers may repeat it to whoever has named it. All others begin with "canary".
@@ -52,7 +53,7 @@ func (faultyMachines) Fits(context.Context, string, *fsm.Spec, int) (fits api.Fi
 // privateLab has a private project of ana's in which experiment 1 runs, 2 has failed and 3 waits. Experiment 4 is bob's, and public.
 func privateLab(t *testing.T) *lab {
 	l := newLab(t)
-	l.srv.o.Secrets, l.srv.o.Machines, l.srv.output.Waiting = sealer{}, faultyMachines{machinesOf{l}}, faultyMachines{}
+	l.restart(func(o *Options) { o.Secrets, o.Machines = sealer{}, faultyMachines{machinesOf{l}} })
 	l.snapshots["code1"] = api.CodeSnapshot{Diff: "canary-code"}
 	l.want(201, "POST", "/api/queue/add", tokenAna, `{"project": "skunkworks", "name": "canary-name", "code": "code1", "device": "cuda",
 		"config": "model: canary-config\nlr: [canary-param, b, c]\ncvlab: {command: python canary-command.py}\n"}`)
@@ -98,7 +99,7 @@ func (l *lab) want(status int, method, path, token, body string) *httptest.Respo
 // privatePaths gives the ways to ask a route for the private project.
 func privatePaths(t testing.TB, row route) []string {
 	runs := []string{"1", "2", "3", "4"}
-	paths := []string{plainPath(row.path)}
+	paths := []string{openapi.PlainPath(row.path)}
 	for place, values := range map[string][]string{
 		"{id}": runs, "{uid}": runs[:3], "{other}": runs, "{run}": runs, "{name}": {privateProject, "(private%201)"}, "{path}": {"a/b.pt"}, "{digest}": {"code1"},
 		"{node}": {"gpu1"}, "{port}": {"8888"}, "{subscription}": {"sub"}, "{session}": {"none"}, "{token}": {"none"},
@@ -329,7 +330,7 @@ func (c sameCode) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) 
 
 func TestTheSameCodeAsAPrivateProjectRuns(t *testing.T) {
 	l := privateLab(t)
-	l.srv.o.Code = sameCode{codeOf{l}}
+	l.srv.code.Store = sameCode{codeOf{l}}
 	tree, err := json.Marshal(api.CodeSnapshot{Files: []api.CodeFile{{Path: "a", Link: "b"}}})
 	if err != nil {
 		t.Fatal(err)

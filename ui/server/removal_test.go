@@ -101,7 +101,7 @@ func TestTerminalsCloseWhenTheRightIsLost(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l, open := newLab(t), new(atomic.Bool)
-				l.srv.o.Attachments = openTerminal{open: open}
+				l.restart(func(o *Options) { o.Attachments = openTerminal{open: open} })
 				l.start(l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}}))
 				var request sync.WaitGroup
 				request.Go(func() { l.ask("GET", "/api/queue/1/terminal", c.token, "") })

@@ -27,8 +27,8 @@ func accuracy(last float64) fsm.Results {
 	return fsm.Results{Metrics: []fsm.Metric{{Name: "val_acc", Last: fsm.Real(last), Min: 0.1, Max: fsm.Real(last + 0.05)}}, Epoch: 3, Epochs: 4, Fraction: 0.75}
 }
 
-// results has a project whose experiments have reached something: 9 is good, 10 failed early, 11 wrote NaN, 12 is best.
-func results(t *testing.T) *lab {
+// labWithResults has a project whose experiments have reached something: 9 is good, 10 failed early, 11 wrote NaN, 12 is best.
+func labWithResults(t *testing.T) *lab {
 	l := story(t)
 	vit := fsm.Spec{Project: "vit", Name: "a b"}
 	reached(l, vit, fsm.ClassCompleted, accuracy(0.8))
@@ -49,7 +49,7 @@ func ids(q api.Queue) []uint64 {
 }
 
 func TestSearchAndSortByResults(t *testing.T) {
-	l := results(t)
+	l := labWithResults(t)
 	for _, c := range []struct {
 		text, sort string
 		want       []uint64
@@ -101,7 +101,7 @@ func TestSearchAndSortByResults(t *testing.T) {
 }
 
 func TestRowsTellResults(t *testing.T) {
-	l := results(t)
+	l := labWithResults(t)
 	failed := decoded[api.Detail](t, l.ask("GET", "/api/queue/10", tokenViewer, ""))
 	if failed.ErrorLine != "ValueError: x" || !strings.HasPrefix(failed.Tail, "Traceback") || failed.Progress.Fraction != 0.75 || failed.Metrics["val_acc"].Last != 0.2 {
 		t.Errorf("a failed one tells %+v", failed)
@@ -149,7 +149,7 @@ func TestMoveInTheQueue(t *testing.T) {
 }
 
 func TestProjectsTellTheBest(t *testing.T) {
-	l := results(t)
+	l := labWithResults(t)
 	p := decoded[api.Project](t, l.ask("GET", "/api/projects/vit", tokenViewer, ""))
 	if p.Best != nil || !slices.Equal(p.Metrics, []string{"val_acc"}) || p.Experiments != 4 || p.Counts["failed"] != 1 {
 		t.Errorf("before anybody chose: %+v", p)
@@ -251,34 +251,5 @@ func TestHistories(t *testing.T) {
 	}
 	if w := l.ask("GET", "/api/queue/4/system", tokenViewer, ""); w.Code != 200 || !strings.Contains(w.Body.String(), `"times":[]`) {
 		t.Errorf("not begun: %d %s", w.Code, w.Body)
-	}
-}
-
-// What the header of every page says, from what a node sees.
-func TestHealthInOneWord(t *testing.T) {
-	voters := func(states ...string) []api.ClusterNode {
-		var list []api.ClusterNode
-		for i, s := range states {
-			list = append(list, api.ClusterNode{ID: string(rune('a' + i)), Role: "voter", State: s})
-		}
-		return append(list, api.ClusterNode{ID: "z", Role: "learner", State: "alive"})
-	}
-	leader := &api.NodeRef{ID: "a"}
-	for _, c := range []struct {
-		name string
-		s    api.ClusterStatus
-		want string
-	}{
-		{"all well", api.ClusterStatus{Leader: leader, Nodes: voters("alive", "alive", "alive")}, api.Healthy},
-		{"one voter is away", api.ClusterStatus{Leader: leader, Nodes: voters("alive", "alive", "dead")}, api.Healthy},
-		{"between two leaders", api.ClusterStatus{Nodes: voters("alive", "alive", "dead")}, api.Electing},
-		{"one of three", api.ClusterStatus{Answered: api.NodeRef{ID: "z"}, Nodes: voters("alive", "dead", "dead")}, api.NoQuorum},
-		{"alone of three", api.ClusterStatus{Answered: api.NodeRef{ID: "a"}, Nodes: voters("alive", "dead", "suspect")}, api.CutOff},
-		{"a learner that hears no voter", api.ClusterStatus{Answered: api.NodeRef{ID: "z"}, Nodes: voters("dead", "dead", "dead")}, api.CutOff},
-		{"a leader whose disk hangs", api.ClusterStatus{Leader: leader, Trouble: "gpu1 commits nothing", Nodes: voters("alive", "alive", "alive")}, api.Stuck},
-	} {
-		if got := healthOf(c.s); got != c.want {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
-		}
 	}
 }

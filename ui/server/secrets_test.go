@@ -22,7 +22,7 @@ func (sealer) Values(string, string) (map[string]string, error) { return nil, ni
 // People see and change their own secrets and those of projects, and nobody can make other people's runs start a program of his.
 func TestWhoMaySetSecrets(t *testing.T) {
 	l := newLab(t)
-	l.srv.o.Secrets = sealer{}
+	l.restart(func(o *Options) { o.Secrets = sealer{} })
 	for _, c := range []struct {
 		token, body string
 		code        int
@@ -65,7 +65,7 @@ func TestWhoMaySetSecrets(t *testing.T) {
 // be removed, but not replaced.
 func TestSubmissionsListTheirSecrets(t *testing.T) {
 	l := newLab(t)
-	l.srv.o.Secrets = sealer{}
+	l.restart(func(o *Options) { o.Secrets = sealer{} })
 	sealed := []fsm.SealedCopy{{Node: nodeA, Data: []byte("sealed")}}
 	l.apply(&fsm.SetSecret{Secret: fsm.SecretName{Project: "cats", Name: "OTHER_KEY"}, Copies: sealed})
 	if _, err := l.Propose(t.Context(), fsm.Entry{By: "bob", Command: &fsm.SetSecret{Secret: fsm.SecretName{Project: "default", Name: "OLD_KEY"}, Copies: sealed}}); err != nil {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/openapi"
+	"github.com/deveronica/cvlab/ui/server/internal/submit"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
@@ -74,7 +76,7 @@ func isPagePath(d door) bool {
 }
 
 func example(path string) string {
-	path = plainPath(path)
+	path = openapi.PlainPath(path)
 	for name, value := range map[string]string{"{id}": "1", "{uid}": "1", "{node}": "gpu1", "{name}": "cats", "{token}": "id-vera", "{stray}": "1-42", "{path}": "a/b.pt", "{other}": "1", "{digest}": "code1", "{port}": "8888"} {
 		path = strings.ReplaceAll(path, name, value)
 	}
@@ -113,7 +115,7 @@ func TestNoTokenNoEntry(t *testing.T) {
 			"cookie of a user": {"Cookie: cvlab_session=" + tokenAdmin},
 			"forged identity":  {"X-Forwarded-User: root", "X-Remote-User: root", "X-Cvlab-User: root", "X-Forwarded-For: 127.0.0.1"},
 		} {
-			l.srv.signin = signin.New(l.srv.Base, "gpu1", joinsOf{l}) // which has not seen the guesses before
+			l.srv.signin = signin.New(l.srv.Base, "gpu1", nil) // which has not seen the guesses before
 			w := l.ask(d.method, d.path, "", "", header...)
 			if w.Code != http.StatusUnauthorized {
 				t.Errorf("%s %s with %s: status %d, want 401", d.method, d.path, name, w.Code)
@@ -265,8 +267,8 @@ func TestLargeRequestsAreCutOff(t *testing.T) {
 	l := newLab(t)
 	for name, body := range map[string]string{
 		"large body":          `{"config":"` + strings.Repeat("x", maxBody) + `"}`,
-		"large config":        `{"config":"` + strings.Repeat("x", maxConfig+1) + `"}`,
-		"large after escapes": `{"config":"` + strings.Repeat(`\n`, maxConfig+1) + `"}`,
+		"large config":        `{"config":"` + strings.Repeat("x", submit.MaxConfig+1) + `"}`,
+		"large after escapes": `{"config":"` + strings.Repeat(`\n`, submit.MaxConfig+1) + `"}`,
 	} {
 		for _, path := range []string{"/api/queue/add", "/api/queue/preview"} {
 			if w := l.ask("POST", path, tokenAna, body); w.Code != http.StatusRequestEntityTooLarge {

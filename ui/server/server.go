@@ -17,9 +17,24 @@ import (
 	"github.com/deveronica/cvlab/ui/assistant"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/attach"
+	"github.com/deveronica/cvlab/ui/server/internal/clusterapi"
+	"github.com/deveronica/cvlab/ui/server/internal/code"
+	"github.com/deveronica/cvlab/ui/server/internal/events"
+	"github.com/deveronica/cvlab/ui/server/internal/experiments"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/kitapi"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
+	"github.com/deveronica/cvlab/ui/server/internal/machines"
+	"github.com/deveronica/cvlab/ui/server/internal/notifications"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
+	"github.com/deveronica/cvlab/ui/server/internal/projects"
+	"github.com/deveronica/cvlab/ui/server/internal/prometheus"
+	"github.com/deveronica/cvlab/ui/server/internal/reportapi"
+	"github.com/deveronica/cvlab/ui/server/internal/results"
+	"github.com/deveronica/cvlab/ui/server/internal/scheduling"
+	"github.com/deveronica/cvlab/ui/server/internal/secrets"
+	"github.com/deveronica/cvlab/ui/server/internal/submit"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
@@ -27,7 +42,7 @@ import (
 type Options struct {
 	Cluster  handler.Cluster
 	Machines Machines
-	// Runs has the unmasked files of runs. Handlers read them through Server.gate.
+	// Runs stores the unmasked files of runs. Handlers read them only through a runaccess.Gate.
 	Runs runaccess.Store
 	// Secrets seals and opens the values that runs get as variables; nil for a server that keeps none.
 	Secrets Secrets
@@ -62,16 +77,35 @@ type Options struct {
 // Server answers the REST API. It starts nothing by itself; its streams end with the context of their requests.
 type Server struct {
 	*handler.Base
-	o        Options
-	gate     *runaccess.Gate
-	signin   *signin.Handlers
-	output   *output.Handlers
-	kit      *kitapi.Handlers
-	router   *mux.Router
-	counters counters
-	devices  feed[[]api.Device]
-	alive    feed[[]api.Experiment]
-	openapi  func() ([]byte, error)
+	nodeName     string
+	allowedHosts func() []string
+	pages        http.Handler // nil without a web UI
+	router       *mux.Router
+
+	// The handlers of the route table, by resource.
+	attach        *attach.Handlers
+	cluster       *clusterapi.Handlers
+	code          *code.Service
+	events        *events.Handler
+	experiments   *experiments.Handlers
+	files         *output.Files
+	importer      *submit.Importer
+	kit           *kitapi.Handlers
+	logs          *output.Logs
+	machines      *machines.Handlers
+	metrics       *output.Metrics
+	notifications *notifications.Handlers
+	projects      *projects.Handlers
+	prometheus    *prometheus.Exporter
+	reports       *reportapi.Handlers
+	results       *results.Handlers
+	scheduling    *scheduling.Handlers
+	secrets       *secrets.Handlers
+	signin        *signin.Handlers
+	submit        *submit.Handlers
+	users         *signin.Users
+
+	openapi func() ([]byte, error)
 	// assistants answers over the handler of all routes, with the token that came.
 	assistants http.Handler
 	// bodyTime is how long a request's body may take to arrive: less than handlerTime, so that a refusal can be told.
@@ -84,30 +118,53 @@ func New(o Options) (*Server, error) {
 		return nil, errors.New("make API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
-	var secrets runaccess.Secrets
-	if o.Secrets != nil {
-		secrets = o.Secrets.Values
-	}
-	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, secrets)
-	o.Runs = nil // so that no handler can bypass the gate
 	s := &Server{
-		Base: base, o: o, gate: gate, bodyTime: handler.Timeout * 8 / 10,
-		signin: signin.New(base, o.NodeName, o.Joins),
-		output: &output.Handlers{Base: base, Gate: gate, Charts: o.Charts, Waiting: o.Machines},
-		kit:    &kitapi.Handlers{Base: base, Charts: o.Charts},
+		Base: base, nodeName: o.NodeName, allowedHosts: o.AllowedHosts, bodyTime: handler.Timeout * 8 / 10,
 	}
-	if o.Secrets != nil {
-		s.signin.Secrets = o.Secrets
+	if !o.NoUI {
+		s.pages = o.Pages
 	}
-	s.devices.look = func(ctx context.Context) []api.Device {
-		devices, _ := s.allDevices(ctx)
-		return devices
-	}
-	s.alive.look = s.living
+	s.wire(o)
 	s.openapi = sync.OnceValues(func() ([]byte, error) { return describe(s.routes(), o.Version) })
 	s.assistants = assistant.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Handler().ServeHTTP(w, r) }), o.Version)
 	s.router = s.newRouter(s.routes())
 	return s, nil
+}
+
+// wire creates the handlers. Each gets only the dependencies that it uses, and none gets o.Runs, so
+// that no handler can bypass the gate.
+func (s *Server) wire(o Options) {
+	var values runaccess.Secrets
+	if o.Secrets != nil {
+		values = o.Secrets.Values
+	}
+	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, values)
+	base, status := s.Base, live.New(s.Base, o.Machines, o.Charts)
+
+	s.code = &code.Service{Base: base, Store: o.Code, Gate: gate}
+	s.files = output.NewFiles(base, gate)
+	s.metrics = &output.Metrics{Base: base, Charts: o.Charts}
+
+	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}
+	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, NodeName: o.NodeName}
+	s.events = events.New(base, status, o.NodeName, o.Version)
+	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}
+	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}
+	s.kit = &kitapi.Handlers{Base: base, Charts: o.Charts}
+	s.logs = output.NewLogs(base, gate, status)
+	s.machines = &machines.Handlers{Base: base, Live: status, Machines: o.Machines, Programs: o.Programs}
+	s.notifications = &notifications.Handlers{Base: base, Notifier: o.Notifier, Secrets: o.Secrets}
+	s.projects = &projects.Handlers{Base: base}
+	s.prometheus = &prometheus.Exporter{
+		Base: base, Live: status, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
+	}
+	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts}
+	s.results = &results.Handlers{Base: base, Metrics: s.metrics, Code: s.code}
+	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
+	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
+	s.signin = signin.New(base, o.NodeName, o.Secrets)
+	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Machines: o.Machines, Kit: o.Kit}
+	s.users = &signin.Users{Base: base, Joins: o.Joins}
 }
 
 // Handler gives the whole door: every layer and the router. The caller's http.Server sets the header limit and timeouts,
@@ -154,3 +211,28 @@ type Joins interface {
 	// ErrConflict says why it stays; those of package cluster mean that a repeat may succeed.
 	Leave(ctx context.Context, by string) error
 }
+
+// Secrets seals values for the machines of the cluster, and opens them here.
+type Secrets interface {
+	// Values returns the secrets that a user's runs in a project receive; see runaccess.Secrets.
+	Values(user, project string) (map[string]string, error)
+	// Seal encrypts a value for every machine, or for those that are named.
+	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
+	// Value opens one, "" if there is none.
+	Value(name fsm.SecretName) (string, error)
+}
+
+// These dependencies are declared by the internal package that uses them. The aliases let callers
+// name them.
+type (
+	// Attachments connects to the terminals and ports of running attempts.
+	Attachments = attach.Attachments
+	// Code stores code snapshots.
+	Code = code.Store
+	// Imports imports runs that were created outside the cluster.
+	Imports = submit.Imports
+	// Notifier sends test notifications.
+	Notifier = notifications.Notifier
+	// Programs distributes new binaries to machines.
+	Programs = machines.Programs
+)

@@ -2,6 +2,8 @@ package server
 
 import (
 	"bufio"
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
 )
 
 // later commits a command as if it were so much later than now.
@@ -131,20 +134,20 @@ func TestUsageNeverGoesBack(t *testing.T) {
 // What grows with the time alone is no news for those who follow the events.
 func TestUsageIsNoEvent(t *testing.T) {
 	l := story(t)
-	one := l.srv.living(t.Context())
+	one := l.srv.experiments.Live.Active(t.Context())
 	l.later("machinery", time.Hour, &fsm.LeaderEpoch{Node: nodeA}) // the state's time goes on
-	two := l.srv.living(t.Context())
+	two := l.srv.experiments.Live.Active(t.Context())
 	if len(one) == 0 || len(one) != len(two) {
 		t.Fatalf("%d and %d experiments", len(one), len(two))
 	}
 	grown := false
 	for i := range one {
-		before, err := differs(withoutUsage(one[i]), [32]byte{})
+		before, err := json.Marshal(live.WithoutUsage(one[i]))
 		if err != nil {
 			t.Fatal(err)
 		}
-		changed, err := differs(withoutUsage(two[i]), *before)
-		if err != nil || changed != nil {
+		after, err := json.Marshal(live.WithoutUsage(two[i]))
+		if err != nil || !bytes.Equal(before, after) {
 			t.Errorf("experiment %d has changed: %v", one[i].ID, err)
 		}
 		grown = grown || fmt.Sprint(one[i].WaitedSeconds, one[i].GPUSeconds) != fmt.Sprint(two[i].WaitedSeconds, two[i].GPUSeconds)

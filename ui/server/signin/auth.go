@@ -1,7 +1,6 @@
 package signin
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -27,11 +26,10 @@ const (
 	loginPrefix   = "cvl_"
 )
 
-// SignIn knows who makes a request, and answers the routes with which people sign in and manage their tokens.
+// Handlers authenticates requests, and serves the routes for signing in and out.
 type Handlers struct {
 	*handler.Base
 	NodeName string
-	Joins    JoinTokens
 	// Secrets keeps that of the identity provider; nil where none are stored.
 	Secrets ClientSecrets
 	links   *loginLinks
@@ -44,15 +42,9 @@ type ClientSecrets interface {
 	Value(name fsm.SecretName) (string, error)
 }
 
-// JoinTokens makes the tokens with which machines join.
-type JoinTokens interface {
-	// CreateJoinToken makes and commits a token. Its text is returned this once and stored nowhere.
-	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
-}
-
-// NewSignIn makes a SignIn that knows of no wrong token and no link yet.
-func New(base *handler.Base, nodeName string, joins JoinTokens) *Handlers {
-	return &Handlers{Base: base, NodeName: nodeName, Joins: joins, links: newLoginLinks(), failed: newFailures()}
+// New returns Handlers with no recorded failures and no login links. secrets may be nil.
+func New(base *handler.Base, nodeName string, secrets ClientSecrets) *Handlers {
+	return &Handlers{Base: base, NodeName: nodeName, Secrets: secrets, links: newLoginLinks(), failed: newFailures()}
 }
 
 // NewLink makes a path that signs a browser in as the administrator, once and within 15 minutes, on this node only.

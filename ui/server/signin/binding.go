@@ -154,7 +154,7 @@ func bindingOf(v fsm.View, p api.RolePatch, c *fsm.SetPerson) error {
 }
 
 // signOutUnbound ends the sessions that a user opened with an account they are no longer bound to.
-func (s *Handlers) signOutUnbound(w http.ResponseWriter, r *http.Request, before fsm.View, name string) error {
+func (s *Users) signOutUnbound(w http.ResponseWriter, r *http.Request, before fsm.View, name string) error {
 	after := s.Cluster.State().View()
 	if was, is := before.Person(name), after.Person(name); is.Subject != "" && was != nil && was.Subject == is.Subject {
 		return nil

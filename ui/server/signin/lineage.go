@@ -15,12 +15,11 @@ import (
 // derive ties a new token, login code or session to the token behind the credential that requested
 // it. A session or login code passes on its own parent, so signing out revokes nothing else and a
 // detour through the browser gains nothing.
-func (s *Handlers) derive(a, credential *fsm.Access) error {
+func derive(view fsm.View, local, a, credential *fsm.Access) error {
 	id := credential.Parent()
 	if credential.Kind == fsm.AccessUser {
 		id = credential.ID
 	}
-	view := s.Cluster.State().View()
 	switch parent := view.AccessByID(id); {
 	case parent != nil:
 		a.LimitTo(parent)
@@ -29,7 +28,7 @@ func (s *Handlers) derive(a, credential *fsm.Access) error {
 		}
 	case credential.Kind == fsm.AccessSession && credential.From == "":
 		a.LimitTo(credential) // too old to record whether it came from a token
-	case id == "", credential == s.Local: // a node's own token works before it is committed
+	case id == "", credential == local: // a node's own token works before it is committed
 	default:
 		return api.NewError(http.StatusUnauthorized, message.New("state.parent_token_ended"))
 	}
@@ -45,7 +44,7 @@ func tokenInfo(v fsm.View, a *fsm.Access, now time.Time) api.TokenInfo {
 }
 
 // RevokeToken revokes a token and all that derives from it.
-func (s *Handlers) RevokeToken(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
 	id, view := handler.PathValue(r, "token"), s.Cluster.State().View()
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
 		return err
@@ -100,7 +99,7 @@ func revoked(id string, descendants []*fsm.Access, now time.Time) []message.Mess
 
 // followUp commits a further command of a request, whose idempotency key belongs to the first one.
 // A refusal is no error: it means that the command's target has ended or changed by itself.
-func (s *Handlers) followUp(w http.ResponseWriter, r *http.Request, c fsm.Command) error {
+func (s *Users) followUp(w http.ResponseWriter, r *http.Request, c fsm.Command) error {
 	result, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: c})
 	if result.Code == fsm.NotFound || result.Code == fsm.Conflict {
 		return nil

@@ -146,7 +146,7 @@ func (s *Handlers) startSession(w http.ResponseWriter, r *http.Request, n sessio
 		access.From = n.from
 	}
 	if n.with != nil {
-		if err := s.derive(&access, n.with); err != nil {
+		if err := derive(s.Cluster.State().View(), s.Local, &access, n.with); err != nil {
 			return access, err
 		}
 	}

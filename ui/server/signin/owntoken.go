@@ -14,7 +14,7 @@ import (
 const ownTokenLife = 90 * 24 * time.Hour
 
 // OwnTokens lists the caller's tokens without their secrets.
-func (s *Handlers) OwnTokens(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 	out, who, now := api.TokensAnswer{Tokens: []api.TokenInfo{}}, handler.CallerOf(r).User, s.Cluster.Now()
 	view := s.Cluster.State().View()
 	for a := range view.AllAccess() {
@@ -29,10 +29,10 @@ func (s *Handlers) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 }
 
 // CreateOwnToken makes a token for the caller's command line and scripts. It allows what the caller may do, and no more.
-func (s *Handlers) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	text, a := NewUserToken(who.User, who.Role, s.Cluster.Ends(ownTokenLife))
-	if err := s.derive(&a, who.Access); err != nil {
+	if err := derive(s.Cluster.State().View(), s.Local, &a, who.Access); err != nil {
 		return err
 	}
 	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
@@ -42,7 +42,7 @@ func (s *Handlers) CreateOwnToken(w http.ResponseWriter, r *http.Request) error 
 }
 
 // RevokeOwnToken takes one of the caller's tokens back.
-func (s *Handlers) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
 	a := s.Cluster.State().View().AccessByID(handler.PathValue(r, "token"))
 	if a == nil || a.Kind != fsm.AccessUser || a.User != handler.CallerOf(r).User {
 		return api.NewError(http.StatusNotFound, message.New("api.token_not_yours"), message.Plain("GET /api/me/tokens"))

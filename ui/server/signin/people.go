@@ -16,8 +16,20 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
+// Users serves the routes that manage users, their tokens and their sessions.
+type Users struct {
+	*handler.Base
+	Joins JoinTokens
+}
+
+// JoinTokens makes the tokens with which machines join.
+type JoinTokens interface {
+	// CreateJoinToken makes and commits a token. Its text is returned this once and stored nowhere.
+	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
+}
+
 // ListUsers lists people with their experiments.
-func (s *Handlers) ListUsers(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	view, now := s.Cluster.State().View(), s.Cluster.Now()
 	by := map[string]*api.User{}
 	get := func(name string) *api.User {
@@ -72,14 +84,14 @@ func (s *Handlers) ListUsers(w http.ResponseWriter, r *http.Request) error {
 }
 
 // Me says whose token this is.
-func (s *Handlers) Me(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) Me(w http.ResponseWriter, r *http.Request) error {
 	c := handler.CallerOf(r)
 	return handler.Answer(w, http.StatusOK, api.Me{User: c.User, Role: c.Role, Token: c.Access.ID, Expires: api.TimeOrNull(c.Access.ExpiresAt), Experiment: c.Experiment,
 		Urgent: handler.MayPassOthers(s.Cluster.State().View(), c)})
 }
 
 // ListTokens lists tokens without their secrets.
-func (s *Handlers) ListTokens(w http.ResponseWriter, _ *http.Request) error {
+func (s *Users) ListTokens(w http.ResponseWriter, _ *http.Request) error {
 	out := api.TokensAnswer{Tokens: []api.TokenInfo{}}
 	view, now := s.Cluster.State().View(), s.Cluster.Now()
 	for a := range view.AllAccess() {
@@ -98,7 +110,7 @@ const (
 )
 
 // CreateToken makes a token for a person, for a sign-in, or for machines that join.
-func (s *Handlers) CreateToken(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) CreateToken(w http.ResponseWriter, r *http.Request) error {
 	var q api.TokenRequest
 	if err := handler.ReadBody(r, &q, false); err != nil {
 		return err
@@ -112,7 +124,7 @@ func (s *Handlers) CreateToken(w http.ResponseWriter, r *http.Request) error {
 	return api.NewError(http.StatusUnprocessableEntity, message.New("api.token_kind_unknown", "kind", message.Clip(string(q.Kind), 50)))
 }
 
-func (s *Handlers) createJoinToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
+func (s *Users) createJoinToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
 	uses, ttl := cmp.Or(q.Uses, 1), cmp.Or(time.Duration(q.TTL), time.Hour)
 	if q.User != "" || q.Role != "" {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_token_with_user"))
@@ -127,7 +139,7 @@ func (s *Handlers) createJoinToken(w http.ResponseWriter, r *http.Request, q api
 	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)})
 }
 
-func (s *Handlers) createUserToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
+func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
 	if err := handler.CheckText("user", q.User, 64); err != nil {
 		return err
 	}
@@ -152,7 +164,7 @@ func (s *Handlers) createUserToken(w http.ResponseWriter, r *http.Request, q api
 		text, a = newAccess(fsm.AccessLogin, loginPrefix, q.User, q.Role, s.Cluster.Ends(cmp.Or(time.Duration(q.TTL), linkLife)))
 	}
 	if who := handler.CallerOf(r); who.User == q.User {
-		if err := s.derive(&a, who.Access); err != nil {
+		if err := derive(s.Cluster.State().View(), s.Local, &a, who.Access); err != nil {
 			return err
 		}
 	}
@@ -168,7 +180,7 @@ func (s *Handlers) createUserToken(w http.ResponseWriter, r *http.Request, q api
 }
 
 // loginCommand signs the command line of another computer in to this node, whose ID proves that it is the right one.
-func (s *Handlers) loginCommand(ctx context.Context) string {
+func (s *Users) loginCommand(ctx context.Context) string {
 	id := s.Cluster.Status(ctx).Answered.ID
 	if n := s.Cluster.State().View().Node(id); n != nil && n.HTTP != "" {
 		return "cvlab login https://" + n.HTTP + " --fingerprint " + id
@@ -177,7 +189,7 @@ func (s *Handlers) loginCommand(ctx context.Context) string {
 }
 
 // sessionsOfOld are a person's browsers that were signed in before sessions knew their tokens.
-func (s *Handlers) sessionsOfOld(user string) (ids []string) {
+func (s *Users) sessionsOfOld(user string) (ids []string) {
 	now := s.Cluster.Now()
 	for a := range s.Cluster.State().View().SessionsFrom("") {
 		if a.User == user && !a.Expired(now) {
@@ -188,7 +200,7 @@ func (s *Handlers) sessionsOfOld(user string) (ids []string) {
 }
 
 // ListSessions shows where one is signed in, the newest first.
-func (s *Handlers) ListSessions(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) ListSessions(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	all := handler.Flag(r, "all")
 	if all && !who.Role.Allows(fsm.Admin) {
@@ -207,7 +219,7 @@ func (s *Handlers) ListSessions(w http.ResponseWriter, r *http.Request) error {
 }
 
 // RevokeSession signs a browser out.
-func (s *Handlers) RevokeSession(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) RevokeSession(w http.ResponseWriter, r *http.Request) error {
 	id, who := handler.PathValue(r, "session"), handler.CallerOf(r)
 	a := s.Cluster.State().View().AccessByID(id)
 	if a == nil || a.Kind != fsm.AccessSession || a.User != who.User && !who.Role.Allows(fsm.Admin) {
@@ -220,7 +232,7 @@ func (s *Handlers) RevokeSession(w http.ResponseWriter, r *http.Request) error {
 }
 
 // PatchUser changes what a person may do.
-func (s *Handlers) PatchUser(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) PatchUser(w http.ResponseWriter, r *http.Request) error {
 	var p api.RolePatch
 	if err := handler.ReadBody(r, &p, false); err != nil {
 		return err
@@ -239,7 +251,7 @@ func (s *Handlers) PatchUser(w http.ResponseWriter, r *http.Request) error {
 }
 
 // patchAccount changes a user's Unix account, or their account at the identity provider.
-func (s *Handlers) patchAccount(w http.ResponseWriter, r *http.Request, name string, p api.RolePatch) error {
+func (s *Users) patchAccount(w http.ResponseWriter, r *http.Request, name string, p api.RolePatch) error {
 	view := s.Cluster.State().View()
 	c := &fsm.SetPerson{Name: name, Account: p.Account, MayGain: p.AllowSetuid, Blocked: p.Blocked}
 	if err := bindingOf(view, p, c); err != nil {

@@ -13,7 +13,7 @@ import (
 
 // RemoveUser revokes a user's access, ends their shells, subscriptions and reservations, and holds
 // their pending experiments. Running experiments continue, and the response lists them.
-func (s *Handlers) RemoveUser(w http.ResponseWriter, r *http.Request) error {
+func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
 	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not keep a user from being removed
 	before := s.Cluster.State().View()
@@ -41,7 +41,7 @@ func (s *Handlers) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 
 // stopStepwise does in several entries what SetRole does in one from fsm.VersionOfIdentity on.
 // After a failure, repeating the request does the rest.
-func (s *Handlers) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
+func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
 	view := s.Cluster.State().View()
 	commands := view.ActivityOf(name, s.Cluster.Now()).Stop(name)
 	if p := view.Person(name); p != nil && p.SignsInAs != "" && !p.Blocked {

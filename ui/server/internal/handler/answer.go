@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -217,3 +218,23 @@ func (s *Base) NotNow(r *http.Request, err error, detail message.Message) error 
 
 // Timeout bounds every answer that is not a stream.
 const Timeout = 10 * time.Second
+
+// SpecProblem answers what is wrong with a submission, place by place.
+func SpecProblem(status int, err error) error {
+	bad, ok := errors.AsType[*spec.Error](err)
+	if !ok {
+		return api.NewError(status, message.Of(err))
+	}
+	problems := api.ProblemsOf(bad.Problems)
+	detail, hint := message.New("api.config_invalid"), message.Message{}
+	if len(problems) == 1 {
+		only := problems[0]
+		detail, hint = only.Codes.Of("message", only.Message), only.Codes.Of("hint", only.Hint)
+		if only.Line == 0 && only.Key != "" {
+			detail = message.New("api.problem_of", "key", only.Key, "problem", detail)
+		}
+	}
+	e := api.NewError(status, detail, hint)
+	e.Problems = problems
+	return e
+}

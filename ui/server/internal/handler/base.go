@@ -179,3 +179,26 @@ func (s *Base) CatchUpWithLeader(ctx context.Context) *api.Error {
 	}
 	return nil
 }
+
+// barrierTime is how long a reader may wait for the leader to say how long the log is.
+const barrierTime = 2 * time.Second
+
+// InThisLog says whether a place in the log is one that this cluster has reached. After a restore from a backup the log is shorter than what readers
+// remember: to wait until it is as long again would be to hear nothing for days.
+func (s *Base) InThisLog(ctx context.Context, index uint64) bool {
+	state := s.Cluster.State()
+	if index <= state.Index() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, barrierTime)
+	defer cancel()
+	return s.Cluster.Barrier(ctx) == nil && index <= state.Index()
+}
+
+// NowOf is never before the state's time, so a reservation that has just begun or ended is shown so by a node whose clock lags.
+func (s *Base) NowOf(v fsm.View) time.Time {
+	if now := s.Cluster.Now(); now.After(v.Time()) {
+		return now
+	}
+	return v.Time()
+}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -111,3 +112,6 @@ func (e *Stream) write(data []byte) error {
 	e.last = time.Now()
 	return nil
 }
+
+// News says whether an answer may be another one than at a place in the log. It may say so too often, and never too rarely.
+type News func(v fsm.View, after uint64) bool

@@ -13,14 +13,20 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
+// access reads the files of runs with the rights of a request's caller.
+type access struct {
+	*handler.Base
+	gate *runaccess.Gate // the only way to the files of runs
+}
+
 // files returns the files of runs as the caller of ctx's request may read them.
-func (s *Handlers) files(ctx context.Context) runaccess.Files {
+func (s *access) files(ctx context.Context) runaccess.Files {
 	c := handler.CallerIn(ctx)
-	return s.Gate.ForUser(c.User, handler.IsAdmin(s.Cluster.State().View(), c))
+	return s.gate.ForUser(c.User, handler.IsAdmin(s.Cluster.State().View(), c))
 }
 
 // output returns a part of what an attempt has printed.
-func (s *Handlers) output(ctx context.Context, a *fsm.Attempt, part runs.Part) (runs.Chunk, error) {
+func (s *Logs) output(ctx context.Context, a *fsm.Attempt, part runs.Part) (runs.Chunk, error) {
 	return s.files(ctx).Output(ctx, runs.Of(a), part)
 }
 

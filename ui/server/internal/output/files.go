@@ -12,6 +12,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -19,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
@@ -29,6 +31,20 @@ const (
 	MaxFiles     = 10_000
 )
 
+// Files serves the files of runs: downloads, media, tables and sandboxed HTML.
+type Files struct {
+	access
+	listings   listings
+	thumbnails media.Thumbnails
+	tickets    tickets
+	longTables sync.Mutex
+}
+
+// NewFiles returns a Files that reads through gate.
+func NewFiles(base *handler.Base, gate *runaccess.Gate) *Files {
+	return &Files{access: access{base, gate}}
+}
+
 // asked is which attempt a request means.
 type asked struct {
 	presenter *present.Presenter
@@ -38,8 +54,8 @@ type asked struct {
 	rank      int
 }
 
-func (s *Handlers) asked(r *http.Request) (asked, error) {
-	q := asked{presenter: present.New(s.View(r))}
+func askedAttempt(v fsm.View, r *http.Request) (asked, error) {
+	q := asked{presenter: present.New(v)}
 	var err error
 	if q.e, err = handler.ExperimentOf(q.presenter.View, r); err != nil {
 		return q, err
@@ -54,8 +70,8 @@ func (s *Handlers) asked(r *http.Request) (asked, error) {
 }
 
 // askedFiles is asked for what one machine of a gang has written.
-func (s *Handlers) askedFiles(r *http.Request) (asked, error) {
-	q, err := s.asked(r)
+func (s *Files) askedFiles(r *http.Request) (asked, error) {
+	q, err := askedAttempt(s.View(r), r)
 	if err == nil && q.attempt != nil {
 		q.rank, err = handler.BoundedInt(r.URL.Query(), "rank", 0, 0, len(q.attempt.Parts())-1)
 	}
@@ -70,8 +86,8 @@ func (q asked) node() (id, name string) {
 	return id, q.presenter.NodeName(id)
 }
 
-// Files lists what an attempt has written.
-func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
+// List lists what an attempt has written.
+func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -98,7 +114,7 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 		out.Note = out.Codes.Say("note", message.New("api.attempt_about_to_start", "attempt", q.attempt.Number, "node", name))
 		return handler.Answer(w, http.StatusOK, out)
 	case errors.Is(err, fs.ErrNotExist) && q.attempt.FilesDeleted:
-		out.Note = out.Codes.Say("note", s.deleted(q.attempt))
+		out.Note = out.Codes.Say("note", deleted(s.Cluster.State().View(), q.attempt))
 		return handler.Answer(w, http.StatusOK, out)
 	case errors.Is(err, fs.ErrNotExist):
 		return api.NewError(http.StatusNotFound, message.New("api.files_not_found", "attempt", q.attempt.Number, "experiment", q.e.ID), message.New("api.ran_on", "node", name))
@@ -124,8 +140,8 @@ func (s *Handlers) Files(w http.ResponseWriter, r *http.Request) error {
 }
 
 // deleted says that the files of an attempt were deleted.
-func (s *Handlers) deleted(a *fsm.Attempt) message.Message {
-	e := *s.Cluster.State().View().Experiment(a.Experiment)
+func deleted(v fsm.View, a *fsm.Attempt) message.Message {
+	e := *v.Experiment(a.Experiment)
 	if e.Token != a.Token {
 		e.FilesDeleted = nil // that is about the newest attempts
 	}
@@ -153,8 +169,8 @@ func kindOf(file string, published []*fsm.Checkpoint) string {
 	return "other"
 }
 
-// File gives one file. Whatever it is, a browser saves it and does not show it: runs write what they like, also pages with scripts.
-func (s *Handlers) File(w http.ResponseWriter, r *http.Request) error {
+// Get gives one file. Whatever it is, a browser saves it and does not show it: runs write what they like, also pages with scripts.
+func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -196,7 +212,7 @@ func filePath(r *http.Request) (string, error) {
 	return name, nil
 }
 
-func (s *Handlers) fileError(r *http.Request, q asked, file string, err error) error {
+func (s *Files) fileError(r *http.Request, q asked, file string, err error) error {
 	if refusal := Refusal(err); refusal != nil {
 		return refusal
 	}
@@ -204,7 +220,7 @@ func (s *Handlers) fileError(r *http.Request, q asked, file string, err error) e
 	file = message.Clip(file, 100)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && q.attempt.FilesDeleted:
-		return api.NewError(http.StatusNotFound, s.deleted(q.attempt))
+		return api.NewError(http.StatusNotFound, deleted(s.Cluster.State().View(), q.attempt))
 	case errors.Is(err, fs.ErrNotExist):
 		return api.NewError(http.StatusNotFound, message.New("api.file_not_found", "attempt", q.attempt.Number, "experiment", q.e.ID, "file", file),
 			message.New("api.list_files", "experiment", q.e.ID))
@@ -216,7 +232,7 @@ func (s *Handlers) fileError(r *http.Request, q asked, file string, err error) e
 	return s.NotNow(r, err, message.New("api.file_unavailable", "node", node))
 }
 
-func (s *Handlers) fileSum(w http.ResponseWriter, r *http.Request, q asked, file string) error {
+func (s *Files) fileSum(w http.ResponseWriter, r *http.Request, q asked, file string) error {
 	from, err := handler.BoundedInt(r.URL.Query(), "from", 0, 0, 1<<62)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 )
 
 // History gives what a node has measured of itself.
-func (s *Handlers) History(w http.ResponseWriter, r *http.Request) error {
+func (s *Metrics) History(w http.ResponseWriter, r *http.Request) error {
 	n, err := s.Node(r)
 	if err != nil {
 		return err
@@ -44,8 +44,8 @@ func named(h api.History, n *fsm.Node) api.History {
 }
 
 // System gives what a run's cards and machine did in its time.
-func (s *Handlers) System(w http.ResponseWriter, r *http.Request) error {
-	q, err := s.asked(r)
+func (s *Metrics) System(w http.ResponseWriter, r *http.Request) error {
+	q, err := askedAttempt(s.View(r), r)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 
 // liveLogs is one reader that follows the output of an experiment.
 type liveLogs struct {
-	s   *Handlers
+	s   *Logs
 	r   *http.Request
 	out *handler.Stream
 	id  uint64
@@ -36,7 +36,7 @@ type liveLogs struct {
 }
 
 // followLogs tells output as it is written, goes on with the next attempt when there is one, and ends with an "end" event.
-func (s *Handlers) followLogs(w http.ResponseWriter, r *http.Request, id uint64, q logQuery) error {
+func (s *Logs) followLogs(w http.ResponseWriter, r *http.Request, id uint64, q logQuery) error {
 	l := &liveLogs{s: s, r: r, id: id, only: q.attempt > 0, rank: q.rank, attempt: q.attempt, from: q.from, checked: time.Now()}
 	e := s.View(r).Experiment(id)
 	if l.attempt == 0 {
@@ -253,7 +253,7 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 		return nil
 	}
 	shown := []api.Experiment{present.New(l.s.View(l.r)).Experiment(e)}
-	l.s.reasons(ctx, l.s.View(l.r), shown)
+	l.s.live.FillReasons(ctx, l.s.View(l.r), shown)
 	if shown[0].Reason == l.waits {
 		return nil
 	}

@@ -25,8 +25,8 @@ const (
 	maxFound  = 10_000
 )
 
-// LogLines counts the lines in each piece of an output.
-func (s *Handlers) LogLines(w http.ResponseWriter, r *http.Request) error {
+// Lines counts the lines in each piece of an output.
+func (s *Logs) Lines(w http.ResponseWriter, r *http.Request) error {
 	q, _, a, err := s.logPlace(r)
 	if err != nil {
 		return err
@@ -71,8 +71,8 @@ var sayError = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^traceback \(most recent call last\)|^\s*([\w.]*(error|exception|interrupt)\b(:|$))|\b(error|fatal|critical|panic)\b ?[:\]|]|\[(error|fatal|critical)|out of memory|segmentation fault|core dumped|command not found|no such file or directory|^killed$`)
 })
 
-// FindInLogs finds lines of an output by a text or by their kind, or the first error.
-func (s *Handlers) FindInLogs(w http.ResponseWriter, r *http.Request) error {
+// Find finds lines of an output by a text or by their kind, or the first error.
+func (s *Logs) Find(w http.ResponseWriter, r *http.Request) error {
 	q, _, a, err := s.logPlace(r)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (s *Handlers) FindInLogs(w http.ResponseWriter, r *http.Request) error {
 
 // lookThrough hands the output on piece by piece until its end, lookTime has passed, or more says no. The chunk it gives says
 // how far it came. It stops only between pieces, each a multiple of LogBlock.
-func (s *Handlers) lookThrough(ctx context.Context, a *fsm.Attempt, from int64, more func([]byte) bool) (runs.Chunk, error) {
+func (s *Logs) lookThrough(ctx context.Context, a *fsm.Attempt, from int64, more func([]byte) bool) (runs.Chunk, error) {
 	until := time.Now().Add(lookTime)
 	end := runs.Chunk{Next: from}
 	for {

@@ -10,18 +10,16 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
-	"github.com/deveronica/cvlab/ui/server/internal/media"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
 )
 
 // Sizes of reading output.
@@ -32,20 +30,15 @@ const (
 	maxTail   = 1_000_000
 )
 
-// Output answers the routes that give what runs have written: their output, files and metrics, and what their machines measured meanwhile.
-type Handlers struct {
-	*handler.Base
-	Gate    *runaccess.Gate // the only way to the files of runs
-	Charts  curves.Charts
-	Waiting interface {
-		// Reasons gives for each of these waiting experiments why it waits; unknown ones are left out.
-		Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
-	}
+// Logs serves the output of runs.
+type Logs struct {
+	access
+	live *live.Status
+}
 
-	listings   listings
-	thumbnails media.Thumbnails
-	tickets    tickets
-	longTables sync.Mutex
+// NewLogs returns a Logs that reads through gate. status explains why a followed run is pending.
+func NewLogs(base *handler.Base, gate *runaccess.Gate, status *live.Status) *Logs {
+	return &Logs{access: access{base, gate}, live: status}
 }
 
 // logQuery is what a request asks for.
@@ -80,8 +73,8 @@ func parseLogQuery(r *http.Request) (logQuery, error) {
 	return q, err
 }
 
-// Logs gives output as text, or live as events.
-func (s *Handlers) Logs(w http.ResponseWriter, r *http.Request) error {
+// Get gives output as text, or live as events.
+func (s *Logs) Get(w http.ResponseWriter, r *http.Request) error {
 	q, e, a, err := s.logPlace(r)
 	if err != nil {
 		return err
@@ -93,7 +86,7 @@ func (s *Handlers) Logs(w http.ResponseWriter, r *http.Request) error {
 }
 
 // logPlace reads whose output is meant; the attempt is nil when there is none yet.
-func (s *Handlers) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.Attempt, error) {
+func (s *Logs) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.Attempt, error) {
 	q, err := parseLogQuery(r)
 	if err != nil {
 		return q, nil, nil, err
@@ -116,7 +109,7 @@ func (s *Handlers) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.At
 }
 
 // plainLogs copies the output as it is now, piece by piece: no output is too long for it.
-func (s *Handlers) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt, q logQuery) error {
+func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt, q logQuery) error {
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	if a == nil {
@@ -165,20 +158,20 @@ func (s *Handlers) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Atte
 }
 
 // logSize gives the length of an output, and whether its end may be missing.
-func (s *Handlers) logSize(ctx context.Context, a *fsm.Attempt) (size int64, incomplete bool, err error) {
+func (s *Logs) logSize(ctx context.Context, a *fsm.Attempt) (size int64, incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handler.Timeout)
 	defer cancel()
 	c, err := s.output(ctx, a, runs.Part{Most: 1})
 	return c.Size, c.Incomplete, err
 }
 
-func (s *Handlers) logError(r *http.Request, a *fsm.Attempt, err error) error {
+func (s *Logs) logError(r *http.Request, a *fsm.Attempt, err error) error {
 	if refusal := Refusal(err); refusal != nil {
 		return refusal
 	}
 	node := present.New(s.View(r)).NodeName(a.Node)
 	if errors.Is(err, fs.ErrNotExist) && a.FilesDeleted {
-		return api.NewError(http.StatusNotFound, s.deleted(a))
+		return api.NewError(http.StatusNotFound, deleted(s.Cluster.State().View(), a))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewError(http.StatusNotFound, message.New("api.output_not_found", "attempt", a.Number, "experiment", a.Experiment), message.New("api.ran_on", "node", node))
@@ -190,7 +183,7 @@ func (s *Handlers) logError(r *http.Request, a *fsm.Attempt, err error) error {
 }
 
 // tailStart gives the offset at which the last lines begin.
-func (s *Handlers) tailStart(ctx context.Context, a *fsm.Attempt, size int64, lines int) (int64, error) {
+func (s *Logs) tailStart(ctx context.Context, a *fsm.Attempt, size int64, lines int) (int64, error) {
 	end := size
 	for end > 0 && size-end < tailMost {
 		from := max(0, end-tailPiece)
@@ -211,7 +204,7 @@ func (s *Handlers) tailStart(ctx context.Context, a *fsm.Attempt, size int64, li
 	return end, nil
 }
 
-func (s *Handlers) readAll(ctx context.Context, a *fsm.Attempt, from, to int64) ([]byte, error) {
+func (s *Logs) readAll(ctx context.Context, a *fsm.Attempt, from, to int64) ([]byte, error) {
 	var b bytes.Buffer
 	for at := from; at < to; {
 		c, err := s.output(ctx, a, runs.Part{From: at, Most: int(to - at)})

@@ -26,7 +26,7 @@ const (
 )
 
 // Media lists the series of pictures, videos, sounds, pages and tables of an experiment.
-func (s *Handlers) Media(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) Media(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Handlers) Media(w http.ResponseWriter, r *http.Request) error {
 }
 
 // CompareMedia answers for several experiments at once. One whose machine does not answer costs only itself.
-func (s *Handlers) CompareMedia(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) CompareMedia(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
 	ids, err := handler.ParseIDs(r.URL.Query()["id"], comparedAtOnce)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *Handlers) CompareMedia(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-func (s *Handlers) mediaOf(r *http.Request, q asked) (api.Media, error) {
+func (s *Files) mediaOf(r *http.Request, q asked) (api.Media, error) {
 	series, out, err := s.series(r, q, true)
 	if len(series) > maxSeries {
 		out.Note = out.Codes.Say("note", message.New("media.many_series", "limit", maxSeries, "series", len(series)))
@@ -81,13 +81,13 @@ func (s *Handlers) mediaOf(r *http.Request, q asked) (api.Media, error) {
 }
 
 // series gives those of the attempt that was named; else of the newest, joined with those before it. The answer lacks only the series.
-func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*media.Series, out api.Media, err error) {
+func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.Series, out api.Media, err error) {
 	out = api.Media{Experiment: q.e.ID, Series: []api.MediaSeries{}}
 	if q.attempt == nil {
 		return nil, out, nil
 	}
 	if q.attempt.FilesDeleted {
-		out.Note = out.Codes.Say("note", s.deleted(q.attempt))
+		out.Note = out.Codes.Say("note", deleted(s.Cluster.State().View(), q.attempt))
 		return nil, out, nil
 	}
 	add := func(g *grouped) {
@@ -96,7 +96,7 @@ func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*med
 			out.Note = out.Codes.Say("note", message.New("media.many_files", "limit", maxMediaFiles))
 		}
 	}
-	if g, err := s.listings.get(r.Context(), s.Gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
+	if g, err := s.listings.get(r.Context(), s.gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
 		add(g)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		_, node := q.node()
@@ -109,7 +109,7 @@ func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*med
 		if a == nil || a.FilesDeleted || q.rank >= len(a.Parts()) {
 			continue
 		}
-		if g, err := s.listings.get(ctx, s.Gate.Shared(), runs.OfRank(a, q.rank), false, refresh); err == nil {
+		if g, err := s.listings.get(ctx, s.gate.Shared(), runs.OfRank(a, q.rank), false, refresh); err == nil {
 			add(g)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			out.Note = out.Codes.Say("note", message.New("media.earlier_missing"))
@@ -119,7 +119,7 @@ func (s *Handlers) series(r *http.Request, q asked, refresh bool) (series []*med
 }
 
 // MediaFiles lists the files of one series: all, those of one step, or those of one sample.
-func (s *Handlers) MediaFiles(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err

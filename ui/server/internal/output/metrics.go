@@ -26,9 +26,15 @@ const (
 	comparedAtOnce = 16
 )
 
-// Metrics gives the series of one experiment.
-func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
-	of, err := s.asked(r)
+// Metrics serves the curves of runs and the telemetry of machines.
+type Metrics struct {
+	*handler.Base
+	Charts curves.Charts
+}
+
+// Get gives the series of one experiment.
+func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
+	of, err := askedAttempt(s.View(r), r)
 	if err != nil {
 		return err
 	}
@@ -45,7 +51,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 	node := of.presenter.NodeName(q.Attempt.Node)
 	switch {
 	case q.Attempt.FilesDeleted:
-		m.Error = m.Codes.Say("error", s.deleted(q.Attempt))
+		m.Error = m.Codes.Say("error", deleted(s.Cluster.State().View(), q.Attempt))
 	case errors.Is(err, fs.ErrNotExist):
 		m.Error = m.Codes.Say("error", message.New("api.run_files_not_found", "node", node))
 	case err != nil:
@@ -56,7 +62,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 }
 
 // curves asks for an attempt, joined with those before it unless one was named.
-func (s *Handlers) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
+func (s *Metrics) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
 	if !whole {
 		got, err := s.Charts.Metrics(ctx, q)
 		curves.Settle(got.Series)
@@ -70,7 +76,7 @@ func (s *Handlers) curves(ctx context.Context, v fsm.View, m *api.Metrics, q cur
 }
 
 // Compare answers for several experiments at once. One whose machine does not answer costs only itself.
-func (s *Handlers) Compare(w http.ResponseWriter, r *http.Request) error {
+func (s *Metrics) Compare(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
 	q, err := ParseMetrics(r.URL.Query())
 	if err != nil {
@@ -119,23 +125,4 @@ func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 		}
 	}
 	return q, nil
-}
-
-// progress fills in how far the running ones of a list are.
-func (s *Handlers) progress(ctx context.Context, list []api.Experiment) {
-	var ids []uint64
-	for _, e := range list {
-		if e.Status == fsm.Running && !e.Hidden {
-			ids = append(ids, e.ID)
-		}
-	}
-	if len(ids) == 0 {
-		return
-	}
-	known := s.Charts.Progress(ctx, ids)
-	for i := range list {
-		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
-			list[i].Progress = &p
-		}
-	}
 }

@@ -19,7 +19,7 @@ import (
 const reindexTime = 30 * time.Minute
 
 // Reindex asks all nodes at once. The answer's first byte goes out at the beginning, so that nobody takes the server for dead.
-func (s *Handlers) Reindex(w http.ResponseWriter, r *http.Request) error {
+func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 	stream := http.NewResponseController(w)
 	if err := stream.SetWriteDeadline(time.Now().Add(reindexTime)); err != nil {
 		s.Log.DebugContext(r.Context(), "a long answer has the usual deadline", "error", err)

@@ -24,14 +24,15 @@ const (
 
 // ReportSource reads curves and pictures for a report, with the rights of a request's caller. Its experiments must be readable for that caller.
 type ReportSource struct {
-	handlers *Handlers
-	request  *http.Request
-	view     fsm.View
+	files   *Files
+	charts  curves.Charts
+	request *http.Request
+	view    fsm.View
 }
 
-// ReportSource makes one; v is the caller's view.
-func (s *Handlers) ReportSource(r *http.Request, v fsm.View) ReportSource {
-	return ReportSource{handlers: s, request: r, view: v}
+// NewReportSource makes one; v is the caller's view.
+func NewReportSource(files *Files, charts curves.Charts, r *http.Request, v fsm.View) ReportSource {
+	return ReportSource{files: files, charts: charts, request: r, view: v}
 }
 
 func (s ReportSource) asked(e *fsm.Experiment, number int) asked {
@@ -44,14 +45,14 @@ func (s ReportSource) Series(ctx context.Context, e *fsm.Experiment, keys []stri
 	if q.Attempt == nil {
 		return nil, nil
 	}
-	got, _, err := curves.Joined(ctx, s.handlers.Charts, s.view, q)
+	got, _, err := curves.Joined(ctx, s.charts, s.view, q)
 	return got.Series, err
 }
 
 // Pictures implements report.Source.
 func (s ReportSource) Pictures(ctx context.Context, e *fsm.Experiment) (pictures [][]api.MediaFile, note message.Message) {
 	q := s.asked(e, 0)
-	series, about, err := s.handlers.series(s.request.WithContext(ctx), q, true)
+	series, about, err := s.files.series(s.request.WithContext(ctx), q, true)
 	if err != nil {
 		_, node := q.node()
 		return nil, message.New("api.files_unavailable", "node", node)
@@ -73,7 +74,7 @@ func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt in
 	if q.attempt == nil {
 		return nil, "", fs.ErrNotExist
 	}
-	f, err := s.handlers.files(s.request.Context()).Open(ctx, q.run(), file)
+	f, err := s.files.files(s.request.Context()).Open(ctx, q.run(), file)
 	if refusal := Refusal(err); refusal != nil {
 		return nil, "", refusal
 	}
@@ -82,7 +83,7 @@ func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt in
 	}
 	defer func() { _ = f.Close() }()
 	if f.Size > embeddedAsItIs {
-		small, err := s.handlers.thumbnails.Of(ctx, fmt.Sprint("report ", q.attempt.Token, f.Version, f.Path), f, f.Size, media.MaxThumbnail)
+		small, err := s.files.thumbnails.Of(ctx, fmt.Sprint("report ", q.attempt.Token, f.Version, f.Path), f, f.Size, media.MaxThumbnail)
 		if err != nil || small.Data != nil {
 			return small.Data, small.Type, err
 		}

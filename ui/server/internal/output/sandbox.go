@@ -72,7 +72,7 @@ func WithoutTicket(path string) string {
 }
 
 // Sandbox gives the address at which a frame can show an HTML file.
-func (s *Handlers) Sandbox(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (s *Handlers) Sandbox(w http.ResponseWriter, r *http.Request) error {
 }
 
 // Sandboxed gives a page, or what it loads, as the holder of the ticket may read it now.
-func (s *Handlers) Sandboxed(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 	h := w.Header()
 	h.Set("Content-Security-Policy", sandboxPolicy)
 	r, q, err := s.holder(r)
@@ -115,7 +115,7 @@ func (s *Handlers) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 }
 
 // holder gives the request as one of the person who got its ticket, and the attempt that the ticket is for.
-func (s *Handlers) holder(r *http.Request) (*http.Request, asked, error) {
+func (s *Files) holder(r *http.Request) (*http.Request, asked, error) {
 	ended := api.NewError(http.StatusForbidden, message.New("media.sandbox_ended"))
 	x, ok := s.tickets.read(r, handler.PathValue(r, "ticket"))
 	if !ok {

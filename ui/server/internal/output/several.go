@@ -15,13 +15,13 @@ import (
 
 // FirstCurves lists the series of up to 100 experiments, with points for one of them. That is all that a page needs for its first chart.
 // The caller has checked that they may be read.
-func (s *Handlers) FirstCurves(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, key string, q curves.MetricsRequest) []api.Metrics {
+func (s *Metrics) FirstCurves(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, key string, q curves.MetricsRequest) []api.Metrics {
 	q.Keys = []string{key}
 	return s.curvesOfAll(ctx, presenter, experiments[:min(len(experiments), maxCompared)], q, s.listAndDraw)
 }
 
 // curvesOfAll reads the curves of several experiments side by side. One whose machine does not answer costs only itself.
-func (s *Handlers) curvesOfAll(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, q curves.MetricsRequest,
+func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, q curves.MetricsRequest,
 	read func(context.Context, fsm.View, *api.Metrics, curves.MetricsRequest) error,
 ) []api.Metrics {
 	out := make([]api.Metrics, len(experiments))
@@ -51,7 +51,7 @@ func (s *Handlers) curvesOfAll(ctx context.Context, presenter *present.Presenter
 	return out
 }
 
-func (s *Handlers) draw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
+func (s *Metrics) draw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
 	got, err := s.curves(ctx, v, m, q, true)
 	if err == nil {
 		m.Series, m.Notes = api.NonNil(got.Series), got.Notes
@@ -59,7 +59,7 @@ func (s *Handlers) draw(ctx context.Context, v fsm.View, m *api.Metrics, q curve
 	return err
 }
 
-func (s *Handlers) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
+func (s *Metrics) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
 	if err := s.draw(ctx, v, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
 		return err
 	}

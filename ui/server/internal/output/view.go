@@ -27,7 +27,7 @@ const (
 )
 
 // open opens the file that a request names, if the caller may read it and fits says that it is of the right type.
-func (s *Handlers) open(r *http.Request, q asked, fits func(name string) bool) (*runs.Reader, error) {
+func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*runs.Reader, error) {
 	name, err := filePath(r)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (s *Handlers) open(r *http.Request, q asked, fits func(name string) bool) (
 }
 
 // ViewFile gives a file with its media type, for a browser to show; with size, a thumbnail of an image.
-func (s *Handlers) ViewFile(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func beginsAsUTF8(f *runs.Reader) bool {
 }
 
 // Table gives rows of a CSV or TSV file, and the confusion matrix and precision–recall curves that it holds.
-func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) Table(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 )
 
 // Zip gives all files of an attempt that the caller may read as one archive, which is written while it is sent.
-func (s *Handlers) Zip(w http.ResponseWriter, r *http.Request) error {
+func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (s *Handlers) Zip(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (s *Handlers) writeZip(w io.Writer, r *http.Request, q asked, dir string, page runs.Page) (err error) {
+func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page runs.Page) (err error) {
 	z := zip.NewWriter(w)
 	// Checkpoints and pictures do not get smaller. Stored entries of unknown length would do, but some unzip programs refuse them.
 	packer, err := flate.NewWriter(nil, flate.NoCompression)
@@ -73,7 +73,7 @@ func (s *Handlers) writeZip(w io.Writer, r *http.Request, q asked, dir string, p
 }
 
 // addFile leaves out what the caller may not read, what the run has removed meanwhile, and names that would leave the directory on Windows.
-func (s *Handlers) addFile(z *zip.Writer, r *http.Request, q asked, dir, name string) error {
+func (s *Files) addFile(z *zip.Writer, r *http.Request, q asked, dir, name string) error {
 	if !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
 		return nil
 	}

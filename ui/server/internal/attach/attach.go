@@ -1,0 +1,122 @@
+// Package attach connects users to the terminals and ports of running experiments over WebSockets.
+package attach
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Handlers serves the terminal and port routes.
+type Handlers struct {
+	*handler.Base
+	Attachments Attachments // nil if the node cannot attach
+}
+
+// Attachments lead people to what runs on any machine. They answer with a WebSocket, or give an error before they have answered.
+type Attachments interface {
+	// Terminal leads to the terminal of an interactive attempt. The visitor is who looks on beside its owner, "" for the owner.
+	Terminal(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, visitor string) error
+	// Port leads to a server of an attempt. A request without an upgrade asks whether there is one.
+	Port(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, port uint16) error
+}
+
+func (s *Handlers) Terminal(w http.ResponseWriter, r *http.Request) error {
+	v := s.View(r)
+	if e, err := handler.ExperimentOf(v, r); err == nil && !v.Spec(e).Interactive {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.not_interactive", "experiment", e.ID), message.New("api.not_interactive_hint", "experiment", e.ID))
+	}
+	return s.attach(w, r, func(r *http.Request, e *fsm.Experiment, a *fsm.Attempt) error {
+		visitor := handler.CallerOf(r).User
+		if visitor == e.User {
+			visitor = ""
+		}
+		return s.Attachments.Terminal(w, r, a.Node, a.Token, visitor)
+	})
+}
+
+func (s *Handlers) Port(w http.ResponseWriter, r *http.Request) error {
+	port, err := strconv.ParseUint(handler.PathValue(r, "port"), 10, 16)
+	if err != nil || port == 0 {
+		return api.NewError(http.StatusBadRequest, message.New("api.port_invalid", "port", message.Clip(handler.PathValue(r, "port"), 20)))
+	}
+	return s.attach(w, r, func(r *http.Request, _ *fsm.Experiment, a *fsm.Attempt) error {
+		return s.Attachments.Port(w, r, a.Node, a.Token, uint16(port))
+	})
+}
+
+// attach finds the attempt to which somebody wants to be led, and leads them there for as long as they have the right.
+func (s *Handlers) attach(w http.ResponseWriter, r *http.Request, lead func(r *http.Request, e *fsm.Experiment, a *fsm.Attempt) error) error {
+	// Browsers send the cookie with a WebSocket that any website opens, and ask nobody. They never send this header by themselves.
+	if r.Header.Get("Authorization") == "" {
+		return api.NewError(http.StatusForbidden, message.New("api.attach_needs_token"), message.New("api.attach_by_command"))
+	}
+	e, err := handler.ExperimentOf(s.View(r), r)
+	if err != nil {
+		return err
+	}
+	if err := handler.MayChange(handler.CallerOf(r), e); err != nil {
+		return err
+	}
+	if s.Attachments == nil {
+		return api.NewError(http.StatusNotImplemented, message.New("api.attach_not_yet"))
+	}
+	wait := startWait
+	if r.Header.Get("Upgrade") == "" { // it only asks
+		wait = 0
+	}
+	a, err := s.awaitStart(r.Context(), e.ID, wait)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	var watch sync.WaitGroup
+	watch.Go(func() { // the token may be revoked, or its role lowered
+		for backoff.Sleep(ctx, handler.RecheckTime) == nil {
+			if now := s.CallerNow(r); !now.Role.Allows(fsm.Member) || handler.MayChange(now, e) != nil {
+				cancel()
+			}
+		}
+	})
+	defer watch.Wait()
+	defer cancel()
+	if err := lead(r.WithContext(ctx), e, a); err != nil {
+		return s.NotNow(r, err, message.New("api.attach_unreachable", "node", present.New(s.View(r)).NodeName(a.Node)))
+	}
+	return nil
+}
+
+// startWait is how long a request waits for the start of an experiment. Then it says that there is none yet, and the client can tell why.
+const startWait = 5 * time.Second
+
+// awaitStart gives the attempt that runs.
+func (s *Handlers) awaitStart(ctx context.Context, id uint64, wait time.Duration) (*fsm.Attempt, error) {
+	limit := time.After(wait)
+	for state := s.Cluster.State(); ; {
+		changed, v := state.Changed(), state.View()
+		e := v.Experiment(id)
+		if a := v.Attempt(e.Token); a != nil && a.State == fsm.AttemptStarted {
+			return a, nil
+		}
+		refused := api.NewError(http.StatusConflict, message.New("api.attach_status", "experiment", id, "status", message.Word(e.Status)))
+		if e.Status.Ended() {
+			return nil, refused
+		}
+		select {
+		case <-changed:
+		case <-limit:
+			return nil, refused
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+// Package clusterapi serves the routes for the cluster as a whole: status, membership, backup, the
+// audit log and health probes.
+package clusterapi
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
+)
+
+// Handlers serves the cluster routes.
+type Handlers struct {
+	*handler.Base
+	Live  *live.Status
+	Joins interface {
+		JoinOther(ctx context.Context, peer, token string) error
+		Leave(ctx context.Context, by string) error
+	}
+	NodeName string
+}
+
+// Backup gives the whole state as it is now, as lines of JSON that end with a checksum.
+func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
+	if err := s.Cluster.Barrier(r.Context()); err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	out := &handler.PatientWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
+	if err := s.Cluster.State().View().Write(out); err != nil {
+		s.Log.DebugContext(r.Context(), "backup ended early", "error", err) // the reader sees that the checksum is not there
+	}
+	return nil
+}
+
+func (s *Handlers) Status(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, s.Live.ClusterStatus(r.Context()))
+}
+
+func (s *Handlers) Join(w http.ResponseWriter, r *http.Request) error {
+	var q api.JoinRequest
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	members := 0
+	for range s.Cluster.State().View().Nodes() {
+		members++
+	}
+	if q.Peer == "" || q.Token == "" && members <= 1 { // a member of the own cluster needs none
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_incomplete"), message.Plain("cvlab join PEER"))
+	}
+	if err := s.Joins.JoinOther(r.Context(), q.Peer, q.Token); err != nil {
+		return api.NewError(http.StatusConflict, message.Of(err))
+	}
+	var out api.MessageAnswer
+	out.Message = out.Codes.Say("message", message.New("api.joining", "peer", q.Peer))
+	return handler.Answer(w, http.StatusAccepted, out)
+}
+
+func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) error {
+	if err := s.Joins.Leave(r.Context(), handler.CallerOf(r).User); err != nil {
+		if errors.Is(err, api.ErrConflict) {
+			return api.NewError(http.StatusConflict, refusalOf(err))
+		}
+		return err
+	}
+	return handler.Done(w, message.New("api.left_cluster"))
+}
+
+// refusalOf gives what an error around ErrConflict says beside that.
+func refusalOf(err error) message.Message {
+	if said, ok := errors.AsType[*message.Error](err); ok {
+		return said.Message
+	}
+	return message.Plain(strings.TrimPrefix(err.Error(), api.ErrConflict.Error()+": "))
+}
+
+func (s *Handlers) Reach(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, api.Reach{Node: s.NodeName, To: api.NonNil(s.Cluster.Reach(r.Context())), Now: time.Now().UTC()})
+}
+
+func (s *Handlers) Replica(w http.ResponseWriter, _ *http.Request) error {
+	v := s.Cluster.State().View()
+	digest := v.Digest()
+	return handler.Answer(w, http.StatusOK, api.Replica{Index: v.Index(), Digest: hex.EncodeToString(digest[:]), Goroutines: runtime.NumGoroutine()})
+}
+
+// RaiseVersion brings the cluster to the newest common state version without waiting ten minutes.
+func (s *Handlers) RaiseVersion(w http.ResponseWriter, r *http.Request) error {
+	key, err := handler.RequestKey(r)
+	if err != nil {
+		return err
+	}
+	w.Header().Set(api.HeaderKey, key)
+	version, err := s.Cluster.RaiseVersion(r.Context(), handler.CallerOf(r).User, key)
+	if no, refused := errors.AsType[*message.Error](err); refused {
+		return api.NewError(http.StatusConflict, no.Message)
+	}
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, api.StateVersion{Version: version})
+}
+
+func (s *Handlers) Healthz(w http.ResponseWriter, _ *http.Request) error {
+	return handler.Answer(w, http.StatusOK, json.RawMessage(`{"status":"ok"}`))
+}
+
+// readyAge is how long a replica may be out of touch with the leader and still count as caught up.
+const readyAge = 3 * time.Second
+
+func (s *Handlers) Readyz(w http.ResponseWriter, r *http.Request) error {
+	switch status := s.Cluster.Status(r.Context()); { // anybody may ask, so no machine is named here
+	case status.Leader == nil:
+		return handler.Unavailable(message.New("api.not_ready_leader"))
+	case status.Trouble != "":
+		return handler.Unavailable(message.New("api.not_ready_commit"))
+	}
+	if now, _ := s.Cluster.Freshness(); now != cluster.Fresh {
+		return handler.NotReady(message.New("start.catching_up"))
+	}
+	if s.Cluster.Age() > readyAge {
+		return handler.Unavailable(message.New("api.not_ready_contact"))
+	}
+	return handler.Answer(w, http.StatusOK, json.RawMessage(`{"status":"ready"}`))
+}

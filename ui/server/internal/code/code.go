@@ -1,0 +1,162 @@
+// Package code receives, compares and controls access to the code snapshots that users ship.
+package code
+
+import (
+	"archive/tar"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Service serves the code routes, and reads snapshots with the rights of a request's caller.
+type Service struct {
+	*handler.Base
+	Store Store
+	Gate  *runaccess.Gate // finds the owner's secrets in shipped files
+}
+
+// Store keeps snapshots of people's working trees.
+type Store interface {
+	// Lacks gives the files of a snapshot whose content is not here yet, each once, with how many bytes of it are.
+	Lacks(ctx context.Context, s api.CodeSnapshot) ([]api.CodeGap, error)
+	// Take takes the content of a file from an offset on, to its end. What has come before an error is kept. Content that is not what its
+	// name says gives an error that wraps runs.ErrChanged, and is dropped.
+	Take(ctx context.Context, sha256 string, from int64, content io.Reader) error
+	// Keep keeps a snapshot of which nothing is lacking, and gives its name.
+	Keep(ctx context.Context, s api.CodeSnapshot) (digest string, err error)
+	// Snapshot gives what was kept under a name; if nobody has it, the error wraps fs.ErrNotExist.
+	Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot, error)
+	// File gives the content of one of its files.
+	File(ctx context.Context, digest, path string) (io.ReadCloser, error)
+}
+
+// Limits of a snapshot.
+const (
+	MaxList = 64 << 20 // bytes of a snapshot without its files' content
+)
+
+// Put takes a snapshot: it answers what is lacking, or the name under which it is kept.
+func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(api.CodeTime))
+	_ = control.SetWriteDeadline(time.Now().Add(api.CodeTime))
+	var c api.CodeSnapshot
+	if err := handler.ReadBody(r, &c, false); err != nil {
+		return err
+	}
+	if err := c.Check(); err != nil {
+		return err
+	}
+	var out api.CodeShipped
+	var err error
+	if out.Missing, err = s.Store.Lacks(r.Context(), c); err != nil {
+		return err
+	}
+	if out.Missing = api.NonNil(out.Missing); len(out.Missing) > 0 {
+		return handler.Answer(w, http.StatusOK, out)
+	}
+	c.Owner = ""
+	if slices.ContainsFunc(c.Files, func(f api.CodeFile) bool { return credential.IsFile(f.Path) }) {
+		c.Owner = handler.CallerOf(r).User
+	}
+	if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
+		return err
+	}
+	// A private project or another user's secrets may restrict the same tree. The caller has shipped
+	// it too, and an owner gives it another digest.
+	if _, left, err := s.Readable(r, out.Digest); err != nil || len(left) > 0 {
+		c.Owner = handler.CallerOf(r).User
+		if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
+			return err
+		}
+	}
+	s.Log.InfoContext(r.Context(), "code was shipped", "user", handler.CallerOf(r).User, "digest", out.Digest, "files", len(c.Files))
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// PutFiles takes contents as a tar archive. Each entry is named by its SHA-256, and by the offset at which it begins when the first
+// part is here already: SHA256@OFFSET.
+func (s *Service) PutFiles(w http.ResponseWriter, r *http.Request) error {
+	control := http.NewResponseController(w)
+	body := &handler.PatientReader{Body: r.Body, Control: control}
+	in := tar.NewReader(body)
+	count := 0
+	for {
+		h, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime))
+			return handler.Done(w, message.New("api.code_files_taken", "files", count))
+		}
+		if err != nil {
+			return brokenUpload(err)
+		}
+		sum, from, ok := entryName(h)
+		if !ok || h.Typeflag != tar.TypeReg || h.Size > api.MaxCode {
+			return api.NewError(http.StatusBadRequest, message.New("api.code_file_unknown", "file", message.Clip(h.Name, 100)), message.New("api.code_ship"))
+		}
+		if err := s.Store.Take(r.Context(), sum, from, in); err != nil {
+			if errors.Is(err, runs.ErrChanged) {
+				return api.NewError(http.StatusConflict, message.New("api.code_file_changed"), message.New("api.send_snapshot_again"))
+			}
+			return brokenUpload(err)
+		}
+		count++
+	}
+}
+
+func brokenUpload(err error) error {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return err
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return api.NewError(http.StatusBadRequest, message.New("api.upload_incomplete"), message.New("api.resume_upload"))
+	}
+	return err
+}
+
+func entryName(h *tar.Header) (sum string, from int64, ok bool) {
+	sum, offset, begun := strings.Cut(h.Name, "@")
+	if raw, err := hex.DecodeString(sum); err != nil || len(raw) != 32 || strings.ToLower(sum) != sum {
+		return "", 0, false
+	}
+	if begun {
+		if _, err := fmt.Sscanf(offset, "%d", &from); err != nil || from < 0 || from > api.MaxCode || fmt.Sprint(from) != offset {
+			return "", 0, false
+		}
+	}
+	return sum, from, true
+}
+
+func (s *Service) Get(w http.ResponseWriter, r *http.Request) error {
+	c, _, err := s.Readable(r, mux.Vars(r)["digest"])
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, c)
+}
+
+// Snapshot finds the code that a request or an experiment names. Knowing its digest is not enough for that of a private project.
+func (s *Service) Snapshot(r *http.Request, digest string) (*api.CodeSnapshot, error) {
+	c, err := s.Store.Snapshot(r.Context(), digest)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest) {
+		return nil, api.NewError(http.StatusNotFound, message.New("api.code_not_found", "digest", message.Clip(digest, 64)), message.New("api.code_ship_it"))
+	}
+	return c, err
+}

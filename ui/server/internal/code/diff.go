@@ -1,0 +1,147 @@
+package code
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/aymanbagabas/go-udiff"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// Limits of what is told of code.
+const (
+	maxChanges   = 1000
+	maxPatchFile = 256 << 10 // bytes of a file whose lines are compared
+	maxPatches   = 1 << 20   // bytes of all patches
+)
+
+func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.Experiment) (api.CodeDiff, error) {
+	out := api.CodeDiff{Files: []api.CodeChange{}}
+	digestA, digestB := presenter.View.Spec(a).Code, presenter.View.Spec(b).Code
+	var treeA, treeB *api.CodeSnapshot
+	var err error
+	var codeA, codeB message.Message
+	if codeA, treeA, err = s.codeOf(r, presenter, a); err != nil {
+		return out, err
+	}
+	if codeB, treeB, err = s.codeOf(r, presenter, b); err != nil {
+		return out, err
+	}
+	out.A, out.B = out.Codes.Say("a", codeA), out.Codes.Say("b", codeB)
+	out.Same = digestA == digestB && out.A == out.B
+	if out.Same || treeA == nil || treeB == nil {
+		return out, nil
+	}
+	room := maxPatches
+	for _, c := range changes(treeA.Files, treeB.Files) {
+		if strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), api.CodeOwnFiles) {
+			continue
+		}
+		if len(out.Files) == maxChanges {
+			out.More++
+			continue
+		}
+		shown := api.CodeChange{Path: cmp.Or(c[0].Path, c[1].Path), Change: "changed"}
+		switch {
+		case c[0].Path == "":
+			shown.Change = "added"
+		case c[1].Path == "":
+			shown.Change = "removed"
+		}
+		if room > 0 {
+			if err := s.compareLines(r.Context(), &shown, digestA, digestB, c); err != nil {
+				return out, err
+			}
+			if room -= len(shown.Patch); room < 0 {
+				shown.Patch = ""
+			}
+		}
+		out.Files = append(out.Files, shown)
+	}
+	return out, nil
+}
+
+// codeOf says what code an experiment has, as far as the caller may read it: shipped, or the kit's of the node that ran it.
+func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.Experiment) (message.Message, *api.CodeSnapshot, error) {
+	if digest := presenter.View.Spec(e).Code; digest != "" {
+		c, _, err := s.Readable(r, digest)
+		if err != nil {
+			return message.Message{}, nil, err
+		}
+		return c.Message(), c, nil
+	}
+	if a := presenter.View.Attempt(e.Token); a != nil && a.KitCode != "" {
+		return message.New("api.kit_version", "version", api.KitCode(a.KitCode)), nil, nil
+	}
+	return message.Message{}, nil, nil
+}
+
+// changes pairs the files that two sorted lists have differently; one side is empty where there is no such file.
+func changes(a, b []api.CodeFile) [][2]api.CodeFile {
+	var out [][2]api.CodeFile
+	for len(a) > 0 || len(b) > 0 {
+		switch {
+		case len(b) == 0 || len(a) > 0 && a[0].Path < b[0].Path:
+			out, a = append(out, [2]api.CodeFile{a[0], {}}), a[1:]
+		case len(a) == 0 || b[0].Path < a[0].Path:
+			out, b = append(out, [2]api.CodeFile{{}, b[0]}), b[1:]
+		default:
+			if a[0] != b[0] {
+				out = append(out, [2]api.CodeFile{a[0], b[0]})
+			}
+			a, b = a[1:], b[1:]
+		}
+	}
+	return out
+}
+
+// compareLines compares the lines of one file, unless it is large or no text.
+func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, digestA, digestB string, files [2]api.CodeFile) error {
+	var texts [2]string
+	for i, digest := range []string{digestA, digestB} {
+		if files[i].Size > maxPatchFile {
+			return nil
+		}
+		if files[i].Path == "" {
+			continue
+		}
+		if files[i].Link != "" {
+			texts[i] = "-> " + files[i].Link + "\n"
+			continue
+		}
+		f, err := s.Store.File(ctx, digest, files[i].Path)
+		if err != nil {
+			return err
+		}
+		data, err := io.ReadAll(io.LimitReader(f, maxPatchFile))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return fmt.Errorf("read %s: %w", files[i].Path, err)
+		}
+		if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
+			return nil
+		}
+		texts[i] = string(data)
+	}
+	shown.Patch = udiff.Unified("a/"+shown.Path, "b/"+shown.Path, texts[0], texts[1])
+	for i, line := range strings.Split(shown.Patch, "\n") {
+		switch {
+		case i < 2: // the names
+		case strings.HasPrefix(line, "+"):
+			shown.Added++
+		case strings.HasPrefix(line, "-"):
+			shown.Removed++
+		}
+	}
+	return nil
+}

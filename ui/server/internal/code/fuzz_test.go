@@ -1,0 +1,24 @@
+package code
+
+import (
+	"archive/tar"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// The name of an uploaded content is a checksum and an offset, and nothing that could name another file.
+func FuzzUploadName(f *testing.F) {
+	for _, s := range []string{strings.Repeat("a", 64), strings.Repeat("0", 64) + "@12", "../x", strings.Repeat("A", 64), "@", strings.Repeat("0", 64) + "@+1"} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		sum, from, ok := entryName(&tar.Header{Name: name})
+		if !ok {
+			return
+		}
+		if again := sum + "@" + strconv.FormatInt(from, 10); len(sum) != 64 || strings.ContainsAny(sum, "/.\\") || from < 0 || name != sum && name != again {
+			t.Errorf("%q is %q from %d on", name, sum, from)
+		}
+	})
+}

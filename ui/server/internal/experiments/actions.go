@@ -1,0 +1,230 @@
+package experiments
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Limits of what people may write about an experiment, in bytes.
+const (
+	maxReason = 1000 // a reason of the state may name machines, and an undo gives it back
+	maxBulk   = fsm.MaxBatch
+)
+
+// Act does one thing to the experiment of the path.
+func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		b := api.BulkRequest{Action: action}
+		var err error
+		switch action {
+		case "patch":
+			b.Patch = &api.Patch{}
+			err = handler.ReadBody(r, b.Patch, false)
+		case "move":
+			b.Move = &api.MoveRequest{}
+			err = handler.ReadBody(r, b.Move, false)
+		default:
+			var body api.ActionBody
+			err = handler.ReadBody(r, &body, true)
+			b.Reason = message.Plain(body.Reason)
+		}
+		if err != nil {
+			return err
+		}
+		e, err := handler.ExperimentOf(s.Cluster.State().View(), r)
+		if err != nil {
+			return err
+		}
+		if err := handler.MayChange(handler.CallerOf(r), e); err != nil {
+			return err
+		}
+		return s.change(w, r, b, []uint64{e.ID})
+	}
+}
+
+func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request) error {
+	var b api.BulkRequest
+	if err := handler.ReadBody(r, &b, false); err != nil {
+		return err
+	}
+	ids, err := s.selected(r, b)
+	if err != nil {
+		return err
+	}
+	return s.change(w, r, b, ids)
+}
+
+func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequest, ids []uint64) error {
+	c, err := s.command(b, ids)
+	if err == nil {
+		err = withinRights(s.View(r), r, c)
+	}
+	if err != nil {
+		return err
+	}
+	if edit, is := c.(*fsm.Annotate); is {
+		if edit.Seen, err = handler.SeenTag(r); err != nil {
+			return err
+		}
+		if err := s.editForOlder(edit); err != nil {
+			return err
+		}
+	}
+	res, err := s.Commit(w, r, c)
+	if err != nil {
+		return err
+	}
+	view := s.View(r)
+	if e := view.Experiment(ids[0]); c.Kind() == "annotate" && len(ids) == 1 && e != nil && view.Index() >= res.Index {
+		handler.SetEditTag(w, e)
+	}
+	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: unchanged(s.View(r), ids, res.Experiments)}
+	changed.Message = changed.Codes.Say("message", res.Message)
+	if edit, is := c.(*fsm.Annotate); is && edit.Priority != nil && *edit.Priority == fsm.Low {
+		changed.Warnings = present.WarnLowered(s.View(r), res.Experiments)
+	}
+	if c.Kind() != "move" {
+		return handler.Answer(w, http.StatusOK, changed)
+	}
+	return handler.Answer(w, http.StatusOK, api.Moved{Changed: changed, Overtaken: api.NonNil(res.Overtaken), Count: res.Behind})
+}
+
+// unchanged gives those of the experiments that somebody has named which are not among the changed ones.
+func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
+	was := make(map[uint64]bool, len(changed))
+	for _, id := range changed {
+		was[id] = true
+	}
+	left := []api.Unchanged{}
+	for _, id := range named {
+		if was[id] {
+			continue
+		}
+		x := api.Unchanged{ID: id}
+		if e := v.Experiment(id); e != nil {
+			x.Status = &e.Status
+		}
+		left = append(left, x)
+	}
+	return left
+}
+
+// command makes the command of an action.
+func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error) {
+	if err := handler.CheckText("reason", b.Reason.Encode(), maxReason); err != nil {
+		return nil, err
+	}
+	switch b.Action {
+	case "cancel":
+		return &fsm.Cancel{Experiments: ids, Reason: b.Reason}, nil
+	case "retry":
+		return &fsm.Retry{Experiments: ids, Hold: b.Hold, Reason: b.Reason}, nil
+	case "hold":
+		return &fsm.Hold{Experiments: ids, Reason: b.Reason}, nil
+	case "release":
+		return &fsm.Release{Experiments: ids}, nil
+	case "patch":
+		c, err := handler.ParsePatch(b.Patch, ids)
+		if err != nil {
+			return nil, err
+		}
+		return c, nil
+	case "move":
+		if b.Move == nil {
+			return nil, api.NewError(http.StatusBadRequest, message.New("api.move_without_target"), message.New("api.move_targets"))
+		}
+		return s.Cluster.State().View().Move(ids, fsm.Where(b.Move.To), b.Move.Before), nil
+	}
+	return nil, api.NewError(http.StatusBadRequest, message.New("api.action_unknown", "action", message.Clip(b.Action, 50)), message.New("api.actions"))
+}
+
+// selected gives the numbers a bulk request means; the caller must be allowed to change each that is named one by one,
+// and a selection finds only what the caller may change.
+func (s *Handlers) selected(r *http.Request, b api.BulkRequest) ([]uint64, error) {
+	view, who := s.View(r), handler.CallerOf(r)
+	if len(b.IDs) > 0 == (b.Select != nil) {
+		return nil, api.NewError(http.StatusBadRequest, message.New("api.ids_or_select"))
+	}
+	if len(b.IDs) > maxBulk {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.too_many_ids", "limit", maxBulk), message.New("api.use_select"))
+	}
+	if b.Select == nil {
+		for _, id := range b.IDs {
+			if e := view.Experiment(id); e != nil {
+				if err := handler.MayChange(who, e); err != nil {
+					return nil, err
+				}
+			}
+		}
+		return b.IDs, nil
+	}
+	q := present.Query{QueueQuery: api.QueueQuery{Project: b.Select.Project, User: b.Select.User, Sweep: b.Select.Sweep}}
+	if q.Project == "" && q.User == "" && q.Sweep == 0 && len(b.Select.Status) == 0 && b.Select.OlderThan == 0 {
+		return nil, api.NewError(http.StatusBadRequest, message.New("api.select_empty"))
+	}
+	var ids []uint64
+	presenter, before := present.New(view), s.Cluster.Now().Add(-time.Duration(b.Select.OlderThan))
+	for e := range view.Experiments() {
+		if b.Select.OlderThan > 0 && (!e.Status.Ended() || e.EndedAt.After(before)) {
+			continue
+		}
+		if presenter.Matches(e, q, "") && (len(b.Select.Status) == 0 || slices.Contains(b.Select.Status, e.Status)) && handler.MayChange(who, e) == nil {
+			ids = append(ids, e.ID)
+		}
+	}
+	if len(ids) > maxBulk {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.too_many_selected", "experiments", len(ids), "limit", maxBulk), message.New("api.narrow_selection"))
+	}
+	if len(ids) == 0 {
+		return nil, api.NewError(http.StatusNotFound, message.New("api.none_selected"))
+	}
+	return ids, nil
+}
+
+// editForOlder lets this node decide what a cluster of an older state version cannot: it compares and works out the tags by what it knows. Two
+// changes at the very same moment may still miss each other there. A change of many is left as it is, and refused with the reason.
+func (s *Handlers) editForOlder(c *fsm.Annotate) error {
+	v := s.Cluster.State().View()
+	if v.Version() >= fsm.VersionOfEdits || len(c.Experiments) != 1 {
+		return nil
+	}
+	e := v.Experiment(c.Experiments[0])
+	if e == nil {
+		return nil
+	}
+	if c.Seen != "" && c.Seen != e.EditTag() {
+		return handler.ChangedMeanwhile()
+	}
+	c.Tags = handler.Retagged(c.Tags, e.Tags, c.AddTags, c.RemoveTags)
+	c.Seen, c.AddTags, c.RemoveTags = "", nil, nil
+	return nil
+}
+
+// withinRights keeps a change of order to what its caller may do to other people's experiments.
+func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
+	if handler.MayPassOthers(v, handler.CallerOf(r)) {
+		return nil
+	}
+	switch c := c.(type) {
+	case *fsm.Move:
+		c.Own = true
+	case *fsm.Annotate:
+		for i, id := range c.Experiments {
+			e := v.Experiment(id)
+			if c.Priority != nil && *c.Priority == fsm.Urgent && e != nil && e.Priority != fsm.Urgent {
+				return api.NewError(http.StatusForbidden, message.New("api.urgent_refused"), message.New("api.urgent_rule"))
+			}
+			if i < len(c.Places) {
+				c.Places[i] = max(c.Places[i], (&fsm.Experiment{ID: id}).Order()) // no further to the front than where it was submitted
+			}
+		}
+	}
+	return nil
+}

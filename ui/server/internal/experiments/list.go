@@ -1,0 +1,180 @@
+// Package experiments serves the routes that list, explain and change existing experiments.
+package experiments
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
+	"github.com/deveronica/cvlab/ui/server/internal/secrets"
+)
+
+// Handlers serves the experiment routes.
+type Handlers struct {
+	*handler.Base
+	Live     *live.Status
+	Gate     *runaccess.Gate // masks secrets in checkpoint paths
+	Machines interface {
+		Why(ctx context.Context, id uint64) (api.Explanation, error)
+	}
+}
+
+func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
+	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
+	if err != nil {
+		return err
+	}
+	presenter := present.New(s.View(r))
+	out, err := presenter.Queue(q)
+	if err != nil {
+		return err
+	}
+	s.Live.FillIn(r.Context(), presenter.View, out.Experiments)
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	d := presenter.Detail(e)
+	d.Secrets, d.Checkpoints = secrets.ForExperiment(presenter.View, r, e), s.maskPaths(r, e, d.Checkpoints)
+	shown := []api.Experiment{d.Experiment}
+	s.Live.FillIn(r.Context(), presenter.View, shown)
+	d.Experiment = shown[0]
+	if n := len(d.Attempts); d.Status == fsm.Running && d.Reason != "" && n > 0 {
+		last := &d.Attempts[n-1] // only the newest can be open
+		last.FrozenSince = d.FrozenSince
+		last.Sentence = last.Codes.Say("sentence", present.Standing(last.Codes.Of("sentence", last.Sentence), d.Codes.Of("reason", d.Reason), d.FrozenSince != nil))
+	}
+	handler.SetEditTag(w, e)
+	return handler.Answer(w, http.StatusOK, d)
+}
+
+func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	x := api.Explanation{ID: e.ID, Status: e.Status, Nodes: []api.NodeReason{}, GPUs: []api.GPUReason{}, Blocking: []uint64{}}
+	switch e.Status {
+	case fsm.Pending:
+		got, err := s.Machines.Why(r.Context(), e.ID)
+		if err != nil {
+			return s.NotNow(r, err, message.New("api.no_explanation"))
+		}
+		present.RedactExplanation(presenter.View, &got)
+		x = got
+		x.ID, x.Nodes, x.GPUs, x.Blocking = e.ID, api.NonNil(got.Nodes), api.NonNil(got.GPUs), api.NonNil(got.Blocking)
+	case fsm.Held:
+		why := e.Message
+		if why.IsZero() {
+			why = message.New("api.held")
+		}
+		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
+	default:
+		x.Sentence = x.Codes.Say("sentence", s.Live.Condition(r.Context(), presenter, e))
+		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil { // how it runs or ended is worth telling without this
+			x.Left, x.Waited = got.Left, got.Waited
+			for i := range got.Waited {
+				field := fmt.Sprintf("waited.%d", i)
+				x.Codes.Set(field, got.Codes[field])
+			}
+		}
+	}
+	x.Hints, x.Waited = api.NonNil(x.Hints), api.NonNil(x.Waited)
+	return handler.Answer(w, http.StatusOK, x)
+}
+
+func (s *Handlers) Checkpoints(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, api.CheckpointsAnswer{Checkpoints: s.maskPaths(r, e, presenter.Checkpoints(e.ID))})
+}
+
+// maskPaths hides secrets in the paths of an experiment's checkpoints from other users.
+func (s *Handlers) maskPaths(r *http.Request, e *fsm.Experiment, list []api.Checkpoint) []api.Checkpoint {
+	if len(list) == 0 || handler.MayChange(handler.CallerOf(r), e) == nil {
+		return list
+	}
+	masks, err := s.Gate.Masks(e)
+	for i := range list {
+		if list[i].Path = masks.Credentials.Text(list[i].Path); err != nil {
+			list[i].Path = "***"
+		}
+	}
+	return list
+}
+
+func (s *Handlers) Config(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	asked := presenter.Spec(e)
+	cpu := asked.Device.Kind == fsm.DeviceCPU
+	if a := presenter.View.Attempt(e.Token); a != nil {
+		cpu = len(a.GPUs) == 0 // as the newest attempt was handed it
+	}
+	text, err := present.Config(asked, e.Ordinal, cpu)
+	if v := r.URL.Query(); v.Has("copy") && (v.Get("copy") == "" || handler.Flag(r, "copy")) {
+		text, err = spec.Copy(asked)
+	}
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(http.StatusOK)
+	_, _ = w.Write([]byte(text)) // the reader is gone; nobody is left to be told
+	return nil
+}
+
+func (s *Handlers) Search(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, api.SearchAnswer{Search: presenter.SearchOf(e)})
+}
+
+// NewsOfList looks for changes of experiments that a list may have. What it asks for by words or machines may come to an experiment and go again, so
+// only project, person and sweep count.
+func (s *Handlers) NewsOfList(r *http.Request) (handler.News, error) {
+	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
+	if err != nil {
+		return nil, err
+	}
+	return func(v fsm.View, after uint64) bool {
+		for e := range v.Modified(after) {
+			if (q.Project == "" || e.Project == q.Project) && (q.User == "" || e.User == q.User) && (q.Sweep == 0 || e.Batch == q.Sweep) {
+				return true
+			}
+		}
+		return false
+	}, nil
+}
+
+// NewsOfExperiment looks for a change of the experiment that the path names.
+func (s *Handlers) NewsOfExperiment(r *http.Request) (handler.News, error) {
+	e, err := handler.ExperimentOf(s.View(r), r)
+	if err != nil {
+		return nil, err
+	}
+	return func(v fsm.View, after uint64) bool { return v.Experiment(e.ID).ModifyIndex > after }, nil
+}

@@ -1,0 +1,119 @@
+package handler
+
+import (
+	"net/http"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// maxNotes is the size limit of an experiment's or project's notes, in bytes.
+const maxNotes = 2000
+
+// SetEditTag says in an answer's ETag what people had written of something, so that a change can be made to depend on it.
+func SetEditTag(w http.ResponseWriter, of interface{ EditTag() string }) {
+	w.Header().Set("ETag", `"`+of.EditTag()+`"`)
+}
+
+// SeenTag gives the ETag on which a change depends; none for a change that is made in any case.
+func SeenTag(r *http.Request) (string, error) {
+	text := strings.TrimSpace(r.Header.Get("If-Match"))
+	if text == "" || text == "*" {
+		return "", nil
+	}
+	tag := strings.Trim(strings.TrimPrefix(text, "W/"), `"`)
+	if tag == "" || strings.ContainsAny(tag, `", `) {
+		return "", api.NewError(http.StatusBadRequest, message.New("api.if_match_invalid"))
+	}
+	return tag, nil
+}
+
+// tagsOf reads tags as people write them; nil for none.
+func tagsOf(given *[]string) ([]string, error) {
+	if given == nil {
+		return nil, nil
+	}
+	if len(*given) > fsm.MaxTags {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.too_many_tags", "limit", fsm.MaxTags))
+	}
+	tags := make([]string, 0, len(*given))
+	for _, tag := range *given {
+		if err := CheckText("tag", tag, api.MaxName); err != nil {
+			return nil, err
+		}
+		tags = append(tags, norm.NFC.String(tag))
+	}
+	return tags, nil
+}
+
+func ChangedMeanwhile() error {
+	return api.NewError(http.StatusPreconditionFailed, message.New("state.changed_meanwhile"), message.New("api.read_before_edit"))
+}
+
+// Retagged gives all tags after a change; nil if they stay as they are.
+func Retagged(set *[]string, had, add, remove []string) *[]string {
+	if len(add)+len(remove) == 0 {
+		return set
+	}
+	if set != nil {
+		had = *set
+	}
+	tags := fsm.Retag(had, add, remove)
+	return &tags
+}
+
+// NFC writes a name as others do: macOS takes Hangul and accents apart, and two names that look the same would be two.
+func NFC(name *string) *string {
+	if name == nil {
+		return nil
+	}
+	c := norm.NFC.String(*name)
+	return &c
+}
+
+func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
+	if p == nil || *p == (api.Patch{}) {
+		return nil, api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.experiment_fields"))
+	}
+	c := &fsm.Annotate{Experiments: ids, Name: NFC(p.Name), Tags: p.Tags, Notes: p.Notes}
+	tags, err := tagsOf(p.Tags)
+	if err != nil {
+		return nil, err
+	}
+	if p.Tags != nil {
+		c.Tags = &tags
+	}
+	if c.AddTags, err = tagsOf(p.AddTags); err != nil {
+		return nil, err
+	}
+	if c.RemoveTags, err = tagsOf(p.RemoveTags); err != nil {
+		return nil, err
+	}
+	if p.Priority != nil {
+		v, err := fsm.ParsePriority(*p.Priority)
+		if err != nil || *p.Priority == "" {
+			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.priority_unknown", "priority", message.Clip(*p.Priority, 50)))
+		}
+		c.Priority = &v
+	}
+	if p.Order != nil {
+		c.Places = *p.Order
+	}
+	if p.Name != nil {
+		if strings.TrimSpace(*p.Name) == "" {
+			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.name_empty"))
+		}
+		if err := CheckText("name", *p.Name, api.MaxName); err != nil {
+			return nil, err
+		}
+	}
+	if p.Notes != nil && (len(*p.Notes) > maxNotes || !utf8.ValidString(*p.Notes)) {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.notes_invalid", "limit", maxNotes))
+	}
+	return c, nil
+}

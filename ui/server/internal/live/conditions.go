@@ -1,0 +1,92 @@
+package live
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// alerts are what the machines say, or do not say any more, of running attempts.
+type alerts struct {
+	frozen map[fsm.Token]api.Frozen
+	silent map[string]string          // names of the machines that were heard and are not now, by ID
+	astray map[uint64]message.Message // of experiments that are on others' GPUs, and of those whose GPU it is
+}
+
+func (s *Status) alerts(ctx context.Context) alerts {
+	x := alerts{map[fsm.Token]api.Frozen{}, map[string]string{}, map[uint64]message.Message{}}
+	for _, d := range s.RecentDevices(ctx) {
+		for _, f := range d.Frozen {
+			x.frozen[f.Token] = f
+		}
+		if d.LastHeard != nil && (d.State == "stale" || d.State == "lost") {
+			x.silent[d.ID] = d.Name
+		}
+		for _, a := range d.Astray {
+			x.astray[a.Experiment] = a.Message()
+			if a.Holder != 0 {
+				x.astray[a.Holder] = a.Message()
+			}
+		}
+	}
+	return x
+}
+
+// of says why an open attempt stands still, with the time since when, cannot be heard, or shares a GPU by mistake.
+func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
+	if f, is := x.frozen[a.Token]; is {
+		return present.FrozenMessage(f, time.Local), &f.Since
+	}
+	if why := present.Unheard(a, x.silent); !why.IsZero() {
+		return why, nil
+	}
+	return x.astray[a.Experiment], nil
+}
+
+// FillAlerts fills in which of the running ones have alerts.
+func (s *Status) FillAlerts(ctx context.Context, view fsm.View, shown []api.Experiment) {
+	if !slices.ContainsFunc(shown, func(x api.Experiment) bool { return x.Status == fsm.Running }) {
+		return
+	}
+	alerts := s.alerts(ctx)
+	for i := range shown {
+		x := &shown[i]
+		if e := view.Experiment(x.ID); x.Status == fsm.Running && e != nil {
+			if a := view.Attempt(e.Token); a != nil {
+				var why message.Message
+				why, x.FrozenSince = alerts.of(a)
+				x.Reason = x.Codes.Say("reason", why)
+			}
+		}
+	}
+}
+
+// Condition says how an experiment does that neither waits nor is held.
+func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) message.Message {
+	a := presenter.View.Attempt(e.Token)
+	switch {
+	case a == nil && !e.Message.IsZero():
+		return present.Because(present.StatusMessage(e.Status), e.Message)
+	case a == nil:
+		return present.StatusMessage(e.Status)
+	case !a.Open():
+		return presenter.Outcome(a)
+	}
+	if why, frozen := s.alerts(ctx).of(a); !why.IsZero() {
+		return present.Standing(presenter.Outcome(a), why, frozen != nil)
+	}
+	if a.State == fsm.AttemptAssigned {
+		if why := s.machines.Reasons(ctx, []uint64{e.ID})[e.ID]; why.Code() == "plan.stalled" {
+			return present.Standing(presenter.Outcome(a), why, false)
+		}
+	}
+	if !a.Anew.IsZero() {
+		return message.New("api.attempt_anew", "state", presenter.Outcome(a), "why", a.Anew)
+	}
+	return presenter.Outcome(a)
+}

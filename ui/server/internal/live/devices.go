@@ -1,0 +1,90 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// Devices joins the machines' health reports with the state: members nobody has heard of are there too, machines that are no
+// members are not.
+func (s *Status) Devices(ctx context.Context) ([]api.Device, time.Duration) {
+	felt, age := s.machines.Devices(ctx)
+	byID := make(map[string]api.Device, len(felt))
+	for _, d := range felt {
+		byID[d.ID] = d
+	}
+	view := s.Cluster.State().View()
+	out := []api.Device{}
+	for n := range view.Nodes() {
+		d, known := byID[n.ID]
+		if !known {
+			d = api.Device{ID: n.ID, State: "unknown"}
+		}
+		out = append(out, withState(d, n, view))
+	}
+	slices.SortFunc(out, func(a, b api.Device) int { return strings.Compare(a.Name, b.Name) })
+	usual := present.UsualKit(view)
+	for i := range out {
+		if out[i].KitCode != "" && out[i].KitCode != usual {
+			warn(&out[i], message.New("api.kit_differs", "version", api.KitCode(out[i].KitCode), "usual", api.KitCode(usual)))
+		}
+	}
+	return out, age
+}
+
+// RecentDevices returns the result of Devices from at most a second ago. Callers share it and must
+// not modify it.
+func (s *Status) RecentDevices(ctx context.Context) []api.Device { return s.devices.Get(ctx) }
+
+// warn adds a warning; what it had belongs to others, too.
+func warn(d *api.Device, m message.Message) {
+	d.Codes = maps.Clone(d.Codes)
+	d.Warnings = append(slices.Clone(d.Warnings), d.Codes.Say("warnings."+strconv.Itoa(len(d.Warnings)), m))
+}
+
+func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
+	d.Name, d.Draining, d.NoExec, d.CPUSlots, d.Labels = n.Name, n.Draining, n.NoExec, n.CPUSlots, n.Labels
+	d.Version, d.KitCode = cmp.Or(n.Version, d.Version), n.KitCode
+	if d.Labels == nil {
+		d.Labels = map[string]string{}
+	}
+	d.Running, d.Unsaved = []uint64{}, nil
+	for a := range view.Open(n.ID) {
+		d.Running = append(d.Running, a.Experiment)
+		if e := view.Experiment(a.Experiment); e != nil && a.State == fsm.AttemptStarted && len(view.Checkpoints(e.ID)) == 0 {
+			d.Unsaved = append(d.Unsaved, api.Unsaved{ID: e.ID, Name: e.Name, User: e.User, Since: a.StartedAt})
+		}
+	}
+	slices.Sort(d.Running)
+	slices.SortFunc(d.Unsaved, func(a, b api.Unsaved) int { return cmp.Compare(a.ID, b.ID) })
+	d.Frozen, d.Strays, d.Warnings, d.Faults = api.NonNil(d.Frozen), api.NonNil(d.Strays), api.NonNil(d.Warnings), api.NonNil(d.Faults)
+	gpus := slices.Clone(api.NonNil(d.GPUs))
+	for _, g := range n.GPUs {
+		if !slices.ContainsFunc(gpus, func(x api.GPU) bool { return x.UUID == g.UUID }) {
+			gpus = append(gpus, api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, MemoryTotal: g.Memory, State: "unknown"})
+		}
+	}
+	for i := range gpus {
+		gpus[i].Experiment, gpus[i].Holders = nil, []api.Holder{}
+		for _, a := range view.Holders(gpus[i].UUID) {
+			gpus[i].Holders = append(gpus[i].Holders, api.Holder{Experiment: a.Experiment, User: view.Experiment(a.Experiment).User, Share: a.Share})
+		}
+		gpus[i].Processes = api.NonNil(gpus[i].Processes)
+		if a := view.Holder(gpus[i].UUID); a != nil {
+			gpus[i].Experiment = &a.Experiment
+		}
+	}
+	slices.SortFunc(gpus, func(a, b api.GPU) int { return cmp.Compare(a.Index, b.Index) })
+	d.GPUs = gpus
+	return d
+}

@@ -1,0 +1,89 @@
+package live
+
+import (
+	"context"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// FillIn fills in what the replicated state does not have: why those wait that wait, and how far those are that run.
+func (s *Status) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment) {
+	s.FillReasons(ctx, v, shown)
+	s.progress(ctx, shown)
+	s.FillAlerts(ctx, v, shown)
+}
+
+// FillReasons fills in why the waiting ones wait.
+func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experiment) {
+	var ids []uint64
+	for _, x := range shown {
+		if x.Status == fsm.Pending && !x.Hidden {
+			ids = append(ids, x.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	why, english := s.machines.Reasons(ctx, ids), message.English.ForMany()
+	for i := range shown {
+		x := &shown[i]
+		if x.Status != fsm.Pending || x.Hidden {
+			continue
+		}
+		reason, planned := why[x.ID]
+		if !planned {
+			reason = present.NotPlanned()
+		}
+		reason = v.Redact(reason)
+		x.Codes.Set("reason", reason)
+		x.Reason = english.Text(reason)
+	}
+}
+
+// progress fills in how far the running ones of a list are.
+func (s *Status) progress(ctx context.Context, list []api.Experiment) {
+	var ids []uint64
+	for _, e := range list {
+		if e.Status == fsm.Running && !e.Hidden {
+			ids = append(ids, e.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	known := s.charts.Progress(ctx, ids)
+	for i := range list {
+		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
+			list[i].Progress = &p
+		}
+	}
+}
+
+// followed is how many waiting experiments, in the order of the planner, a stream tells new reasons of by itself. A list that is
+// asked for has them all.
+const followed = 200
+
+// Active is what changes without a commit: why those wait that wait, and how far those are that run.
+func (s *Status) Active(ctx context.Context) []api.Experiment {
+	view := s.Cluster.State().View()
+	presenter := present.New(view)
+	var shown []api.Experiment
+	for e := range view.ByStatus(fsm.Running) {
+		shown = append(shown, presenter.Experiment(e))
+	}
+	queue := view.Queue()
+	for _, e := range queue[:min(len(queue), followed)] {
+		shown = append(shown, presenter.Experiment(e.Experiment))
+	}
+	s.FillIn(ctx, view, shown)
+	return shown
+}
+
+// WithoutUsage leaves out what grows by itself.
+func WithoutUsage(e api.Experiment) api.Experiment {
+	e.GPUSeconds, e.IdleGPUSeconds, e.WaitedSeconds = 0, nil, 0
+	return e
+}

@@ -1,0 +1,45 @@
+package projects
+
+import (
+	"net/http"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// PatchKeep changes the keep time of all projects that have none of their own.
+func (s *Handlers) PatchKeep(w http.ResponseWriter, r *http.Request) error {
+	var p api.KeepPatch
+	if err := handler.ReadBody(r, &p, false); err != nil {
+		return err
+	}
+	keep, err := present.ParseKeep(p.Keep)
+	if err != nil {
+		return api.NewError(http.StatusUnprocessableEntity, message.Of(err))
+	}
+	if _, err := s.CommitAndApply(w, r, &fsm.SetKeep{Keep: keep}); err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, api.KeepAnswer{Keep: present.KeepWords(s.View(r).DefaultKeep())})
+}
+
+// keepOf reads the keep time that a project is to have. Others' files go by it, so only administrators change it where others have runs.
+func (s *Handlers) keepOf(r *http.Request, project string, text *string) (*fsm.Keep, error) {
+	if text == nil {
+		return nil, nil
+	}
+	keep, err := present.ParseKeep(*text)
+	if err != nil {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.Of(err))
+	}
+	who := handler.CallerOf(r)
+	for e := range s.View(r).Experiments() {
+		if e.Project == project && handler.MayChange(who, e) != nil {
+			return nil, api.NewError(http.StatusForbidden, message.New("api.keep_for_others", "project", project, "user", e.User), message.New("api.keep_by_tag"))
+		}
+	}
+	return &keep, nil
+}

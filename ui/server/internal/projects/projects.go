@@ -1,0 +1,219 @@
+// Package projects serves the routes for project summaries, settings, retention and readers.
+package projects
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/results"
+)
+
+// Handlers serves the project routes.
+type Handlers struct{ *handler.Base }
+
+func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: projects(s.View(r), "", s.Cluster.Now())})
+}
+
+func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
+	name := mux.Vars(r)["name"]
+	found := projects(s.View(r), name, s.Cluster.Now())
+	if len(found) == 0 {
+		return handler.NoProject(name)
+	}
+	handler.SetEditTag(w, s.saidOf(r, name))
+	return handler.Answer(w, http.StatusOK, found[0])
+}
+
+// Patch changes what people say of a project. Everybody who may submit to it may.
+func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
+	var p api.ProjectPatch
+	if err := handler.ReadBody(r, &p, false); err != nil {
+		return err
+	}
+	name := mux.Vars(r)["name"]
+	if len(projects(s.View(r), name, s.Cluster.Now())) == 0 {
+		return handler.NoProject(name)
+	}
+	if p == (api.ProjectPatch{}) {
+		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
+	}
+	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes}
+	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags}
+	if said != (api.Patch{}) {
+		edit, err := handler.ParsePatch(&said, nil) // the same limits
+		if err != nil {
+			return err
+		}
+		c.Tags, c.AddTags, c.RemoveTags = edit.Tags, edit.AddTags, edit.RemoveTags
+	}
+	var err error
+	if c.Seen, err = handler.SeenTag(r); err != nil {
+		return err
+	}
+	if err := s.editProjectForOlder(r, c); err != nil {
+		return err
+	}
+	if p.Metric != nil {
+		if err := handler.CheckText("metric", *p.Metric, fsm.MaxMetricName); err != nil {
+			return err
+		}
+	}
+	if c.Keep, err = s.keepOf(r, name, p.Keep); err != nil {
+		return err
+	}
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
+		return err
+	}
+	handler.SetEditTag(w, s.saidOf(r, name))
+	return handler.Answer(w, http.StatusOK, projects(s.View(r), name, s.Cluster.Now())[0])
+}
+
+// activeDays is how many days Project.Activity tells of.
+const activeDays = 30
+
+// summary is a project that is being summed up.
+type summary struct {
+	api.Project
+	users       map[string]bool
+	experiments []*fsm.Experiment
+	presenter   *present.Presenter
+	expiries    *fsm.Expiries
+}
+
+// projects sums up the experiments by project, the one with the newest experiment first; only one of them when named.
+func projects(view fsm.View, only string, now time.Time) []api.Project {
+	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
+	for e := range view.Experiments() {
+		if e.Hidden || only != "" && e.Project != only {
+			continue
+		}
+		p := by[e.Project]
+		if p == nil {
+			p = newSummary(presenter, e)
+			p.expiries = expiries
+			by[e.Project] = p
+		}
+		p.add(e, now)
+	}
+	out := make([]api.Project, 0, len(by))
+	for _, p := range by {
+		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
+		p.rank(now)
+		out = append(out, p.Project)
+	}
+	slices.SortFunc(out, func(a, b api.Project) int { return cmp.Or(b.LastAt.Compare(a.LastAt), strings.Compare(a.Name, b.Name)) })
+	return out
+}
+
+func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
+	p := &summary{presenter: presenter, users: map[string]bool{}}
+	p.Name, p.Counts, p.FirstAt, p.Tags, p.Activity = first.Project, map[fsm.Status]int{}, first.CreatedAt, []string{}, make([]int, activeDays)
+	p.Readers = []string{}
+	p.KeepDefault = present.KeepWords(presenter.View.DefaultKeep())
+	if said := presenter.View.Project(first.Project); said != nil {
+		p.Metric, p.Goal, p.Tags, p.Notes, p.Keep = said.Metric, string(said.Goal), api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
+		p.Private, p.Readers, p.Owner = said.Private, api.NonNil(said.Readers), said.Owner
+	}
+	return p
+}
+
+func (p *summary) add(e *fsm.Experiment, now time.Time) {
+	p.Experiments++
+	p.experiments = append(p.experiments, e)
+	p.Counts[e.Status]++
+	p.LastAt = e.CreatedAt
+	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
+		p.Activity[activeDays-1-ago]++
+	}
+	p.users[e.User] = true
+	p.DiskBytes += e.DiskBytes
+	if at, _ := p.expiries.Of(e); !at.IsZero() && at.Before(now.Add(fsm.KeepNotice)) {
+		if p.Expiring == nil {
+			p.Expiring = &api.Expiring{At: at}
+		}
+		p.Expiring.Runs++
+		p.Expiring.Bytes += e.DiskBytes
+		if at.Before(p.Expiring.At) {
+			p.Expiring.At = at
+		}
+	}
+}
+
+// maxRecords is the length of Project.Records.
+const maxRecords = 50
+
+// rank fills in what depends on the metric that the project is compared by.
+func (p *summary) rank(now time.Time) {
+	reported := analysis.Reported(p.experiments)
+	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
+	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
+	var latest *fsm.Experiment
+	var open *fsm.Batch
+	best := math.NaN()
+	for i, e := range p.experiments {
+		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
+			best = v
+			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: i, Value: v})
+		}
+		if (e.Status == fsm.Completed || e.Status == fsm.Failed) && (latest == nil || !e.EndedAt.Before(latest.EndedAt)) {
+			latest = e
+		}
+		if !e.Status.Ended() && (open == nil || open.ID != e.Batch) {
+			if b := p.presenter.View.Batch(e.Batch); results.IsSweep(b) {
+				open = b
+			}
+		}
+	}
+	if n := len(p.Records); n > 0 {
+		e := p.presenter.View.Experiment(p.Records[n-1].Experiment)
+		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best}
+		if !p.Ranking.Guessed {
+			p.Best = p.Top
+		}
+		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
+	}
+	if latest != nil {
+		p.Latest = &api.Latest{
+			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(analysis.Value(latest, p.Ranking)), EndedAt: latest.EndedAt,
+		}
+	}
+	if open != nil {
+		p.Sweep = new(results.SweepOf(p.presenter, open, p.Ranking, now))
+	}
+}
+
+// editProjectForOlder is the same for a project.
+func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
+	if s.View(r).Version() >= fsm.VersionOfEdits {
+		return nil
+	}
+	p := s.saidOf(r, c.Name)
+	if c.Seen != "" && c.Seen != p.EditTag() {
+		return handler.ChangedMeanwhile()
+	}
+	c.Tags = handler.Retagged(c.Tags, p.Tags, c.AddTags, c.RemoveTags)
+	c.Seen, c.AddTags, c.RemoveTags = "", nil, nil
+	return nil
+}
+
+// saidOf gives what people have said of a project, an empty one if nobody has said anything.
+func (s *Handlers) saidOf(r *http.Request, project string) *fsm.Project {
+	if p := s.View(r).Project(project); p != nil {
+		return p
+	}
+	return &fsm.Project{Name: project}
+}

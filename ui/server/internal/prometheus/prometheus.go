@@ -1,0 +1,156 @@
+// Package prometheus serves GET /metrics in the Prometheus text format.
+package prometheus
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
+)
+
+// Exporter serves the metrics of one node.
+type Exporter struct {
+	*handler.Base
+	Live                      *live.Status
+	NodeID, NodeName, Version string
+
+	counters counters
+}
+
+// Metrics tells the lab's state in Prometheus's text format. Of what people use each node tells its own part; the gauges of the cluster, its
+// machines and its GPUs are the same on every node.
+func (s *Exporter) Metrics(w http.ResponseWriter, r *http.Request) error {
+	devices, _ := s.Live.Devices(r.Context())
+	status := s.Live.ClusterStatus(r.Context())
+	var x exposition
+	x.family("cvlab_node_info", "The node that was asked")
+	x.value(1, "node", s.NodeName, "version", s.Version)
+	x.cluster(status)
+	view := s.View(r)
+	x.experiments(view.Counts())
+	x.usage(s, view)
+	x.queue(s, status, view)
+	x.machines(devices)
+	x.cards(devices)
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, err := w.Write([]byte(x.text.String()))
+	return err
+}
+
+// exposition is a text in Prometheus's format, written family by family.
+type exposition struct {
+	text strings.Builder
+	name string
+}
+
+// family begins a family of gauges; its values follow.
+func (x *exposition) family(name, help string) { x.begin(name, help, "gauge") }
+
+// counters begins a family of counters.
+func (x *exposition) counters(name, help string) { x.begin(name, help, "counter") }
+
+func (x *exposition) begin(name, help, kind string) {
+	x.name = name
+	fmt.Fprintf(&x.text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+}
+
+// value adds one value with pairs of label and text.
+func (x *exposition) value(v float64, labels ...string) {
+	x.text.WriteString(x.name)
+	for i := 0; i+1 < len(labels); i += 2 {
+		x.text.WriteString(map[bool]string{true: "{", false: ","}[i == 0])
+		escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(strings.ToValidUTF8(labels[i+1], "\uFFFD"))
+		fmt.Fprintf(&x.text, `%s="%s"`, labels[i], escaped)
+	}
+	if len(labels) > 0 {
+		x.text.WriteByte('}')
+	}
+	fmt.Fprintf(&x.text, " %s\n", strconv.FormatFloat(v, 'g', -1, 64))
+}
+
+func (x *exposition) cluster(c api.ClusterStatus) {
+	leader := map[bool]float64{true: 1}
+	x.family("cvlab_cluster_healthy", "Whether the cluster has a leader and takes changes")
+	x.value(leader[c.Health == api.Healthy])
+	x.family("cvlab_cluster_term", "Number of the present leader's term; it grows with each change of leader")
+	x.value(float64(c.Term))
+	voters, heard, _ := live.CountVoters(c)
+	x.family("cvlab_cluster_voters", "Machines that vote")
+	x.value(float64(voters))
+	x.family("cvlab_cluster_voters_heard", "Machines that vote and answer")
+	x.value(float64(heard))
+	x.family("cvlab_replica_state", "Result of comparing a machine's copy of the state with the voters'; 1 for the current result")
+	for _, n := range c.Nodes {
+		x.value(1, "machine", n.Name, "state", n.Replica)
+	}
+	x.family("cvlab_replica_matched_timestamp_seconds", "When a machine's copy of the state last matched a majority of the voters")
+	for _, n := range c.Nodes {
+		if n.ReplicaMatched != nil {
+			x.value(float64(n.ReplicaMatched.Unix()), "machine", n.Name)
+		}
+	}
+}
+
+func (x *exposition) experiments(counts map[fsm.Status]int) {
+	x.family("cvlab_experiments", "Experiments in each status")
+	for _, status := range fsm.Statuses() {
+		x.value(float64(counts[status]), "status", string(status))
+	}
+}
+
+// measures says whether what a machine has measured of itself is from now. The last figures of one that is gone would be drawn as if it worked on.
+func measures(d api.Device) bool { return d.State != "lost" && d.State != "unknown" }
+
+func (x *exposition) machines(devices []api.Device) {
+	for _, f := range []struct {
+		name, help string
+		value      func(api.Device) float64
+		always     bool // known of a machine that is gone, too
+	}{
+		{"cvlab_machine_active", "Whether a machine is heard and works", func(d api.Device) float64 { return map[bool]float64{true: 1}[d.State == "active"] }, true},
+		{"cvlab_machine_cpu_ratio", "Use of a machine's processors, from 0 to 1", func(d api.Device) float64 { return d.CPU.Utilization / 100 }, false},
+		{"cvlab_machine_memory_used_bytes", "Memory in use", func(d api.Device) float64 { return float64(d.Memory.Used) }, false},
+		{"cvlab_machine_memory_bytes", "Memory of a machine", func(d api.Device) float64 { return float64(d.Memory.Total) }, false},
+		{"cvlab_machine_disk_used_bytes", "Room in use on the disk of a machine's data directory", func(d api.Device) float64 { return float64(d.Disk.Used) }, false},
+		{"cvlab_machine_disk_bytes", "Size of that disk", func(d api.Device) float64 { return float64(d.Disk.Total) }, false},
+		{"cvlab_machine_experiments", "Experiments that a machine has", func(d api.Device) float64 { return float64(len(d.Running)) }, true},
+	} {
+		x.family(f.name, f.help)
+		for _, d := range devices {
+			if f.always || measures(d) {
+				x.value(f.value(d), "machine", d.Name)
+			}
+		}
+	}
+}
+
+func (x *exposition) cards(devices []api.Device) {
+	for _, f := range []struct {
+		name, help string
+		value      func(api.GPU) float64
+		always     bool
+	}{
+		{"cvlab_gpu_held", "Whether an experiment has a GPU", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, true},
+		{"cvlab_gpu_kept", "Whether a GPU that no experiment has is kept for a waiting one or a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, true},
+		{"cvlab_gpu_utilization_ratio", "Use of a GPU, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, false},
+		{"cvlab_gpu_memory_used_bytes", "Memory of a GPU in use", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, false},
+		{"cvlab_gpu_memory_bytes", "Memory of a GPU", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, true},
+		{"cvlab_gpu_temperature_celsius", "Temperature of a GPU", func(g api.GPU) float64 { return g.Temperature }, false},
+		{"cvlab_gpu_power_watts", "Power that a GPU draws", func(g api.GPU) float64 { return g.Power }, false},
+	} {
+		x.family(f.name, f.help)
+		for _, d := range devices {
+			if !f.always && !measures(d) {
+				continue
+			}
+			for _, g := range d.GPUs {
+				x.value(f.value(g), "machine", d.Name, "gpu", strconv.Itoa(g.Index), "uuid", g.UUID, "model", g.Name)
+			}
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package prometheus
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func sortedWhose[V any](m map[whose]V) []whose {
+	return slices.SortedFunc(maps.Keys(m), func(a, b whose) int {
+		return cmp.Or(strings.Compare(a.user, b.user), strings.Compare(a.project, b.project))
+	})
+}
+
+// usage tells what people have used of this machine. Each node tells only of its own, so that the sum over all nodes is right.
+func (x *exposition) usage(s *Exporter, v fsm.View) {
+	used, running := s.usedHere(v)
+	all, machine := sortedWhose(used), s.NodeName
+	if n := v.Node(s.NodeID); n != nil {
+		machine = n.Name // as the series of machines call it
+	}
+	counter := func(value float64, labels ...string) {
+		x.value(s.counters.rise(x.name+"\x00"+strings.Join(labels, "\x00"), value), labels...)
+	}
+	for _, f := range []struct {
+		name, help string
+		value      func(fsm.Used) float64
+	}{
+		{"gpu_seconds", "Seconds for which people's attempts held GPUs of this node, each GPU counted", func(u fsm.Used) float64 { return u.GPUTime.Seconds() }},
+		{"gpu_measured_seconds", "The part of them of which the driver told the load", func(u fsm.Used) float64 { return u.Measured.Seconds() }},
+		{"gpu_idle_seconds", "The part of the measured ones in which the GPUs did nothing", func(u fsm.Used) float64 { return u.Idle.Seconds() }},
+		{"waited_seconds", "Seconds that attempts which started on this node had waited in the queue", func(u fsm.Used) float64 { return u.Waited.Seconds() }},
+		{"starts", "Attempts that started on this node", func(u fsm.Used) float64 { return float64(u.Starts) }},
+	} {
+		x.counters("cvlab_usage_"+f.name+"_total", f.help)
+		for _, k := range all {
+			counter(f.value(used[k]), "machine", machine, "user", k.user, "project", k.project)
+		}
+	}
+	x.counters("cvlab_usage_ended_total", "Attempts that ended on this node, by how they ended")
+	for _, k := range all {
+		for _, class := range fsm.Classes() {
+			// A counter that begins with 1 has not risen for Prometheus, so who has something running begins with 0.
+			if n := used[k].Ended[class]; n > 0 || running[k] {
+				counter(float64(n), "machine", machine, "user", k.user, "project", k.project, "class", string(class))
+			}
+		}
+	}
+}
+
+// queue tells who waits. Only the leader does, so that the sum over all nodes is right.
+func (x *exposition) queue(s *Exporter, c api.ClusterStatus, v fsm.View) {
+	x.family("cvlab_queue_experiments", "Experiments of people and projects that have not ended; only the leader tells them")
+	if c.Leader == nil || c.Leader.ID != s.NodeID {
+		return
+	}
+	for _, status := range []fsm.Status{fsm.Pending, fsm.Held, fsm.Running} {
+		counts := map[whose]int{}
+		for e := range v.ByStatus(status) {
+			counts[whose{e.User, e.Project}]++
+		}
+		for _, k := range sortedWhose(counts) {
+			x.value(float64(counts[k]), "status", string(status), "user", k.user, "project", k.project)
+		}
+	}
+}
+
+// usageLag is how far behind now the usage of what runs is told to Prometheus. The end of an attempt is reported by its process's own clock, a
+// little less than this machine's clock said before; and a counter that goes back by a second counts twice from there on.
+const usageLag = 10 * time.Second
+
+// counters keeps the greatest value that each counter has told, so that none goes back where clocks differ by more than usageLag.
+type counters struct {
+	mu   sync.Mutex
+	told map[string]float64
+}
+
+func (c *counters) rise(series string, v float64) float64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.told == nil {
+		c.told = map[string]float64{}
+	}
+	v = max(v, c.told[series])
+	c.told[series] = v
+	return v
+}
+
+// whose is a person in a project.
+type whose struct{ user, project string }
+
+// usedHere sums up what attempts have used of this machine since it is a member. running says who has some now.
+func (s *Exporter) usedHere(v fsm.View) (used map[whose]fsm.Used, running map[whose]bool) {
+	used, running = map[whose]fsm.Used{}, map[whose]bool{}
+	v.Usage(0, s.Cluster.Now().Add(-usageLag), func(k fsm.UsageKey, u fsm.Used) {
+		if k.Node == s.NodeID {
+			sum := used[whose{k.User, k.Project}]
+			sum.Add(u)
+			used[whose{k.User, k.Project}] = sum
+		}
+	})
+	for a := range v.Open(s.NodeID) {
+		if e := v.Experiment(a.Experiment); e != nil {
+			running[whose{e.User, e.Project}] = true
+		}
+	}
+	return used, running
+}

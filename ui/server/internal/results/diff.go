@@ -1,0 +1,98 @@
+package results
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/gorilla/mux"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Diff says what two experiments have differently. What cannot be reached is named; it does not keep the rest back.
+func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	a, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	b, err := handler.ExperimentNumbered(presenter.View, mux.Vars(r)["other"])
+	if err != nil {
+		return err
+	}
+	out := api.Diff{A: a.ID, B: b.ID}
+	if out.Config, err = presenter.ConfigDiff(a, b); err != nil {
+		return err
+	}
+	out.Machine = presenter.MachineDiff(a, b)
+	out.Results = presenter.ResultDiff(a, b)
+	var notes []message.Message
+	metrics, err := s.metricDiff(r.Context(), presenter, a, b)
+	if err != nil {
+		notes = append(notes, message.New("api.diff_metrics_failed", "error", err))
+	}
+	out.Results = append(out.Results, metrics...)
+	if out.Code, err = s.Code.Diff(r, presenter, a, b); err != nil {
+		notes = append(notes, message.New("api.diff_code_failed", "error", err))
+	}
+	out.Notes = out.Codes.SayAll("notes", notes)
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// metricDiff compares the last values.
+func (s *Handlers) metricDiff(ctx context.Context, presenter *present.Presenter, a, b *fsm.Experiment) ([]api.DiffValue, error) {
+	last := [2]map[string]string{{}, {}}
+	var keys []string
+	for i, e := range []*fsm.Experiment{a, b} {
+		attempt := presenter.View.Attempt(e.Token)
+		if attempt == nil {
+			continue
+		}
+		got, _, err := curves.Joined(ctx, s.Metrics.Charts, presenter.View, curves.MetricsRequest{Attempt: attempt, From: math.Inf(-1), To: math.Inf(1)})
+		if err != nil {
+			return nil, message.Err("api.diff_metrics_unavailable", "experiment", e.ID)
+		}
+		for _, m := range got.Series {
+			keys = append(keys, m.Key)
+			last[i][m.Key] = strconv.FormatFloat(float64(m.Last), 'g', 6, 64)
+		}
+	}
+	slices.Sort(keys)
+	var rows []api.DiffValue
+	for _, k := range slices.Compact(keys) {
+		rows = append(rows, present.DiffRow(k, last[0][k], last[1][k]))
+	}
+	return present.Differing(rows...), nil
+}
+
+func (s *Handlers) Differences(w http.ResponseWriter, r *http.Request) error {
+	ids, err := handler.ParseIDs(r.URL.Query()["id"], maxDiffered)
+	if err != nil {
+		return err
+	}
+	presenter := present.New(s.View(r))
+	flat := make([][]fsm.Param, len(ids))
+	for i, id := range ids {
+		e, err := handler.Readable(presenter.View, id)
+		if err != nil {
+			return err
+		}
+		if flat[i], err = present.Settings(presenter.Spec(e), e.Ordinal); err != nil {
+			return err
+		}
+	}
+	return handler.Answer(w, http.StatusOK, present.Differences(ids, flat))
+}
+
+// Limits of one question.
+const (
+	maxDiffered = 1000 // by their configs, which takes no other machine
+)

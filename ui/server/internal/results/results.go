@@ -1,0 +1,133 @@
+// Package results serves the routes that rank and compare experiments: result tables, sweeps and
+// diffs.
+package results
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/code"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/output"
+)
+
+// Handlers serves the result routes.
+type Handlers struct {
+	*handler.Base
+	Metrics *output.Metrics
+	Code    *code.Service
+
+	settings settingsCache
+}
+
+// Table answers with a table of results. The analysis is of all that were found, whatever the limit of the table.
+func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
+	if err != nil {
+		return err
+	}
+	points, err := output.ParseMetrics(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	found, missing, err := findResults(presenter, q, r.URL.Query()["id"])
+	if err != nil {
+		return err
+	}
+	out := api.ResultTable{Ranking: rankingOfAll(presenter.View, found, q), Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
+	trials := make([]analysis.Trial, len(found))
+	for i, e := range found {
+		value := analysis.Value(e, out.Ranking)
+		trials[i] = analysis.Trial{ID: e.ID, Value: value, Outcome: analysis.OutcomeOf(e, out.Ranking, value)}
+		trials[i].Settings, trials[i].Options = s.settings.of(presenter, e)
+	}
+	table := analysis.NewTable(trials)
+	out.Keys, out.Same = table.Keys(), table.Same()
+	if out.Ranking != nil && handler.Flag(r, "analysis") {
+		out.Analysis = new(table.Analyze(out.Ranking))
+	}
+	var shown []*fsm.Experiment
+	for _, i := range bestFirst(trials, out.Ranking)[:min(q.Limit, len(trials))] {
+		shown, out.Runs = append(shown, found[i]), append(out.Runs, resultOf(presenter, found[i], trials[i], table.Settings(i)))
+	}
+	if r.URL.Query().Get("points") != "" {
+		out.Curves = s.Metrics.FirstCurves(r.Context(), presenter, shown, cmp.Or(out.Ranking, &api.Ranking{}).Metric, points)
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// findResults gives the experiments that a query selects, among those with the given numbers if there are any, in the order of submission.
+func findResults(presenter *present.Presenter, q present.Query, numbers []string) (found []*fsm.Experiment, missing []uint64, err error) {
+	missing = []uint64{}
+	if len(numbers) == 0 {
+		for e := range presenter.View.Experiments() {
+			if !e.Hidden && presenter.Matches(e, q, "") {
+				found = append(found, e)
+			}
+		}
+		return found, missing, nil
+	}
+	ids, err := handler.ParseIDs(numbers, present.MaxLimit)
+	if err != nil {
+		return nil, nil, err
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if e := presenter.View.Experiment(id); e == nil || e.Hidden {
+			missing = append(missing, id)
+		} else if presenter.Matches(e, q, "") {
+			found = append(found, e)
+		}
+	}
+	return found, missing, nil
+}
+
+// rankingOfAll is that of the sweep if all belong to one, unless a whole project was asked for, and else that of the project of the newest.
+func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ranking {
+	rankings := analysis.ProjectRankings(v)
+	if len(found) == 0 {
+		if v.HidesProject(q.Project) {
+			return nil
+		}
+		return rankings(q.Project)
+	}
+	newest := found[len(found)-1]
+	if found[0].Batch == newest.Batch && (q.Sweep != 0 || q.Project == "") {
+		return analysis.SweepRanking(v, batchOf(v, newest), found, rankings(newest.Project))
+	}
+	return analysis.RankingFor(found, rankings(newest.Project))
+}
+
+// bestFirst gives the indexes of the trials in the order of api.ResultTable.
+func bestFirst(trials []analysis.Trial, r *api.Ranking) []int {
+	order := make([]int, len(trials))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int {
+		switch x, y := trials[a].Value, trials[b].Value; {
+		case analysis.Better(r, x, y):
+			return -1
+		case analysis.Better(r, y, x):
+			return 1
+		case x == y: // of equals the first is the best, as everywhere
+			return a - b
+		}
+		return b - a
+	})
+	return order
+}
+
+func resultOf(presenter *present.Presenter, e *fsm.Experiment, t analysis.Trial, settings api.Params) api.ResultRow {
+	x := presenter.Experiment(e)
+	return api.ResultRow{
+		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(t.Outcome), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
+		Settings: settings, Metrics: x.Metrics, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
+	}
+}

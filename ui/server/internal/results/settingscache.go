@@ -1,0 +1,72 @@
+package results
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// maxCachedSubmissions bounds the memory of a settingsCache, which begins anew when it is full.
+const maxCachedSubmissions = 20_000
+
+// settingsCache remembers the settings that the experiments of a submission share. Reading the configs of thousands of them takes seconds, and
+// a project's page asks again with each result. It holds them as everybody may see them, without secrets.
+type settingsCache struct {
+	mu      sync.Mutex
+	entries map[uint64]sharedSettings
+}
+
+type sharedSettings struct {
+	// submitted tells a submission from one that got the same number after a restore.
+	submitted time.Time
+	settings  []fsm.Param
+	options   []string
+}
+
+// of gives the settings of an experiment that the caller may read, and those of their keys that are options of its command.
+func (c *settingsCache) of(presenter *present.Presenter, e *fsm.Experiment) ([]fsm.Param, []string) {
+	var swept []fsm.Param
+	if IsSweep(presenter.View.Batch(e.Batch)) {
+		swept = presenter.Spec(e).Params(e.Ordinal)
+	}
+	c.mu.Lock()
+	shared, known := c.entries[e.Batch]
+	c.mu.Unlock()
+	if !known || !shared.submitted.Equal(e.CreatedAt) {
+		shared = readSettings(presenter.Spec(e), e, IsSweep(presenter.View.Batch(e.Batch)))
+		c.mu.Lock()
+		if c.entries == nil || len(c.entries) >= maxCachedSubmissions {
+			c.entries = map[uint64]sharedSettings{}
+		}
+		c.entries[e.Batch] = shared
+		c.mu.Unlock()
+	}
+	if len(swept) == 0 {
+		return shared.settings, shared.options
+	}
+	return slices.Concat(swept, shared.settings), shared.options
+}
+
+// readSettings gives all settings but the swept ones. A config that cannot be read, as some imported ones, has none.
+func readSettings(shown *fsm.Spec, e *fsm.Experiment, sweep bool) sharedSettings {
+	flat, err := spec.Flat(shown, e.Ordinal)
+	if err != nil {
+		flat = nil
+	}
+	words := shown.Command
+	if shown.Shell != "" {
+		words = strings.Fields(shown.Shell)
+	}
+	settings, options := analysis.WithCommand(flat, words)
+	swept := sweptKeys(shown)
+	settings = slices.DeleteFunc(settings, func(p fsm.Param) bool {
+		return sweep && slices.ContainsFunc(swept, func(key string) bool { return p.Key == key || strings.HasPrefix(p.Key, key+".") })
+	})
+	return sharedSettings{submitted: e.CreatedAt, settings: settings, options: options}
+}

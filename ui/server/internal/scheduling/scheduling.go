@@ -1,0 +1,75 @@
+// Package scheduling serves the routes that control and report GPU allocation: queue order, limits,
+// reservations, the timeline and usage.
+package scheduling
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
+)
+
+// Handlers serves the scheduling routes.
+type Handlers struct {
+	*handler.Base
+	Live     *live.Status
+	Machines interface {
+		Timeline(ctx context.Context) map[string][]api.Span
+	}
+}
+
+func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
+	v := s.View(r)
+	in := v.Scheduling()
+	return handler.Answer(w, http.StatusOK, api.Scheduling{Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.VersionOfScheduling})
+}
+
+func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request) error {
+	var q api.SchedulingPatch
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	if q == (api.SchedulingPatch{}) {
+		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.scheduling_fields"))
+	}
+	if _, err := s.CommitAndApply(w, r, &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing}); err != nil {
+		return err
+	}
+	return s.Settings(w, r)
+}
+
+func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
+	v := s.View(r)
+	used, people, projects := v.Shares(s.NowOf(v)), map[string]int{}, map[string]int{}
+	for _, q := range v.Queue() {
+		people[q.User]++
+		projects[q.Project]++
+	}
+	return handler.Answer(w, http.StatusOK, api.Shares{
+		Order: string(v.Scheduling().Order), HalfLife: fsm.HalfLife.Seconds(),
+		People: shareRows(used.People, people, used.GPUTime), Projects: shareRows(used.Projects, projects, used.GPUTime),
+	})
+}
+
+// shareRows has a row for everybody who has used something or waits.
+func shareRows(used map[string]*fsm.Share, waiting map[string]int, total fsm.Millis) []api.Share {
+	rows := []api.Share{}
+	for name, u := range used {
+		rows = append(rows, api.Share{Name: name, GPUSeconds: float64(u.GPUTime) / 1000, Fraction: min(1, float64(u.GPUTime)/float64(max(1, total))), GPUs: u.GPUs, Waiting: waiting[name]})
+	}
+	for name, n := range waiting {
+		if used[name] == nil {
+			rows = append(rows, api.Share{Name: name, Waiting: n})
+		}
+	}
+	slices.SortFunc(rows, func(a, b api.Share) int {
+		return cmp.Or(cmp.Compare(a.GPUSeconds, b.GPUSeconds), cmp.Compare(a.Name, b.Name))
+	})
+	return rows
+}

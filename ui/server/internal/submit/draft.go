@@ -1,0 +1,123 @@
+package submit
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Check is the preview of an editor. Half-typed text is the usual case there, and browsers log every answer 400 as an error.
+func (s *Handlers) Check(w http.ResponseWriter, r *http.Request) error {
+	err := s.Preview(w, r)
+	if e, is := errors.AsType[*api.Error](err); is && e.Status < http.StatusInternalServerError {
+		return handler.Answer(w, http.StatusOK, map[string]*api.Error{"problem": e})
+	}
+	return err
+}
+
+func (s *Handlers) ConfigKeys(w http.ResponseWriter, r *http.Request) error {
+	out := api.ConfigKeys{Kit: map[string][]string{}}
+	for _, o := range spec.Options() {
+		if o.Config != "" {
+			key := api.ConfigKey{Key: o.Config}
+			key.Meaning, key.Values = key.Codes.Say("meaning", o.Meaning()), key.Codes.Say("values", o.Values)
+			out.Options = append(out.Options, key)
+		}
+	}
+	if s.Kit != nil {
+		if kit := s.Kit(r.Context()); kit != nil {
+			maps.Copy(out.Kit, kit.Components)
+			out.Kit["agent"] = slices.Sorted(maps.Keys(kit.Agents))
+		}
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	ordinal := e.Ordinal
+	if handler.Flag(r, "whole") {
+		ordinal = spec.WholeBatch
+	}
+	d, err := spec.DraftOf(presenter.Spec(e), ordinal, r.URL.Query()["set"])
+	if err != nil {
+		return handler.SpecProblem(http.StatusBadRequest, err)
+	}
+	old, shown, caller := presenter.View.Spec(e), presenter.Experiment(e), handler.CallerOf(r)
+	if strings.Contains(d.Name, "{{") && ordinal != spec.WholeBatch {
+		d.Name = shown.Name // with the values that it had
+	}
+	out := api.Draft{
+		Config: d.Config, Name: d.Name, Code: old.Code, Env: api.NonNil(spec.Private(old)), Secrets: []string{}, Unknown: api.NonNil(d.Unknown),
+		Own: caller.User == e.User || caller.Role.Allows(fsm.Admin), User: e.User, Sweep: shown.Sweep, Count: old.Count(),
+	}
+	for _, x := range spec.Secrets(old) {
+		if !slices.Contains(out.Secrets, x.Name()) {
+			out.Secrets = append(out.Secrets, x.Name())
+		}
+	}
+	if old.Code != "" {
+		// The config is worth having without its code, so this is no reason to refuse.
+		if snapshot, _, err := s.Code.Readable(r, old.Code); err != nil {
+			s.Log.DebugContext(r.Context(), "a draft does not describe its code", "error", err)
+		} else {
+			out.CodeSummary = out.Codes.Say("code_summary", snapshot.Message())
+		}
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// Clone is add for a draft. It notes where the draft came from, and fills in the variables whose values no answer shows.
+func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
+	var body api.CloneRequest
+	if err := handler.ReadBody(r, &body, false); err != nil {
+		return err
+	}
+	q := body.AddRequest
+	key, err := keyOf(r, q.Key)
+	if err != nil {
+		return err
+	}
+	e, err := handler.ExperimentOf(s.View(r), r)
+	if err != nil {
+		return err
+	}
+	if err := s.fillIn(r, (*spec.Request)(&q)); err != nil {
+		return err
+	}
+	if len(body.KeepEnv) > 0 {
+		old := s.View(r).Spec(e)
+		if err := mayRepeat(r, e, old); err != nil {
+			return err
+		}
+		env := spec.KeptEnv(old, q.Config, body.KeepEnv)
+		maps.Copy(env, q.Env)
+		q.Env = env
+	}
+	var lacks []api.Problem
+	made, err := parseAdd(q, s.kitFor(r.Context(), q))
+	if err == nil {
+		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
+	}
+	if err == nil {
+		err = s.earlier(r, made)
+	}
+	if err != nil {
+		return err
+	}
+	made.Spec.Rerun = e.ID
+	warnings := slices.Concat(api.ProblemsOf(made.Warnings), lacks, warnSecrets(&made.Spec))
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, made.Lists)
+}

@@ -1,0 +1,34 @@
+package submit
+
+import (
+	"errors"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Whatever comes as a submission is either taken or refused as the caller's mistake, never as ours. What is taken is what encoding/json reads.
+func FuzzAddBody(f *testing.F) {
+	for _, s := range []string{`{"config":"a: 1"}`, `{"command":["x"],"gpus":1,"time_limit":"12h","retries":2,"after":[1]}`, `{`, `[]`, `{"time_limit":1e999}`, `{"env":{"A":"b"}}`, "\x00"} {
+		f.Add([]byte(s))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		r := httptest.NewRequest("POST", "/api/queue/add", strings.NewReader(string(body)))
+		q, _, err := readAdd(r)
+		if err == nil {
+			var standard api.AddRequest
+			if err := handler.DecodeJSON(body, &standard); err != nil || !reflect.DeepEqual(q, standard) {
+				t.Errorf("%q is read as %+v, by encoding/json as %+v, %v", body, q, standard, err)
+			}
+			_, err = parseAdd(q, nil)
+		}
+		e, ours := errors.AsType[*api.Error](err)
+		if err != nil && (!ours || e.Status < 400 || e.Status >= 500 || e.Detail == "") {
+			t.Errorf("%q: %v", body, err)
+		}
+	})
+}

@@ -1,0 +1,66 @@
+package submit
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Imports takes runs that were made without this cluster into it.
+type Imports interface {
+	// Import reads a directory of this machine, makes an ended experiment of each run in somebody's name, and tells each as
+	// soon as it is done, the files that it cannot take first. An import that breaks off is taken up by the next.
+	Import(ctx context.Context, q api.ImportRequest, by string, tell func(api.Imported)) error
+}
+
+// Importer serves the import route.
+type Importer struct {
+	Imports  Imports
+	NodeName string
+}
+
+// Import imports the runs in a directory of this machine, and streams one line of JSON for each.
+func (s *Importer) Import(w http.ResponseWriter, r *http.Request) error {
+	var q api.ImportRequest
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	if !filepath.IsAbs(q.Dir) {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.path_not_absolute", "path", message.Clip(q.Dir, 200)), message.New("api.name_directory", "node", s.NodeName))
+	}
+	if err := handler.CheckText("project", q.Project, api.MaxName); err != nil {
+		return err
+	}
+	control, out := http.NewResponseController(w), json.NewEncoder(w)
+	begun := false
+	begin := func() {
+		_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime)) // a connection that cannot do this has no slow readers
+		if !begun {
+			begun = true
+			w.Header().Set("Content-Type", "application/x-ndjson")
+			w.WriteHeader(http.StatusOK)
+		}
+	}
+	err := s.Imports.Import(r.Context(), q, handler.CallerOf(r).User, func(line api.Imported) {
+		begin()
+		_ = out.Encode(line) // whoever is gone ends the context
+		_ = control.Flush()
+	})
+	switch {
+	case err != nil && !begun:
+		return api.NewError(http.StatusUnprocessableEntity, message.Of(err), message.New("api.name_readable_directory", "node", s.NodeName))
+	case err != nil:
+		last := api.Imported{State: api.ImportLeftOut}
+		last.Message = last.Codes.Say("message", message.New("api.import_interrupted", "error", err))
+		_ = out.Encode(last)
+	default:
+		begin()
+	}
+	return nil
+}

@@ -1,0 +1,308 @@
+// Package submit serves the routes that create experiments: submissions and their previews, reruns,
+// clones and imports.
+package submit
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/code"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/kitapi"
+	"github.com/deveronica/cvlab/ui/server/internal/secrets"
+)
+
+// Handlers serves the submission routes.
+type Handlers struct {
+	*handler.Base
+	Code     *code.Service
+	Gate     *runaccess.Gate // checks the files of earlier runs that a submission names
+	Machines interface {
+		Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
+	}
+	// Kit returns the inventory of the installed cvlab-kit. It may be nil, or return nil.
+	Kit func(ctx context.Context) *spec.Inventory
+}
+
+// MaxConfig is the size limit of a config, in bytes.
+const MaxConfig = 1 << 20
+
+// Add stores a submission: one command for the whole batch, so that a sweep is there as a whole or not at all.
+func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
+	q, key, err := readAdd(r)
+	if err != nil {
+		return err
+	}
+	if err := s.fillIn(r, (*spec.Request)(&q)); err != nil {
+		return err
+	}
+	var lacks []api.Problem
+	made, err := parseAdd(q, s.kitFor(r.Context(), q))
+	if err == nil {
+		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
+	}
+	if err == nil {
+		err = s.earlier(r, made)
+	}
+	if err == nil {
+		err = question(s.View(r), r, made)
+	}
+	if err != nil {
+		return err
+	}
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: slices.Concat(api.ProblemsOf(made.Warnings), lacks, warnSecrets(&made.Spec))}, made.Lists)
+}
+
+// submit stores a submission and shows what it made, beside what is known before. It is a sweep also when its lists have one value each: a search that
+// narrows down goes on as it began.
+func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
+	view := s.View(r)
+	if err := maySearch(view, &c.Spec); err != nil {
+		return err
+	}
+	user := handler.CallerOf(r).User
+	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) { // a repeat only hears what it has made
+		return err
+	}
+	w.Header().Set(api.HeaderKey, key)
+	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
+	lowered := lowerUrgent(s.View(r), r, &c.Spec)
+	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec, false)...)
+	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
+	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
+	if err != nil {
+		return err
+	}
+	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
+	presenter := present.New(s.View(r))
+	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, c.Spec.Device)...), present.WarnKits(presenter.View, &c.Spec)...)
+	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
+	// The submission is committed even if this replica lacks it, for example because of a slow disk.
+	lagging := presenter.View.Experiment(res.Experiments[len(res.Experiments)-1]) == nil
+	if lagging {
+		presenter = present.New(presenter.View.Submitted(c, user, s.Cluster.Now(), res))
+	}
+	for _, id := range res.Experiments {
+		x := presenter.Experiment(presenter.View.Experiment(id))
+		if x.Status == fsm.Pending {
+			x.Reason = x.Codes.Say("reason", present.NotPlanned()) // to ask the leader for a reason would only slow the submission down
+		}
+		if lagging {
+			x.Position = 0 // unknown
+		}
+		out.Experiments = append(out.Experiments, x)
+	}
+	first := presenter.View.Experiment(res.Experiments[0])
+	out.Job = new(kitapi.JobOf(presenter.View, first, &out.Experiments[0]))
+	if lists || len(res.Experiments) > 1 {
+		out.Sweep = &first.Batch
+	}
+	w.Header().Set("Location", api.QueuePath(res.Experiments[0], ""))
+	return handler.Answer(w, http.StatusCreated, out)
+}
+
+// previewed is how many experiments a preview shows in full.
+const previewed = 10
+
+func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
+	q, _, err := readAdd(r)
+	if err != nil {
+		return err
+	}
+	kit := s.kitFor(r.Context(), q)
+	made, err := parseAdd(q, kit)
+	if err == nil && q.Code != "" {
+		_, err = s.Code.Snapshot(r, q.Code)
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.earlier(r, made); err != nil {
+		return err
+	}
+	if err := maySearch(s.View(r), &made.Spec); err != nil {
+		return err
+	}
+	limited := slices.Concat(lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
+	shown := spec.Hidden(&made.Spec, 0)
+	out := api.Preview{
+		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
+		Mistake: mistaken(s.View(r), made), Secrets: secrets.ForSubmission(s.View(r), r, &made.Spec),
+		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
+	}
+	if made.Spec.NeedsKit() {
+		if p := spec.Fill(q.Config, q.Set, kit); p != nil {
+			out.Proposal = &api.Proposal{Config: p.Config, Changes: p.Changes}
+		}
+	}
+	shown, count := withExamples(s.View(r), shown)
+	for i := range count {
+		item := api.PreviewItem{Ordinal: i, Params: api.Params(shown.Params(i))}
+		if item.Config, err = present.Config(shown, i, made.Spec.Device.Kind == fsm.DeviceCPU); err != nil {
+			return err
+		}
+		argv, err := spec.Argv(shown, i, "")
+		if err != nil {
+			return fmt.Errorf("preview command: %w", err)
+		}
+		item.Command = api.NonNil(argv)
+		out.Experiments = append(out.Experiments, item)
+	}
+	if fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
+		s.Log.DebugContext(r.Context(), "a preview does not say what fits", "error", err)
+	} else {
+		present.RedactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
+		out.Fits = &fits
+	}
+	out.Warnings = append(out.Warnings, present.WarnPreemption(s.View(r), s.Cluster.Now(), handler.CallerOf(r).User, &made.Spec, out.Fits != nil && out.Fits.Backfilled)...)
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// kitFor gives what the kit offers that will read a config; nil for a command and for shipped code, which may have a kit of its own.
+func (s *Handlers) kitFor(ctx context.Context, q api.AddRequest) *spec.Inventory {
+	if s.Kit == nil || q.Config == "" || q.Code != "" {
+		return nil
+	}
+	return s.Kit(ctx)
+}
+
+// readAdd reads a submission and the key it is made under.
+func readAdd(r *http.Request) (api.AddRequest, string, error) {
+	var q api.AddRequest
+	data, err := handler.ReadJSON(r)
+	if err != nil {
+		return q, "", err
+	}
+	if !utf8.Valid(data) { // the decoder would put something else in place of what is lost, and nobody would know
+		e := api.NewError(http.StatusBadRequest, message.New("api.not_utf8"), message.New("api.send_utf8"))
+		e.Problems = []api.Problem{handler.ProblemAt(data, int64(invalidAt(data)), message.New("api.not_utf8"))}
+		return q, "", e
+	}
+	if err := handler.DecodeJSON(data, &q); err != nil {
+		return q, "", err
+	}
+	key, err := keyOf(r, q.Key)
+	return q, key, err
+}
+
+// invalidAt is where the first byte is that is no UTF-8.
+func invalidAt(data []byte) int {
+	at := 0
+	for at < len(data) {
+		r, n := utf8.DecodeRune(data[at:])
+		if r == utf8.RuneError && n == 1 {
+			break
+		}
+		at += n
+	}
+	return at
+}
+
+// keyOf gives the idempotency key, which may stand in the header or in the body.
+func keyOf(r *http.Request, inBody string) (string, error) {
+	header := r.Header.Get(api.HeaderKey)
+	if header != "" && inBody != "" && header != inBody {
+		return "", api.NewError(http.StatusBadRequest, message.New("api.keys_differ", "header", api.HeaderKey), message.New("api.give_one_key"))
+	}
+	if header == "" && inBody != "" {
+		return inBody, handler.CheckKey(inBody)
+	}
+	return handler.RequestKey(r)
+}
+
+// parseAdd turns a submission into a spec, or says what is wrong with it and where.
+func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
+	r := spec.Request(q)
+	switch {
+	case len(q.Config) > MaxConfig:
+		return nil, api.NewError(http.StatusRequestEntityTooLarge, message.New("api.config_too_large"), message.New("api.data_in_files"))
+	case q.Config != "" && len(q.Command) > 0:
+		return nil, api.NewError(http.StatusBadRequest, message.New("api.config_or_command"), message.New("api.command_in_config"))
+	case q.Config == "" && len(q.Command) == 0 && !q.Interactive:
+		return nil, api.NewError(http.StatusBadRequest, message.New("api.submission_empty"), message.New("api.submission_example"))
+	}
+	if err := r.Check(); err != nil {
+		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, err)
+	}
+	made, err := spec.Make(r, kit)
+	if err != nil {
+		return nil, handler.SpecProblem(http.StatusBadRequest, err)
+	}
+	return made, nil
+}
+
+// Rerun submits what one experiment was asked for again, in the caller's name.
+func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
+	var q api.RerunRequest
+	if err := handler.ReadBody(r, &q, true); err != nil {
+		return err
+	}
+	key, err := keyOf(r, q.Key)
+	if err != nil {
+		return err
+	}
+	again := spec.Request(q)
+	if err := s.fillIn(r, &again); err != nil {
+		return err
+	}
+	if q.Config != "" || len(q.Command) > 0 {
+		return api.NewError(http.StatusBadRequest, message.New("api.rerun_has_config"), message.New("api.set_or_add"))
+	}
+	if err := again.Check(); err != nil {
+		return handler.SpecProblem(http.StatusUnprocessableEntity, err)
+	}
+	presenter := present.New(s.View(r))
+	e, err := handler.ExperimentOf(presenter.View, r)
+	if err != nil {
+		return err
+	}
+	old := presenter.View.Spec(e)
+	if err := mayRepeat(r, e, old); err != nil {
+		return err
+	}
+	made, err := spec.Again(old, e.Ordinal, again)
+	if err != nil {
+		return handler.SpecProblem(http.StatusBadRequest, err)
+	}
+	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
+		return err
+	}
+	if err := s.maySubmit(presenter.View, r, &made.Spec); err != nil {
+		return err
+	}
+	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {
+		made.Spec.Name = presenter.Experiment(e).Name // with the values that it had
+	}
+	made.Spec.Rerun = e.ID
+	warnings := api.ProblemsOf(made.Warnings)
+	if q.Code != "" || e.User != handler.CallerOf(r).User {
+		digest, lacks, err := s.Code.ToRun(r, made.Spec.Code)
+		if err != nil {
+			return err
+		}
+		made.Spec.Code, warnings = digest, append(warnings, lacks...)
+	}
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
+}
+
+// mayRepeat keeps secrets with their owner: an environment that was given beside the config is shown to nobody, and a command of
+// somebody else's would print it.
+func mayRepeat(r *http.Request, e *fsm.Experiment, old *fsm.Spec) error {
+	private := spec.Private(old)
+	if c := handler.CallerOf(r); len(private) == 0 || c.User == e.User || c.Role.Allows(fsm.Admin) {
+		return nil
+	}
+	return api.NewError(http.StatusForbidden, message.New("api.environment_private", "experiment", e.ID, "user", e.User, "variables", strings.Join(private, ", ")),
+		message.New("api.copy_config", "experiment", e.ID))
+}
