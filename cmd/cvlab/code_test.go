@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
 )
 
 // A working tree that was shipped through one machine runs on another, as it was when it was shipped, also after the first has died. What it
@@ -14,7 +16,7 @@ func TestShippedCodeRunsAnywhere(t *testing.T) {
 	l := newLab(t, 3, "--sim-gpus", "1")
 	leads, others := l.leader()
 	taker, runner := others[0], others[1]
-	dir := gitTree(t)
+	dir := clitest.GitTree(t)
 	script := "#!/bin/sh\nset -e\ncat train.py new.py; readlink latest.py mnt; [ ! -e deleted.py ]; [ ! -e model.pt ]; [ -d data ]\necho $1 >> train.py; mkdir out; echo done > out/result.txt\n"
 	l.must(os.WriteFile(filepath.Join(dir, "run.sh"), []byte(script), 0o755))
 	const want = "print(2)\nx\ntrain.py\n/mnt/data\n"
@@ -44,7 +46,7 @@ func TestShippedCodeRunsAnywhere(t *testing.T) {
 	}
 	into := t.TempDir()
 	leads.must("get", "2", "code", "-o", into)
-	if got := tree(t, into); got["code/out/result.txt"] != "done\n" || got["code/train.py"] != "print(2)\ntwo\n" {
+	if got := contents(l, into); got["code/out/result.txt"] != "done\n" || got["code/train.py"] != "print(2)\ntwo\n" {
 		t.Errorf("fetched %v", got)
 	}
 }

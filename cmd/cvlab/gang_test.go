@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

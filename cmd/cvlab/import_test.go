@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
-
 	"github.com/deveronica/cvlab/ui/api"
 )
 

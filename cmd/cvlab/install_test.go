@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,156 +14,11 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/pflag"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/ui/api"
 )
-
-var update = flag.Bool("update", false, "write the golden files anew")
-
-// units are the ways to be installed.
-func units() map[string]unit {
-	return map[string]unit{
-		"system":       {Name: node.Unit, Account: "root", Mount: "/", Words: []string{"up", "--data", "/var/lib/cvlab"}},
-		"system-disk":  {Name: node.Unit, Account: "daemon", Mount: "/srv/big disk", Words: []string{"up", "--data", "/srv/big disk/cvlab", "--name", "gpu 2"}},
-		"user":         {User: true, Name: node.Unit, Mount: "/home", Words: []string{"up", "--kit-command", `sh -c "exec python3 $KIT --x 100%"`}},
-		"user-network": {User: true, Name: "cvlab-gpu2.service", Machine: "0123456789abcdef0123456789abcdef", Mount: "/", Words: []string{"up"}},
-	}
-}
-
-func renderAs(t *testing.T, u unit, program string) string {
-	t.Helper()
-	u.Words = append([]string{program}, u.Words...)
-	text, err := u.text()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text
-}
-
-func TestUnits(t *testing.T) {
-	for name, u := range units() {
-		t.Run(name, func(t *testing.T) {
-			got := renderAs(t, u, "/usr/local/bin/cvlab")
-			file := filepath.Join("testdata", "unit-"+name+".service")
-			if *update {
-				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
-			want, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if d := cmp.Diff(string(want), got); d != "" {
-				t.Errorf("not as in %s (write it anew with -update):\n%s", file, d)
-			}
-			for _, line := range []string{"Type=notify", "WatchdogSec=60", "Restart=always", "RestartPreventExitStatus=6 7", "SuccessExitStatus=6 143", "KillMode=process", "Delegate=yes"} {
-				if !strings.Contains(got, "\n"+line+"\n") {
-					t.Errorf("the line %s is missing", line)
-				}
-			}
-			// What was installed is read again by the next install, and by commands that look for the data.
-			path := filepath.Join(t.TempDir(), u.Name)
-			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			if d := cmp.Diff(append([]string{"/usr/local/bin/cvlab"}, u.Words...), installedWords(path)); d != "" || installedMount(path) != u.Mount {
-				t.Errorf("read back: disk %q\n%s", installedMount(path), d)
-			}
-		})
-	}
-}
-
-// systemd itself reads the units without a complaint.
-func TestUnitsVerified(t *testing.T) {
-	analyze := needs.Program(t, "systemd-analyze", "systemd")
-	for name, u := range units() {
-		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), u.Name)
-			if err := os.WriteFile(file, []byte(renderAs(t, u, testProgram.path)), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			args := []string{"verify", "--man=no", file}
-			if u.User {
-				args = append([]string{"--user"}, args...)
-			}
-			cmd := exec.CommandContext(t.Context(), analyze, args...)
-			cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+t.TempDir())
-			out, err := cmd.CombinedOutput()
-			if err != nil || strings.Contains(string(out), u.Name) {
-				t.Errorf("systemd-analyze %v: %v\n%s", args, err, out)
-			}
-		})
-	}
-}
-
-func TestCommandLine(t *testing.T) {
-	for want, words := range map[string][]string{
-		`/usr/bin/cvlab up`:             {"/usr/bin/cvlab", "up"},
-		`a "b c" d`:                     {"a", "b c", "d"},
-		`a "" ";" "x;y"`:                {"a", "", ";", "x;y"},
-		`100%% $$HOME $${X}`:            {"100%", "$HOME", "${X}"},
-		`"say \"hi\"" "it's" "back\\n"`: {`say "hi"`, "it's", `back\n`},
-		`"a\nExecStartPre=/bin/rm"`:     {"a\nExecStartPre=/bin/rm"},
-		`{kit} --config {config}`:       {"{kit}", "--config", "{config}"},
-	} {
-		if got := commandLine(words); got != want {
-			t.Errorf("commandLine(%q) = %s, want %s", words, got, want)
-		}
-	}
-}
-
-// Every option of up is one of install, and comes to the node as it was given, also from the node or the unit that was there before.
-func TestInstallTakesWhatUpTakes(t *testing.T) {
-	p := &program{}
-	install := p.installCommand().Flags()
-	p.upCommand().Flags().VisitAll(func(f *pflag.Flag) {
-		if install.Lookup(f.Name) == nil {
-			t.Errorf("install has no --%s", f.Name)
-		}
-	})
-	parse := func(words ...string) *pflag.FlagSet {
-		flags := pflag.NewFlagSet("up", pflag.ContinueOnError)
-		(&nodeFlags{}).define(flags, false)
-		if err := flags.Parse(words); err != nil {
-			t.Fatal(err)
-		}
-		return flags
-	}
-	given := []string{"--cluster-name", "the lab", "--cpu-slots", "3", "--kit-dir", "/srv/kit", "--label", "zone=b", "--label", "rack=1,2", "--plain-http", "--server-only=false"}
-	if d := cmp.Diff(given, commandWords(parse(given...))); d != "" {
-		t.Errorf("written again:\n%s", d)
-	}
-	now := parse("--label", "zone=c", "--cpu-slots", "0")
-	before := []string{"--json", "join", "gpu1", "--token-file", "/x", "--data=/y", "--end-with-parent", "--label", "zone=b", "--environment", "v=envs/v", "--kit-dir", "kit", "--cpu-slots", "7", "-v"}
-	if err := carryOver(now, before, "/home/ana"); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{"--cpu-slots", "0", "--environment", "v=/home/ana/envs/v", "--kit-dir", "/home/ana/kit", "--label", "zone=c", "--verbose"}
-	if d := cmp.Diff(want, commandWords(now)); d != "" {
-		t.Errorf("taken over:\n%s", d)
-	}
-}
-
-func TestReasonIn(t *testing.T) {
-	const around = "Starting cvlab.service - cvlab, the lab's experiment queue...\ntime=2026-12-20T14:36:12Z level=INFO msg=x\n%scvlab.service: Main process exited, code=exited, status=1/FAILURE\ncvlab.service: Failed with result 'exit-code'.\n"
-	for said, want := range map[string]string{
-		"cvlab: the join token was used already\n":            "the join token was used already",
-		"cvlab: listen: in use\nchoose another with --http\n": "listen: in use\nchoose another with --http",
-		"cvlab: first\ntime=x\nnot this\ncvlab: last\n":       "last",
-	} {
-		if got := reasonIn(fmt.Sprintf(around, said)); got != want {
-			t.Errorf("%q: %q, want %q", said, got, want)
-		}
-	}
-	const noUser = "cvlab.service: Failed to determine user credentials: No such process"
-	if got := reasonIn(noUser + "\ncvlab.service: Failed at step USER spawning /usr/local/bin/cvlab: No such process\n"); !strings.Contains(got, "step USER") {
-		t.Errorf("the program was not started: %q", got)
-	}
-}
 
 // fakeSystemd is systemctl, journalctl and loginctl for one user: it writes down what it is told, and starts and ends the unit's command.
 const fakeSystemd = `#!/bin/sh
@@ -278,7 +132,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	}
 	path := filepath.Join(u.home, ".config/systemd/user", node.Unit)
 	want := []string{testProgram.path, "up", "--data", u.home + "/data", "--cpu-slots", "3", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0", "--label", "zone=c", "--mesh", "127.0.0.1:0"}
-	if d := cmp.Diff(want, installedWords(path)); d != "" {
+	if d := cmp.Diff(want, systemd.InstalledWords(path)); d != "" {
 		t.Errorf("the service runs with other options:\n%s", d)
 	}
 	if out, _, _ := u.cvlab("show", "1"); !strings.Contains(out, "runs on") || strings.Contains(out, "\n2 ") || cluster() != before {
@@ -303,7 +157,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	if out, errs, code = u.cvlab("install", "--user"); code != 0 || !strings.Contains(errs, "sudo loginctl enable-linger") {
 		t.Errorf("without lingering: exit code %d, said %s%s", code, out, errs)
 	}
-	if d := cmp.Diff(want, installedWords(path)); d != "" {
+	if d := cmp.Diff(want, systemd.InstalledWords(path)); d != "" {
 		t.Errorf("installed again, it runs with other options:\n%s", d)
 	}
 	if _, errs, code := u.cvlab("cancel", "1"); code != 0 {
@@ -334,7 +188,7 @@ func TestInstallJoins(t *testing.T) {
 	bare := u.env
 	u.env = append(bare, "CVLAB_JOIN_TOKEN="+l.joinToken(1, time.Hour)+"x")
 	out, errs, code := u.cvlab(install...)
-	if path := filepath.Join(u.home, ".config/systemd/user", node.Unit); code == 0 || !strings.Contains(errs, "token") || installedWords(path) != nil {
+	if path := filepath.Join(u.home, ".config/systemd/user", node.Unit); code == 0 || !strings.Contains(errs, "token") || systemd.InstalledWords(path) != nil {
 		t.Errorf("a wrong token: exit code %d, said %s%s", code, out, errs)
 	}
 	u.env = append(bare, "CVLAB_JOIN_TOKEN="+l.joinToken(1, time.Hour))
@@ -379,13 +233,5 @@ func TestInstallRefused(t *testing.T) {
 	}
 	if list := files(t, u.home); len(list) > 0 {
 		t.Errorf("refused, yet written: %v", list)
-	}
-	for program, want := range map[string]bool{
-		filepath.Join(os.TempDir(), "go-build1/b001/exe/cvlab"): true, "/var/x/go-build77/b001/exe/cvlab": true,
-		os.TempDir() + "-not/cvlab": false, "/usr/local/bin/cvlab": false,
-	} {
-		if got := temporary(program); got != want {
-			t.Errorf("temporary(%s) = %v", program, got)
-		}
 	}
 }

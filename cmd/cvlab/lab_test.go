@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
@@ -33,9 +32,6 @@ var testProgram = struct{ path string }{}
 const noDebugInfo = "-ldflags=-w"
 
 func TestMain(m *testing.M) {
-	if powerloss.Serve() {
-		return
-	}
 	if len(os.Args) == 3 && os.Args[1] == gangJob {
 		if err := trainTogether(os.Args[2]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -366,4 +362,23 @@ func (l *lab) waitStatus(m *machine, id uint64, s fsm.Status) api.Detail {
 		return err == nil && d.Status == s
 	})
 	return d
+}
+
+// The documented exit codes.
+const (
+	exitFailed      = 1
+	exitUsage       = 2
+	exitUnreachable = 3
+	exitNotAllowed  = 4
+	exitRemoved     = 7
+	exitPartly      = 8
+	exitTimeout     = 124
+)
+
+// word formats an ID as a command-line argument.
+func word(id uint64) string { return strconv.FormatUint(id, 10) }
+
+// until polls holds until it is true or ctx is done.
+func until(ctx context.Context, what string, holds func() bool) error {
+	return processes.Until(ctx, what, func() (bool, error) { return holds(), nil })
 }

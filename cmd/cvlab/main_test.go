@@ -5,71 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
 )
-
-func TestExitCode(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		err  error
-		want int
-	}{
-		{"plain", errors.New("x"), 1},
-		{"usage", usage("x"), 2},
-		{"wrapped usage", fmt.Errorf("a: %w", usage("x")), 2},
-		{"nobody answers", fmt.Errorf("%w at x", api.ErrUnreachable), 3},
-		{"no token", &api.Error{Status: http.StatusUnauthorized}, 4},
-		{"no right", fmt.Errorf("a: %w", &api.Error{Status: http.StatusForbidden}), 4},
-		{"unknown", &api.Error{Status: http.StatusServiceUnavailable, Type: api.TypeOutcomeUnknown}, 5},
-		{"not now", &api.Error{Status: http.StatusServiceUnavailable}, 1},
-		{"refused", &api.Error{Status: http.StatusUnprocessableEntity}, 1},
-		{"job", &exitError{code: 137}, 137},
-		{"own code wins", &exitError{code: 5, err: &api.Error{Status: http.StatusForbidden}}, 5},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			if got := exitCode(c.err); got != c.want {
-				t.Errorf("got %d, want %d", got, c.want)
-			}
-		})
-	}
-}
-
-func TestOutcome(t *testing.T) {
-	code := func(n int) *int { return &n }
-	for _, c := range []struct {
-		name string
-		f    api.FinalStatus
-		want int
-	}{
-		{"completed", api.FinalStatus{Status: fsm.Completed, ExitCode: code(0)}, 0},
-		{"failed", api.FinalStatus{Status: fsm.Failed, ExitCode: code(3)}, 3},
-		{"killed", api.FinalStatus{Status: fsm.Failed, ExitCode: code(137)}, 137},
-		{"lost", api.FinalStatus{Status: fsm.Failed}, 1},
-		{"failed with 0, such as at its time limit", api.FinalStatus{Status: fsm.Failed, ExitCode: code(0)}, 1},
-		{"cancelled while it waited", api.FinalStatus{Status: fsm.Cancelled}, 1},
-		{"absurd", api.FinalStatus{Status: fsm.Failed, ExitCode: code(256)}, 1},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			err := outcome(7, c.f)
-			if c.want == 0 {
-				if err != nil {
-					t.Errorf("got %v", err)
-				}
-				return
-			}
-			if got := exitCode(err); got != c.want || !strings.Contains(err.Error(), "experiment 7") {
-				t.Errorf("got %d %v, want %d and the experiment's number", got, err, c.want)
-			}
-		})
-	}
-}
 
 // A signal's code is given only when the signal is what ended the command.
 func TestStoppedBy(t *testing.T) {
@@ -89,41 +29,9 @@ func TestStoppedBy(t *testing.T) {
 // signalled is as os/signal says which signal ended a context.
 type signalled string
 
-func (s signalled) Error() string        { return string(s) }
-func (s signalled) Is(target error) bool { return target == context.Canceled }
+func (s signalled) Error() string { return string(s) }
 
-// Each command says what it is for, stands in a group, and takes --help.
-func TestCommands(t *testing.T) {
-	var out bytes.Buffer
-	p := &program{stdout: &out, stderr: &out}
-	root := p.root()
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
-	var walk func(c *cobra.Command)
-	walk = func(c *cobra.Command) {
-		for _, sub := range c.Commands() {
-			if sub.Short == "" || strings.HasSuffix(sub.Short, ".") {
-				t.Errorf("%s: Short is %q, want a phrase without a full stop", sub.CommandPath(), sub.Short)
-			}
-			if sub.Run == nil && sub.RunE == nil && !sub.HasSubCommands() && sub.Name() != "example" {
-				t.Errorf("%s does nothing", sub.CommandPath())
-			}
-			walk(sub)
-		}
-	}
-	walk(root)
-	for name := range strings.FieldsSeq("up join install uninstall dev example run queue show why logs ckpt cancel retry hold release priority move projects devices cluster drain resume remove token login top doctor backup restore recover upgrade") {
-		c, _, err := root.Find([]string{name})
-		if err != nil || c.Name() != name || c.GroupID == "" {
-			t.Errorf("cvlab %s is not there or in no group (%v)", name, err)
-		}
-	}
-	for name := range strings.FieldsSeq("version openapi completion help") {
-		if c, _, err := root.Find([]string{name}); err != nil || c.Name() != name {
-			t.Errorf("cvlab %s is not there (%v)", name, err)
-		}
-	}
-}
+func (s signalled) Is(target error) bool { return target == context.Canceled }
 
 func TestCompletion(t *testing.T) {
 	for shell, want := range map[string]string{"bash": "__start_cvlab", "zsh": "#compdef cvlab", "fish": "complete -c cvlab"} {
@@ -140,7 +48,7 @@ func TestCompletion(t *testing.T) {
 
 // Wrong usage ends with 2 and says what would be right, before any server is asked.
 func TestWrongUsage(t *testing.T) {
-	atHome(t)
+	clitest.AtHome(t)
 	t.Setenv("CVLAB_DATA_DIR", t.TempDir()) // "up" makes it before it looks at its addresses
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	for args, want := range map[string]string{
@@ -211,7 +119,7 @@ func TestWrongUsage(t *testing.T) {
 }
 
 func TestNoServer(t *testing.T) {
-	atHome(t)
+	clitest.AtHome(t)
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	var out, errs bytes.Buffer
 	code := run([]string{"queue"}, strings.NewReader(""), &out, &errs)
@@ -225,7 +133,7 @@ func TestNoServer(t *testing.T) {
 
 // Somebody else's words in a message must not act on the terminal of who reads it.
 func TestMessagesAreHarmless(t *testing.T) {
-	atHome(t)
+	clitest.AtHome(t)
 	var out, errs bytes.Buffer
 	if code := run([]string{"show", "\x1b]52;c;eA==\x07"}, nil, &out, &errs); code != exitUsage || strings.ContainsAny(errs.String(), "\x1b\x07") {
 		t.Errorf("exit code %d, said %q", code, errs.String())

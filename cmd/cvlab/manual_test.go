@@ -19,6 +19,10 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -159,7 +163,7 @@ func (b block) check(t *testing.T) {
 	case b.language() == "yaml" && b.has("settings"):
 		d := yaml.NewDecoder(strings.NewReader(b.text))
 		d.KnownFields(true)
-		err = d.Decode(new(settings))
+		err = d.Decode(new(config.Settings))
 	case b.language() == "yaml" && !b.has("other"):
 		_, err = spec.Make(spec.Request{Config: b.text}, nil)
 	}
@@ -205,8 +209,8 @@ func checkCommand(line string) error {
 		if i := slices.Index(words, "--"); i >= 0 {
 			words = words[:i]
 		}
-		p := &program{stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard}
-		root := p.root()
+		env := &cli.Env{IO: &term.IO{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}}
+		root := root.New(env)
 		root.InitDefaultHelpCmd()
 		cmd, rest, err := root.Find(words)
 		if err != nil {

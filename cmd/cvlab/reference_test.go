@@ -11,6 +11,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -91,9 +95,9 @@ func TestEachSettingHasAText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range (&settings{}).table() {
-		if en[s.meaning().Code()] == "" {
-			t.Errorf("add %s to fsm/message/en/setting.json and ko/setting.json", s.meaning().Code())
+	for _, s := range (&config.Settings{}).Table() {
+		if en[s.Meaning().Code()] == "" {
+			t.Errorf("add %s to fsm/message/en/setting.json and ko/setting.json", s.Meaning().Code())
 		}
 	}
 }
@@ -110,12 +114,12 @@ func settingsPage(l message.Language) string {
 			"`cvlab install` writes the flags that it is given into the unit of systemd. A change of a file counts from the next start of the node.\n\n")
 	}
 	var rows [][]string
-	for _, s := range (&settings{}).table() {
+	for _, s := range (&config.Settings{}).Table() {
 		dashes := ""
-		if s.flag != "" {
-			dashes = "--" + s.flag
+		if s.Flag != "" {
+			dashes = "--" + s.Flag
 		}
-		rows = append(rows, []string{code(s.key), code(dashes), code(s.variable), s.meaning().In(l)})
+		rows = append(rows, []string{code(s.Key), code(dashes), code(s.Variable), s.Meaning().In(l)})
 	}
 	markdownTable(&b, head, rows)
 	if l == message.Korean {
@@ -146,6 +150,6 @@ func commandsPage() string {
 			}
 		}
 	}
-	write((&program{}).root())
+	write(root.New(&cli.Env{IO: &term.IO{}}))
 	return b.String()
 }

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/ui/server"
@@ -143,7 +146,7 @@ func TestReleasedBackupsRestore(t *testing.T) {
 
 func TestReleasedCommandsStay(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r release) {
-		root := (&program{stdout: io.Discard, stderr: io.Discard}).root()
+		root := root.New(&cli.Env{IO: &term.IO{Stdout: io.Discard, Stderr: io.Discard}})
 		root.InitDefaultHelpCmd()
 		root.InitDefaultCompletionCmd()
 		for name, flags := range decodeJSON[map[string][]string](t, r.read(t, "commands.json")) {

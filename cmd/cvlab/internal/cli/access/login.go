@@ -1,0 +1,161 @@
+package access
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	xterm "golang.org/x/term"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+type loginFlags struct{ tokenFile, fingerprint string }
+
+func loginCommand(ios *term.IO) *cobra.Command {
+	var f loginFlags
+	c := &cobra.Command{
+		Use:   "login URL",
+		Short: "Keep a server and your token for this user, so that later commands need neither",
+		Long: `login keeps a server's address, its key and your token in ~/.config/cvlab/config.yaml, for you alone to read. An
+administrator makes the token with "cvlab token create --user NAME --role member". Give it by --token-file, CVLAB_TOKEN or at the
+prompt. Flags, environment and settings stay stronger; remove the file to sign out. The other machines of the cluster
+are remembered beside it, so that commands go on when this one is down.`,
+		Args: cli.ExactArgs(1, "one URL, such as https://gpu1:8000"),
+		RunE: func(cmd *cobra.Command, args []string) error { return login(cmd.Context(), ios, f, args[0]) },
+	}
+	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file that holds your token")
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "ID of the node that must answer there (cvlab cluster shows it); without it you are asked")
+	return c
+}
+
+func login(ctx context.Context, ios *term.IO, f loginFlags, server string) error {
+	l, err := identify(ctx, ios, f, server)
+	if err != nil {
+		return err
+	}
+	if l.Token, err = userToken(ctx, ios, f); err != nil {
+		return err
+	}
+	c, err := client.New(client.Options{URL: l.ServerURL, Fingerprint: l.Fingerprint, Token: l.Token})
+	if err != nil {
+		return err
+	}
+	me, err := c.Me(ctx)
+	if err != nil {
+		return err
+	}
+	path, err := l.Save()
+	if err != nil {
+		return err
+	}
+	known, err := config.FetchMachines(ctx, c, l)
+	if err != nil {
+		fmt.Fprintf(ios.Stderr, "warning: the other machines are not known yet, commands need this one: %s\n", term.Plain(err.Error()))
+	}
+	if ios.JSON {
+		return ios.PrintJSON(map[string]any{"server": l.ServerURL, "fingerprint": l.Fingerprint, "user": me.User, "role": string(me.Role), "file": path, "machines": len(known.Machines)})
+	}
+	fmt.Fprintf(ios.Stdout, "signed in at %s as %s (%s); kept in %s\n", l.ServerURL, term.Plain(me.User), me.Role, path)
+	if others := known.Fallback(l); len(others) > 0 {
+		fmt.Fprintf(ios.Stdout, "should that machine be down, commands ask the others: %d\n", len(others))
+	}
+	ios.Hint("what runs and waits: cvlab queue")
+	return nil
+}
+
+// identify finds out how the server proves who it is: by an authority this machine trusts, or by a node's key that the
+// user confirms once.
+func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (config.Login, error) {
+	address, err := cli.HostPort(server)
+	if err != nil {
+		return config.Login{}, err
+	}
+	secure := config.Login{ServerURL: "https://" + address, Fingerprint: strings.ToLower(f.fingerprint)}
+	shown, trusted, err := peek(ctx, address, secure.Fingerprint)
+	switch {
+	case errors.As(err, new(*net.OpError)):
+		return config.Login{}, api.Unreachable(address, err)
+	case err != nil && f.fingerprint == "" && strings.HasPrefix(server, "http:"):
+		fmt.Fprintf(ios.Stderr, "warning: %s does not speak TLS; your token will cross the network in the clear\n", address)
+		return config.Login{ServerURL: "http://" + address}, nil
+	case err != nil:
+		return config.Login{}, fmt.Errorf("look at the key of %s: %w; if it only speaks HTTP, write http:// before it", address, err)
+	case f.fingerprint != "" && shown != secure.Fingerprint:
+		return config.Login{}, fmt.Errorf("the node at %s is %s, not %s; do not give it your token before you know why", address, shown, secure.Fingerprint)
+	case f.fingerprint != "" || trusted:
+		return secure, nil
+	}
+	secure.Fingerprint = shown
+	return secure, confirm(ctx, ios, address, shown)
+}
+
+// peek gives the ID that belongs to the key of the server, and whether this machine's authorities vouch for it.
+// It asks for the certificate of a node when its ID is known: another one may have been given to the machine's name.
+func peek(ctx context.Context, address, fingerprint string) (id string, trusted bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	// Nothing is sent over this connection, so whoever answers may prove who it is afterwards.
+	d := tls.Dialer{Config: &tls.Config{ServerName: fingerprint, InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}}
+	conn, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return "", false, err
+	}
+	defer conn.Close()
+	chain := conn.(*tls.Conn).ConnectionState().PeerCertificates
+	host, _, _ := net.SplitHostPort(address)
+	o := x509.VerifyOptions{DNSName: host, Intermediates: x509.NewCertPool()}
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	_, err = chain[0].Verify(o)
+	return mesh.FingerprintID(chain[0]), err == nil, nil
+}
+
+func confirm(ctx context.Context, ios *term.IO, address, id string) error {
+	f, ok := ios.Stdin.(*os.File)
+	if !ok || !xterm.IsTerminal(int(f.Fd())) {
+		return exitcode.Usagef("the node at %s says that it is %s; if \"cvlab cluster\" on it says so too, repeat this with --fingerprint %s (%w)", address, id, id, term.ErrNoTerminal)
+	}
+	fmt.Fprintf(ios.Stderr, "The node at %s says that it is %s.\nDoes \"cvlab cluster\" on it say so too? [y/N] ", address, id)
+	if err := term.WaitForLine(ctx, f); err != nil {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	line, err := bufio.NewReader(f).ReadString('\n')
+	if err != nil {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
+		return &exitcode.Error{Code: exitcode.Failed, Err: errors.New("not signed in")}
+	}
+	return nil
+}
+
+// userToken finds the token to keep.
+func userToken(ctx context.Context, ios *term.IO, f loginFlags) (string, error) {
+	if f.tokenFile != "" {
+		text, err := os.ReadFile(f.tokenFile)
+		if err != nil {
+			return "", fmt.Errorf("read the token: %w", err)
+		}
+		return strings.TrimSpace(string(text)), nil
+	}
+	if t := os.Getenv("CVLAB_TOKEN"); t != "" {
+		return t, nil
+	}
+	return ios.ReadSecret(ctx, "Your token: ", "want your token in --token-file FILE or CVLAB_TOKEN")
+}

@@ -1,0 +1,105 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func reserveCommand(env *cli.Env) *cobra.Command {
+	var q api.ReserveRequest
+	var from, to string
+	c := &cobra.Command{
+		Use:   "reserve [NODE...]",
+		Short: "Reserve machines for a person or for maintenance, or list the reservations",
+		Long: `reserve keeps other people's experiments off some machines for a time. Without arguments it lists the reservations.
+Administrators reserve for anybody; people who may use the priority urgent reserve for themselves.
+
+Times are in your time zone: ` + timeExamples + `.
+A time of day means the next such time. A duration counts from now; in --to it counts from --from if that is a date or a time of day.
+More: cvlab help scheduling`,
+		Example: `  cvlab reserve gpu1 --from 14:00 --to 18:00 --for ana
+  cvlab reserve gpu1 gpu2 --from "tomorrow 9:00" --to +2h --maintenance --note "new driver"`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 && from+to+q.For+q.Note == "" && !q.Maintenance {
+				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReservationsAnswer, error) {
+					return c.Reservations(ctx)
+				}, printReservations)(cmd, args)
+			}
+			switch {
+			case len(args) == 0 || to == "":
+				return exitcode.Usagef("name the machines and the end, such as: cvlab reserve gpu1 --to 18:00")
+			case q.Maintenance && q.For != "":
+				return exitcode.Usagef("--for is for a person and --maintenance for nobody; choose one")
+			}
+			var err error
+			if q.From, q.To, err = readPeriod(from, to, time.Now()); err != nil {
+				return err
+			}
+			q.Nodes = args
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Reserved, error) {
+				return c.Reserve(ctx, q)
+			}, printReserved)(cmd, args)
+		},
+	}
+	c.Flags().StringVar(&from, "from", "", "when it begins (default now)")
+	c.Flags().StringVar(&to, "to", "", "when it ends")
+	c.Flags().StringVar(&q.For, "for", "", "the person who may use the machines (default you)")
+	c.Flags().BoolVar(&q.Maintenance, "maintenance", false, "nobody may use the machines")
+	c.Flags().StringVar(&q.Note, "note", "", "what it is for; everybody can read it")
+	return c
+}
+
+func reservedText(r api.Reservation, now time.Time) string {
+	from := ""
+	if !r.Active {
+		from = " from " + api.ClockText(r.From, now)
+	}
+	return fmt.Sprintf("for %s%s until %s", cmp.Or(r.For, "maintenance"), from, api.ClockText(r.To, now))
+}
+
+func printReserved(ios *term.IO, r api.Reserved) error {
+	fmt.Fprintf(ios.Stdout, "reservation %d: %s %s\n", r.ID, term.Plain(strings.Join(r.Nodes, ", ")), term.Plain(reservedText(r.Reservation, time.Now())))
+	display.PrintWarnings(ios, r.Warnings)
+	ios.Hint("end it with: cvlab unreserve %d", r.ID)
+	return nil
+}
+
+func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
+	if len(found.Reservations) == 0 {
+		return ios.Done(found, "nothing is reserved; reserve a machine with: cvlab reserve NODE --from 14:00 --to 18:00")
+	}
+	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
+	for _, r := range found.Reservations {
+		t.Row(term.ID(r.ID), strings.Join(r.Nodes, ", "), cmp.Or(r.For, "maintenance"), api.ClockText(r.From, now), api.ClockText(r.To, now), r.By,
+			cmp.Or(display.IDs(r.Preempts), "-"), cmp.Or(display.IDs(r.Overlaps), "-"), r.Note)
+	}
+	return t.Flush()
+}
+
+func unreserveCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "unreserve ID",
+		Short: "End a reservation, or take back one that has not begun",
+		Args:  cli.ExactArgs(1, "the number of one reservation; cvlab reserve lists them"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
+			id, err := strconv.ParseUint(args[0], 10, 64)
+			if err != nil {
+				return api.MessageAnswer{}, exitcode.Usagef("%q is not the number of a reservation; cvlab reserve lists them", args[0])
+			}
+			return c.Unreserve(ctx, id)
+		}, cli.PrintMessage),
+	}
+}

@@ -1,0 +1,46 @@
+package capacity
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func shareCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "share",
+		Short: "Show the recent GPU hours of people and projects, by which fair share orders the queue",
+		Args:  cli.ExactArgs(0, "no argument"),
+		RunE:  cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Shares, error) { return c.Shares(ctx) }, printShares),
+	}
+}
+
+func printShares(ios *term.IO, x api.Shares) error {
+	if len(x.People) == 0 {
+		return ios.Done(x, "nobody has used a GPU lately, and nothing waits")
+	}
+	t := term.NewTable(ios.Stdout, "WHO", "GPU HOURS", "SHARE", "GPUS NOW", "WAITING")
+	rows := func(prefix string, list []api.Share) {
+		for _, s := range list {
+			t.Row(prefix+s.Name, fmt.Sprintf("%.2f", s.GPUSeconds/3600), fmt.Sprintf("%s %3.0f%%", term.Bar(100*s.Fraction), 100*s.Fraction), fmt.Sprint(s.GPUs), fmt.Sprint(s.Waiting))
+		}
+	}
+	rows("", x.People)
+	rows("project ", x.Projects)
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	effect := "within a priority, who has used less goes earlier"
+	if x.Order != string(fsm.OrderFair) {
+		effect = "the queue does not go by them now: see cvlab scheduling"
+	}
+	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours count half after %.0f days; %s\n", x.HalfLife/86400, effect)
+	return err
+}

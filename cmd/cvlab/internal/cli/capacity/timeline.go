@@ -1,0 +1,80 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func timelineCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "timeline",
+		Short: "Show what runs on each GPU, what is next, and who after that",
+		Long: `timeline shows what is expected on each GPU if nothing more is submitted. Times with ~ are forecasts.
+Nothing is planned behind a run whose end nobody can tell. More: cvlab help scheduling`,
+		Args: cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Timeline, error) { return c.Timeline(ctx) }, printTimeline),
+	}
+}
+
+func printTimeline(ios *term.IO, x api.Timeline) error {
+	if len(x.GPUs) == 0 {
+		return ios.Done(x, "no machine has a GPU; cvlab devices shows the machines")
+	}
+	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "AFTER THAT"), x.Now.Local()
+	for _, g := range x.GPUs {
+		var running []string
+		for _, s := range g.Spans {
+			switch {
+			case !s.Running:
+			case s.To == nil:
+				running = append(running, fmt.Sprintf("%d %s, end unknown", s.Experiment, s.User))
+			default:
+				running = append(running, fmt.Sprintf("%d %s until ~%s", s.Experiment, s.User, api.ClockText(*s.To, now)))
+			}
+		}
+		next, later := "-", ""
+		if all := upcoming(g, x.Reservations, now); len(all) > 0 {
+			next, later = all[0], strings.Join(all[1:], "; ")
+		}
+		t.Row(fmt.Sprintf("%s:%d", g.Name, g.Index), cmp.Or(strings.Join(running, "; "), g.State), next, later)
+	}
+	return t.Flush()
+}
+
+// upcoming gives the experiments that are expected on a GPU and its reservations, in the order of time.
+func upcoming(g api.GPUTimeline, reservations []api.Reservation, now time.Time) (texts []string) {
+	type entry struct {
+		at   time.Time
+		text string
+	}
+	var all []entry
+	for _, r := range reservations {
+		if slices.Contains(r.Nodes, g.Name) {
+			all = append(all, entry{r.From, "reserved " + reservedText(r, now)})
+		}
+	}
+	for _, s := range g.Spans {
+		if !s.Running {
+			all = append(all, entry{s.From, fmt.Sprintf("%d %s at ~%s", s.Experiment, s.User, api.ClockText(s.From, now))})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b entry) int { return a.at.Compare(b.at) })
+	for _, e := range all {
+		texts = append(texts, e.text)
+	}
+	if k := g.Kept; k != nil && k.Experiment != 0 && !slices.ContainsFunc(g.Spans, func(s api.Span) bool { return s.Experiment == k.Experiment }) {
+		texts = append(texts, k.Text(now))
+	}
+	return texts
+}

@@ -1,0 +1,135 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func usageCommand(env *cli.Env) *cobra.Command {
+	var month, since, by string
+	var asCSV bool
+	c := &cobra.Command{
+		Use:   "usage",
+		Short: "Show who has used how many GPU hours, how long they waited, and how long GPUs were held idle",
+		Long: `usage sums up the attempts of each person, or of each project, in this month. Two GPUs for an hour are two GPU hours. What still runs
+counts until now. Months begin at midnight UTC. DISK is what the files of the attempts that started in that month take now.`,
+		Example: `  cvlab usage                              this month, by person
+  cvlab usage --month 2026-11 --by project
+  cvlab usage --since 2026-01 --csv        each person in each project and month, for a spreadsheet`,
+		Args: cli.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			q := url.Values{}
+			switch by {
+			case "person", "user":
+				q.Set("by", "user")
+			case "project":
+				q.Set("by", "project")
+			default:
+				return exitcode.Usagef("--by is person or project")
+			}
+			if (asCSV || env.JSON) && !cmd.Flags().Changed("by") {
+				q.Del("by")
+			}
+			switch {
+			case month != "" && since != "":
+				return exitcode.Usagef("give --month or --since, not both")
+			case since != "":
+				q.Set("since", since)
+			default:
+				q.Set("month", cmp.Or(month, time.Now().UTC().Format("2006-01")))
+			}
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.UsageAnswer, error) {
+				return client.Get[api.UsageAnswer](ctx, c, "/api/usage", q)
+			}, func(ios *term.IO, answer api.UsageAnswer) error {
+				if asCSV {
+					return usageCSV(ios, answer)
+				}
+				return printUsage(ios, answer, q.Get("by"))
+			})(cmd, args)
+		},
+	}
+	c.Flags().StringVar(&month, "month", "", "this month, such as 2026-12 (default: the present one)")
+	c.Flags().StringVar(&since, "since", "", "all since a month, a day such as 2026-12-24, or 30d for 30 days ago")
+	c.Flags().StringVar(&by, "by", "person", "one line for each person or project")
+	c.Flags().BoolVar(&asCSV, "csv", false, "print a table for spreadsheets, of each person in each project")
+	return c
+}
+
+func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
+	if len(answer.Rows) == 0 {
+		fmt.Fprintf(ios.Stdout, "nothing has run from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
+		return nil
+	}
+	t := term.NewTable(ios.Stdout, "MONTH", map[string]string{"user": "PERSON", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "WAITED EACH", "DISK")
+	for _, r := range answer.Rows {
+		t.Row(append([]string{r.Month, cmp.Or(r.User, r.Project)}, usageCells(r.UsageSum)...)...)
+	}
+	if len(answer.Rows) > 1 {
+		t.Row(append([]string{"", "all"}, usageCells(answer.Total)...)...)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	ios.Hint("for a spreadsheet: cvlab usage --csv")
+	return nil
+}
+
+func usageCells(u api.UsageSum) []string {
+	waited := "-"
+	if u.Starts > 0 {
+		waited = term.Duration(time.Duration(float64(u.WaitedSeconds) / float64(u.Starts) * float64(time.Second)))
+	}
+	return []string{strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), display.Hours(u.GPUSeconds), idleHours(u), waited, term.Size(u.DiskBytes)}
+}
+
+// failures counts the attempts that ended by a fault of their own.
+func failures(u api.UsageSum) (n int) {
+	for class, times := range u.Ended {
+		if class != fsm.ClassCompleted && class != fsm.ClassCancelled && !class.Infrastructure() {
+			n += times
+		}
+	}
+	return n
+}
+
+// idleHours are those in which GPUs were held and did nothing. Where the driver does not tell, nobody knows.
+func idleHours(u api.UsageSum) string {
+	switch {
+	case u.GPUSeconds == 0:
+		return "-"
+	case u.IdleGPUSeconds == nil:
+		return "unknown"
+	}
+	return display.Hours(*u.IdleGPUSeconds)
+}
+
+// usageCSV prints one row for each row of the answer, with seconds as numbers.
+func usageCSV(ios *term.IO, answer api.UsageAnswer) error {
+	out := term.NewSheet(ios.Stdout)
+	out.Row("month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")
+	for _, r := range answer.Rows {
+		idle := ""
+		if r.IdleGPUSeconds != nil {
+			idle = plainNumber(*r.IdleGPUSeconds)
+		}
+		out.Row(r.Month, term.AsText(r.User), term.AsText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
+			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10))
+	}
+	return out.Flush()
+}
+
+func plainNumber(n api.Number) string { return strconv.FormatFloat(float64(n), 'f', -1, 64) }

@@ -1,0 +1,121 @@
+// Package display formats experiments and their values for several command groups.
+package display
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Device writes a device as people say it.
+func Device(device string) string {
+	if rest, ok := strings.CutPrefix(device, "auto"); ok {
+		return "any GPU" + rest
+	}
+	return device
+}
+
+// PrintCounts prints the number of experiments in each status on one line.
+func PrintCounts(ios *term.IO, counts map[fsm.Status]int) {
+	var words []string
+	for _, s := range fsm.Statuses() {
+		if n := counts[s]; n > 0 || s == fsm.Running || s == fsm.Pending {
+			words = append(words, fmt.Sprintf("%d %s", n, s))
+		}
+	}
+	fmt.Fprintln(ios.Stdout, strings.Join(words, ", "))
+}
+
+// Name returns an experiment's name with its swept parameters.
+func Name(e api.Experiment) string {
+	if len(e.Params) == 0 {
+		return e.Name
+	}
+	return e.Name + " [" + Params(e.Params) + "]"
+}
+
+// Status returns an experiment's status, or "cancelling" while it is being stopped.
+func Status(e api.Experiment) string {
+	if e.Cancelling {
+		return "cancelling"
+	}
+	return string(e.Status)
+}
+
+// Since returns how long an experiment has run, or when it finished or was submitted.
+func Since(e api.Experiment, now time.Time) string {
+	switch {
+	case e.EndedAt != nil:
+		return term.Ago(*e.EndedAt, now)
+	case e.StartedAt != nil && e.Status == fsm.Running:
+		return term.Duration(now.Sub(*e.StartedAt))
+	}
+	return term.Ago(e.CreatedAt, now)
+}
+
+// Note returns an experiment's wait reason, progress or final message.
+func Note(e api.Experiment) string {
+	switch {
+	case e.Reason != "":
+		return e.Reason
+	case e.Progress != nil && e.Status == fsm.Running:
+		return Progress(*e.Progress)
+	case e.Status == fsm.Failed && e.ExitCode != nil:
+		return strings.TrimRight(fmt.Sprintf("exit code %d: %s", *e.ExitCode, e.Message), ": ")
+	}
+	return e.Message
+}
+
+// Progress says how far a run is, as exactly as it tells.
+func Progress(p api.Progress) string {
+	switch {
+	case p.Epochs > 0:
+		return fmt.Sprintf("epoch %d of %d", p.Epoch, p.Epochs)
+	case p.Epoch > 0:
+		return fmt.Sprintf("epoch %d", p.Epoch)
+	}
+	return fmt.Sprintf("%.0f%% done", 100*p.Fraction)
+}
+
+// PrintWarnings prints the server's warnings to standard error.
+func PrintWarnings(ios *term.IO, list []api.Problem) {
+	for _, w := range list {
+		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(w.String()))
+	}
+}
+
+// Params writes the swept values of an experiment in one cell.
+func Params(list api.Params) string {
+	words := make([]string, 0, len(list))
+	for _, p := range list {
+		value := string(p.Value)
+		var text string
+		if json.Unmarshal(p.Value, &text) == nil {
+			value = text
+		}
+		words = append(words, p.Key+"="+value)
+	}
+	return strings.Join(words, " ")
+}
+
+// Where says on what an experiment runs or ran.
+func Where(e api.Experiment) string {
+	at := e.Node
+	if len(e.Nodes) > 1 {
+		at = strings.Join(e.Nodes, ", ")
+	}
+	switch {
+	case at == "":
+		return "-"
+	case len(e.GPUs) == 0:
+		return at + " (CPU)"
+	case len(e.GPUs) == 1:
+		return at
+	}
+	return fmt.Sprintf("%s (%d GPUs)", at, len(e.GPUs))
+}

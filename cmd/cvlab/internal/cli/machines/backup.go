@@ -1,0 +1,82 @@
+package machines
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func backupCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Write the cluster's state to a file: experiments, people, machines",
+		Long: `backup writes everything the machines agree on to a file (- is the terminal or pipe): experiments with their configs and
+results, projects, people, tokens and machines. What experiments have written is not in it; that lies on the machines. Keep the
+file as you would keep a password: configs may hold secrets.`,
+		Args: cli.ExactArgs(1, "the name of one file, or - for a pipe"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			if args[0] == "-" {
+				_, err := copyBackup(ctx, c, env.Stdout)
+				return err
+			}
+			v, err := saveBackup(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			_, name, _ := v.Cluster()
+			count := 0
+			for _, n := range v.Counts() {
+				count += n
+			}
+			if err := env.Done(map[string]any{"file": args[0], "cluster": name, "experiments": count, "index": v.Index(), "time": v.Time()},
+				"%s with %s of cluster %s, checked", args[0], term.Count(count, "experiment"), name); err != nil {
+				return err
+			}
+			env.Hint("on a fresh machine, when all others are lost: cvlab restore %s", term.Plain(filepath.Base(args[0])))
+			return nil
+		}),
+	}
+}
+
+// saveBackup lets the file appear when it is whole.
+func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View, err error) {
+	part, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // only its owner may read it
+	if err != nil {
+		if path, ok := errors.AsType[*fs.PathError](err); ok {
+			err = path.Err // the temporary name says nothing to anybody
+		}
+		return fsm.View{}, fmt.Errorf("write into %s: %w", filepath.Dir(file), err)
+	}
+	defer os.Remove(part.Name())
+	v, err := copyBackup(ctx, c, part)
+	if err = errors.Join(err, part.Sync(), part.Close()); err != nil {
+		return v, err
+	}
+	return v, atomicfile.Rename(part.Name(), file)
+}
+
+// copyBackup writes a backup and reads it as restore would.
+func copyBackup(ctx context.Context, c *client.Client, to io.Writer) (fsm.View, error) {
+	from, err := c.Backup(ctx)
+	if err != nil {
+		return fsm.View{}, err
+	}
+	defer from.Close()
+	state := fsm.New()
+	if err := state.Restore(io.TeeReader(from, to)); err != nil {
+		return fsm.View{}, fmt.Errorf("the backup did not arrive whole: %w", err)
+	}
+	return state.View(), nil
+}

@@ -1,0 +1,262 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func devicesCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "devices",
+		Aliases: []string{"nodes"},
+		Short:   "Show the machines and their GPUs",
+		Args:    cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.DevicesAnswer, error) {
+			list, err := c.Devices(ctx)
+			return api.DevicesAnswer{Devices: list}, err
+		}, func(ios *term.IO, found api.DevicesAnswer) error { return printDevices(ios, found.Devices) }),
+	}
+}
+
+func printDevices(ios *term.IO, list []api.Device) error {
+	t := term.NewTable(ios.Stdout, "NODE", "STATE", "HEARD", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "USE", "GPU MEMORY", "RUNS")
+	for _, d := range list {
+		state := d.State
+		if d.Draining {
+			state += ", draining"
+		}
+		state += diskWords(d.DiskState)
+		heard := "never"
+		if d.LastHeard != nil {
+			heard = fmt.Sprintf("%.1fs", *d.LastHeard)
+		}
+		row := []string{d.Name, state, heard, kitMark(d.KitCode), fmt.Sprintf("%.0f%%", d.CPU.Utilization), term.Size(d.Memory.Used) + " of " + term.Size(d.Memory.Total)}
+		if len(d.GPUs) == 0 {
+			t.Row(append(row, "-", "", "", "", "", display.IDs(d.Running))...)
+		}
+		for i, g := range d.GPUs {
+			if i > 0 {
+				row = []string{"", "", "", "", "", ""}
+			}
+			memory := term.Size(g.MemoryUsed) + " of " + term.Size(g.MemoryTotal)
+			if g.SharedMemory {
+				memory += ", shared"
+			}
+			t.Row(append(row, fmt.Sprint(g.Index), g.Name, g.State, fmt.Sprintf("%.0f%%", g.Utilization), memory, holders(g))...)
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	printAlerts(ios, list)
+	ios.Hint("what runs there: cvlab queue")
+	return nil
+}
+
+// holders names the experiments that hold a GPU, and for whom it is kept.
+func holders(g api.GPU) string {
+	var names []string
+	for _, h := range g.Holders {
+		if h.Share > 0 {
+			names = append(names, fmt.Sprintf("%d (%s)", h.Experiment, term.Size(h.Share)))
+		}
+	}
+	if len(names) == 0 && g.Experiment != nil {
+		names = append(names, term.ID(*g.Experiment))
+	}
+	if g.Kept != nil {
+		names = append(names, g.Kept.Text(time.Now()))
+	}
+	return strings.Join(names, ", ")
+}
+
+// kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ from it.
+func kitMark(code string) string {
+	commit, _, changed := strings.Cut(code, "+")
+	switch commit = commit[:min(len(commit), 7)]; {
+	case commit == "":
+		return "-"
+	case changed:
+		return commit + "+"
+	}
+	return commit
+}
+
+// printAlerts says what a person should know of the attempts on the machines.
+func printAlerts(ios *term.IO, list []api.Device) {
+	var lines []string
+	for _, d := range list {
+		for _, f := range d.Frozen {
+			at, lease := f.Since.Local().Format(time.TimeOnly), term.Duration(time.Duration(f.Lease*float64(time.Second)))
+			if f.Presumed {
+				lines = append(lines, fmt.Sprintf("%s is silent; if experiment %d still runs there, it is frozen since %s", d.Name, f.Experiment, at))
+				continue
+			}
+			lines = append(lines, fmt.Sprintf("experiment %d on %s is frozen since %s: no contact with the cluster for %s; it resumes when the node reconnects", f.Experiment, d.Name, at, lease))
+		}
+		for _, s := range d.Strays {
+			lines = append(lines, fmt.Sprintf("%s on %s: frozen, since %s; end it with: cvlab kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
+		}
+		for _, w := range d.Warnings {
+			lines = append(lines, d.Name+": "+w)
+		}
+	}
+	if len(lines) > 0 {
+		fmt.Fprintln(ios.Stdout)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(ios.Stdout, term.Plain(line))
+	}
+}
+
+// diskWords is what a machine's state says of its disk, after a comma.
+func diskWords(disk string) string {
+	switch disk {
+	case "low", "full":
+		return ", disk " + disk
+	}
+	return ""
+}
+
+func clusterCommand(env *cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "cluster",
+		Short: "Show who leads, who votes, and what one more dead machine would cost",
+		Args:  cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ClusterStatus, error) {
+			return c.Cluster(ctx)
+		}, printCluster),
+	}
+	c.AddCommand(raiseCommand(env), access.AccountsCommand(env), access.SignInCommand(env))
+	return c
+}
+
+func printCluster(ios *term.IO, s api.ClusterStatus) error {
+	leader := "none right now; nothing can be changed until a majority of the voters answers"
+	if s.Leader != nil {
+		leader = s.Leader.Name
+	}
+	fmt.Fprintf(ios.Stdout, "cluster  %s (%s)\nleader   %s, term %d\n", term.Plain(s.Name), s.ID, term.Plain(leader), s.Term)
+	if trouble := cmp.Or(s.Trouble, s.NoRoom); trouble != "" {
+		fmt.Fprintf(ios.Stdout, "trouble  %s\n", term.Plain(trouble))
+	}
+	if s.AsOf != nil {
+		fmt.Fprintf(ios.Stdout, "as of    %s; %s waits for %s\n", s.AsOf.Local().Format(time.DateTime), term.Plain(s.Answered.Name), term.Plain(s.WaitsFor))
+	}
+	if s.Accounts.Sentence != "" { // an older node says none
+		fmt.Fprintf(ios.Stdout, "accounts %s\n", term.Plain(s.Accounts.Sentence))
+	}
+	fmt.Fprintln(ios.Stdout, replicasLine(s)+stateLine(s))
+	t := term.NewTable(ios.Stdout, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS")
+	for _, n := range s.Nodes {
+		state := n.State + diskWords(n.Disk)
+		if len(n.Closed) > 0 {
+			state += " at " + strings.Join(n.Closed, ", ")
+		}
+		if n.Stuck {
+			state += ", takes no changes"
+		}
+		t.Row(n.Name, n.ID, n.Role, state, fmt.Sprint(n.GPUs), n.Version, n.Mesh)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if s.Note != "" {
+		fmt.Fprintf(ios.Stdout, "\n%s\n", term.Plain(s.Note))
+	}
+	for _, advice := range s.Advice {
+		fmt.Fprintf(ios.Stdout, "\n%s\n", term.Plain(advice))
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintf(ios.Stdout, "\nPROBLEM: %s\n", term.Plain(problem))
+	}
+	ios.Hint("a token for one more machine: cvlab token create --join")
+	return nil
+}
+
+func resumeCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume NODE",
+		Short: "Let a drained machine have work again",
+		Args:  cli.ExactArgs(1, "the name or ID of one node"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			if err := c.Resume(ctx, args[0]); err != nil {
+				return err
+			}
+			return env.Done(map[string]any{"node": args[0], "draining": false}, "%s gets work again", args[0])
+		}),
+	}
+}
+
+func removeCommand(env *cli.Env) *cobra.Command {
+	var off bool
+	c := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Forget a machine for good",
+		Args:  cli.ExactArgs(1, "the name or ID of one node"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			if err := c.RemoveNode(ctx, args[0], off); err != nil {
+				return err
+			}
+			return env.Done(map[string]any{"node": args[0], "removed": true}, "%s is forgotten; to come back it joins as a new machine, there: cvlab join HOST --as-new", args[0])
+		}),
+	}
+	c.Flags().BoolVar(&off, "it-is-off", false, "I have made sure that the machine is switched off; run its experiments elsewhere")
+	return c
+}
+
+func raiseCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "raise",
+		Short: "Use what the upgraded machines can do now, instead of after ten minutes",
+		Long: `raise brings the cluster's state to the newest version that all machines support. It happens by itself once all of them have been
+healthy for ten minutes. Afterwards an older cvlab cannot take part any more, so make sure first that you want to keep the new one.`,
+		Args: cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.StateVersion, error) {
+			return c.RaiseVersion(ctx)
+		}, func(ios *term.IO, now api.StateVersion) error {
+			_, err := fmt.Fprintf(ios.Stdout, "the cluster has state version %d now\n", now.Version)
+			return err
+		}),
+	}
+}
+
+// replicasLine reports how many replicas match the majority, and the oldest of their comparisons.
+// It is empty for a single node, and for nodes that do not report comparisons.
+func replicasLine(s api.ClusterStatus) string {
+	if len(s.Nodes) < 2 || s.Nodes[0].Replica == "" {
+		return ""
+	}
+	var matched []time.Time
+	for _, n := range s.Nodes {
+		if n.ReplicaMatched != nil && (n.Replica == "ok" || n.Replica == "repaired") {
+			matched = append(matched, *n.ReplicaMatched)
+		}
+	}
+	if len(matched) == 0 {
+		return "replicas none is known to match a majority yet\n"
+	}
+	oldest := slices.MinFunc(matched, time.Time.Compare).Local().Format(time.DateTime)
+	return fmt.Sprintf("replicas %d of %d matched the majority at %s or later\n", len(matched), len(s.Nodes), oldest)
+}
+
+// stateLine says that an upgrade is not finished yet, "" when it is.
+func stateLine(s api.ClusterStatus) string {
+	if s.NextStateVersion == 0 {
+		return ""
+	}
+	return fmt.Sprintf("upgrade  state version %d begins once all machines support it and were healthy for ten minutes; now: cvlab cluster raise\n", s.NextStateVersion)
+}

@@ -1,0 +1,41 @@
+package machines
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func TestAlertsAreLines(t *testing.T) {
+	var out bytes.Buffer
+	ios := &term.IO{Stdout: &out}
+	since := time.Date(2026, 1, 2, 19, 2, 0, 0, time.Local)
+	printAlerts(ios, []api.Device{
+		{Name: "gpu1"},
+		{
+			Name:     "gpu2",
+			Frozen:   []api.Frozen{{Experiment: 3, Since: since, Lease: 300}, {Experiment: 4, Since: since, Lease: 300, Presumed: true}},
+			Strays:   []api.Stray{{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 5, Reason: "experiment 5 runs\x1b[2Jelsewhere"}},
+			Warnings: []string{"2 attempt directories were put aside: a, b; they lie in /q"},
+		},
+	})
+	want := `
+experiment 3 on gpu2 is frozen since 19:02:00: no contact with the cluster for 5m00s; it resumes when the node reconnects
+gpu2 is silent; if experiment 4 still runs there, it is frozen since 19:02:00
+orphan attempt 1-7 of experiment 5 on gpu2: frozen, since experiment 5 runs\ufffd[2Jelsewhere; end it with: cvlab kill-orphan gpu2 1-7
+gpu2: 2 attempt directories were put aside: a, b; they lie in /q
+`
+	if want = strings.ReplaceAll(want, `\ufffd`, "\ufffd"); out.String() != want {
+		t.Errorf("got:%s\nwant:%s", out.String(), want)
+	}
+	out.Reset()
+	printAlerts(ios, []api.Device{{Name: "gpu1"}})
+	if out.Len() != 0 {
+		t.Errorf("nothing to say, and it says %q", out.String())
+	}
+}

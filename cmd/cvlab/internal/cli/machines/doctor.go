@@ -1,0 +1,318 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func doctorCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "doctor [PEER]",
+		Short: "Check this machine and the ways between the machines, and say how to mend what is wrong",
+		Long: `doctor checks what a node needs of this machine: disk, GPUs, processes that can be stopped, free ports. Where a cluster answers, it also has
+each machine try the ports of all others, TCP and UDP, and compares their clocks and names. With PEER (host or host:port, as for
+join) it checks before joining whether that machine can be reached. It ends with 1 when something is wrong.`,
+		Args: cli.AtMostOneArg("at most one PEER: the host, or host:port, of a member"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := config.Load()
+			if err != nil {
+				return err
+			}
+			dir, _ := env.DataDir(s)
+			found := local.Examine(cmd.Context(), dir)
+			here, err := local.ReadRunning(dir)
+			switch {
+			case len(args) == 1:
+				found = append(found, reachPeer(cmd.Context(), args[0])...)
+			case err == nil || env.HasServer(s):
+				found = append(found, examineCluster(cmd.Context(), env)...)
+			}
+			if here.PID == 0 && local.Supported {
+				found = append(found, freePorts(s)...)
+			}
+			return printFindings(env.IO, found)
+		},
+	}
+}
+
+func printFindings(ios *term.IO, found []local.Finding) error {
+	bad := 0
+	for _, f := range found {
+		if !f.OK {
+			bad++
+		}
+	}
+	if ios.JSON {
+		if err := ios.PrintJSON(map[string]any{"ok": bad == 0, "findings": found}); err != nil {
+			return err
+		}
+	} else {
+		for _, f := range found {
+			fmt.Fprintf(ios.Stdout, "%s %-15s %s\n", map[bool]string{true: "✓", false: "✗"}[f.OK], f.Check, term.Plain(f.Detail))
+			if f.Fix != "" {
+				fmt.Fprintf(ios.Stdout, "  %-15s %s\n", "", term.Plain(f.Fix))
+			}
+		}
+	}
+	if bad > 0 {
+		return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("%s to mend", term.Count(bad, "thing"))}
+	}
+	return nil
+}
+
+// freePorts looks whether a node could take its ports.
+func freePorts(s config.Settings) []local.Finding {
+	f := local.Finding{Check: "ports", OK: true, Detail: "free for a node"}
+	for _, x := range []struct{ flag, addr string }{{"http", cmp.Or(s.Node.HTTP, ":8000")}, {"mesh", cmp.Or(s.Node.Mesh, ":8001")}, {"gossip", cmp.Or(s.Node.Gossip, ":8002")}} {
+		l, err := net.Listen("tcp", x.addr)
+		if err == nil {
+			err = l.Close()
+		}
+		if err != nil {
+			f.OK, f.Detail = false, fmt.Sprintf("another program has %s", x.addr)
+			f.Fix = fmt.Sprintf("find it with: sudo ss -ltnp 'sport = %s'; or choose another port with --%s", x.addr[strings.LastIndexByte(x.addr, ':'):], x.flag)
+		}
+	}
+	return []local.Finding{f}
+}
+
+// reachPeer tries what joining needs. The ports beside the one of the mesh are known only where they are the usual ones.
+func reachPeer(ctx context.Context, peer string) []local.Finding {
+	addr, err := api.PeerAddress(peer)
+	if err != nil {
+		return []local.Finding{{Check: "peer", Detail: err.Error()}}
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	ports := []string{port}
+	if port == "8000" || port == "8001" {
+		ports = []string{"8001", "8002", "8000"}
+	}
+	var found []local.Finding
+	for _, port := range ports {
+		f := local.Finding{Check: "to " + host, OK: true, Detail: "port " + port + "/tcp answers"}
+		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
+		if err == nil {
+			err = conn.Close()
+		}
+		if err != nil {
+			f.OK, f.Detail = false, fmt.Sprintf("port %s/tcp does not answer: %v", port, err)
+			f.Fix = remedy(err, host, port, "tcp")
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// remedy says what to do about a port that does not answer: a machine that refuses has no node, one that is silent a firewall.
+func remedy(err error, host, port, proto string) string {
+	var lookup *net.DNSError
+	switch {
+	case errors.As(err, &lookup):
+		return "check the name, or use the address"
+	case strings.Contains(err.Error(), "refused"):
+		return "start the node there: cvlab up"
+	case strings.Contains(err.Error(), "network is unreachable"):
+		return "there is no route to it; see: ip route get " + strings.Trim(host, "[]")
+	}
+	return fmt.Sprintf("on %s: %s", host, membership.OpenPorts(port+"/"+proto))
+}
+
+// maxSkew is between two clocks from which on times in tables and logs mislead; nothing that is decided rests on clocks.
+const maxSkew = 2 * time.Second
+
+// examineCluster has each member try all others.
+func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
+	asked := local.Finding{Check: "cluster"}
+	o, err := env.ClientOptions()
+	var c *client.Client
+	if err == nil {
+		c, err = env.Connect()
+	}
+	var s api.ClusterStatus
+	if err == nil {
+		s, err = c.Cluster(ctx)
+	}
+	if err != nil {
+		asked.Detail, asked.Fix = err.Error(), strings.TrimSpace(cli.Advice(err))
+		return []local.Finding{asked}
+	}
+	found := []local.Finding{judgeCluster(s)}
+	if devices, err := c.Devices(ctx); err == nil { // else the members below say what is wrong
+		found = append(found, faulty(devices)...)
+	}
+	// Where the cluster itself knows whose clock is wrong, it may be that of the machine which asks.
+	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
+	for _, n := range s.Nodes {
+		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
+		found = append(found, examineMember(ctx, o, n, !named)...)
+	}
+	return found
+}
+
+// faulty says what keeps work from the machines.
+func faulty(devices []api.Device) []local.Finding {
+	var found []local.Finding
+	for _, d := range devices {
+		for _, why := range d.Faults {
+			found = append(found, local.Finding{Check: d.Name, Detail: why})
+		}
+	}
+	return found
+}
+
+func judgeCluster(s api.ClusterStatus) local.Finding {
+	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
+	if !f.OK {
+		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
+		f.Fix = "what one more dead machine would cost, and who is away: cvlab cluster"
+	}
+	if len(s.Advice) > 0 { // all well: what would stop it; else: what leads out
+		f.Fix = strings.Join(s.Advice, "; ")
+	}
+	names := map[string]bool{}
+	for _, n := range s.Nodes {
+		if names[n.Name] {
+			f.OK, f.Detail, f.Fix = false, "two machines are called "+n.Name, "start one of them with another --name"
+		}
+		names[n.Name] = true
+	}
+	return f
+}
+
+// examineMember asks one member how it reaches the others, what its clock says if that is to be compared with this machine's, and for an
+// answer of many full packets.
+func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, compare bool) []local.Finding {
+	f := local.Finding{Check: n.Name}
+	c, err := client.New(o)
+	var r api.Reach
+	began := time.Now()
+	if err == nil {
+		r, err = c.Reach(ctx)
+	}
+	if refusal, ok := errors.AsType[*api.Error](err); ok {
+		f.Detail, f.Fix = refusal.Detail, refusal.Hint
+		return []local.Finding{f}
+	}
+	if err != nil {
+		_, port, _ := net.SplitHostPort(n.HTTP)
+		f.Detail, f.Fix = err.Error(), remedy(err, n.Name, port, "tcp")
+		return []local.Finding{f}
+	}
+	var found []local.Finding
+	for _, to := range r.To {
+		found = append(found, unreached(n.Name, to)...)
+		found = append(found, unreachedRanks(n, to)...)
+	}
+	// It was asked between the two moments; what it did meanwhile took up to seconds, so only the overlap counts.
+	skew := max(r.Now.Sub(time.Now()), began.Sub(r.Now), 0)
+	if n.ClockAhead != 0 {
+		off := time.Duration(n.ClockAhead * float64(time.Second))
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("its clock is %s %s most others", term.Duration(off.Abs()), map[bool]string{true: "ahead of", false: "behind"}[off > 0]), Fix: "there: sudo timedatectl set-ntp true"})
+	} else if compare && skew > maxSkew {
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("its clock is %s off from this machine's", term.Duration(skew)), Fix: "on both: sudo timedatectl set-ntp true"})
+	}
+	if err := large(ctx, c); err != nil {
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("short answers arrive, long ones do not: %v", err),
+			Fix: "something between loses full packets; on both: sudo ip link set dev INTERFACE mtu 1400"})
+	}
+	if len(found) == 0 {
+		f.OK, f.Detail = true, "reaches all others by TCP and UDP, and its clock is right"
+		if len(r.To) == 0 {
+			f.Detail = "answers, and its clock is right"
+		}
+		return []local.Finding{f}
+	}
+	return found
+}
+
+func unreached(from string, to api.ReachTo) []local.Finding {
+	if refused := "refused"; strings.Contains(to.Mesh, refused) && strings.Contains(to.Gossip, refused) {
+		return []local.Finding{{Check: from, Detail: to.Name + " answers, but no node runs there", Fix: "start it there: cvlab up"}}
+	}
+	if to.From != "" {
+		host, _, _ := net.SplitHostPort(to.MeshPort)
+		return []local.Finding{{Check: from, Detail: fmt.Sprintf("%s is at %s now; the others know it at %s", to.Name, to.From, host),
+			Fix: fmt.Sprintf("on %s: take the old address out of what its node is started with (--advertise, --mesh, --gossip), then restart it", to.Name)}}
+	}
+	var found []local.Finding
+	for _, x := range []struct{ why, addr, proto string }{{to.Mesh, to.MeshPort, "tcp"}, {to.Gossip, to.GossipPort, "tcp"}, {to.UDP, to.GossipPort, "udp"}} {
+		if x.why != "" {
+			_, port, _ := net.SplitHostPort(x.addr)
+			found = append(found, local.Finding{Check: from, Detail: fmt.Sprintf("does not reach %s at %s/%s: %s", to.Name, x.addr, x.proto, x.why),
+				Fix: remedy(errors.New(x.why), to.Name, port, x.proto)})
+		}
+	}
+	return found
+}
+
+// large fetches an answer that needs packets of full size.
+func large(ctx context.Context, c *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	text, err := c.Description(ctx)
+	if err != nil {
+		return err
+	}
+	defer text.Close()
+	_, err = io.Copy(io.Discard, text)
+	return err
+}
+
+// unreachedRanks says that experiments on both machines at once would wait for each other in vain.
+func unreachedRanks(from api.ClusterNode, to api.ReachTo) []local.Finding {
+	if to.Ranks == "" {
+		return nil
+	}
+	there, _, _ := net.SplitHostPort(to.MeshPort)
+	here, _, _ := net.SplitHostPort(from.HTTP)
+	_, err := exec.LookPath("firewall-cmd")
+	return []local.Finding{{
+		Check:  from.Name,
+		Detail: fmt.Sprintf("does not reach %s at %s/tcp: experiments on both at once (--nodes) cannot run", to.Name, to.RankPorts),
+		Fix:    fmt.Sprintf("on %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there))),
+	}}
+}
+
+// sharedNetwork gives the usual network of 256 addresses that both machines are in, or the address of the first alone.
+func sharedNetwork(a, b string) string {
+	x, err1 := netip.ParseAddr(a)
+	y, err2 := netip.ParseAddr(b)
+	if err1 == nil && err2 == nil && x.Is4() {
+		if near := netip.PrefixFrom(x, 24).Masked(); near.Contains(y) {
+			return near.String()
+		}
+	}
+	return a
+}
+
+// openRanks gives the command that opens a range of ports to one network only: what training programs listen at asks nobody for a password.
+func openRanks(firewalld bool, ports, source string) string {
+	if firewalld {
+		family := "ipv4"
+		if strings.Contains(source, ":") {
+			family = "ipv6"
+		}
+		return fmt.Sprintf(`sudo firewall-cmd --permanent --add-rich-rule='rule family=%s source address=%s port port=%s protocol=tcp accept' && sudo firewall-cmd --reload`, family, source, ports)
+	}
+	return fmt.Sprintf("sudo ufw allow proto tcp from %s to any port %s", source, strings.Replace(ports, "-", ":", 1))
+}

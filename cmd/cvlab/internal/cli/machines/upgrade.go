@@ -1,0 +1,315 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+const (
+	// UpgradeReadyTimeout is how long a node that was given another program has until it is ready, before the old one is put back.
+	UpgradeReadyTimeout = time.Minute
+	// upgradePatience is how long a machine may say nothing: its guard waits for the new program, and then for the old one.
+	upgradePatience = 4 * UpgradeReadyTimeout
+	// upgradeAgain is how often it is asked.
+	upgradeAgain = 300 * time.Millisecond
+)
+
+func upgradeCommand(env *cli.Env) *cobra.Command {
+	var dryRun bool
+	c := &cobra.Command{
+		Use:   "upgrade FILE",
+		Short: "Give all machines another cvlab, one after the other",
+		Long: `upgrade tries the program FILE, sends it to the other machines, and has one node after the other go over to it, the leader
+last. Each must be well before the next one's turn. A machine on which the new program does not run gets its old one back, and the
+upgrade stops there. Experiments go on all the time. If it breaks off, run it again: it goes on where it was.
+
+Nodes must be kept running by "cvlab install"; for others it says what to type.`,
+		Args: cli.ExactArgs(1, "the program's file, such as ./cvlab"),
+		RunE: func(cmd *cobra.Command, args []string) error { return upgrade(cmd.Context(), env, args[0], dryRun) },
+	}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be done")
+	return c
+}
+
+func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error {
+	o, err := env.ClientOptions()
+	if err != nil {
+		return err
+	}
+	o.Stale = nil // while the leader restarts, others may answer what they knew last; that is waited for
+	c, err := cli.AllServers(ctx, o)
+	if err != nil {
+		return err
+	}
+	program, err := sendProgram(ctx, c, path, !dryRun)
+	if err != nil {
+		return err
+	}
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	plan := planUpgrade(ctx, c, status, program)
+	if dryRun {
+		if env.JSON {
+			return printUpgrade(env.IO, program, plan)
+		}
+		return printPlan(env.IO, program, plan)
+	}
+	todo := replaced(plan)
+	if len(todo) > 0 && status.Voters > 2 && status.Tolerates == 0 {
+		return errors.New("a machine that votes is away, and without one more nothing could be changed; upgrade when it is back, or remove it. Nothing was replaced")
+	}
+	for i, x := range plan {
+		if x.do != stepReplace && x.do != stepHand || x.of.Node == "" {
+			continue
+		}
+		if plan[i].of, err = c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program}); err != nil {
+			return fmt.Errorf("%s: %w; nothing was replaced", x.node.Name, err)
+		}
+	}
+	for len(todo) > 0 {
+		x, err := takeTurn(ctx, c, &todo)
+		if err != nil {
+			return err
+		}
+		if err := upgradeOne(ctx, env.IO, c, x, program, status.Tolerates); err != nil {
+			return stopped(x, todo, err)
+		}
+	}
+	if env.JSON {
+		return printUpgrade(env.IO, program, plan)
+	}
+	for _, x := range plan {
+		switch x.do {
+		case stepHas:
+			fmt.Fprintf(env.Stdout, "%s had it already\n", term.Plain(x.node.Name))
+		case stepForeign, stepAway:
+			fmt.Fprintf(env.Stdout, "%s was left alone: %s\n", term.Plain(x.node.Name), term.Plain(x.why))
+		}
+	}
+	printByHand(env.IO, plan)
+	env.Hint("which version each machine has: cvlab cluster")
+	return nil
+}
+
+// sendProgram gives the program to the asked node, which tries it.
+func sendProgram(ctx context.Context, c *client.Client, path string, keep bool) (api.Program, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return api.Program{}, exitcode.Usagef("%w", err)
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return api.Program{}, exitcode.Usagef("%s is no file", path)
+	}
+	program, err := c.SendProgram(ctx, file, keep)
+	if no, refused := errors.AsType[*api.Error](err); refused && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
+		return program, fmt.Errorf("the node at %s is too old to be upgraded like this; replace its program and start it again, one machine after the other", c.URL())
+	}
+	if err != nil {
+		return program, fmt.Errorf("%s: %w; nothing was replaced", filepath.Base(path), err)
+	}
+	return program, nil
+}
+
+// takeTurn takes the machine whose turn it is: none that leads now, while there are others.
+func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgradeOf, error) {
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return upgradeOf{}, err
+	}
+	i := max(0, slices.IndexFunc(*todo, func(x upgradeOf) bool { return status.Leader == nil || status.Leader.ID != x.node.ID }))
+	x := (*todo)[i]
+	*todo = slices.Delete(*todo, i, i+1)
+	return x, nil
+}
+
+// upgradeOne replaces one machine's program and waits until the machine is well, and the cluster can do without another one again.
+func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf, program api.Program, tolerates int) error {
+	began := time.Now()
+	fmt.Fprintf(ios.Stderr, "%s: from %s to %s\n", term.Plain(x.node.Name), term.Plain(x.of.Version), term.Plain(program.Version))
+	if _, err := c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program, Replace: true}); err != nil {
+		return err
+	}
+	limit, cancel := context.WithTimeout(ctx, upgradePatience)
+	defer cancel()
+	for {
+		of, err := c.ProgramOf(limit, x.node.ID)
+		if u := of.Upgrade; err == nil && u != nil && u.SHA256 == program.SHA256 && u.State != api.UpgradeBegun {
+			switch {
+			case u.State == api.UpgradePutBack:
+				return fmt.Errorf("the old program was put back: %s", u.Reason)
+			case u.State == api.UpgradeFailed:
+				return fmt.Errorf("look after that machine: %s", u.Reason)
+			case of.Ready && of.SHA256 == program.SHA256 && together(limit, c, x.node.ID, tolerates):
+				if !ios.JSON {
+					fmt.Fprintf(ios.Stdout, "%s runs %s (%s)\n", term.Plain(x.node.Name), term.Plain(of.Version), term.Duration(time.Since(began)))
+				}
+				return nil
+			}
+		}
+		if backoff.Sleep(limit, upgradeAgain) != nil {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			return fmt.Errorf("no word that it is well for %s; look after that machine", upgradePatience)
+		}
+	}
+}
+
+// together says whether the others hear a machine again, and as many may die as before.
+func together(ctx context.Context, c *client.Client, id string, tolerates int) bool {
+	status, err := c.Cluster(ctx)
+	return err == nil && status.Leader != nil && status.Tolerates >= tolerates &&
+		slices.ContainsFunc(status.Nodes, func(n api.ClusterNode) bool { return n.ID == id && n.State == "alive" })
+}
+
+// stopped says how far the upgrade came.
+func stopped(x upgradeOf, left []upgradeOf, err error) error {
+	rest := "the others that were to be upgraded have the new program"
+	if len(left) > 0 {
+		names := make([]string, len(left))
+		for i, y := range left {
+			names[i] = y.node.Name
+		}
+		rest = "still to be upgraded: " + strings.Join(names, ", ")
+	}
+	return fmt.Errorf("%s: %w\nthe upgrade stopped there; %s", x.node.Name, err, rest)
+}
+
+// printUpgrade prints a plan, or what became of it, for scripts.
+func printUpgrade(ios *term.IO, program api.Program, plan []upgradeOf) error {
+	lines := make([]map[string]any, len(plan))
+	for i, x := range plan {
+		lines[i] = map[string]any{"node": x.node.ID, "name": x.node.Name, "from": x.node.Version, "step": x.do, "why": x.why}
+	}
+	return ios.PrintJSON(map[string]any{"program": program, "machines": lines})
+}
+
+// upgradeOf is what an upgrade means for one machine.
+type upgradeOf struct {
+	node api.ClusterNode
+	of   api.ProgramOf
+	// do says what happens to it; the others are told why they are left alone.
+	do  upgradeStep
+	why string
+}
+
+// upgradeStep is what is done with a machine.
+type upgradeStep string
+
+const (
+	stepReplace upgradeStep = "upgrade"
+	stepHas     upgradeStep = "has it"
+	stepForeign upgradeStep = "other platform"
+	stepAway    upgradeStep = "no answer"
+	stepHand    upgradeStep = "by hand"
+)
+
+// planUpgrade asks each machine what it runs. Those that are replaced come first, the leader last of them.
+func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []upgradeOf {
+	var plan []upgradeOf
+	for _, n := range status.Nodes {
+		x := upgradeOf{node: n}
+		if n.State != "alive" {
+			x.do, x.why = stepAway, "it does not answer; upgrade again when it is back"
+			plan = append(plan, x)
+			continue
+		}
+		var err error
+		x.of, err = c.ProgramOf(ctx, n.ID)
+		no, refused := errors.AsType[*api.Error](err)
+		switch {
+		case refused && no.Status < 500:
+			x.do, x.why = stepHand, no.Detail // a program from before there were upgrades
+		case err != nil:
+			x.do, x.why = stepAway, err.Error()
+		case x.of.Platform != program.Platform:
+			x.do, x.why = stepForeign, "it is "+x.of.Platform+" and needs a program of its own"
+		case x.of.SHA256 == program.SHA256:
+			x.do = stepHas
+		case x.of.Obstacle != "":
+			x.do, x.why = stepHand, x.of.Obstacle
+		default:
+			x.do = stepReplace
+		}
+		plan = append(plan, x)
+	}
+	slices.SortFunc(plan, func(a, b upgradeOf) int { return cmp.Or(a.rank()-b.rank(), cmp.Compare(a.node.Name, b.node.Name)) })
+	return plan
+}
+
+func (x upgradeOf) rank() int {
+	switch {
+	case x.do != stepReplace:
+		return 2
+	case x.node.Role == "leader":
+		return 1
+	}
+	return 0
+}
+
+// replaced gives the machines whose programs are to be replaced.
+func replaced(plan []upgradeOf) (list []upgradeOf) {
+	for _, x := range plan {
+		if x.do == stepReplace {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+// printPlan lists the steps in their order, and then who is left alone.
+func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
+	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
+	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "WHAT")
+	for i, x := range plan {
+		step, what := "-", x.why
+		switch {
+		case x.do == stepReplace && x.node.Role == "leader":
+			step, what = fmt.Sprint(i+1), "replace, start again; last, since it leads"
+		case x.do == stepReplace:
+			step, what = fmt.Sprint(i+1), "replace, start again"
+		case x.do == stepHas:
+			what = "runs it already"
+		case x.do == stepHand:
+			what = "not by itself: " + x.why
+		}
+		t.Row(step, x.node.Name, x.node.Version, what)
+	}
+	return t.Flush()
+}
+
+// printByHand says what to type on the machines that do not replace their programs by themselves.
+func printByHand(ios *term.IO, plan []upgradeOf) {
+	for _, x := range plan {
+		if x.do != stepHand {
+			continue
+		}
+		fmt.Fprintf(ios.Stdout, "\non %s, %s:\n", term.Plain(x.node.Name), term.Plain(x.why))
+		if x.of.PreparedFile == "" {
+			fmt.Fprintln(ios.Stdout, "  replace its program cvlab by this one, and start its node again (systemctl restart cvlab)")
+			continue
+		}
+		fmt.Fprintf(ios.Stdout, "  %s\n  then end its node and start it again as before; experiments go on meanwhile\n",
+			term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
+	}
+}

@@ -1,0 +1,139 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// selection names the experiments that a command changes: by number, ID… and ranges such as 3-9, or by --project and --status.
+type selection struct {
+	project string
+	status  []string
+}
+
+func (s *selection) flags(c *cobra.Command) *cobra.Command {
+	c.Flags().StringVar(&s.project, "project", "", "all of this project")
+	c.Flags().StringSliceVar(&s.status, "status", nil, "all with this status")
+	return c
+}
+
+// actionCommands do one thing to many experiments.
+func actionCommands(env *cli.Env) []*cobra.Command {
+	var list []*cobra.Command
+	for _, a := range []struct{ verb, short, done, next string }{
+		{"cancel", "End experiments, waiting or running", "cancelled:", "send them back: cvlab retry %s"},
+		{"retry", "Send failed or cancelled experiments back to the queue", "back in the queue:", "watch them with: cvlab queue"},
+		{"hold", "Keep waiting experiments from starting", "held:", "let them run again: cvlab release %s"},
+		{"release", "Let held experiments wait for their turn again", "released:", "watch them with: cvlab queue"},
+	} {
+		var s selection
+		list = append(list, s.flags(&cobra.Command{
+			Use:   a.verb + " ID… | " + a.verb + " --project P --status S",
+			Short: a.short,
+			RunE: func(cmd *cobra.Command, args []string) error {
+				return bulk(env, cmd, api.BulkRequest{Action: a.verb}, args, s, a.done, a.next)
+			},
+		}))
+	}
+	return append(list, priorityCommand(env), tagCommand(env))
+}
+
+func tagCommand(env *cli.Env) *cobra.Command {
+	var s selection
+	var add, remove []string
+	c := s.flags(&cobra.Command{
+		Use:   "tag ID… --add TAG --remove TAG",
+		Short: "Give experiments tags, or take some away",
+		Long: `tag changes single tags. Those that others add or remove at the same time stay as they are.
+
+  cvlab tag 17 20-25 --add baseline,paper --remove todo
+  cvlab queue --text tag:baseline`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(add)+len(remove) == 0 {
+				return cli.ArgError(cmd, "--add or --remove with tags")
+			}
+			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{}}
+			if len(add) > 0 {
+				r.Patch.AddTags = &add
+			}
+			if len(remove) > 0 {
+				r.Patch.RemoveTags = &remove
+			}
+			return bulk(env, cmd, r, args, s, "tagged:", "see them with: cvlab show %s")
+		},
+	})
+	c.Flags().StringSliceVar(&add, "add", nil, "tags to give, separated by commas")
+	c.Flags().StringSliceVar(&remove, "remove", nil, "tags to take away")
+	return c
+}
+
+func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection, done, next string) error {
+	var err error
+	if r.IDs, err = cli.ParseIDs(numbers); err != nil {
+		return err
+	}
+	selected, err := cli.ParseStatuses(s.status)
+	if err != nil {
+		return err
+	}
+	some := s.project != "" || len(selected) > 0
+	switch {
+	case some && len(r.IDs) > 0:
+		return exitcode.Usagef("name experiments by number, or by --project and --status, not both")
+	case some:
+		r.Select = &api.BulkSelect{Project: s.project, Status: selected}
+	case len(r.IDs) == 0:
+		return cli.ArgError(cmd, "the numbers of experiments, such as 3 5-9")
+	}
+	missing := false
+	err = cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
+		changed, err := c.Bulk(ctx, r)
+		missing = slices.ContainsFunc(changed.Unchanged, func(x api.Unchanged) bool { return x.Status == nil })
+		return changed, err
+	}, func(ios *term.IO, changed api.Changed) error {
+		display.PrintWarnings(ios, changed.Warnings)
+		if changed.Message != "" {
+			fmt.Fprintf(ios.Stderr, "%s\n", term.Plain(changed.Message))
+		}
+		fmt.Fprintf(ios.Stdout, "%s %s\n", done, display.Ranges(changed.Experiments))
+		if len(changed.Experiments) > 0 {
+			ios.Hint("%s", strings.Replace(next, "%s", strings.ReplaceAll(display.Ranges(changed.Experiments), ", ", " "), 1))
+		}
+		return nil
+	})(cmd, nil)
+	if err == nil && missing {
+		err = &exitcode.Error{Code: exitcode.Partial}
+	}
+	return err
+}
+
+func priorityCommand(env *cli.Env) *cobra.Command {
+	var s selection
+	return s.flags(&cobra.Command{
+		Use:   "priority ID… LEVEL | priority --project P --status S LEVEL",
+		Short: "Change the priority of experiments to low, normal, high or urgent",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
+				return cli.ArgError(cmd, "numbers of experiments, then low, normal, high or urgent")
+			}
+			level := args[len(args)-1]
+			if _, err := fsm.ParsePriority(level); err != nil {
+				return exitcode.Usagef("%w", err)
+			}
+			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Priority: &level}}
+			return bulk(env, cmd, r, args[:len(args)-1], s, "now "+level+":", "watch them with: cvlab queue")
+		},
+	})
+}

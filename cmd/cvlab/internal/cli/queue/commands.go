@@ -1,0 +1,20 @@
+// Package queue implements the commands that show and change the queue.
+package queue
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+)
+
+// Commands returns the commands that show and change the queue.
+func Commands(env *cli.Env) []*cobra.Command {
+	return append(actionCommands(env),
+		queueCommand(env), mineCommand(env), showCommand(env), whyCommand(env),
+		waitCommand(env), moveCommand(env), deleteCommand(env))
+}
+
+// Default prints the queue as "cvlab queue" does without flags.
+func Default(env *cli.Env, cmd *cobra.Command) error {
+	return listQueue(env, cmd, queueFlags{limit: DefaultLimit})
+}

@@ -1,0 +1,218 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// overview is what the start page shows, for the command line.
+type overview struct {
+	User  string    `json:"user"`
+	Since time.Time `json:"since"`
+	// Ended has the newest first, and Waiting is in the order of the queue.
+	Ended   []api.Experiment `json:"ended"`
+	Running []api.Experiment `json:"running"`
+	Waiting []api.Experiment `json:"waiting"`
+	// Sweeps are those that these experiments belong to, and Rankings say by what their projects are compared.
+	Sweeps   []api.Sweep             `json:"sweeps"`
+	Rankings map[string]*api.Ranking `json:"rankings"`
+	// Next has the forecasts of the first that wait, one for each sweep.
+	Next []api.Explanation `json:"next"`
+	// Curves have the main metric of the running experiments that belong to no sweep.
+	Curves map[uint64][]api.Number `json:"curves"`
+	GPUs   []api.GPUTimeline       `json:"gpus"`
+	Share  api.Share               `json:"share"`
+}
+
+// Limits of what cvlab mine asks for.
+const (
+	forecastLines  = 5
+	curvePoints    = 20
+	requestsAtOnce = 8
+)
+
+func mineCommand(env *cli.Env) *cobra.Command {
+	var since string
+	c := &cobra.Command{
+		Use:     "mine",
+		Aliases: []string{"home"},
+		Short:   "Show what has ended since you last looked, what of yours runs and waits, and which GPUs are free",
+		Long: `mine is the start page for the terminal. A sweep is one line.
+
+The news begin where your last look on this computer ended; the first time, a day ago. For half an hour after a look, another one
+shows the same news again. With --since or --json nothing counts as a look, so scripts take no news away from you.
+
+  cvlab mine
+  cvlab mine --since -7d`,
+		Args: cli.ExactArgs(0, "no argument"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return mine(ctx, env.IO, c, since) }),
+	}
+	c.Flags().StringVar(&since, "since", "", "what has ended since then: 2026-12-19, 2026-12-19T14:30, yesterday, -7d")
+	return c
+}
+
+func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) error {
+	me, err := c.Me(ctx)
+	if err != nil {
+		return err
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	now, who := time.Now(), cluster.ID+" "+me.User
+	all := loadLooks()
+	visit := all[who].visit(now)
+	x, err := readOverview(ctx, c, me.User, cmp.Or(since, visit.Since.UpTo.Add(time.Millisecond).UTC().Format(time.RFC3339Nano)))
+	if err != nil {
+		return err
+	}
+	if ios.JSON {
+		return ios.PrintJSON(x)
+	}
+	if since == "" {
+		x.Since = visit.Since.At
+	}
+	if err := printOverview(ios, x, now); err != nil || since != "" {
+		return err
+	}
+	visit.Last.At = now
+	if len(x.Ended) > 0 {
+		visit.Last.UpTo = *x.Ended[0].EndedAt
+	}
+	all[who] = visit
+	if err := all.save(); err != nil {
+		fmt.Fprintf(ios.Stderr, "these news will be shown again: %v\n", err)
+	}
+	return nil
+}
+
+// everyPage reads a list to its end.
+func everyPage(ctx context.Context, c *client.Client, q api.QueueQuery) (api.Queue, error) {
+	q.Limit = 1000
+	all := api.Queue{Experiments: []api.Experiment{}}
+	for {
+		page, err := c.Queue(ctx, q)
+		if err != nil {
+			return all, err
+		}
+		all.Experiments, all.Since = append(all.Experiments, page.Experiments...), page.Since
+		if q.Cursor = page.Next; q.Cursor == "" {
+			return all, nil
+		}
+	}
+}
+
+func readOverview(ctx context.Context, c *client.Client, user, since string) (overview, error) {
+	var (
+		ended, running, waiting api.Queue
+		sweeps                  api.SweepsAnswer
+		projects                api.ProjectsAnswer
+		timeline                api.Timeline
+		shares                  api.Shares
+	)
+	g, reading := errgroup.WithContext(ctx)
+	list := func(to *api.Queue, q api.QueueQuery, states ...fsm.Status) {
+		q.User, q.Status = user, states
+		g.Go(func() (err error) { *to, err = everyPage(reading, c, q); return err })
+	}
+	list(&ended, api.QueueQuery{Sort: "-ended", Since: since, Zone: zoneHere()}, fsm.Completed, fsm.Failed, fsm.Cancelled)
+	list(&running, api.QueueQuery{Sort: "id"}, fsm.Running)
+	list(&waiting, api.QueueQuery{Sort: "queue"}, fsm.Pending, fsm.Held)
+	g.Go(func() (err error) { sweeps, err = c.Sweeps(reading, "", user, false); return err })
+	g.Go(func() (err error) { projects, err = c.Projects(reading); return err })
+	g.Go(func() (err error) { timeline, err = c.Timeline(reading); return err })
+	g.Go(func() (err error) { shares, err = c.Shares(reading); return err })
+	if err := g.Wait(); err != nil {
+		return overview{}, err
+	}
+
+	x := overview{
+		User: user, Since: *cmp.Or(ended.Since, &time.Time{}), Running: running.Experiments, Waiting: waiting.Experiments, GPUs: api.NonNil(timeline.GPUs),
+		Ended:    slices.DeleteFunc(ended.Experiments, func(e api.Experiment) bool { return !isNews(e) }),
+		Rankings: map[string]*api.Ranking{}, Share: api.Share{Name: user},
+	}
+	named, in := map[uint64]bool{}, map[string]bool{}
+	for _, e := range slices.Concat(x.Ended, x.Running, x.Waiting) {
+		named[lineOf(e)], in[e.Project] = true, true
+	}
+	x.Sweeps = api.NonNil(slices.DeleteFunc(sweeps.Sweeps, func(s api.Sweep) bool { return !named[s.ID] }))
+	for _, project := range projects.Projects {
+		if in[project.Name] {
+			x.Rankings[project.Name] = project.Ranking
+		}
+	}
+	if i := slices.IndexFunc(shares.People, func(s api.Share) bool { return s.Name == user }); i >= 0 {
+		x.Share = shares.People[i]
+	}
+	x.readDetails(ctx, c)
+	return x, nil
+}
+
+// readDetails adds forecasts and curves. One whose machine does not answer is left out: the rest is still worth reading.
+func (x *overview) readDetails(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	waiting := bySweep(x.Waiting)
+	next, curves := make([]api.Explanation, min(len(waiting), forecastLines)), make([][]api.Number, len(x.Running))
+	var g errgroup.Group
+	g.SetLimit(requestsAtOnce)
+	for i := range next {
+		g.Go(func() error {
+			next[i], _ = c.Why(ctx, waiting[i][0].ID)
+			return nil
+		})
+	}
+	for i, e := range x.Running {
+		if metric := x.mainMetric(e); metric != "" && e.Sweep == nil {
+			g.Go(func() error {
+				if m, err := c.Metrics(ctx, e.ID, 0, curvePoints, metric); err == nil && len(m.Series) > 0 {
+					curves[i] = m.Series[0].Values
+				}
+				return nil
+			})
+		}
+	}
+	_ = g.Wait() // none of them fails
+	x.Next, x.Curves = slices.DeleteFunc(next, func(why api.Explanation) bool { return why.ID == 0 }), map[uint64][]api.Number{}
+	for i, values := range curves {
+		if len(values) > 0 {
+			x.Curves[x.Running[i].ID] = values
+		}
+	}
+}
+
+// isNews says whether an end is news to its owner. That they cancelled it themselves is not; a reason in their own words has no code.
+func isNews(e api.Experiment) bool {
+	_, coded := e.Codes["message"]
+	return e.EndedAt != nil && (e.Status != fsm.Cancelled || coded && e.Message != message.New("state.cancelled_by", "user", e.User).String())
+}
+
+// lineOf is the same for the experiments of one sweep.
+func lineOf(e api.Experiment) uint64 { return *cmp.Or(e.Sweep, &e.ID) }
+
+// bySweep puts the experiments of each sweep together, at the place of its first one.
+func bySweep(list []api.Experiment) (lines [][]api.Experiment) {
+	at := map[uint64]int{}
+	for _, e := range list {
+		i, seen := at[lineOf(e)]
+		if !seen {
+			i, at[lineOf(e)], lines = len(lines), len(lines), append(lines, nil)
+		}
+		lines[i] = append(lines[i], e)
+	}
+	return lines
+}

@@ -1,0 +1,199 @@
+package queue
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func printOverview(ios *term.IO, x overview, now time.Time) error {
+	waiting := bySweep(x.Waiting)
+	for _, part := range []struct {
+		title   string
+		lines   [][]api.Experiment
+		columns []string
+		cells   func([]api.Experiment, time.Time) []string
+	}{
+		{"ended since " + api.ClockText(x.Since.Local(), now), bySweep(x.Ended), []string{"STATUS", "ENDED", "RESULT"}, x.endedCells},
+		{"running", bySweep(x.Running), []string{"PROGRESS", "LEFT", "SO FAR"}, x.runningCells},
+		{"next in line", waiting[:min(len(waiting), forecastLines)], []string{"STATUS", "FORECAST"}, x.waitingCells},
+	} {
+		if len(part.lines) == 0 {
+			fmt.Fprintf(ios.Stdout, "%s: nothing\n\n", part.title)
+			continue
+		}
+		fmt.Fprintf(ios.Stdout, "%s:\n", part.title)
+		t := term.NewTable(ios.Stdout, append([]string{"ID", "NAME"}, part.columns...)...)
+		for _, line := range part.lines {
+			names := []string{term.ID(line[0].ID), line[0].Name}
+			if s := x.sweep(line[0]); s != nil {
+				names = []string{"sweep " + term.ID(s.ID), s.Name}
+			}
+			t.Row(append(names, part.cells(line, now)...)...)
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+		fmt.Fprintln(ios.Stdout)
+	}
+	if len(waiting) > forecastLines {
+		fmt.Fprintf(ios.Stdout, "%d wait in all: cvlab queue --user %s\n\n", len(x.Waiting), term.Plain(x.User))
+	}
+	return printGlance(ios, x, now)
+}
+
+func (x overview) sweep(e api.Experiment) *api.Sweep {
+	if i := slices.IndexFunc(x.Sweeps, func(s api.Sweep) bool { return e.Sweep != nil && s.ID == *e.Sweep }); i >= 0 {
+		return &x.Sweeps[i]
+	}
+	return nil
+}
+
+// mainMetric is the metric by which an experiment's project is compared, else a guess; "" for none.
+func (x overview) mainMetric(e api.Experiment) string {
+	if r := x.Rankings[e.Project]; r != nil {
+		if _, has := e.Metrics[r.Metric]; has {
+			return r.Metric
+		}
+	}
+	metric, _ := fsm.GuessMetric(slices.Collect(maps.Keys(e.Metrics)))
+	return metric
+}
+
+// best tells the best value of an experiment, or of its sweep; "" for none.
+func (x overview) best(e api.Experiment) string {
+	if s := x.sweep(e); s != nil {
+		if s.Best == nil || s.Ranking == nil {
+			return ""
+		}
+		return fmt.Sprintf("best %s %s (experiment %d)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), s.Best.ID)
+	}
+	metric := x.mainMetric(e)
+	if metric == "" {
+		return ""
+	}
+	goal, value := string(fsm.GuessGoal(metric)), e.Metrics[metric].Max
+	if r := x.Rankings[e.Project]; r != nil && r.Metric == metric {
+		goal = r.Goal
+	}
+	if goal == string(fsm.Min) {
+		value = e.Metrics[metric].Min
+	}
+	return fmt.Sprintf("best %s %s", metric, display.Number(value))
+}
+
+// statesOf gives the state of one experiment, or counts those of a sweep.
+func statesOf(line []api.Experiment) string {
+	if line[0].Sweep == nil {
+		return display.Status(line[0])
+	}
+	const stopped = "stopped early"
+	counts := map[fsm.Status]int{}
+	for _, e := range line {
+		if e.StoppedEarly {
+			counts[stopped]++
+		} else {
+			counts[e.Status]++
+		}
+	}
+	var words []string
+	for _, s := range append(fsm.Statuses(), stopped) {
+		if counts[s] > 0 {
+			words = append(words, fmt.Sprintf("%d %s", counts[s], s))
+		}
+	}
+	return strings.Join(words, ", ")
+}
+
+func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
+	e := line[0]
+	result := x.best(e)
+	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Status == fsm.Failed }); e.Sweep != nil && i >= 0 {
+		result = strings.TrimPrefix(fmt.Sprintf("%s; %d failed: %s", result, line[i].ID, display.Note(line[i])), "; ")
+	} else if e.Sweep == nil && e.Status != fsm.Completed {
+		result = display.Note(e)
+	}
+	return []string{statesOf(line), display.Since(e, now), result}
+}
+
+func (x overview) runningCells(line []api.Experiment, _ time.Time) []string {
+	e, progress, left := line[0], "-", "-"
+	var seconds *float64
+	if s := x.sweep(e); s != nil {
+		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
+		progress, seconds = fmt.Sprintf("%d of %d ended, %d running", ended, s.Total, len(line)), s.Left
+	} else if e.Progress != nil {
+		progress, seconds = display.Progress(*e.Progress), e.Progress.Left
+	}
+	if seconds != nil {
+		left = term.Duration(time.Duration(*seconds * float64(time.Second)))
+	}
+	return []string{progress, left, strings.TrimSpace(strings.Join([]string{display.Sparkline(x.Curves[e.ID]), x.best(e), e.Reason}, " "))}
+}
+
+func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {
+	forecast := line[0].Reason
+	if i := slices.IndexFunc(x.Next, func(why api.Explanation) bool { return why.ID == line[0].ID }); i >= 0 {
+		forecast = x.Next[i].Headline(now)
+	}
+	return []string{statesOf(line), forecast}
+}
+
+// printGlance says which GPUs are free, who has the others until when, and what this person has used.
+func printGlance(ios *term.IO, x overview, now time.Time) error {
+	type holding struct {
+		gpus []string
+		ends []time.Time
+	}
+	held, free := map[string]holding{}, []string{}
+	for _, g := range x.GPUs {
+		name, who := fmt.Sprintf("%s:%d", g.Name, g.Index), "("+g.State+")"
+		running := slices.DeleteFunc(slices.Clone(g.Spans), func(s api.Span) bool { return !s.Running })
+		switch {
+		case len(running) > 0:
+			for _, s := range running {
+				h := held[s.User]
+				if !slices.Contains(h.gpus, name) {
+					h.gpus = append(h.gpus, name)
+				}
+				if s.To != nil {
+					h.ends = append(h.ends, *s.To)
+				}
+				held[s.User] = h
+			}
+			continue
+		case g.Kept != nil:
+			who = g.Kept.Text(now)
+		case g.State == "idle":
+			free = append(free, name)
+			continue
+		}
+		held[who] = holding{gpus: append(held[who].gpus, name)}
+	}
+	fmt.Fprintln(ios.Stdout, term.Plain(strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": ")))
+	if len(held) > 0 {
+		t := term.NewTable(ios.Stdout, "WHO", "GPUS", "UNTIL", "WHERE")
+		for _, who := range slices.Sorted(maps.Keys(held)) {
+			h, until := held[who], "-"
+			if len(h.ends) > 0 {
+				until = "~" + api.ClockText(slices.MaxFunc(h.ends, time.Time.Compare).Local(), now)
+				if len(h.ends) < len(h.gpus) {
+					until += " or later"
+				}
+			}
+			t.Row(who, fmt.Sprint(len(h.gpus)), until, strings.Join(h.gpus, " "))
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintf(ios.Stdout, "your share of recent use: %.0f%% (%.1f GPU hours)\n", 100*x.Share.Fraction, x.Share.GPUSeconds/3600)
+	return err
+}

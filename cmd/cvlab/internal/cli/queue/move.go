@@ -1,0 +1,54 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// printMoved says which experiments a move has put back, and when it could not go as far as was asked.
+func printMoved(ios *term.IO, moved api.Moved) error {
+	fmt.Fprintf(ios.Stdout, "moved %s, past %s\n", display.Ranges(moved.Experiments), display.Ranges(moved.Overtaken))
+	if moved.Message != "" {
+		fmt.Fprintln(ios.Stderr, term.Plain(moved.Message))
+	}
+	ios.Hint("the order: cvlab queue")
+	return nil
+}
+
+// moveCommand changes the order of what waits.
+func moveCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "move ID… up|down|top|bottom|before=ID",
+		Short: "Let waiting experiments start earlier or later than others of their priority",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return cli.ArgError(cmd, "the numbers of experiments and a place, such as 3 5-9 top, or 3 before=2")
+			}
+			numbers, err := cli.ParseIDs(args[:len(args)-1])
+			if err != nil {
+				return err
+			}
+			m := api.MoveRequest{To: args[len(args)-1]}
+			if other, is := strings.CutPrefix(m.To, "before="); is {
+				m.To = ""
+				if m.Before, err = strconv.ParseUint(other, 10, 64); err != nil || m.Before == 0 {
+					return exitcode.Usagef("before= takes the number of an experiment")
+				}
+			}
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Moved, error) {
+				return c.Move(ctx, api.BulkRequest{Action: "move", IDs: numbers, Move: &m})
+			}, printMoved)(cmd, nil)
+		},
+	}
+}

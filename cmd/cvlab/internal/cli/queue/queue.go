@@ -1,0 +1,190 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+type queueFlags struct {
+	all     bool
+	status  []string
+	project string
+	user    string
+	limit   int
+	sweep   uint64
+	text    string
+	sort    string
+	since   string
+	until   string
+	cursor  string
+}
+
+// DefaultLimit is how many experiments are shown when nobody says otherwise: about a screen.
+const DefaultLimit = 50
+
+func queueCommand(env *cli.Env) *cobra.Command {
+	f := queueFlags{}
+	c := &cobra.Command{
+		Use:     "queue",
+		Aliases: []string{"ls", "status"},
+		Short:   "Show what runs and what waits, and why",
+		Long: `queue shows what runs and waits. With --all, --status, --sweep, --text, --since or --until it also finds what has ended.
+
+  cvlab queue --sweep 17 --sort -max.val_acc -n 3     the best three runs of a sweep
+  cvlab queue --status failed --since yesterday       what has failed since yesterday, 0:00
+  cvlab queue --text "user:ana lr<0.01 ended>-7d"     runs by owner, values and dates
+
+Dates are in the time zone of this machine.`,
+		Args: cli.ExactArgs(0, "no argument; for one experiment: cvlab show ID"),
+		RunE: func(cmd *cobra.Command, _ []string) error { return listQueue(env, cmd, f) },
+	}
+	c.Flags().BoolVarP(&f.all, "all", "a", false, "also what has ended")
+	c.Flags().StringSliceVar(&f.status, "status", nil, "only these: pending, running, completed, failed, cancelled, held")
+	c.Flags().StringVar(&f.project, "project", "", "only this project")
+	c.Flags().StringVar(&f.user, "user", "", "only this user's")
+	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "at most so many, up to 1000")
+	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "only this sweep, by the number of its first experiment")
+	c.Flags().StringVar(&f.text, "text", "", "only what matches these words, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
+	c.Flags().StringVar(&f.since, "since", "", "only what has ended since then, or not yet: 2026-12-19, 2026-12-19T14:30, today, -7d")
+	c.Flags().StringVar(&f.until, "until", "", "only what had ended by then")
+	c.Flags().StringVar(&f.sort, "sort", "", "order: -metrics.val_acc (best last value first), min.loss, -ended, name, params.lr and others")
+	c.Flags().StringVar(&f.cursor, "cursor", "", "go on behind a page: \"next\" in its JSON")
+	return c
+}
+
+// listQueue prints the counts, then what runs and waits, in the order in which it will start.
+func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
+	selected, err := cli.ParseStatuses(f.status)
+	if err != nil {
+		return err
+	}
+	if f.limit < 1 || f.limit > 1000 {
+		return exitcode.Usagef("--limit is from 1 to 1000")
+	}
+	q := api.QueueQuery{Status: selected, Project: f.project, User: f.user, Sweep: f.sweep, Text: f.text, Since: f.since, Until: f.until, Limit: f.limit, Cursor: f.cursor, Sort: "-id"}
+	if f.text != "" || f.since != "" || f.until != "" {
+		q.Zone = zoneHere()
+	} else if !f.all && len(q.Status) == 0 && f.sweep == 0 {
+		q.Status, q.Sort = []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}, "queue"
+	}
+	q.Sort = cmp.Or(f.sort, q.Sort)
+	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Queue, error) {
+		page, err := c.Queue(ctx, q)
+		if err == nil && (q.Since != "" && page.Since == nil || q.Until != "" && page.Until == nil) {
+			err = fmt.Errorf("%s runs an older cvlab, which does not know --since and --until; ask another machine with --server, or upgrade it", c.URL())
+		}
+		return page, err
+	}, func(ios *term.IO, page api.Queue) error { return printQueue(ios, page, q.Sort) })(cmd, nil)
+}
+
+// figure gives the value by which a list is sorted, with the name of its column; no name where another column has it already.
+func figure(sort string) (column string, of func(api.Experiment) string) {
+	sort = strings.TrimPrefix(sort, "-")
+	kind, key, _ := strings.Cut(sort, ".")
+	switch kind {
+	case "params":
+		return strings.ToUpper(key), func(e api.Experiment) string {
+			for _, p := range e.Params {
+				if p.Key == key || strings.HasSuffix(p.Key, "."+key) {
+					return strings.Trim(string(p.Value), `"`)
+				}
+			}
+			return ""
+		}
+	case "metrics", "min", "max":
+		return strings.ToUpper(strings.TrimPrefix(sort, "metrics.")), func(e api.Experiment) string {
+			v, is := e.Metrics[key]
+			if !is {
+				return ""
+			}
+			return display.Number(map[string]api.Number{"metrics": v.Last, "min": v.Min, "max": v.Max}[kind])
+		}
+	}
+	return "", nil
+}
+
+// printSpan says which time the list is about, in the zone of whoever reads it.
+func printSpan(ios *term.IO, page api.Queue) {
+	const format = "2006-01-02 15:04 MST"
+	var words []string
+	if page.Since != nil {
+		words = append(words, "since "+page.Since.Local().Format(format))
+	}
+	if page.Until != nil {
+		words = append(words, "until "+page.Until.Local().Format(format))
+	}
+	if len(words) > 0 {
+		fmt.Fprintf(ios.Stdout, "%s: ", strings.Join(words, ", "))
+	}
+}
+
+func printQueue(ios *term.IO, page api.Queue, sort string) error {
+	printSpan(ios, page)
+	display.PrintCounts(ios, page.Counts)
+	if len(page.Experiments) == 0 {
+		ios.Hint("submit one with: cvlab run config.yaml")
+		return nil
+	}
+	fmt.Fprintln(ios.Stdout)
+	now := time.Now()
+	sized := slices.ContainsFunc(page.Experiments, func(e api.Experiment) bool { return e.DiskBytes > 0 })
+	columns := []string{"ID", "NAME", "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "DISK", "NOTE"}
+	disk := slices.Index(columns, "DISK")
+	if !sized {
+		columns = slices.Delete(columns, disk, disk+1)
+	}
+	value, of := figure(sort)
+	if value != "" {
+		columns = slices.Insert(columns, 2, value)
+	}
+	t := term.NewTable(ios.Stdout, columns...)
+	for _, e := range page.Experiments {
+		row := []string{term.ID(e.ID), display.Name(e), display.Status(e), e.Priority.String(), e.User, display.Where(e), display.Since(e, now), term.Size(e.DiskBytes), display.Note(e)}
+		switch {
+		case !sized:
+			row = slices.Delete(row, disk, disk+1)
+		case e.FilesDeleted != nil:
+			row[disk] = "deleted"
+		case e.DiskBytes == 0:
+			row[disk] = "-"
+		}
+		if value != "" {
+			row = slices.Insert(row, 2, of(e))
+		}
+		t.Row(row...)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if page.Next != "" {
+		fmt.Fprintf(ios.Stdout, "only the first %d are shown; --limit shows more\n", len(page.Experiments))
+	}
+	for _, hint := range []struct {
+		status fsm.Status
+		next   string
+	}{
+		{fsm.Pending, "why one waits: cvlab why %d"}, {fsm.Running, "follow one with: cvlab logs -f %d"},
+		{fsm.Held, "let one run: cvlab release %d"}, {fsm.Failed, "why one failed: cvlab why %d"},
+	} {
+		if i := slices.IndexFunc(page.Experiments, func(e api.Experiment) bool { return e.Status == hint.status }); i >= 0 {
+			ios.Hint(hint.next, page.Experiments[i].ID)
+			return nil
+		}
+	}
+	ios.Hint("all of one: cvlab show %d", page.Experiments[0].ID)
+	return nil
+}

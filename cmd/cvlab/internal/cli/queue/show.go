@@ -1,0 +1,159 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func showCommand(env *cli.Env) *cobra.Command {
+	return cli.ExperimentCommand(env, "show", "Show one experiment with its attempts", func(ctx context.Context, c *client.Client, id uint64) (api.Detail, error) { return c.Get(ctx, id) }, printDetail)
+}
+
+func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
+	line := func(key, value string) {
+		if value != "" {
+			fmt.Fprintf(ios.Stdout, "%-10s %s\n", key, term.Plain(value))
+		}
+	}
+	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
+	line("status", display.Status(d.Experiment))
+	line("why", display.Note(d.Experiment))
+	line("project", d.Project)
+	line("user", d.User)
+	line("priority", d.Priority.String())
+	line("needs", display.Device(d.Spec.Device))
+	if d.Sweep != nil {
+		line("sweep", fmt.Sprintf("%d  %s", *d.Sweep, display.Params(d.Params)))
+	}
+	line("command", cmp.Or(d.Spec.Shell, strings.Join(d.Spec.Command, " "), "cvlab-kit"))
+	if d.RerunOf != nil {
+		line("repeats", fmt.Sprintf("%d; what differs: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
+	}
+	line("options", display.Params(d.Spec.Options))
+	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
+	line("secrets", api.SecretsText(d.Secrets))
+	line("submitted", d.CreatedAt.Local().Format(time.DateTime))
+	if d.StartedAt != nil && d.EndedAt != nil {
+		line("took", term.Duration(d.EndedAt.Sub(*d.StartedAt)))
+	}
+	if d.GPUSeconds > 0 {
+		used := display.Hours(d.GPUSeconds) + " GPU hours"
+		if d.IdleGPUSeconds != nil {
+			used += ", " + display.Hours(*d.IdleGPUSeconds) + " of them idle"
+		}
+		line("used", used)
+	}
+	if d.ExitCode != nil {
+		line("exit code", fmt.Sprint(*d.ExitCode))
+	}
+	if len(d.Attempts) > 0 {
+		if code := d.Attempts[len(d.Attempts)-1].KitCode; code != "" {
+			line("kit", api.KitWords(code))
+		}
+	}
+	line("files", filesLine(d.Experiment))
+	line("notes", d.Notes)
+	if len(d.Attempts) > 0 {
+		fmt.Fprintln(ios.Stdout)
+		t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "TOOK", "RESULT")
+		for _, a := range d.Attempts {
+			t.Row(fmt.Sprint(a.Number), cmp.Or(among(a.Parts), a.Node), gpus(a.GPUs), clock(a.StartedAt), took(a, time.Now()), origin(a)+a.Sentence+placement(a))
+			for _, x := range a.Parts {
+				t.Row("  rank "+fmt.Sprint(x.Rank), x.Node, gpus(x.GPUs), clock(x.StartedAt),
+					took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, time.Now()), x.Sentence)
+			}
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	switch d.Status {
+	case fsm.Pending:
+		ios.Hint("why it waits: cvlab why %d", d.ID)
+	case fsm.Running:
+		ios.Hint("follow it with: cvlab logs -f %d", d.ID)
+	default:
+		if d.StoppedEarly {
+			ios.Hint("continue it to its end: cvlab retry %d", d.ID)
+		}
+		if d.FilesDeleted == nil {
+			ios.Hint("its output: cvlab logs %d", d.ID)
+		}
+	}
+	return nil
+}
+
+// among says how many machines run an attempt together; "" for one.
+func among(parts []api.Part) string {
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d machines", len(parts))
+}
+
+func gpus(uuids []string) string {
+	if len(uuids) == 0 {
+		return "CPU"
+	}
+	short := make([]string, len(uuids))
+	for i, u := range uuids {
+		short[i] = u
+		if len(u) > 20 { // both ends: pretended GPUs of one node begin alike
+			short[i] = u[:12] + "…" + u[len(u)-4:]
+		}
+	}
+	return strings.Join(short, " ")
+}
+
+// origin says from where an attempt went on; of the first there is nothing to say.
+func origin(a api.Attempt) string {
+	switch {
+	case a.Resumed != nil:
+		return fmt.Sprintf("resumed from checkpoint %d of attempt %d; ", a.Resumed.Seq, a.Resumed.Attempt)
+	case a.Anew != "":
+		return fmt.Sprintf("started over: %s; ", a.Anew)
+	case a.Number > 1 && a.StartedAt != nil:
+		return "started over; "
+	}
+	return ""
+}
+
+func clock(t *time.Time) string {
+	if t == nil {
+		return "-"
+	}
+	return t.Local().Format(time.DateTime)
+}
+
+func took(a api.Attempt, now time.Time) string {
+	switch {
+	case a.StartedAt == nil:
+		return "-"
+	case a.EndedAt == nil:
+		return term.Duration(now.Sub(*a.StartedAt))
+	}
+	return term.Duration(a.EndedAt.Sub(*a.StartedAt))
+}
+
+// placement says whether an attempt shares its GPU, and whether it was backfilled.
+func placement(a api.Attempt) (text string) {
+	if a.Share > 0 {
+		text = "; with " + term.Size(a.Share) + " of a shared GPU"
+	}
+	if a.Backfill != "" {
+		text += "; backfilled (" + a.Backfill + ")"
+	}
+	return text
+}

@@ -1,0 +1,68 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func whyCommand(env *cli.Env) *cobra.Command {
+	return cli.ExperimentCommand(env, "why", "Explain why an experiment waits and until when, why it waited, or why it failed", func(ctx context.Context, c *client.Client, id uint64) (api.Explanation, error) { return c.Why(ctx, id) }, printWhy)
+}
+
+func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
+	now := time.Now()
+	fmt.Fprintln(ios.Stdout, term.Plain(x.Headline(now)))
+	if x.Summary != "" {
+		fmt.Fprintln(ios.Stdout, term.Plain(x.Sentence))
+	}
+	printPlaces(ios, x, now)
+	if x.Start != "" {
+		fmt.Fprintf(ios.Stdout, "would start it: %s\n", term.Plain(x.Start))
+	}
+	if x.Left != nil {
+		fmt.Fprintf(ios.Stdout, "ends %s, judged by %s\n", x.Left.Text(now), term.Plain(x.Left.Basis))
+	}
+	for _, text := range slices.Concat(x.Hints, x.Waited) {
+		fmt.Fprintln(ios.Stdout, term.Plain(text))
+	}
+	if x.StartsBy != nil {
+		fmt.Fprintf(ios.Stdout, "promised to start by %s, unless a higher priority comes or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
+	}
+	switch {
+	case x.Estimate != nil:
+		fmt.Fprintf(ios.Stdout, "in about %s: %s\n", term.Duration(time.Duration(x.Estimate.Seconds*float64(time.Second))), term.Plain(x.Estimate.Basis))
+	case x.Line > 0:
+		fmt.Fprintln(ios.Stdout, "an estimate needs a time limit, progress or earlier runs of what is ahead of it: cvlab help scheduling")
+	case x.Status == fsm.Pending:
+		fmt.Fprintln(ios.Stdout, "no estimate of when")
+	case x.Status == fsm.Failed:
+		ios.Hint("its output: cvlab logs %d", id)
+	}
+	return nil
+}
+
+// printPlaces says how each machine and each of its GPUs stands to the experiment.
+func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
+	for _, n := range x.Nodes {
+		fmt.Fprintf(ios.Stdout, "  %-12s %s\n", term.Plain(n.Name), term.Plain(n.Sentence))
+		for _, g := range x.GPUs {
+			if g.Node != n.Node || g.Code == "node" {
+				continue
+			}
+			if g.Kept != nil {
+				g.Sentence = g.Kept.Text(now)
+			}
+			fmt.Fprintf(ios.Stdout, "    GPU %-6d %s\n", g.Index, term.Plain(g.Sentence))
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func filesCommand(env *cli.Env) *cobra.Command {
+	var attempt, rank int
+	c := &cobra.Command{
+		Use:   "files ID",
+		Short: "List what an experiment has written, from any machine",
+		Args:  cli.ExactArgs(1, "the number of one experiment"),
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+			c, err := env.Connect()
+			if err != nil {
+				return err
+			}
+			return listFiles(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank})
+		}),
+	}
+	runFlags(c, &attempt, &rank)
+	return c
+}
+
+func runFlags(c *cobra.Command, attempt, rank *int) {
+	c.Flags().IntVar(attempt, "attempt", 0, "of this attempt (default: the newest)")
+	c.Flags().IntVar(rank, "rank", 0, "of this machine of a gang, counted from 0")
+}
+
+// filesShown is how many files a terminal gets; scripts get all.
+const filesShown = 1000
+
+func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
+	all := api.RunFiles{Files: []api.RunFile{}}
+	for {
+		page, err := c.Files(ctx, q)
+		if err != nil {
+			return err
+		}
+		page.Files, page.Passed, page.Copies = append(all.Files, page.Files...), all.Passed+page.Passed, all.Copies+page.Copies
+		all = page
+		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
+			break
+		}
+	}
+	switch {
+	case ios.JSON:
+		return ios.PrintJSON(all)
+	case len(all.Files) == 0:
+		fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "it has written nothing")))
+		return nil
+	}
+	t := term.NewTable(ios.Stdout, "PATH", "KIND", "SIZE", "CHANGED")
+	for _, f := range all.Files {
+		kind := f.Kind
+		if kind == "other" {
+			kind = cmp.Or(f.View, kind)
+		}
+		t.Row(f.Path, kind, term.Size(uint64(f.Size)), f.ModifiedAt.Local().Format(time.DateTime))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if all.Next == "" {
+		sum := uint64(0)
+		for _, f := range all.Files {
+			sum += uint64(f.Size)
+		}
+		fmt.Fprintf(ios.Stdout, "%s, %s\n", term.Count(len(all.Files), "file"), term.Size(sum))
+	}
+	if all.Next != "" {
+		fmt.Fprintf(ios.Stderr, "these are the first %d files, and there are more; --json lists all\n", len(all.Files))
+	}
+	if all.Passed > 0 {
+		fmt.Fprintf(ios.Stderr, "%d links, pipes or devices are not shown\n", all.Passed)
+	}
+	f := all.Files[0]
+	if all.Source != f.Node {
+		fmt.Fprintf(ios.Stderr, "%s is away; these are the copies on %s\n", term.Plain(f.Node), term.Plain(all.Source))
+	}
+	copies := "not copied yet"
+	if all.Copies > 0 {
+		copies = fmt.Sprintf("copies: %d", all.Copies)
+	}
+	ios.Hint("written by attempt %d on %s (%s); fetch them with: cvlab get %d [PATH]", f.Attempt, term.Plain(f.Node), copies, q.ID)
+	return nil
+}

@@ -1,0 +1,293 @@
+package results
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func getCommand(env *cli.Env) *cobra.Command {
+	var attempt, rank int
+	var dir string
+	c := &cobra.Command{
+		Use:   "get ID [PATH] [-o DIR]",
+		Short: "Fetch what an experiment has written, from any machine",
+		Long: `get fetches one file, one directory, or everything that an experiment has written. Each file appears when it is whole and its
+checksum is right. The same command again goes on with a transfer that was broken off, and leaves alone what is there already.`,
+		Example: `  cvlab get 17                          everything, into ./cvlab-17
+  cvlab get 17 checkpoints -o /data     one directory, as /data/checkpoints
+  cvlab get 17 checkpoints/last.pt      one file, as ./last.pt`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 1 || len(args) > 2 {
+				return cli.ArgError(cmd, "the number of one experiment, and perhaps the path of a file or directory")
+			}
+			return nil
+		},
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+			wanted := ""
+			if len(args) == 2 {
+				if wanted = path.Clean(strings.TrimSuffix(args[1], "/")); !fs.ValidPath(wanted) {
+					return exitcode.Usagef("%q is no path below the run directory; cvlab files %d lists them", args[1], id)
+				}
+			}
+			if dir == "" {
+				if dir = "."; wanted == "" || wanted == "." {
+					dir = fmt.Sprintf("cvlab-%d", id)
+				}
+			}
+			c, err := env.ConnectAll(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return get(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank}, wanted, dir)
+		}),
+	}
+	runFlags(c, &attempt, &rank)
+	c.Flags().StringVarP(&dir, "output", "o", "", "directory to put it into (default: this one, or ./cvlab-ID for everything)")
+	return c
+}
+
+// get fetches the file or directory wanted ("" is all) into a directory, which nothing leaves.
+func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, wanted, dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("make the directory: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return fmt.Errorf("open the directory: %w", err)
+	}
+	defer root.Close()
+	g := &getter{client: c, query: q, into: root}
+	for {
+		page, err := c.Files(ctx, q)
+		if err != nil {
+			return err
+		}
+		for _, f := range page.Files {
+			name, ok := placed(f.Path, wanted)
+			if !ok {
+				continue
+			}
+			if q.Attempt == 0 { // a newer attempt may begin meanwhile
+				q.Attempt, g.query.Attempt = f.Attempt, f.Attempt
+			}
+			if err := g.file(ctx, f, name); err != nil {
+				return fmt.Errorf("%s: %w", term.Plain(f.Path), err)
+			}
+		}
+		g.passed += page.Passed
+		if q.Cursor = page.Next; q.Cursor == "" {
+			break
+		}
+	}
+	if g.got+g.had == 0 {
+		if wanted == "" {
+			return fmt.Errorf("experiment %d has written nothing yet", q.ID)
+		}
+		return fmt.Errorf("experiment %d has no file or directory %s; cvlab files %d lists what it has", q.ID, term.Plain(wanted), q.ID)
+	}
+	if g.passed > 0 && wanted == "" {
+		fmt.Fprintf(ios.Stderr, "%d links, pipes or devices were left out\n", g.passed)
+	}
+	answer := map[string]any{"directory": dir, "fetched": g.got, "already_there": g.had, "bytes": g.bytes}
+	text := fmt.Sprintf("%s in %s, %s fetched", term.Count(g.got+g.had, "file"), dir, term.Size(uint64(g.bytes)))
+	if g.had > 0 {
+		text += fmt.Sprintf("; %d of them there already", g.had)
+	}
+	return ios.Done(answer, "%s", text)
+}
+
+// placed says whether a file is wanted, and under which name it is put: as cp would.
+func placed(file, wanted string) (name string, ok bool) {
+	switch {
+	case wanted == "" || wanted == ".":
+		return file, true
+	case file == wanted:
+		return path.Base(file), true
+	case strings.HasPrefix(file, wanted+"/"):
+		return path.Base(wanted) + strings.TrimPrefix(file, wanted), true
+	}
+	return "", false
+}
+
+// getter fetches the files of one attempt.
+type getter struct {
+	client    *client.Client
+	query     client.FilesQuery
+	into      *os.Root
+	got, had  int
+	bytes     int64 // fetched
+	passed    int
+	restarted int // of the file in hand
+}
+
+// How stubborn a transfer is: how often it may begin anew because the file has changed, and how long it may fail without a new byte.
+const (
+	mostRestarts = 5
+	mostSilence  = time.Minute
+)
+
+var errUnsteady = errors.New("it is changed faster than it can be fetched; fetch it again when the run has ended")
+
+// file fetches one file through a temporary name, which is the same each time, so that a later call goes on with it.
+func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
+	if !fs.ValidPath(name) {
+		return errors.New("the server gave a name that leads out of the directory")
+	}
+	if same, err := g.sameAs(ctx, f, name); same || err != nil {
+		g.had++
+		return err
+	}
+	if err := g.into.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	hash := sha256.Sum256([]byte(fmt.Sprint(g.query.ID, " ", g.query.Attempt, " ", g.query.Rank, " ", f.Path)))
+	part := path.Join(path.Dir(name), ".cvlab-part-"+hex.EncodeToString(hash[:8]))
+	out, err := g.into.OpenFile(part, os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	if err := g.fill(ctx, f.Path, out); err != nil {
+		return err
+	}
+	if err := errors.Join(out.Sync(), g.into.Chtimes(part, f.ModifiedAt, f.ModifiedAt)); err != nil {
+		return err
+	}
+	g.got++
+	return g.into.Rename(part, name)
+}
+
+// sameAs says whether the file is here already, byte by byte.
+func (g *getter) sameAs(ctx context.Context, f api.RunFile, name string) (bool, error) {
+	info, err := g.into.Lstat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, err
+	case !info.Mode().IsRegular():
+		return false, fmt.Errorf("what is in its place, %s, is no file", term.Plain(name))
+	case info.Size() != f.Size:
+		return false, nil
+	}
+	have, err := g.into.Open(name)
+	if err != nil {
+		return false, err
+	}
+	defer have.Close()
+	good, err := g.verified(ctx, f.Path, have, f.Size)
+	return good == f.Size, err
+}
+
+// fill brings the part file to the size and content that the file has now.
+func (g *getter) fill(ctx context.Context, file string, out *os.File) error {
+	g.restarted = 0
+	last := time.Now()
+	for {
+		have, err := out.Seek(0, io.SeekEnd)
+		if err != nil {
+			return err
+		}
+		size, err := g.more(ctx, file, out, have)
+		if now, _ := out.Seek(0, io.SeekEnd); now > have {
+			last = time.Now()
+		}
+		if err != nil {
+			if time.Since(last) > mostSilence || !brokenOff(err) || backoff.Sleep(ctx, 100*time.Millisecond) != nil {
+				return err
+			}
+			continue // with the bytes that have come
+		}
+		good, err := g.verified(ctx, file, out, size)
+		if err != nil {
+			return err
+		}
+		if err := out.Truncate(good); err != nil || good == size {
+			return err
+		}
+		if g.restarted++; g.restarted > mostRestarts {
+			return errUnsteady
+		}
+	}
+}
+
+// brokenOff says whether another try may help: the connection broke, or nobody could answer now.
+func brokenOff(err error) bool {
+	no, ok := errors.AsType[*api.Error](err)
+	return !ok && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errWrite) || ok && no.Status == http.StatusServiceUnavailable
+}
+
+var errWrite = errors.New("the copy could not be written")
+
+// more appends what comes after the bytes that are there, and gives the size of the whole.
+func (g *getter) more(ctx context.Context, file string, out *os.File, have int64) (int64, error) {
+	body, size, err := g.client.OpenFile(ctx, g.query, file, have)
+	if no, ok := errors.AsType[*api.Error](err); ok && no.Status == http.StatusRequestedRangeNotSatisfiable && have > 0 {
+		// All of it is here, or the file is shorter by now. Its last byte tells the size.
+		if body, size, err = g.client.OpenFile(ctx, g.query, file, 0); err == nil {
+			return min(size, have), errors.Join(body.Close(), out.Truncate(min(size, have)))
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer body.Close()
+	n, err := io.Copy(writing{out}, body)
+	g.bytes += n
+	return size, err
+}
+
+// writing tells errors of the disk from those of the connection.
+type writing struct{ f *os.File }
+
+// Write implements io.Writer.
+func (w writing) Write(p []byte) (int, error) {
+	n, err := w.f.Write(p)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", errWrite, err)
+	}
+	return n, err
+}
+
+// verified compares checksums piece by piece with the machine on which the file lies, and gives how many bytes from the start are right.
+func (g *getter) verified(ctx context.Context, file string, have *os.File, size int64) (int64, error) {
+	for at := int64(0); at < size; {
+		n := min(size-at, api.MaxSum)
+		sum := sha256.New()
+		if _, err := io.Copy(sum, io.NewSectionReader(have, at, n)); err != nil {
+			return at, err
+		}
+		there, err := g.client.SumFile(ctx, g.query, file, at, n)
+		if no, ok := errors.AsType[*api.Error](err); ok && no.Status == http.StatusConflict {
+			return at, nil // it is shorter by now
+		}
+		if err != nil {
+			return at, err
+		}
+		if !bytes.Equal(there, sum.Sum(nil)) {
+			return at, nil
+		}
+		at += n
+	}
+	return size, nil
+}

@@ -1,0 +1,103 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func logsCommand(env *cli.Env) *cobra.Command {
+	var o client.LogOptions
+	var follow, raw bool
+	c := &cobra.Command{
+		Use:   "logs ID",
+		Short: "Show an experiment's output, from any machine",
+		Long: `logs shows what an experiment has printed so far. With --follow it goes on until the experiment ends, also over new
+attempts and over the death of the asked node, and ends with the experiment's own exit code.`,
+		Args: cli.ExactArgs(1, "the number of one experiment"),
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
+				return exitcode.Usagef("--attempt, --rank and --tail cannot be below 0")
+			}
+			if !follow {
+				return logs(cmd.Context(), env, id, o, raw)
+			}
+			c, err := env.ConnectAll(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return Follow(cmd.Context(), env.IO, c, id, o, raw)
+		}),
+	}
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the experiment ends")
+	c.Flags().IntVar(&o.Attempt, "attempt", 0, "only this attempt (default: the newest)")
+	c.Flags().IntVar(&o.Rank, "rank", 0, "of several machines that run it together, the one with this rank")
+	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "only the last so many lines")
+	c.Flags().BoolVar(&raw, "raw", false, "also on a terminal, print control characters as they are")
+	return c
+}
+
+func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw bool) error {
+	c, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	body, err := c.Logs(ctx, id, o)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	out := env.Output(raw)
+	if _, err := io.Copy(out, body); err != nil {
+		return fmt.Errorf("print the output: %w", err)
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	if body.Incomplete {
+		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing, because the machine that has them does not answer now; try again once it is back")
+	}
+	return nil
+}
+
+// Follow prints output until the experiment ends, and ends with its exit code.
+func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw bool) error {
+	out := ios.Output(raw)
+	final, err := c.FollowLogs(ctx, id, o, func(piece client.LogPiece) error {
+		if piece.Note != "" {
+			fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(piece.Note))
+			return nil
+		}
+		if _, err := out.Write(piece.Data); err != nil {
+			return fmt.Errorf("print the output: %w", err)
+		}
+		return nil
+	})
+	if err := errors.Join(err, out.Flush()); err != nil {
+		return err
+	}
+	return outcome(id, final)
+}
+
+// outcome gives the experiment's own exit code as ours.
+func outcome(id uint64, f api.FinalStatus) error {
+	if f.Status == fsm.Completed || f.Experiment.StoppedEarly {
+		return nil
+	}
+	code := exitcode.Failed
+	if f.ExitCode != nil && *f.ExitCode > 0 && *f.ExitCode < 256 {
+		code = *f.ExitCode
+	}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d %s", id, term.Plain(cmp.Or(f.Sentence, string(f.Status))))}
+}

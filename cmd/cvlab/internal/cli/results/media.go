@@ -1,0 +1,214 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func mediaCommand(env *cli.Env) *cobra.Command {
+	var q client.FilesQuery
+	var dir, table, sample string
+	var step float64
+	c := &cobra.Command{
+		Use:   "media ID",
+		Short: "List the images, videos and tables of an experiment, by step and sample",
+		Example: `  cvlab media 17
+  cvlab media 17 --dir samples --step 12
+  cvlab media 17 --table predictions.csv`,
+		Args: cli.ExactArgs(1, "the number of one experiment"),
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
+			c, err := env.Connect()
+			if err != nil {
+				return err
+			}
+			if q.ID = id; table != "" {
+				return showTable(cmd.Context(), env.IO, c, q, table)
+			}
+			all, err := c.Media(cmd.Context(), q)
+			for err == nil && all.Listing { // each request lists for a second
+				all, err = c.Media(cmd.Context(), q)
+			}
+			if err != nil {
+				return err
+			}
+			only := url.Values{}
+			if cmd.Flags().Changed("step") {
+				only.Set("step", decimal(step))
+			}
+			if cmd.Flags().Changed("sample") {
+				only.Set("sample", sample)
+			}
+			if dir == "" && len(only) == 0 {
+				return listSeries(env.IO, all)
+			}
+			return listMediaFiles(cmd.Context(), env.IO, c, q, all, dir, only)
+		}),
+	}
+	runFlags(c, &q.Attempt, &q.Rank)
+	c.Flags().Lookup("attempt").Usage = "of this attempt only (default: all together)"
+	c.Flags().StringVar(&dir, "dir", "", "list the files of the series in this directory")
+	c.Flags().Float64Var(&step, "step", 0, "list the files of this step or epoch")
+	c.Flags().StringVar(&sample, "sample", "", "list the files of this sample")
+	c.Flags().StringVar(&table, "table", "", "show the confusion matrix and average precision of this CSV file, or its first rows")
+	return c
+}
+
+func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+func listSeries(ios *term.IO, all api.Media) error {
+	switch {
+	case ios.JSON:
+		return ios.PrintJSON(all)
+	case len(all.Series) == 0:
+		_, err := fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "it has written no images, videos, audio, HTML or tables")))
+		return err
+	}
+	t := term.NewTable(ios.Stdout, "DIR", "KIND", "STEPS", "SAMPLES", "FILES", "NEWEST")
+	for _, s := range all.Series {
+		steps := "-"
+		if n := len(s.Steps); n > 0 {
+			steps = s.Axis + " " + strings.Join(slices.Compact([]string{decimal(s.Steps[0]), decimal(s.Steps[n-1])}), " to ")
+		}
+		t.Row(s.Dir, s.Kind, steps, strconv.Itoa(s.SampleCount), strconv.Itoa(s.Files), s.Newest.Path)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if all.Note != "" {
+		_, _ = fmt.Fprintln(ios.Stderr, term.Plain(all.Note))
+	}
+	ios.Hint("list the files of one with: cvlab media %d --dir DIR; look at them on the tab Media of the experiment's page", all.Experiment)
+	return nil
+}
+
+func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, all api.Media, dir string, only url.Values) error {
+	found, known := api.MediaFiles{Files: []api.MediaFile{}}, dir == ""
+	t := term.NewTable(ios.Stdout, "STEP", "SAMPLE", "PATH", "ATTEMPT", "SIZE")
+	for _, s := range all.Series {
+		if dir != "" && s.Dir != path.Clean(dir) {
+			continue
+		}
+		known = true
+		for offset := 0; s.Axis != "" || !only.Has("step"); {
+			page, err := c.MediaFiles(ctx, q, s.ID, only, offset)
+			if err != nil {
+				return err
+			}
+			for _, f := range page.Files {
+				step := "-"
+				if s.Axis != "" {
+					step = s.Axis + " " + decimal(f.Step)
+				}
+				t.Row(step, cmp.Or(f.Sample, "-"), f.Path, strconv.Itoa(f.Attempt), term.Size(uint64(f.Size)))
+			}
+			found.Files = append(found.Files, page.Files...)
+			if offset += len(page.Files); offset >= page.Total || len(page.Files) == 0 {
+				break
+			}
+		}
+	}
+	switch found.Total = len(found.Files); {
+	case !known:
+		return fmt.Errorf("experiment %d has no media in %s; list its series with: cvlab media %d", q.ID, term.Plain(dir), q.ID)
+	case ios.JSON:
+		return ios.PrintJSON(found)
+	case found.Total == 0:
+		_, err := fmt.Fprintf(ios.Stdout, "no file matches; list the series with: cvlab media %d\n", q.ID)
+		return err
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	ios.Hint("fetch one with: cvlab get %d PATH --attempt ATTEMPT", q.ID)
+	return nil
+}
+
+// matrixShown is how many classes fit on a terminal as a matrix; of more it gets the most frequent mistakes.
+const matrixShown = 20
+
+func showTable(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, file string) error {
+	q.Limit = 20
+	got, err := c.Table(ctx, q, path.Clean(file))
+	if err != nil {
+		return err
+	}
+	if ios.JSON {
+		return ios.PrintJSON(got)
+	}
+	for _, n := range got.Notes {
+		_, _ = fmt.Fprintln(ios.Stderr, term.Plain(n.Text))
+	}
+	if m := got.Confusion; m != nil {
+		if err := printRows(ios, confusionRows(m)); err != nil {
+			return err
+		}
+		if m.Accuracy != nil {
+			_, _ = fmt.Fprintf(ios.Stdout, "accuracy %.4f\n", *m.Accuracy)
+		}
+	}
+	if got.MeanAP != nil {
+		rows := [][]string{{"CLASS", "AVERAGE PRECISION"}}
+		for _, curve := range got.Curves {
+			rows = append(rows, []string{cmp.Or(curve.Class, "-"), fmt.Sprintf("%.4f", curve.AP)})
+		}
+		return printRows(ios, append(rows, []string{"mean", fmt.Sprintf("%.4f", *got.MeanAP)}))
+	}
+	if got.Confusion != nil {
+		return nil
+	}
+	if err := printRows(ios, append([][]string{got.Columns}, got.Rows...)); err != nil {
+		return err
+	}
+	ios.Hint("%s; fetch the file with: cvlab get %d %s", term.Count(got.Total, "row"), q.ID, term.Plain(file))
+	return nil
+}
+
+func confusionRows(m *api.Confusion) [][]string {
+	if len(m.Classes) > matrixShown {
+		rows := [][]string{{"ACTUAL", "PREDICTED", "COUNT"}}
+		for _, c := range slices.SortedStableFunc(slices.Values(m.Cells), func(a, b api.ConfusionCell) int { return cmp.Compare(b.Count, a.Count) }) {
+			if c.Actual != c.Predicted && len(rows) <= matrixShown {
+				rows = append(rows, []string{m.Classes[c.Actual], m.Classes[c.Predicted], decimal(c.Count)})
+			}
+		}
+		return rows
+	}
+	rows := [][]string{append([]string{"ACTUAL / PREDICTED"}, m.Classes...)}
+	for _, class := range m.Classes {
+		rows = append(rows, append([]string{class}, slices.Repeat([]string{"0"}, len(m.Classes))...))
+	}
+	for _, c := range m.Cells {
+		rows[c.Actual+1][c.Predicted+1] = decimal(c.Count)
+	}
+	return rows
+}
+
+// printRows prints rows of any lengths, of which the first is the head.
+func printRows(ios *term.IO, rows [][]string) error {
+	width := len(slices.MaxFunc(rows, func(a, b []string) int { return len(a) - len(b) }))
+	full := func(row []string) []string {
+		cells := make([]string, max(width, 1))
+		for i, cell := range row {
+			cells[i] = term.Plain(cell)
+		}
+		return cells
+	}
+	t := term.NewTable(ios.Stdout, full(rows[0])...)
+	for _, row := range rows[1:] {
+		t.Row(full(row)...)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,47 @@
+package results
+
+import (
+	"bytes"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func TestShowMetrics(t *testing.T) {
+	nan, since := api.Number(math.NaN()), api.Number(17)
+	m := api.Metrics{Series: []api.MetricSeries{
+		{Key: "acc\x1b[2J", Count: 2, Last: 0.5, LastStep: 20, Least: 0.25, Most: 0.5, Steps: []api.Number{10, 20}, Values: []api.Number{0.25, 0.5}},
+		{Key: "loss", Count: 900, Last: nan, LastStep: 20, Diverged: &since, Least: nan, Most: nan, Steps: []api.Number{10, 15, 20}, Values: []api.Number{3, 123456, nan}, Min: []api.Number{1, 2, nan}},
+	}}
+	for _, c := range []struct {
+		csv          bool
+		want, errors string
+	}{
+		{false, "METRIC   LAST  AT STEP  MIN   MAX  VALUES\nacc�[2J  0.5   20       0.25  0.5  2       ▁█\nloss     nan   20       -     -    900     ▁█\nloss has diverged: no value from step 17 on is a number\n", ""},
+		{true, "step,acc\x1b[2J,loss\n10,0.25,3\n15,,123456\n20,0.5,nan\n", "loss has 900 values; 3 of them are printed"},
+	} {
+		var out, errs bytes.Buffer
+		ios := &term.IO{Stdout: &out, Stderr: &errs}
+		if err := showMetrics(ios, 7, m, nil, c.csv); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(c.want, out.String()); diff != "" {
+			t.Errorf("csv %t (-want +got)\n%s", c.csv, diff)
+		}
+		if !strings.Contains(errs.String(), c.errors) {
+			t.Errorf("said %q", errs.String())
+		}
+	}
+	ios := &term.IO{Stdout: new(bytes.Buffer), Stderr: new(bytes.Buffer)}
+	if err := showMetrics(ios, 7, m, []string{"F1"}, false); err == nil || !strings.Contains(err.Error(), `no metric "F1"; cvlab metrics 7`) {
+		t.Error(err)
+	}
+	if err := showMetrics(ios, 7, api.Metrics{Error: "its files cannot be reached"}, nil, false); err == nil {
+		t.Error("no error for files that cannot be reached")
+	}
+}

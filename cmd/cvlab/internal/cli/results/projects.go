@@ -1,0 +1,189 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func projectsCommand(env *cli.Env) *cobra.Command {
+	var metric, goal, keep string
+	c := &cobra.Command{
+		Use:   "projects [NAME]",
+		Short: "List the projects with counts and best values, or tell of one",
+		Example: `  cvlab projects digits                                  one project, from its best experiment down
+  cvlab projects digits --metric val_loss --goal min     say what is best in it, for everybody
+  cvlab projects digits --keep 90d                       delete files 90 days after the end of a run, but those of the best one
+  cvlab projects --keep 1y                               the same for all projects without a keep time of their own`,
+		Args: cli.AtMostOneArg("at most the name of one project"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case goal != "min" && goal != "max":
+				return exitcode.Usagef("--goal is min or max")
+			case len(args) == 1:
+				return showProject(env, cmd, args[0], patchOf(metric, goal, keep))
+			case metric != "":
+				return cli.ArgError(cmd, "the name of the project whose best --metric tells")
+			}
+			if keep != "" {
+				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.KeepAnswer, error) {
+					return c.PatchKeep(ctx, api.KeepPatch{Keep: keep})
+				}, func(ios *term.IO, now api.KeepAnswer) error {
+					_, err := fmt.Fprintf(ios.Stdout, "files are kept after the end of a run: %s\n", term.Plain(now.Keep))
+					return err
+				})(cmd, args)
+			}
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ProjectsAnswer, error) {
+				return c.Projects(ctx)
+			}, printProjects)(cmd, args)
+		},
+	}
+	c.Flags().StringVar(&metric, "metric", "", "compare the project's experiments by this metric from now on")
+	c.Flags().StringVar(&goal, "goal", "max", "whether the most or the least of it is best: max or min")
+	c.Flags().StringVar(&keep, "keep", "", "keep files so long after the end of a run: 90d, forever, or default")
+	c.AddCommand(&cobra.Command{
+		Use:   "reindex",
+		Short: "Read the files of all runs on all nodes again, and say what was found",
+		Args:  cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReindexAnswer, error) {
+			return c.Reindex(ctx)
+		}, printReindexed),
+	})
+	return c
+}
+
+func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
+	list := found.Projects
+	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "NEWEST")
+	for _, x := range list {
+		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
+			fmt.Sprint(x.Counts[fsm.Completed]), fmt.Sprint(x.Counts[fsm.Failed]), best(x), term.Size(x.DiskBytes), strings.Join(x.Users, ", "), term.Ago(x.LastAt, time.Now()))
+	}
+	if err := t.Flush(); err != nil || len(list) == 0 {
+		return err
+	}
+	ios.Hint("one project's: cvlab projects %s; its experiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
+	return nil
+}
+
+// best is a project's best value with its metric and whose it is.
+func best(x api.Project) string {
+	top := cmp.Or(x.Top, x.Best)
+	if top == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%s %s (%d)", rankingOf(x).Metric, strconv.FormatFloat(top.Value, 'g', 5, 64), top.Experiment)
+}
+
+// rankingOf is empty for a project without one. An older node tells only what people chose.
+func rankingOf(x api.Project) api.Ranking {
+	return *cmp.Or(x.Ranking, &api.Ranking{Metric: x.Metric, Goal: x.Goal})
+}
+
+// showProject tells of one project, and lists its experiments from the best one down where it is known what is good.
+func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.ProjectPatch) error {
+	c, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	var x api.Project
+	if patch == (api.ProjectPatch{}) {
+		x, err = c.Project(cmd.Context(), name)
+	} else {
+		x, err = c.PatchProject(cmd.Context(), name, patch)
+	}
+	if err != nil {
+		return err
+	}
+	if env.JSON {
+		return env.PrintJSON(x)
+	}
+	fmt.Fprintf(env.Stdout, "%s: %d experiments of %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
+	display.PrintCounts(env.IO, x.Counts)
+	for _, line := range []struct{ name, text string }{
+		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
+		{"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
+	} {
+		if line.text != "" && line.text != "-" {
+			fmt.Fprintf(env.Stdout, "%-8s %s\n", line.name, term.Plain(line.text))
+		}
+	}
+	q := api.QueueQuery{Project: name, Limit: 10}
+	by := rankingOf(x)
+	if by.Metric != "" {
+		q.Sort = map[string]string{"min": "min.", "max": "-max."}[by.Goal] + by.Metric
+	}
+	page, err := c.Queue(cmd.Context(), q)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(env.Stdout)
+	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", cmp.Or(strings.ToUpper(by.Metric), "BEST"), "PARAMS")
+	for _, e := range page.Experiments {
+		value := "-"
+		if v, known := e.Metrics[by.Metric]; known {
+			value = strconv.FormatFloat(float64(map[bool]api.Number{true: v.Min, false: v.Max}[by.Goal == "min"]), 'g', 5, 64)
+		}
+		t.Row(fmt.Sprint(e.ID), e.Name, string(e.Status), value, display.Params(e.Params))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if by.Guessed {
+		env.Hint("%s is a guess; say which is best: cvlab projects %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
+		return nil
+	}
+	if x.Metric == "" && len(x.Metrics) > 0 {
+		env.Hint("say which is best: cvlab projects %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
+		return nil
+	}
+	env.Hint("all of them: cvlab queue --all --project %s", term.Plain(name))
+	return nil
+}
+
+func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
+	if metric != "" {
+		patch.Metric, patch.Goal = &metric, &goal
+	}
+	if keep != "" {
+		patch.Keep = &keep
+	}
+	return patch
+}
+
+// filesOfProject says how much a project's files take, how long they are kept, and what goes next.
+func filesOfProject(x api.Project) string {
+	text := term.Size(x.DiskBytes)
+	if keep := cmp.Or(x.Keep, x.KeepDefault); keep != string(fsm.KeepForever) {
+		text += ", kept for " + keep + " after the end of a run"
+	}
+	if next := x.Expiring; next != nil {
+		text += fmt.Sprintf("; from %s on %s of %s go", next.At.Local().Format(time.DateOnly), term.Size(next.Bytes), term.Count(next.Runs, "run"))
+	}
+	return text
+}
+
+func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
+	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "FILES GONE", "UNKNOWN RUNS", "TROUBLE")
+	for _, n := range found.Nodes {
+		if n.Away {
+			n.Error = cmp.Or(n.Error, "is away; its runs were read from copies")
+		}
+		t.Row(n.Name, fmt.Sprint(n.Runs), fmt.Sprint(n.Series), fmt.Sprint(n.Changed), fmt.Sprint(n.Missing), fmt.Sprint(n.Strangers), cmp.Or(n.Error, "-"))
+	}
+	return t.Flush()
+}

@@ -1,0 +1,256 @@
+package results
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func reportCommand(env *cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use: "report", Short: "Write pages of Markdown with live charts, tables and pictures of experiments", Args: cli.ExactArgs(0, "list, show, save, export, rm or restore"),
+		Long: "A report is Markdown with blocks that show experiments. Every node shows it at /reports/ID. More: cvlab help reports",
+		Example: `  cvlab report save week-12.md       make a report; its first heading is the title
+  cvlab report show 3 > week-12.md   get its Markdown
+  cvlab report save week-12.md --id 3
+  cvlab report export 3              one HTML file, for mail or print`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	c.AddCommand(reportListCommand(env), reportSaveCommand(env), reportExportCommand(env),
+		numberedCommand(env, "report", "show ID", "Print the Markdown of a report", (*client.Client).Report, printReport),
+		numberedCommand(env, "report", "rm ID", "Delete a report; it can be restored for 30 days", (*client.Client).DeleteReport, cli.PrintMessage),
+		numberedCommand(env, "report", "restore ID", "Bring a deleted report back", (*client.Client).RestoreReport, cli.PrintMessage))
+	return c
+}
+
+// numberedCommand makes a command whose argument is the number of a report or of a view.
+func numberedCommand[T any](env *cli.Env, thing, use, short string, ask func(*client.Client, context.Context, uint64) (T, error), render func(*term.IO, T) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Args: cli.ExactArgs(1, fmt.Sprintf("the number of one %s; cvlab %[1]s list shows them", thing)),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (none T, _ error) {
+			id, err := numberOfSaved(thing, args[0])
+			if err != nil {
+				return none, err
+			}
+			return ask(c, ctx, id)
+		}, render),
+	}
+}
+
+func numberOfSaved(thing, text string) (uint64, error) {
+	id, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, exitcode.Usagef("%q is not the number of a %s; cvlab %[2]s list shows them", text, thing)
+	}
+	return id, nil
+}
+
+func reportListCommand(env *cli.Env) *cobra.Command {
+	var project string
+	var deleted bool
+	c := &cobra.Command{
+		Use: "list", Short: "List the reports, the last edited first", Args: cli.ExactArgs(0, "no argument"),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReportsAnswer, error) {
+			return c.Reports(ctx, project, deleted)
+		}, func(ios *term.IO, found api.ReportsAnswer) error {
+			if len(found.Reports) == 0 {
+				return ios.Done(found, "no reports; write one on the page Reports, or with: cvlab report save FILE.md")
+			}
+			t := term.NewTable(ios.Stdout, "ID", "AUTHOR", "PROJECT", "REVISION", "EDITED", "BY", "TITLE")
+			for _, r := range found.Reports {
+				t.Row(term.ID(r.ID), r.Author, cmp.Or(r.Project, "-"), term.ID(r.Revision), term.Ago(r.EditedAt, time.Now()), r.EditedBy, r.Title)
+			}
+			return t.Flush()
+		}),
+	}
+	c.Flags().StringVar(&project, "project", "", "only those of this project")
+	c.Flags().BoolVar(&deleted, "deleted", false, "the deleted ones that you can restore")
+	return c
+}
+
+// printReport prints what report save reads.
+func printReport(ios *term.IO, r api.Report) error {
+	text := "# " + r.Title + "\n\n" + r.Text
+	if term.IsTerminal(ios.Stdout) {
+		text = term.PlainLines(text)
+	}
+	if _, err := io.WriteString(ios.Stdout, text); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(ios.Stderr, "revision %d by %s; save changes with: cvlab report save FILE --id %d --revision %[1]d\n", r.Revision, term.Plain(r.EditedBy), r.ID)
+	return err
+}
+
+func reportSaveCommand(env *cli.Env) *cobra.Command {
+	var id, revision uint64
+	var title, project string
+	var shared, dryRun bool
+	c := &cobra.Command{
+		Use: "save FILE", Short: "Save a Markdown file as a new report, or as the next revision of one", Args: cli.ExactArgs(1, "a Markdown file, or - for standard input"),
+		Long: `save stores a Markdown file as a report. A first line "# Title" becomes its title.
+Mistakes in blocks are shown with their lines, and the report is saved with them; --dry-run only checks.
+With --id it replaces the text of that report. If somebody else has saved it last, also name the revision that you have read.`,
+	}
+	c.RunE = env.Connected(func(ctx context.Context, conn *client.Client, args []string) error {
+		whole, err := readMarkdown(env.IO, args[0])
+		if err != nil {
+			return err
+		}
+		heading, text := splitTitle(whole)
+		skipped := strings.Count(whole[:len(whole)-len(text)], "\n")
+		if dryRun {
+			return checkReport(ctx, env.IO, conn, args[0], text, skipped)
+		}
+		q := api.ReportRequest{Text: &text, Revision: revision}
+		if title = cmp.Or(title, heading); title == "" && id == 0 && args[0] != "-" {
+			title = strings.TrimSuffix(filepath.Base(args[0]), filepath.Ext(args[0]))
+		}
+		if title != "" {
+			q.Title = &title
+		}
+		if c.Flags().Changed("project") {
+			q.Project = &project
+		}
+		if c.Flags().Changed("shared") {
+			q.Shared = &shared
+		}
+		saved, err := conn.SaveReport(ctx, id, q)
+		if refusal, is := errors.AsType[*api.Error](err); is && refusal.Status == http.StatusPreconditionFailed {
+			refusal.Hint = fmt.Sprintf("cvlab report show %d prints it, with the --revision to use", id)
+		}
+		if err != nil {
+			return err
+		}
+		return printSavedReport(env.IO, saved, args[0], skipped)
+	})
+	c.Flags().Uint64Var(&id, "id", 0, "the report to change (default: a new one)")
+	c.Flags().Uint64Var(&revision, "revision", 0, "the revision that the file was made from")
+	c.Flags().StringVar(&title, "title", "", "its title (default: the first heading, or the name of the file)")
+	c.Flags().StringVar(&project, "project", "", "the project it belongs to; only the readers of a private project see it")
+	c.Flags().BoolVar(&shared, "shared", false, "let every member who reads it edit it")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check the file, and fail if it has mistakes")
+	return c
+}
+
+func printSavedReport(ios *term.IO, saved api.Report, file string, skipped int) error {
+	notes := problemLines(file, saved.Content.Problems, skipped)
+	if private := saved.Content.PrivateProjects; len(private) > 0 && !saved.Private {
+		notes += fmt.Sprintf("warning: everybody can read the text of this report about the private project %s; to hide it, save it with --id %d --project %[1]q\n", term.Plain(private[0]), saved.ID)
+	}
+	if _, err := io.WriteString(ios.Stderr, notes); err != nil {
+		return err
+	}
+	return ios.Done(saved, "saved report %d, revision %d: %s (/reports/%[1]d)", saved.ID, saved.Revision, saved.Title)
+}
+
+func checkReport(ctx context.Context, ios *term.IO, c *client.Client, file, text string, skipped int) error {
+	content, err := c.PreviewReport(ctx, text)
+	if err != nil {
+		return err
+	}
+	if len(content.Problems) > 0 {
+		return exitcode.Usagef("%s%s; nothing was saved", problemLines(file, content.Problems, skipped), term.Count(len(content.Problems), "mistake"))
+	}
+	return ios.Done(content, "no mistakes in %s; nothing was saved", term.Count(len(content.Blocks), "block"))
+}
+
+// problemLines counts lines as the file does, which has some before the report's text.
+func problemLines(file string, problems []api.Problem, skipped int) string {
+	var b strings.Builder
+	for _, problem := range problems {
+		fmt.Fprintf(&b, "%s:%d: %s\n", term.Plain(file), problem.Line+skipped, term.Plain(problem.Message))
+	}
+	return b.String()
+}
+
+// readMarkdown takes UTF-8, and the UTF-16 that a redirection in PowerShell writes.
+func readMarkdown(ios *term.IO, file string) (string, error) {
+	in := ios.Stdin
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", exitcode.Usagef("cannot read the report: %v", err)
+		}
+		defer func() { _ = f.Close() }()
+		in = f
+	}
+	const most = 3 * fsm.MaxReportText // the node has the exact limit, which counts after line ends and encoding are changed
+	data, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), most+1))
+	switch {
+	case err != nil:
+		return "", exitcode.Usagef("cannot read the report: %v", err)
+	case len(data) > most:
+		return "", exitcode.Usagef("%s is larger than the %d KiB that a report may have; split it", file, fsm.MaxReportText>>10)
+	}
+	for i, line := range bytes.Split(data, []byte("\n")) {
+		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+			return "", exitcode.Usagef("%s:%d: this is not UTF-8 text; save the file as UTF-8", file, i+1)
+		}
+	}
+	return string(data), nil
+}
+
+// splitTitle takes a first line "# Title", and the empty lines around it, off a text.
+func splitTitle(whole string) (title, text string) {
+	line, rest, _ := strings.Cut(strings.TrimLeft(whole, "\r\n"), "\n")
+	if title, is := strings.CutPrefix(line, "# "); is && !strings.Contains(strings.TrimSpace(title), "\r") {
+		return strings.TrimSpace(title), strings.TrimLeft(rest, "\r\n")
+	}
+	return "", whole
+}
+
+func reportExportCommand(env *cli.Env) *cobra.Command {
+	var output, lang string
+	c := &cobra.Command{
+		Use: "export ID", Short: "Write a report as one HTML file with its charts and pictures, which opens without cvlab",
+		Args: cli.ExactArgs(1, "the number of one report; cvlab report list shows them"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			id, err := numberOfSaved("report", args[0])
+			if err != nil {
+				return err
+			}
+			body, err := c.ExportReport(ctx, id, cmp.Or(lang, string(cli.Language())))
+			if err != nil {
+				return err
+			}
+			defer func() { _ = body.Close() }()
+			page, err := io.ReadAll(body) // all of it first, so that a broken transfer leaves an older file as it is
+			if err != nil {
+				return fmt.Errorf("read the report: %w", err)
+			}
+			if output == "-" {
+				_, err := env.Stdout.Write(page)
+				return err
+			}
+			file := cmp.Or(output, fmt.Sprintf("report-%d.html", id))
+			if err := os.WriteFile(file, page, 0o666); err != nil {
+				return fmt.Errorf("write the report: %w", err)
+			}
+			return env.Done(map[string]any{"file": file, "bytes": len(page)}, "wrote %s, %s", file, term.Size(uint64(len(page))))
+		}),
+	}
+	c.Flags().StringVarP(&output, "output", "o", "", "the file to write, or - for standard output (default: report-ID.html)")
+	c.Flags().StringVar(&lang, "language", "", "en or ko, for the words that cvlab adds (default: that of the terminal)")
+	return c
+}

@@ -1,0 +1,116 @@
+package results
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func searchCommand(env *cli.Env) *cobra.Command {
+	return cli.ExperimentCommand(env, "search", "Show how far a search is and its best trial, by the number of any of its trials",
+		func(ctx context.Context, c *client.Client, id uint64) (api.SearchAnswer, error) {
+			return c.Search(ctx, id)
+		}, printSearch)
+}
+
+func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
+	s := answer.Search
+	if s == nil {
+		return fmt.Errorf("%s\n%s", message.New("search.no_search", "experiment", id), message.New("search.hint_no_search"))
+	}
+	var counts []string
+	for _, status := range fsm.Statuses() {
+		if n := s.Counts[status]; n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, status))
+		}
+	}
+	if s.StoppedEarly > 0 {
+		counts = append(counts, message.New("search.stopped_count", "count", s.StoppedEarly).String())
+	}
+	searchLine(ios, "sweep", fmt.Sprintf("%d: %s", s.Sweep, strings.Join(counts, ", ")))
+	PrintSearchPlan(ios, s)
+	if b := s.Best; b != nil {
+		searchLine(ios, "best", fmt.Sprintf("experiment %d with %s %.4g: %s", b.ID, s.Metric, float64(b.Value), display.Params(b.Params)))
+	}
+	if s.Warning != "" {
+		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(s.Warning))
+	}
+	if len(s.Checks) > 0 && s.Checks[0].Reached > 0 {
+		fmt.Fprintln(ios.Stdout)
+		t := term.NewTable(ios.Stdout, "CHECK AFTER", "REACHED", "STOPPED")
+		for _, c := range s.Checks {
+			if c.Reached > 0 {
+				t.Row(term.Count(int(c.Values), "value"), fmt.Sprint(c.Reached), fmt.Sprint(c.Stopped))
+			}
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	ios.Hint("its trials: cvlab queue --sweep %d", s.Sweep)
+	return nil
+}
+
+func searchLine(ios *term.IO, key, value string) {
+	fmt.Fprintf(ios.Stdout, "%-10s %s\n", key, term.Plain(value))
+}
+
+// PrintSearchPlan says what a search does, in a preview too.
+func PrintSearchPlan(ios *term.IO, s *api.Search) {
+	plan := term.Count(s.Trials, "trial") + " with random values"
+	if s.RandomTrials < s.Trials {
+		plan = fmt.Sprintf("%s by %s, the first %d with random values", term.Count(s.Trials, "trial"), s.Method, s.RandomTrials)
+	}
+	if s.MaxParallel > 0 && s.MaxParallel < s.Trials {
+		plan += fmt.Sprintf(", %d at once", s.MaxParallel)
+	}
+	if s.Seed != nil {
+		plan += fmt.Sprintf(", seed %d", *s.Seed)
+	}
+	searchLine(ios, "search", plan)
+	metric := map[fsm.Goal]string{fsm.Min: "lowest ", fsm.Max: "highest "}[s.Goal] + s.Metric
+	switch {
+	case s.Metric == "":
+		metric = "guessed from the first results"
+	case s.Guessed:
+		metric += " (guessed)"
+	}
+	searchLine(ios, "metric", metric)
+	stop := "never"
+	if s.Factor > 0 {
+		stop = fmt.Sprintf("by successive halving: one in %d goes on at each check", s.Factor)
+	} else if s.Stop == string(fsm.StopMedian) {
+		stop = "when a trial is worse than the median at a check"
+	}
+	searchLine(ios, "stop early", stop)
+	for _, r := range s.Ranges {
+		searchLine(ios, "range", r.Key+": "+rangeText(r))
+	}
+}
+
+func rangeText(r api.SearchRange) string {
+	if len(r.Choices) > 0 {
+		return strings.Join(r.Choices, ", ")
+	}
+	text := fmt.Sprintf("%v to %v", r.Min, r.Max)
+	if r.Integer {
+		text = fmt.Sprintf("whole numbers from %.0f to %.0f", r.Min, r.Max)
+	}
+	if r.Step > 0 && (!r.Integer || r.Step > 1) {
+		text += fmt.Sprintf(" in steps of %v", r.Step)
+	}
+	if r.Log {
+		text += ", on a log scale"
+	}
+	return text
+}

@@ -1,0 +1,236 @@
+package results
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// shownOfSweep is how many groups and experiments `cvlab sweep ID` shows.
+const shownOfSweep = 10
+
+// sweepReport is what `cvlab sweep ID --json` prints.
+type sweepReport struct {
+	Sweep    api.Sweep       `json:"sweep"`
+	Analysis *api.Analysis   `json:"analysis"`
+	Best     []api.ResultRow `json:"best"`
+}
+
+func sweepCommand(env *cli.Env) *cobra.Command {
+	var project, user string
+	var active bool
+	c := &cobra.Command{
+		Use:   "sweep [ID]",
+		Short: "List the sweeps, or say what one has found and what to try next",
+		Example: `  cvlab sweep --active --user me     your sweeps that have not ended
+  cvlab sweep 321                    best settings, which of them matter, and the next sweep as a command`,
+		Args: cli.AtMostOneArg("at most the number of one experiment of a sweep"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.SweepsAnswer, error) {
+					return c.Sweeps(ctx, project, user, active)
+				}, printSweeps)(cmd, args)
+			}
+			if project != "" || user != "" || active {
+				return exitcode.Usagef("--project, --user and --active narrow the list; leave them out with an ID")
+			}
+			id, err := cli.ParseID(args[0])
+			if err != nil {
+				return err
+			}
+			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (sweepReport, error) {
+				sweep, err := c.Sweep(ctx, id)
+				if err != nil {
+					return sweepReport{}, err
+				}
+				results, err := c.SweepResults(ctx, sweep.ID, shownOfSweep)
+				return sweepReport{Sweep: sweep, Analysis: results.Analysis, Best: results.Runs}, err
+			}, printSweep)(cmd, args)
+		},
+	}
+	c.Flags().StringVar(&project, "project", "", "only the sweeps of this project")
+	c.Flags().StringVar(&user, "user", "", "only the sweeps of this person; me is yourself")
+	c.Flags().BoolVar(&active, "active", false, "only the sweeps that have not ended")
+	return c
+}
+
+func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
+	if len(found.Sweeps) == 0 {
+		ios.Hint("no sweeps; a list in a config makes one: cvlab help sweeps")
+		return nil
+	}
+	t := term.NewTable(ios.Stdout, "SWEEP", "NAME", "PROJECT", "USER", "ENDED", "RUNNING", "FAILED", "BEST", "LEFT", "SUBMITTED")
+	for _, s := range found.Sweeps {
+		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
+		t.Row(term.ID(s.ID), s.Name, s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
+			bestOfSweep(s), leftOfSweep(s), term.Ago(s.CreatedAt, time.Now()))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	ios.Hint("what one has found: cvlab sweep %d", found.Sweeps[0].ID)
+	return nil
+}
+
+func bestOfSweep(s api.Sweep) string {
+	if s.Best == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%s %s (%d)", s.Ranking.Metric, fourDigits(s.Best.Value), s.Best.ID)
+}
+
+func leftOfSweep(s api.Sweep) string {
+	if s.Left == nil {
+		return "-"
+	}
+	return term.Duration(time.Duration(*s.Left * float64(time.Second)))
+}
+
+func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
+
+func printSweep(ios *term.IO, r sweepReport) error {
+	s, a := r.Sweep, r.Analysis
+	fmt.Fprintf(ios.Stdout, "sweep %d, %s: %s of %s in %s\n", s.ID, term.Plain(s.Name), term.Count(s.Total, "experiment"), term.Plain(s.User), term.Plain(s.Project))
+	display.PrintCounts(ios, s.Counts)
+	if s.Left != nil {
+		fmt.Fprintf(ios.Stdout, "left     about %s\n", leftOfSweep(s))
+	}
+	if a == nil || s.Ranking == nil {
+		ios.Hint("no metric tells what is best yet; choose one: cvlab projects %s --metric NAME --goal max", term.Plain(term.ShellLine([]string{s.Project})))
+		return nil
+	}
+	goal := map[string]string{"min": "lowest", "max": "highest"}[s.Ranking.Goal] + " " + s.Ranking.Metric
+	if s.Ranking.Guessed {
+		goal += " (guessed from its name; cvlab projects changes it)"
+	}
+	fmt.Fprintf(ios.Stdout, "goal     %s\nbest     %s\ncounted  %s\n", term.Plain(goal), term.Plain(bestOfSweep(s)), outcomesText(a.Outcomes))
+	if err := printGroups(ios, a); err != nil {
+		return err
+	}
+	if err := printEffects(ios, a); err != nil {
+		return err
+	}
+	if a.Next != nil {
+		printNextSweep(ios, a.Next, a.Outcomes.Open)
+	}
+	return nil
+}
+
+func outcomesText(o api.Outcomes) string {
+	parts := []string{fmt.Sprintf("%d completed", o.Completed)}
+	for _, x := range []struct {
+		n    int
+		text string
+	}{{o.Diverged, "diverged (ranked last)"}, {o.Stopped, "stopped early (not in means)"}, {o.Open, "not finished"}, {o.LeftOut, "without a result"}} {
+		if x.n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", x.n, x.text))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func spreadText(s api.Spread) string {
+	switch {
+	case math.IsNaN(float64(s.Mean)):
+		return "-"
+	case math.IsNaN(float64(s.Deviation)):
+		return fourDigits(float64(s.Mean))
+	}
+	return fourDigits(float64(s.Mean)) + " ± " + strconv.FormatFloat(float64(s.Deviation), 'g', 2, 64)
+}
+
+func printGroups(ios *term.IO, a *api.Analysis) error {
+	if len(a.Groups) == 0 {
+		return nil
+	}
+	title := "RESULT"
+	if len(a.Seeds) > 0 {
+		title = "MEAN OVER " + strings.ToUpper(strings.Join(a.Seeds, ", "))
+	}
+	fmt.Fprintln(ios.Stdout)
+	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", "BEST", "SETTINGS")
+	for _, g := range a.Groups[:min(len(a.Groups), shownOfSweep)] {
+		t.Row(spreadText(g.Spread), fmt.Sprint(g.Outcomes.Completed), fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if a.Tied {
+		fmt.Fprintln(ios.Stdout, "the first two are within the noise of their seeds")
+	}
+	return nil
+}
+
+func printEffects(ios *term.IO, a *api.Analysis) error {
+	if len(a.Effects) == 0 {
+		return nil
+	}
+	verdicts := map[string]string{"matters": "matters", "little": "matters little", "unclear": "unclear", "unknown": "too few results"}
+	fmt.Fprintln(ios.Stdout)
+	t := term.NewTable(ios.Stdout, "SETTING", "EXPLAINS", "90% INTERVAL", "VERDICT", "VALUES")
+	for _, e := range a.Effects {
+		share, interval := fmt.Sprintf("%.0f%%", 100*e.Share), fmt.Sprintf("%.0f-%.0f%%", 100*e.Low, 100*e.High)
+		if e.Verdict == "unknown" {
+			share, interval = "-", "-"
+		}
+		t.Row(strings.Join(append([]string{e.Key}, e.With...), " + "), share, interval, verdicts[e.Verdict], levelsText(e.Levels))
+	}
+	return t.Flush()
+}
+
+// levelsText gives the mean at each value of a setting.
+func levelsText(levels []api.EffectLevel) string {
+	parts := make([]string, len(levels))
+	for i, l := range levels {
+		var name string
+		if json.Unmarshal(l.Value, &name) != nil || name == "" {
+			name = string(l.Value)
+		}
+		if from, err := strconv.ParseFloat(name, 64); err == nil && l.To != nil {
+			name = fmt.Sprintf("%.2g..%.2g", from, *l.To)
+		}
+		mean := spreadText(api.Spread{Mean: l.Mean, Deviation: api.Number(math.NaN())})
+		if l.Outcomes.Diverged > 0 {
+			mean += fmt.Sprintf(" (%d diverged)", l.Outcomes.Diverged)
+		}
+		parts[i] = name + ": " + mean
+	}
+	return strings.Join(parts, ", ")
+}
+
+func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
+	var parts []string
+	for _, k := range next.Keys {
+		around := k.Key + " " + strconv.FormatFloat(k.Around, 'g', -1, 64)
+		parts = append(parts, map[string]string{"": "refine around ", "low": "go below ", "high": "go above "}[k.Edge]+around)
+	}
+	text := strings.Join(parts, ", ")
+	switch next.Kind {
+	case "repeat":
+		text = "repeat the best with new seeds, since no setting stands out from the noise"
+	case "extend":
+		text += ", since the best is at the edge of what was tried"
+	}
+	if open > 0 {
+		text += fmt.Sprintf("; this may change, %d not finished", open)
+	}
+	command := []string{"cvlab", "rerun", term.ID(next.Experiment)}
+	for _, set := range next.Set {
+		command = append(command, "--set", set)
+	}
+	fmt.Fprintf(ios.Stdout, "\nnext: %s (%s)\n  %s\n", term.Plain(text), term.Count(next.Count, "experiment"), term.Plain(term.ShellLine(command)))
+}

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// RunE is the function that runs a cobra command.
+type RunE = func(cmd *cobra.Command, args []string) error
+
+// Connected runs a command that talks to the cluster.
+func (env *Env) Connected(do func(ctx context.Context, c *client.Client, args []string) error) RunE {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := env.Connect()
+		if err != nil {
+			return err
+		}
+		return do(cmd.Context(), c, args)
+	}
+}
+
+// Request runs a command that asks the cluster for something, and prints the answer: as JSON for programs, else in words.
+func Request[T any](env *Env, ask func(ctx context.Context, c *client.Client, args []string) (T, error), render func(*term.IO, T) error) RunE {
+	return env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		answer, err := ask(ctx, c, args)
+		switch {
+		case err != nil:
+			return err
+		case env.JSON:
+			return env.PrintJSON(answer)
+		}
+		return render(env.IO, answer)
+	})
+}
+
+// WithID runs a command whose first argument is the number of an experiment.
+func WithID(do func(cmd *cobra.Command, id uint64, args []string) error) RunE {
+	return func(cmd *cobra.Command, args []string) error {
+		id, err := ParseID(args[0])
+		if err != nil {
+			return err
+		}
+		return do(cmd, id, args)
+	}
+}
+
+// ExperimentCommand makes a command that asks for something of one experiment.
+func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.Context, c *client.Client, id uint64) (T, error), render func(ios *term.IO, id uint64, answer T) error) *cobra.Command {
+	return &cobra.Command{
+		Use:   use + " ID",
+		Short: short,
+		Args:  ExactArgs(1, "the number of one experiment"),
+		RunE: WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+			return Request(env, func(ctx context.Context, c *client.Client, _ []string) (T, error) { return ask(ctx, c, id) },
+				func(ios *term.IO, answer T) error { return render(ios, id, answer) })(cmd, args)
+		}),
+	}
+}
+
+// PrintMessage prints what the server says of something it has done.
+func PrintMessage(ios *term.IO, a api.MessageAnswer) error { return ios.Done(a, "%s", a.Message) }

@@ -1,0 +1,78 @@
+package submit
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// maxConfig is the API's limit, twice for UTF-16; reading one byte more lets the server say so in its own words.
+const maxConfig = 2<<20 + 1
+
+// readConfig gives the text of a config, in whatever encoding it was saved; "-" is standard input.
+func readConfig(ios *term.IO, file string) (string, error) {
+	if runner := map[string]string{".py": "python", ".sh": "bash"}[filepath.Ext(file)]; runner != "" {
+		return "", isProgram(runner, file)
+	}
+	in, name := ios.Stdin, "standard input"
+	if file != "-" {
+		f, err := os.Open(filepath.Clean(file))
+		if err != nil {
+			return "", exitcode.Usagef("read the config: %w", err)
+		}
+		defer f.Close()
+		in, name = f, file
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxConfig))
+	if err != nil {
+		return "", fmt.Errorf("read the config: %w", err)
+	}
+	text, encoding := spec.Decode(data)
+	line, _, _ := strings.Cut(text, "\n")
+	switch script, is := strings.CutPrefix(line, "#!"); {
+	case strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) == "":
+		return "", exitcode.Usagef("%s is empty; a config is lines of key: value", name)
+	case is && file != "-":
+		return "", isProgram(interpreter(script), file)
+	}
+	if encoding != spec.UTF8 && encoding != spec.UTF16 {
+		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8; it was read as %s: %s\n         if that is wrong, save it as UTF-8\n", name, encoding, term.Plain(foreign(text)))
+	}
+	return text, nil
+}
+
+func isProgram(runner, file string) error {
+	return exitcode.Usagef("%s is a program, not a config; run it with: cvlab run -- %s %s", file, runner, file)
+}
+
+// interpreter gives the program that the first line of a script names: "/usr/bin/env -S python3 -u" is python3.
+func interpreter(line string) string {
+	for _, word := range strings.Fields(line) {
+		if name := path.Base(word); name != "env" && !strings.HasPrefix(name, "-") {
+			return name
+		}
+	}
+	return "sh"
+}
+
+// foreign gives the first line of a text that is not in ASCII, by which people see whether it was read right.
+func foreign(text string) string {
+	for line := range strings.Lines(text) {
+		if strings.ContainsFunc(line, func(r rune) bool { return r > unicode.MaxASCII }) {
+			line = strings.TrimSpace(line)
+			if r := []rune(line); len(r) > 60 {
+				line = string(r[:60]) + "…"
+			}
+			return line
+		}
+	}
+	return ""
+}

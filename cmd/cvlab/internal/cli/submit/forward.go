@@ -1,0 +1,168 @@
+package submit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	conversation "github.com/deveronica/cvlab/executor/terminal"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func forwardCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "forward ID PORT… | forward ID HERE:PORT…",
+		Short: "Bring a port of a running experiment to this computer",
+		Long: `forward lets programs of this computer reach a server that runs in an experiment: Jupyter, TensorBoard, VS Code. It listens on this computer alone.
+Only ports on which a process of the experiment listens can be reached.`,
+		Example: `  cvlab forward 17 8888           http://127.0.0.1:8888 is port 8888 of experiment 17
+  cvlab forward 17 6006 9000:80   several, the second one under another number here`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return cli.ArgError(cmd, "the number of one experiment and its ports: cvlab forward 17 8888")
+			}
+			id, err := cli.ParseID(args[0])
+			if err != nil {
+				return err
+			}
+			var ports []forwarded
+			for _, text := range args[1:] {
+				f, err := readForwarded(text)
+				if err != nil {
+					return err
+				}
+				ports = append(ports, f)
+			}
+			return forward(cmd.Context(), env, id, ports)
+		},
+	}
+}
+
+// forwarded is a port here, and the one of the experiment to which it leads.
+type forwarded struct{ here, there int }
+
+func readForwarded(text string) (f forwarded, err error) {
+	here, there, two := strings.Cut(text, ":")
+	if !two {
+		there = here
+	}
+	read := func(text string, least int) int {
+		n, bad := strconv.Atoi(text)
+		if bad != nil || n < least || n > 65535 {
+			err = exitcode.Usagef("%q is not a port; write 8888, or 9000:8888 to have it under another number here", term.Plain(text))
+		}
+		return n
+	}
+	f = forwarded{read(here, 0), read(there, 1)} // 0 takes any that is free
+	return f, err
+}
+
+// errOver ends the forwarding of an experiment that has ended.
+var errOver = errors.New("the experiment has ended")
+
+func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) error {
+	c, err := env.ConnectAll(ctx)
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	var listeners []net.Listener
+	for _, f := range ports {
+		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(f.here)))
+		if err != nil {
+			for _, l := range listeners {
+				l.Close()
+			}
+			return fmt.Errorf("%w; to have it under another number here: cvlab forward %d %d:%d", err, id, f.here+1, f.there)
+		}
+		context.AfterFunc(ctx, func() { l.Close() })
+		listeners = append(listeners, l)
+	}
+	for i, f := range ports {
+		g.Go(func() error {
+			if err := awaitPort(ctx, env.IO, c, id, f.there); err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "http://%s is port %d of experiment %d\n", listeners[i].Addr(), f.there, id)
+			return takeConnections(ctx, listeners[i], func(conn net.Conn) { lead(ctx, env.IO, c, id, f.there, conn) })
+		})
+	}
+	g.Go(func() error { return awaitEnd(ctx, c, id) })
+	if err := g.Wait(); !errors.Is(err, errOver) {
+		return err
+	}
+	fmt.Fprintf(env.Stderr, "experiment %d has ended\n", id)
+	return nil
+}
+
+// awaitPort waits until something listens, and says for what it waits.
+func awaitPort(ctx context.Context, ios *term.IO, c *client.Client, id uint64, port int) error {
+	said := ""
+	for {
+		err := c.Listens(ctx, id, port)
+		refusal, is := errors.AsType[*api.Error](err)
+		if err == nil || !is || refusal.Status != http.StatusConflict {
+			return err
+		}
+		if why := term.PlainLines(refusal.Error()); why != said {
+			fmt.Fprintf(ios.Stderr, "%s\nwaiting for it\n", why)
+			said = why
+		}
+		if err := backoff.Sleep(ctx, 200*time.Millisecond); err != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// takeConnections serves each connection by itself until the listener is closed.
+func takeConnections(ctx context.Context, l net.Listener, serve func(net.Conn)) error {
+	var serving errgroup.Group
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			_ = serving.Wait() // they give no errors
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			return fmt.Errorf("take a connection: %w", err)
+		}
+		serving.Go(func() error { serve(conn); return nil })
+	}
+}
+
+// lead connects a program of this computer with the port.
+func lead(ctx context.Context, ios *term.IO, c *client.Client, id uint64, port int, conn net.Conn) {
+	defer conn.Close()
+	ws, err := c.Port(ctx, id, port)
+	if err == nil {
+		err = conversation.Join(ctx, ws, conn, nil)
+	}
+	if refusal, is := errors.AsType[*api.Error](err); is && ctx.Err() == nil { // a connection that breaks is told by whoever made it
+		fmt.Fprintln(ios.Stderr, "cvlab: "+term.PlainLines(refusal.Error()))
+	}
+}
+
+// awaitEnd returns errOver when an experiment has ended.
+func awaitEnd(ctx context.Context, c *client.Client, id uint64) error {
+	for {
+		if d, err := c.Get(ctx, id); err == nil && d.Status.Ended() { // who cannot be asked now is asked again
+			return errOver
+		}
+		if backoff.Sleep(ctx, 3*time.Second) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}

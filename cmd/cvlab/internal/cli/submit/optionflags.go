@@ -1,0 +1,69 @@
+package submit
+
+import (
+	"maps"
+	"strconv"
+
+	"github.com/spf13/pflag"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// optionFlags defines a flag for each option of a submission, which writes into the request.
+func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
+	for _, o := range spec.Options() {
+		if o.Flag == "" {
+			continue
+		}
+		help := o.Meaning().String()
+		switch field := o.Of(r).(type) {
+		case *string:
+			flags.StringVar(field, o.Flag, "", help)
+		case *bool:
+			flags.BoolVar(field, o.Flag, false, help)
+		case *int:
+			flags.IntVar(field, o.Flag, 0, help)
+		case **int:
+			flags.Var(textFlag{"int", func(text string) error {
+				n, err := strconv.Atoi(text)
+				*field = &n
+				return err
+			}}, o.Flag, help)
+		case *spec.Duration:
+			flags.Var(field, o.Flag, help)
+		case *[]string:
+			flags.StringArrayVar(field, o.Flag, nil, help+"; may be repeated")
+		case *[]uint64:
+			flags.Var(textFlag{"IDs", func(text string) error {
+				more, err := cli.ParseIDs([]string{text})
+				*field = append(*field, more...)
+				return err
+			}}, o.Flag, help)
+		case *map[string]string:
+			flags.Var(textFlag{"KEY=VALUE", func(text string) error {
+				more, err := cli.ParsePairs(o.Flag, []string{text})
+				if *field == nil {
+					*field = more
+				}
+				maps.Copy(*field, more)
+				return err
+			}}, o.Flag, help+"; may be repeated")
+		}
+	}
+}
+
+// textFlag is a flag that a function reads.
+type textFlag struct {
+	kind string
+	set  func(text string) error
+}
+
+// Set reads the value.
+func (f textFlag) Set(text string) error { return f.set(text) }
+
+// String gives the default: none.
+func (f textFlag) String() string { return "" }
+
+// Type names the value in the help.
+func (f textFlag) Type() string { return f.kind }

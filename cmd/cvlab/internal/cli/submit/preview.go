@@ -1,0 +1,110 @@
+package submit
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// preview says what a submission would make, and makes nothing.
+func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, code string, at submittedCommand, with []string) error {
+	made, err := c.Preview(ctx, r)
+	if err != nil {
+		return err
+	}
+	if code != "" {
+		s, err := takeCode(ctx, ios, code, at, with)
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		fmt.Fprintf(ios.Stderr, "would ship %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
+	}
+	if ios.JSON {
+		return ios.PrintJSON(made)
+	}
+	display.PrintWarnings(ios, made.Warnings)
+	noteSecrets(ios, made.Secrets)
+	each := ""
+	if made.Count > 1 {
+		each = "each "
+	}
+	fmt.Fprintf(ios.Stdout, "would add %s to project %s, %son %s\n", term.Count(made.Count, "experiment"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
+	if made.Fits != nil {
+		fmt.Fprintln(ios.Stdout, term.Plain(start(*made.Fits, made.Count)))
+	}
+	if s := made.Search; s != nil {
+		fmt.Fprintln(ios.Stdout)
+		results.PrintSearchPlan(ios, s)
+		if s.Seed == nil {
+			fmt.Fprint(ios.Stdout, "\nthe values are examples, since the search names no seed:")
+		}
+	}
+	if made.Count > 1 {
+		fmt.Fprintln(ios.Stdout)
+		for _, e := range made.Experiments {
+			fmt.Fprintf(ios.Stdout, "%4d  %s\n", e.Ordinal+1, term.Plain(display.Params(e.Params)))
+		}
+	}
+	if more := made.Count - len(made.Experiments); more > 0 {
+		fmt.Fprintf(ios.Stdout, "and %d more\n", more)
+	}
+	if len(made.Experiments) > 0 {
+		printFirst(ios, made.Experiments[0], made.Count)
+	}
+	return nil
+}
+
+// printFirst shows what the first experiment is given; the others differ in the values that were listed.
+func printFirst(ios *term.IO, e api.PreviewItem, count int) {
+	of := ""
+	if count > 1 {
+		of = " of the first"
+	}
+	if len(e.Command) > 0 {
+		fmt.Fprintf(ios.Stdout, "\ncommand%s: %s\n", of, term.Plain(strings.Join(e.Command, " ")))
+	}
+	if e.Config != "" {
+		fmt.Fprintf(ios.Stdout, "\nconfig%s:\n%s\n", of, term.PlainLines(strings.TrimRight(e.Config, "\n")))
+	}
+}
+
+// start says how many could start at once, and what the others would wait for.
+func start(f api.Fits, count int) string {
+	switch {
+	case f.Now >= count && count == 1:
+		return "it could start now"
+	case f.Now >= count:
+		return "all could start now"
+	case f.Now > 0:
+		return fmt.Sprintf("%d could start now; %s", f.Now, f.Waiting)
+	}
+	return "would wait: " + f.Waiting
+}
+
+// fill completes a config with what its agent asks for, and says what it has added.
+func fill(ctx context.Context, ios *term.IO, c *client.Client, r *api.AddRequest) error {
+	if r.Config == "" {
+		return exitcode.Usagef("--fill is for configs of cvlab-kit, not for commands")
+	}
+	made, err := c.Preview(ctx, *r)
+	if err != nil {
+		return err
+	}
+	if made.Proposal == nil {
+		fmt.Fprintln(ios.Stderr, "nothing to add: the config has what its agent asks for, or no machine has a cvlab-kit that could tell")
+		return nil
+	}
+	for _, change := range made.Proposal.Changes {
+		fmt.Fprintf(ios.Stderr, "added: %s\n", term.Plain(change))
+	}
+	r.Config, r.Set = made.Proposal.Config, nil
+	return nil
+}

@@ -1,0 +1,182 @@
+package submit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/coder/websocket"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	conversation "github.com/deveronica/cvlab/executor/terminal"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// session is a terminal here that shows the one of an experiment, over as many connections as it takes.
+type session struct {
+	c    *client.Client
+	id   uint64
+	keys <-chan []byte
+	show io.Writer
+	size func() (columns, rows int)
+	note func(text string)
+	from int64 // offset in the output behind what was shown; below 0 while it is not known
+}
+
+const (
+	// sizeEvery is how often the size of the window is looked at: not all systems tell of a change.
+	sizeEvery = 250 * time.Millisecond
+	// pingEvery and pingTime find a connection that died while this computer slept.
+	pingEvery = 5 * time.Second
+	pingTime  = 10 * time.Second
+	// quietFor is how long a connection may be lost without a word.
+	quietFor = time.Second
+)
+
+func (s *session) open(ctx context.Context) (*websocket.Conn, error) {
+	columns, rows := s.size()
+	return s.c.Terminal(ctx, s.id, client.Screen{Rows: rows, Columns: columns, From: s.from})
+}
+
+// run shows the terminal until its program ends, and gives how. When a connection is lost, it makes another one, through any node.
+func (s *session) run(ctx context.Context, conn *websocket.Conn) (conversation.Exit, error) {
+	for {
+		exit, err := s.talk(ctx, conn)
+		switch {
+		case exit != nil && exit.Code >= 0:
+			return *exit, nil
+		case ctx.Err() != nil:
+			return conversation.Exit{}, context.Cause(ctx)
+		case errors.Is(err, errScreen):
+			return conversation.Exit{}, err
+		}
+		if conn, err = s.reopen(ctx); err != nil {
+			return conversation.Exit{}, err
+		}
+	}
+}
+
+// reopen tries until there is a connection again, or none can be.
+func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
+	lost, said := time.Now(), false
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		conn, err := s.open(ctx)
+		if err == nil {
+			if said {
+				s.note("connected again")
+			}
+			return conn, nil
+		}
+		if refusal, is := errors.AsType[*api.Error](err); is {
+			if !passes(refusal) {
+				return nil, err
+			}
+			if d, asked := s.c.Get(ctx, s.id); asked == nil && d.Status.Ended() {
+				return nil, ended(d)
+			}
+		}
+		if !said && time.Since(lost) > quietFor {
+			said = true
+			s.note("the connection is lost; trying again. Enter ~ . leaves")
+		}
+		if backoff.Sleep(ctx, pause) != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+var (
+	errEnded  = errors.New("the program has ended")
+	errScreen = errors.New("the terminal here is gone")
+)
+
+// talk leads the conversation of one connection.
+func (s *session) talk(ctx context.Context, conn *websocket.Conn) (exit *conversation.Exit, err error) {
+	defer func() { _ = conn.CloseNow() }()
+	conn.SetReadLimit(1 << 20)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		exit, err = s.listen(ctx, conn)
+		return err
+	})
+	g.Go(func() error { return s.tell(ctx, conn) })
+	g.Go(func() error {
+		for backoff.Sleep(ctx, pingEvery) == nil {
+			bounded, cancel := context.WithTimeout(ctx, pingTime)
+			err := conn.Ping(bounded)
+			cancel()
+			if err != nil {
+				return fmt.Errorf("the other end is silent: %w", err)
+			}
+		}
+		return nil
+	})
+	err = g.Wait()
+	return exit, err
+}
+
+// listen shows what comes. It ends with an error, also when the program has ended.
+func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversation.Exit, error) {
+	said := s.from // last offset that the other end was told
+	for {
+		kind, data, err := conn.Read(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("read the screen: %w", err)
+		}
+		if kind == websocket.MessageText {
+			var n conversation.Notice
+			if err := json.Unmarshal(data, &n); err != nil { // not strict: a newer machine may say more
+				return nil, fmt.Errorf("read the screen: %w", err)
+			}
+			if n.At != nil {
+				s.from, said = *n.At, *n.At
+			}
+			if n.Exit != nil {
+				return n.Exit, errEnded
+			}
+			continue
+		}
+		if _, err := s.show.Write(data); err != nil {
+			return nil, fmt.Errorf("%w: %w", errScreen, err)
+		}
+		if s.from < 0 { // a look back
+			continue
+		}
+		s.from += int64(len(data))
+		if s.from-said >= conversation.Window/4 {
+			said = s.from
+			if err := conversation.Say(ctx, conn, conversation.Control{Taken: said}); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// tell sends what is typed, and the size of the window when that changes.
+func (s *session) tell(ctx context.Context, conn *websocket.Conn) error {
+	columns, rows := s.size()
+	tick := time.NewTicker(sizeEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case text := <-s.keys:
+			if err := conversation.Send(ctx, conn, websocket.MessageBinary, text); err != nil {
+				return err
+			}
+		case <-tick.C:
+			if c, r := s.size(); c > 0 && (c != columns || r != rows) {
+				columns, rows = c, r
+				if err := conversation.Say(ctx, conn, conversation.Control{Rows: uint16(r), Columns: uint16(c)}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+}

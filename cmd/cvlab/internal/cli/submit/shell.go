@@ -1,0 +1,287 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/spf13/cobra"
+	xterm "golang.org/x/term"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func shellCommand(env *cli.Env) *cobra.Command {
+	f := &submitFlags{}
+	c := &cobra.Command{
+		Use:   "shell [flags] [-- CMD ARG…] | shell ID",
+		Short: "Open a terminal on a GPU, through the queue",
+		Long: `shell submits an interactive experiment, waits for its turn, and opens its terminal here. It runs bash, or the command that is given.
+
+It goes on when the connection breaks, when this computer sleeps, and when a node is restarted: cvlab shell ID opens it again.
+Enter ~ . leaves it running. It ends with its program, at its time limit, or when nothing has happened in it for 30 minutes.`,
+		Example: `  cvlab shell --gpus 1 --time-limit 2h         a shell on a GPU
+  cvlab shell --gpus 1 --code .                the same, with a copy of this directory
+  cvlab shell --gpus 1 -- python               any program
+  cvlab shell 17                               back to one that runs
+  cvlab forward 17 8888                        bring its port 8888 here, such as Jupyter's`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.ArgsLenAtDash() < 0 && len(args) == 1 {
+				id, err := cli.ParseID(args[0])
+				if err != nil {
+					return err
+				}
+				return attach(cmd.Context(), env, id, false)
+			}
+			if dash := cmd.ArgsLenAtDash(); dash > 0 || dash < 0 && len(args) > 0 {
+				return cli.ArgError(cmd, "the number of one experiment, or -- and a command: cvlab shell --gpus 1 -- python")
+			}
+			return newShell(cmd.Context(), env, f, args)
+		},
+	}
+	flags := c.Flags()
+	optionFlags(flags, &f.request)
+	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} { // what goes with one terminal is left
+		_ = flags.MarkHidden(name)
+	}
+	flags.StringArrayVar(&f.with, "with", nil, "file or directory that is shipped with the code although git ignores it; may be repeated")
+	flags.StringVar(&f.request.Key, "key", "", "idempotency key; the same key never submits twice")
+	flags.BoolVar(&f.yes, "yes", false, "ask nothing")
+	return c
+}
+
+func newShell(ctx context.Context, env *cli.Env, f *submitFlags, command []string) error {
+	r := f.request
+	r.Interactive, r.Command, r.Code = true, command, "" // it is shipped first
+	if err := r.Check(); err != nil {
+		return exitcode.Usagef("%w", err)
+	}
+	if name := terminalName(os.Getenv("TERM")); name != "" && r.Env["TERM"] == "" {
+		if r.Env == nil {
+			r.Env = map[string]string{}
+		}
+		r.Env["TERM"] = name
+	}
+	f.follow = true
+	added, _, err := place(ctx, env, f, api.AddRequest(r))
+	if err != nil {
+		return err
+	}
+	display.PrintWarnings(env.IO, added.Warnings)
+	noteSecrets(env.IO, added.Secrets)
+	return attach(ctx, env, added.Experiments[0].ID, true)
+}
+
+// terminalName gives the name of this terminal if it is worth telling: machines know the common ones, and take others for the first of them.
+func terminalName(name string) string {
+	if slices.Contains([]string{"xterm", "screen", "screen-256color", "tmux", "tmux-256color", "linux", "vt100", "dumb"}, name) {
+		return name
+	}
+	return ""
+}
+
+// attach opens the terminal of an experiment here. Ctrl-C while it waits for its turn ends one that is new.
+func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
+	c, err := env.ConnectAll(ctx)
+	if err != nil {
+		return err
+	}
+	s := &session{c: c, id: id, show: env.Stdout, size: func() (int, int) { return screenSize(env.IO) },
+		from: -1, note: func(text string) { fmt.Fprintf(env.Stderr, "\r\ncvlab: %s\r\n", text) }}
+	if fresh {
+		s.from = 0
+	}
+	conn, err := awaitTerminal(ctx, env.IO, s)
+	if err != nil {
+		if _, over := errors.AsType[*exitcode.Error](err); over && fresh { // a short command ends before its terminal is open
+			return results.Follow(ctx, env.IO, c, id, client.LogOptions{}, true)
+		}
+		if fresh && ctx.Err() != nil {
+			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+			defer cancel()
+			if _, failed := c.Cancel(bounded, id, ""); failed != nil {
+				return fmt.Errorf("experiment %d still waits for its turn: %w\nend it: cvlab cancel %d", id, failed, id)
+			}
+			fmt.Fprintf(env.Stderr, "\ncancelled: experiment %d\n", id)
+		}
+		return err
+	}
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
+	restore, err := rawTerminal(env.IO)
+	if err != nil {
+		return errors.Join(err, conn.CloseNow())
+	}
+	s.keys = keyboard(env.IO, func() { leave(errLeft) })
+	exit, err := s.run(ctx, conn)
+	restore()
+	switch {
+	case errors.Is(err, errLeft), err != nil && ctx.Err() != nil:
+		fmt.Fprintf(env.Stderr, "\nexperiment %d goes on\nback to it: cvlab shell %d\nend it: cvlab cancel %d\n", id, id, id)
+		if errors.Is(err, errLeft) {
+			return nil
+		}
+		return err
+	case err != nil:
+		return err
+	case exit.Left:
+		fmt.Fprintf(env.Stderr, "processes in its background go on; end them: cvlab cancel %d\n", id)
+	}
+	if exit.Code != 0 {
+		return &exitcode.Error{Code: exit.Code}
+	}
+	return nil
+}
+
+// errLeft says that the person has left the terminal, and the experiment goes on.
+var errLeft = errors.New("left")
+
+// awaitTerminal waits for the turn of an experiment, and says why it takes so long.
+func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Conn, error) {
+	said := ""
+	for {
+		conn, err := s.open(ctx)
+		if refusal, is := errors.AsType[*api.Error](err); err == nil || !is || !passes(refusal) {
+			return conn, err
+		}
+		d, err := s.c.Get(ctx, s.id)
+		if err != nil {
+			return nil, err
+		}
+		if d.Status.Ended() {
+			return nil, ended(d)
+		}
+		why := fmt.Sprintf("experiment %d waits: %s", s.id, d.Reason)
+		if d.Position > 1 {
+			why = fmt.Sprintf("experiment %d is number %d of those that wait: %s", s.id, d.Position, d.Reason)
+		}
+		if d.Reason != "" && why != said {
+			fmt.Fprintln(ios.Stderr, term.Plain(why))
+			said = why
+		}
+		if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// passes says whether another try may go better: the experiment waits, or its machine cannot be reached now.
+func passes(refusal *api.Error) bool {
+	return slices.Contains([]int{http.StatusConflict, http.StatusBadGateway, http.StatusServiceUnavailable}, refusal.Status)
+}
+
+// ended says how an experiment ended, with its own exit code.
+func ended(d api.Detail) error {
+	code := exitcode.Failed
+	if d.ExitCode != nil && (d.Status == fsm.Completed || *d.ExitCode > 0) && *d.ExitCode >= 0 && *d.ExitCode < 256 {
+		code = *d.ExitCode
+	}
+	why := d.Message
+	if n := len(d.Attempts); n > 0 {
+		why = cmp.Or(why, d.Attempts[n-1].Sentence)
+	}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d is %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "it has ended")))}
+}
+
+// screenSize gives the size of the terminal here, zero for none.
+func screenSize(ios *term.IO) (columns, rows int) {
+	if f, is := ios.Stdout.(*os.File); is {
+		columns, rows, _ = xterm.GetSize(int(f.Fd())) // a pipe has none
+	}
+	return columns, rows
+}
+
+// rawTerminal has each key go to the experiment, also Ctrl-C.
+func rawTerminal(ios *term.IO) (restore func(), err error) {
+	f, is := ios.Stdin.(*os.File)
+	if !is || !term.IsTerminal(f) {
+		return func() {}, nil
+	}
+	before, err := xterm.MakeRaw(int(f.Fd()))
+	if err != nil {
+		return nil, fmt.Errorf("take the keyboard: %w", err)
+	}
+	return func() { _ = xterm.Restore(int(f.Fd()), before) }, nil // there is nobody left to tell
+}
+
+const (
+	endOfInput = "\x04" // Ctrl-D
+	ctrlZ      = "\x1a"
+)
+
+// keyboard gives what is typed. A read cannot be interrupted, so it goes on until the program ends.
+func keyboard(ios *term.IO, leave func()) <-chan []byte {
+	keys := make(chan []byte, 64)
+	typed := term.IsTerminal(ios.Stdin)
+	e := leaving{fresh: true}
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		buffer := make([]byte, 4<<10)
+		for {
+			n, err := ios.Stdin.Read(buffer)
+			text := slices.Clone(buffer[:n])
+			if typed {
+				var left bool
+				if text, left = e.filter(text); left {
+					leave()
+					return
+				}
+			}
+			if len(text) > 0 {
+				keys <- text
+			}
+			switch {
+			case errors.Is(err, io.EOF) && typed && runtime.GOOS == "windows": // Go takes Ctrl-Z for the end there
+				keys <- []byte(ctrlZ)
+			case errors.Is(err, io.EOF) && !typed:
+				keys <- []byte(endOfInput)
+				return
+			case err != nil:
+				return
+			}
+		}
+	})
+	return keys
+}
+
+// leaving finds "~." at the beginning of a line, by which people leave a terminal, as in ssh. "~~" is one "~".
+type leaving struct{ fresh, tilde bool }
+
+func (e *leaving) filter(typed []byte) (text []byte, left bool) {
+	for _, c := range typed {
+		if e.tilde {
+			e.tilde = false
+			if c == '.' {
+				return text, true
+			}
+			text = append(text, '~')
+			if c == '~' {
+				e.fresh = false
+				continue
+			}
+		} else if e.fresh && c == '~' {
+			e.tilde = true
+			continue
+		}
+		text = append(text, c)
+		e.fresh = c == '\r' || c == '\n'
+	}
+	return text, false
+}

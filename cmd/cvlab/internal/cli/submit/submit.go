@@ -1,0 +1,278 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+type submitFlags struct {
+	request                   spec.Request
+	with                      []string
+	noCode                    bool
+	fill, follow, dryRun, yes bool
+}
+
+func runCommand(env *cli.Env) *cobra.Command {
+	f := &submitFlags{}
+	c := &cobra.Command{
+		Use:   "run FILE.yaml | run [flags] -- CMD ARG…",
+		Short: "Submit an experiment, or a sweep of them",
+		Example: `  cvlab run config.yaml                        a cvlab-kit config; lists in it are swept
+  cvlab run config.yaml --set lr='[0.1, 0.01]' sweep a key from here
+  cvlab run --gpus 2 -- python train.py        any command
+  cvlab run --nodes 2 --gpus 4 -- torchrun train.py    eight ranks that train one model on two machines
+  cvlab run config.yaml --dry-run              show what would be made
+  cvlab run config.yaml --follow               and show its output until it ends`,
+		RunE: func(cmd *cobra.Command, args []string) error { return runSubmit(env, cmd, f, args) },
+	}
+	flags := c.Flags()
+	optionFlags(flags, &f.request)
+	flags.StringVar(&f.request.Key, "key", "", "idempotency key; the same key never submits twice")
+	flags.BoolVar(&f.noCode, "no-code", false, "ship no code")
+	flags.StringArrayVar(&f.with, "with", nil, "file or directory that is shipped with the code although git ignores it; may be repeated")
+	flags.BoolVar(&f.yes, "yes", false, "ask nothing: add them, however many, and whatever is wrong with them")
+	flags.BoolVar(&f.fill, "fill", false, "add what the config's agent asks for and the config does not have")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be made, and make nothing")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "show its output, and end with its exit code; of a sweep one after another")
+	return c
+}
+
+func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) error {
+	request, err := buildRequest(env.IO, cmd, f, args)
+	if err != nil {
+		return err
+	}
+	added, key, err := place(cmd.Context(), env, f, request)
+	if err != nil || f.dryRun {
+		return err
+	}
+	if err := printAdded(env.IO, added, key); err != nil || !f.follow {
+		return err
+	}
+	return followAll(cmd.Context(), env, added)
+}
+
+// place completes a request by what is here, ships the code and submits; a dry run shows what would be made. It gives the key, too.
+func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
+	at := lookHere(request)
+	code, err := codeDir(f, at)
+	if err != nil {
+		return added, "", err
+	}
+	surround(env.IO, &request, f, at, code)
+	c, err := env.Connect()
+	if err != nil {
+		return added, "", err
+	}
+	if f.fill {
+		if err := fill(ctx, env.IO, c, &request); err != nil {
+			return added, "", err
+		}
+	}
+	if f.dryRun {
+		return added, "", preview(ctx, env.IO, c, request, code, at, f.with)
+	}
+	if code != "" {
+		if request.Code, err = shipDir(ctx, env.IO, c, code, at, f.with); err != nil {
+			return added, "", err
+		}
+	}
+	request.Followed = f.follow
+	added, err = underKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
+	return added, request.Key, err
+}
+
+// submitted submits under a key and says what came of it.
+func submitted(ios *term.IO, key *string, submit func() (api.Added, error)) (api.Added, error) {
+	added, err := underKey(key, submit)
+	if err != nil {
+		return added, err
+	}
+	return added, printAdded(ios, added, *key)
+}
+
+// underKey submits under a key, which is made when nobody has given one.
+func underKey(key *string, submit func() (api.Added, error)) (api.Added, error) {
+	if *key == "" {
+		*key = rand.Text()
+	}
+	added, err := submit()
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.OutcomeUnknown() {
+		return added, &exitcode.Error{Code: exitcode.Unknown, Err: fmt.Errorf("%w\nrepeat the same command with --key %s", err, *key)}
+	}
+	return added, err
+}
+
+// shipDir ships a directory with code and gives its digest.
+func shipDir(ctx context.Context, ios *term.IO, c *client.Client, dir string, h submittedCommand, with []string) (string, error) {
+	s, err := takeCode(ctx, ios, dir, h, with)
+	if err != nil {
+		return "", err
+	}
+	defer s.Close()
+	sent, err := c.ShipCode(ctx, s.CodeSnapshot, s.Open)
+	if err != nil {
+		return "", fmt.Errorf("ship the code: %w", err)
+	}
+	if !ios.JSON {
+		fmt.Fprintf(ios.Stderr, "shipped %s: %s; %s were new\n", term.Plain(dir), term.Plain(s.Summary()), term.Size(uint64(sent.Bytes)))
+	}
+	return sent.Digest, nil
+}
+
+// buildRequest completes what the flags say by what the arguments say.
+func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []string) (api.AddRequest, error) {
+	r := f.request
+	r.Code = "" // it is shipped first
+	if err := r.Check(); err != nil {
+		return api.AddRequest{}, exitcode.Usagef("%w", err)
+	}
+	var err error
+	switch dash := cmd.ArgsLenAtDash(); {
+	case dash == 0 && len(args) > 0:
+		r.Command = args
+	case dash < 0 && len(args) == 1:
+		r.Config, err = readConfig(ios, args[0])
+	default:
+		err = cli.ArgError(cmd, "one FILE.yaml, or -- and a command: cvlab run -- python train.py")
+	}
+	return api.AddRequest(r), err
+}
+
+func printAdded(ios *term.IO, a api.Added, key string) error {
+	if ios.JSON {
+		return ios.PrintJSON(struct {
+			api.Added
+			Key string `json:"key"`
+		}{a, key})
+	}
+	display.PrintWarnings(ios, a.Warnings)
+	noteSecrets(ios, a.Secrets)
+	switch n := len(a.Experiments); {
+	case n == 1:
+		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
+		ios.Hint("follow it with: cvlab logs -f %d", a.Experiments[0].ID)
+	case n > 1:
+		fmt.Fprintf(ios.Stdout, "experiments %d-%d added to the queue, %d of them\n", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
+		ios.Hint("watch them with: cvlab queue")
+	}
+	return nil
+}
+
+// noteSecrets tells the submitter which stored secrets a submission receives.
+func noteSecrets(ios *term.IO, secrets []api.ReceivedSecret) {
+	if len(secrets) > 0 {
+		fmt.Fprintf(ios.Stderr, "secrets: %s\n", term.Plain(api.SecretsText(secrets)))
+	}
+}
+
+// add submits. What can never start, and at a terminal what is very much, is added only after a yes.
+func add(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, yes bool) (api.Added, error) {
+	if !yes {
+		r.Ask = api.AskMistakes
+		if term.IsTerminal(ios.Stdin) {
+			r.Ask = api.AskAll
+		}
+	}
+	added, err := c.Add(ctx, r)
+	question, is := errors.AsType[*api.Error](err)
+	if !is || question.Status != api.StatusAsk {
+		return added, err
+	}
+	if !term.IsTerminal(ios.Stdin) {
+		return added, fmt.Errorf("%w\nnothing was added; to add it all the same: --yes", err)
+	}
+	if yes, err := ios.Confirm(ctx, term.Plain(question.Error())+"\nAdd all of it to the queue?"); err != nil || !yes {
+		return added, cmp.Or(err, error(&exitcode.Error{Code: exitcode.Failed, Err: errors.New("nothing was added")}))
+	}
+	r.Ask = ""
+	return c.Add(ctx, r)
+}
+
+func rerunCommand(env *cli.Env) *cobra.Command {
+	var q spec.Request
+	c := &cobra.Command{
+		Use:   "rerun ID [flags]",
+		Short: "Run an experiment again, with the same config and code, as a new one",
+		Args:  cli.ExactArgs(1, "the number of one experiment"),
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+			c, err := env.Connect()
+			if err != nil {
+				return err
+			}
+			if code := q.Code; code != "" {
+				if q.Code, err = shipDir(cmd.Context(), env.IO, c, code, submittedCommand{}, nil); err != nil {
+					return err
+				}
+			}
+			_, err = submitted(env.IO, &q.Key, func() (api.Added, error) { return c.Rerun(cmd.Context(), id, api.RerunRequest(q)) })
+			return err
+		}),
+	}
+	optionFlags(c.Flags(), &q)
+	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; the same key never submits twice")
+	return c
+}
+
+// followAll shows the output of what was submitted, of a sweep one after another, and ends with the first exit code that
+// is not 0.
+func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
+	if env.JSON { // what was submitted is all of the JSON, and a parser's
+		beside := *env
+		beside.IO = &term.IO{Stdin: env.Stdin, Stdout: env.Stderr, Stderr: env.Stderr, JSON: true}
+		env = &beside
+	}
+	defer func() {
+		if ctx.Err() == nil {
+			return
+		}
+		var all []uint64
+		for _, e := range a.Experiments {
+			all = append(all, e.ID)
+		}
+		which := display.Ranges(all)
+		fmt.Fprintf(env.Stderr, "\nexperiment %s goes on; to end it: cvlab cancel %s\n", which, strings.ReplaceAll(which, ", ", " "))
+	}()
+	c, err := env.ConnectAll(ctx)
+	if err != nil {
+		return err
+	}
+	if len(a.Experiments) == 1 {
+		return results.Follow(ctx, env.IO, c, a.Experiments[0].ID, client.LogOptions{}, false)
+	}
+	code, failed := 0, []uint64{}
+	for _, e := range a.Experiments {
+		fmt.Fprintf(env.Stderr, "==> experiment %d: %s <==\n", e.ID, term.Plain(display.Name(e)))
+		err := results.Follow(ctx, env.IO, c, e.ID, client.LogOptions{}, false)
+		ended, ok := errors.AsType[*exitcode.Error](err)
+		if err != nil && !ok {
+			return err
+		}
+		if ok {
+			fmt.Fprintf(env.Stderr, "cvlab: %v\n", ended)
+			failed = append(failed, e.ID)
+			if code == 0 {
+				code = ended.Code
+			}
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("%d of %d did not complete: %s", len(failed), len(a.Experiments), display.Ranges(failed))}
+}

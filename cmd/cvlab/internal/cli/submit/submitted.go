@@ -1,0 +1,215 @@
+package submit
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// submittedCommand is what will run, as the one who submits it wrote it.
+type submittedCommand struct {
+	// words are those of the command, and shell says that they are pieces of a script.
+	words []string
+	shell bool
+	kit   bool
+	text  string
+	// environment is what the config says of the key of that name.
+	environment string
+}
+
+// lookHere reads what will run. What is wrong with a config is told by the server.
+func lookHere(r api.AddRequest) submittedCommand {
+	h := submittedCommand{words: r.Command, text: r.Config, environment: r.Environment}
+	if r.Config == "" {
+		return h
+	}
+	made, err := spec.Make(spec.Request{Config: r.Config, Set: r.Set, Search: r.Search}, nil)
+	if err != nil {
+		return submittedCommand{kit: true}
+	}
+	h.kit, h.words = made.Spec.NeedsKit(), made.Spec.Command
+	if h.environment == "" {
+		h.environment = made.Spec.Environment
+	}
+	if made.Spec.Shell != "" {
+		h.shell, h.words = true, []string{made.Spec.Shell}
+	}
+	return h
+}
+
+// pieces gives the words of a command, those of scripts in it one by one, and what stands behind --option=.
+func (h submittedCommand) pieces() []string {
+	var all []string
+	for i, word := range h.words {
+		parts := []string{word}
+		if h.shell || strings.ContainsAny(word, betweenWords) {
+			parts = strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(betweenWords, r) })
+		}
+		for j, part := range parts {
+			if _, value, is := strings.Cut(part, "="); is {
+				part = value
+			}
+			if module := moduleFile(parts, j); module != "" {
+				part = module
+			} else if module := moduleFile(h.words, i); module != "" {
+				part = module
+			}
+			if part != "" && (i > 0 || j > 0 || strings.Contains(part, "/")) { // a program without a slash is looked for in the PATH
+				all = append(all, part)
+			}
+		}
+	}
+	return all
+}
+
+// betweenWords are the characters that end a word in a script.
+const betweenWords = " \t\n\"'`;&|<>()"
+
+// moduleFile gives the file of a Python module that "-m" names before words[i], "" for none.
+func moduleFile(words []string, i int) string {
+	if i == 0 || words[i-1] != "-m" {
+		return ""
+	}
+	name := strings.ReplaceAll(words[i], ".", "/")
+	for _, file := range []string{name + ".py", name + "/__main__.py", name + "/__init__.py"} {
+		if isFile(file) {
+			return file
+		}
+	}
+	return ""
+}
+
+// namedFile gives the first word that names a file of this directory.
+func (h submittedCommand) namedFile() string {
+	for _, word := range h.pieces() {
+		if filepath.IsLocal(word) && isFile(word) {
+			return word
+		}
+	}
+	return ""
+}
+
+func isFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// codeDir decides which directory is shipped: the one that was named, or this one when the command names a file in it, as batch queues run a
+// command where it was submitted.
+func codeDir(f *submitFlags, h submittedCommand) (string, error) {
+	if f.request.Code != "" || f.noCode || h.kit {
+		return f.request.Code, nil
+	}
+	file := h.namedFile()
+	switch {
+	case len(f.with) > 0:
+		file = f.with[0]
+	case file == "":
+		return "", nil
+	}
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", fmt.Errorf("find the present directory: %w", err)
+	}
+	if home, err := os.UserHomeDir(); err == nil && filepath.Clean(home) == dir || dir == "/" {
+		return "", exitcode.Usagef("%s is in %s, all of which would be shipped with it; put it into a directory of its own, or give its whole path: %s", file, dir, filepath.Join(dir, file))
+	}
+	return ".", nil
+}
+
+// surround gives the command the Python environment that is active here, when its program comes from there.
+func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedCommand, code string) {
+	if h.kit || h.environment != "" || r.Image != "" {
+		return
+	}
+	if path := os.Getenv("PYTHONPATH"); path != "" && r.Env["PYTHONPATH"] == "" {
+		if r.Env == nil {
+			r.Env = map[string]string{}
+		}
+		r.Env["PYTHONPATH"] = pythonPath(path, code)
+	}
+	for _, variable := range []string{"VIRTUAL_ENV", "CONDA_PREFIX"} {
+		dir := os.Getenv(variable)
+		if dir != "" && h.runsFrom(filepath.Join(dir, "bin")) {
+			r.Environment = dir
+			fmt.Fprintf(ios.Stderr, "runs in the Python environment that is active here, %s; --environment none runs it without\n", term.Plain(dir))
+			return
+		}
+	}
+	if modules := os.Getenv("LOADEDMODULES"); modules != "" {
+		fmt.Fprintf(ios.Stderr, "the modules that are loaded here are not loaded there; if it needs them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
+	}
+}
+
+// pythonPath makes the entries mean the same in a run: those in the shipped code are found in its copy.
+func pythonPath(path, code string) string {
+	entries := filepath.SplitList(path)
+	for i, entry := range entries {
+		whole, err := filepath.Abs(entry)
+		if err != nil {
+			continue
+		}
+		entries[i] = whole
+		if root, err := filepath.Abs(code); err == nil && code != "" {
+			if below, err := filepath.Rel(root, whole); err == nil && filepath.IsLocal(below) {
+				entries[i] = below
+			}
+		}
+	}
+	return strings.Join(entries, string(filepath.ListSeparator))
+}
+
+// runsFrom says whether any program of the command is one of a directory, such as python or torchrun of an environment.
+func (h submittedCommand) runsFrom(bin string) bool {
+	names := h.pieces()
+	if len(h.words) > 0 {
+		names = append(names, strings.Fields(h.words[0])...)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		if isFile(name) {
+			name = startedBy(name)
+		}
+		return name != "" && !strings.Contains(name, "/") && isFile(filepath.Join(bin, name))
+	})
+}
+
+// startedBy gives the program that a script is started by when the PATH decides which: "#!/usr/bin/env python3" is python3.
+func startedBy(file string) string {
+	f, err := os.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	line, _, _ := bufio.NewReaderSize(f, 256).ReadLine()
+	if script, is := strings.CutPrefix(string(line), "#!"); is && strings.Contains(script, "/env ") {
+		return interpreter(script)
+	}
+	return ""
+}
+
+// takeCode reads the code of a submission, and says what a run of it will not find.
+func takeCode(ctx context.Context, ios *term.IO, dir string, h submittedCommand, with []string) (*ship.Snapshot, error) {
+	s, err := ship.Take(ctx, dir, append(h.pieces(), valuesOf(h.text)...), with)
+	if err != nil {
+		return nil, err
+	}
+	for _, note := range s.Notes {
+		fmt.Fprintf(ios.Stderr, "note: %s\n", term.Plain(note))
+	}
+	return s, nil
+}
+
+// valuesOf gives the texts in a config that could be paths.
+func valuesOf(config string) []string {
+	return strings.FieldsFunc(config, func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'[]{},=()|", r) })
+}

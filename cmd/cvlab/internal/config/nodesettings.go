@@ -1,0 +1,208 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// NodeFlags are the settings of a node. To add one, add a field, a row in settings and what it does, setting.KEY, to the catalogue of messages.
+type NodeFlags struct {
+	Name, HTTP, Mesh, Gossip, Advertise, ClusterName, Accounts string
+	KitDir, KitCommand                                         string
+	Labels, Environments                                       []string
+	CPUSlots, SimGPUs                                          int
+	SimFile                                                    string
+	ServerOnly, ClientOnly, PlainHTTP, Verbose                 bool
+	WithParent, AnyFilesystem                                  bool
+	ArchiveSize, MirrorRate                                    string
+	TLSCert, TLSKey                                            string
+	MirrorCopies                                               int
+
+	// flags are those that were defined for them.
+	flags *pflag.FlagSet
+
+	Token, TokenFile string // join only
+	AsNew, Yes       bool   // join only
+}
+
+// Setting is something that a machine's administrator or a user decides.
+type Setting struct {
+	// to is where the value is kept.
+	to any
+	// Key is its key in cvlab.yaml, flag its flag; the variable is stronger than the file, and a flag stronger than both.
+	Key, Flag, Variable string
+	// path says that it names a file or a directory.
+	path bool
+	// join says that "cvlab join" has it, too.
+	join bool
+}
+
+// settings is the table of what may be said of a node: by a flag of up, join and install, and in cvlab.yaml.
+func (f *NodeFlags) settings() []Setting {
+	return []Setting{
+		{to: &f.Name, Key: "device_id", Flag: "name", Variable: "CVLAB_DEVICE_ID", join: true},
+		{to: &f.ClusterName, Key: "cluster_name", Flag: "cluster-name"},
+		{to: &f.Accounts, Key: "accounts", Flag: "accounts", Variable: "CVLAB_ACCOUNTS"},
+		{to: &f.HTTP, Key: "http", Flag: "http", join: true},
+		{to: &f.Mesh, Key: "mesh", Flag: "mesh", join: true},
+		{to: &f.Gossip, Key: "gossip", Flag: "gossip", join: true},
+		{to: &f.Advertise, Key: "advertise", Flag: "advertise", join: true},
+		{to: &f.PlainHTTP, Key: "plain_http", Flag: "plain-http", join: true},
+		{to: &f.TLSCert, Key: "tls_cert", Flag: "tls-cert", path: true, join: true},
+		{to: &f.TLSKey, Key: "tls_key", Flag: "tls-key", path: true, join: true},
+		{to: &f.Labels, Key: "labels", Flag: "label", join: true},
+		{to: &f.CPUSlots, Key: "cpu_slots", Flag: "cpu-slots", join: true},
+		{to: &f.Environments, Key: "environments", Flag: "environment", path: true, join: true},
+		{to: &f.KitDir, Key: "kit.dir", Flag: "kit-dir", path: true, join: true},
+		{to: &f.KitCommand, Key: "kit.command", Flag: "kit-command", join: true},
+		{to: &f.ArchiveSize, Key: "archive_size", Flag: "archive-size", join: true},
+		{to: &f.MirrorCopies, Key: "mirror_copies", Flag: "mirror-copies", join: true},
+		{to: &f.MirrorRate, Key: "mirror_rate", Flag: "mirror-rate", join: true},
+		{to: &f.ServerOnly, Key: "server_only", Flag: "server-only", join: true},
+		{to: &f.ClientOnly, Key: "client_only", Flag: "client-only", join: true},
+		{to: &f.AnyFilesystem, Key: "any_filesystem", Flag: "any-filesystem", join: true},
+		{to: &f.SimGPUs, Key: "sim_gpus", Flag: "sim-gpus", join: true},
+		{to: &f.SimFile, Key: "sim_file", Flag: "sim-file", path: true, join: true},
+		{to: &f.Verbose, Key: "verbose", Flag: "verbose", join: true},
+	}
+}
+
+// Meaning says what a setting does.
+func (s Setting) Meaning() message.Message {
+	return message.New("setting." + strings.ReplaceAll(s.Key, ".", "_"))
+}
+
+// Help is the text of its flag.
+func (s Setting) Help() string {
+	text := s.Meaning().String()
+	if s.Variable != "" {
+		text += " (" + s.Variable + ")"
+	}
+	return text
+}
+
+// Define makes the flags of join, or those of up and install.
+func (f *NodeFlags) Define(flags *pflag.FlagSet, join bool) {
+	f.flags = flags
+	for _, s := range f.settings() {
+		if join && !s.join {
+			continue
+		}
+		short := ""
+		if s.Flag == "verbose" {
+			short = "v"
+		}
+		switch to := s.to.(type) {
+		case *string:
+			flags.StringVar(to, s.Flag, "", s.Help())
+		case *int:
+			flags.IntVar(to, s.Flag, 0, s.Help())
+		case *bool:
+			flags.BoolVarP(to, s.Flag, short, false, s.Help())
+		case *[]string:
+			flags.StringArrayVar(to, s.Flag, nil, s.Help()+"; may be repeated")
+		}
+	}
+	flags.BoolVar(&f.ServerOnly, "no-exec", false, "the same as --server-only")
+	flags.BoolVar(&f.ClientOnly, "no-ui", false, "the same as --client-only")
+	flags.BoolVar(&f.WithParent, WithParentFlag, false, "end when the process that started this one is gone")
+	_ = flags.MarkHidden(WithParentFlag)
+}
+
+// WithParentFlag is the hidden flag that stops a node when its parent process exits.
+const WithParentFlag = "end-with-parent"
+
+// Complete takes from the environment and from the file what no flag has said.
+func (f *NodeFlags) Complete(file *NodeFlags) {
+	in := file.settings()
+	for i, s := range f.settings() {
+		to := reflect.ValueOf(s.to).Elem()
+		if !to.IsZero() || f.flags != nil && f.flags.Changed(s.Flag) {
+			continue
+		}
+		to.Set(reflect.ValueOf(in[i].to).Elem())
+		if text := os.Getenv(s.Variable); text != "" && s.Variable != "" {
+			to.SetString(text)
+		}
+	}
+}
+
+// UnmarshalYAML reads a cvlab.yaml by the table. What another file has said before stays, unless this one says it too.
+func (s *Settings) UnmarshalYAML(file *yaml.Node) error {
+	if file.Kind != yaml.MappingNode {
+		return fmt.Errorf("line %d: want key: value", file.Line)
+	}
+	return s.read(file, "")
+}
+
+func (s *Settings) read(file *yaml.Node, above string) error {
+	table := s.Table()
+	for i := 0; i+1 < len(file.Content); i += 2 {
+		key, value := above+file.Content[i].Value, file.Content[i+1]
+		at := slices.IndexFunc(table, func(x Setting) bool { return x.Key == key })
+		switch {
+		case at < 0 && value.Kind == yaml.MappingNode && slices.ContainsFunc(table, func(x Setting) bool { return strings.HasPrefix(x.Key, key+".") }):
+			if err := s.read(value, key+"."); err != nil {
+				return err
+			}
+			continue
+		case at < 0:
+			return fmt.Errorf("line %d: there is no setting %s", file.Content[i].Line, key)
+		}
+		list, isList := table[at].to.(*[]string)
+		if !isList || value.Kind != yaml.MappingNode {
+			if err := value.Decode(table[at].to); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			}
+			continue
+		}
+		for j := 0; j+1 < len(value.Content); j += 2 {
+			*list = append(*list, value.Content[j].Value+"="+value.Content[j+1].Value)
+		}
+	}
+	return nil
+}
+
+// AbsolutePaths makes paths in flags good for a service, which begins in another directory.
+func AbsolutePaths(flags *pflag.FlagSet, cwd string) error {
+	whole := func(path string) string {
+		if path == "" || filepath.IsAbs(path) {
+			return path
+		}
+		return filepath.Join(cwd, path)
+	}
+	for _, s := range (&NodeFlags{}).settings() {
+		f := flags.Lookup(s.Flag)
+		if !s.path || f == nil || !f.Changed {
+			continue
+		}
+		list, isList := f.Value.(pflag.SliceValue)
+		if !isList {
+			if err := f.Value.Set(whole(f.Value.String())); err != nil {
+				return fmt.Errorf("--%s: %w", s.Flag, err)
+			}
+			continue
+		}
+		values := list.GetSlice()
+		for i, v := range values {
+			if name, dir, named := strings.Cut(v, "="); named {
+				values[i] = name + "=" + whole(dir)
+			} else {
+				values[i] = whole(v)
+			}
+		}
+		if err := list.Replace(values); err != nil {
+			return fmt.Errorf("--%s: %w", s.Flag, err)
+		}
+	}
+	return nil
+}

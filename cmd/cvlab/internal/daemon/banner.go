@@ -1,0 +1,90 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node"
+)
+
+// printBanner prints what a person wants to know once the node answers. A journal is kept, and read by others: it gets no secrets.
+func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) error {
+	err := n.WaitForLeader(ctx, func(m message.Message) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.String())) })
+	if err != nil {
+		return nil // the node ends before it was ready, and says why itself
+	}
+	invited := joinUses
+	if inJournal(ios.Stdout) {
+		invited = 0
+	}
+	w, err := n.Banner(ctx, invited)
+	if err != nil {
+		return nil // as above
+	}
+	if os.Getpid() == 1 {
+		fmt.Fprintln(ios.Stderr, "cvlab: this node is its container's first process: when the container stops or restarts, experiments that run here end, too")
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, w.Accounts)
+	switch w.Invitation {
+	case nil:
+		b.WriteString("sign in  cvlab open\nadd a machine: cvlab token create --join\n\n")
+	default:
+		if pages {
+			access.WriteSignIn(&b, w.URL, w.HTTP, w.Login)
+		}
+		if w.JoinToken != "" {
+			fmt.Fprintf(&b, "add machines, there (up to %d, within an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", joinUses, w.JoinToken, access.JoinAddress(w.Mesh))
+		}
+		b.WriteString("submit   cvlab run config.yaml\n\n")
+	}
+	_, err = fmt.Fprint(ios.Stdout, b.String())
+	return err
+}
+
+// joinUses is how many machines may join with the token that a node shows when it has come up: a room full.
+const joinUses = 10
+
+// inJournal says whether what is written there is kept by systemd.
+func inJournal(w io.Writer) bool {
+	if term.IsTerminal(w) {
+		return false
+	}
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		return true
+	}
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino) // systemd.exec(5)
+}
+
+// tellWhatGoesOn reminds whoever has ended a node of what it leaves behind.
+func tellWhatGoesOn(ios *term.IO, n *node.Node) {
+	running := n.OwnExperiments()
+	if len(running) == 0 {
+		return
+	}
+	list := strings.Trim(fmt.Sprint(running), "[]")
+	it, goes := "it", "goes"
+	if len(running) > 1 {
+		it, goes = "them", "go"
+	}
+	fmt.Fprintf(ios.Stderr, "cvlab: the node has ended; %s %s on here: %s\n       cvlab up finds %s again; to stop %s, start it and say: cvlab cancel %s\n",
+		term.Count(len(running), "experiment"), goes, list, it, it, list)
+}

@@ -1,0 +1,35 @@
+// Package daemon implements the commands that run this machine's node or change its data directory.
+package daemon
+
+import (
+	"cmp"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/machines"
+	"github.com/deveronica/cvlab/node"
+)
+
+// guardUpgradeCommand is what a node starts beside itself while its program is replaced.
+func guardUpgradeCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: node.GuardCommand, Short: "Stand over an upgrade of this machine's node, which starts this by itself", Hidden: true, Args: cli.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			patience, err := testDuration("CVLAB_TEST_UPGRADE")
+			if err != nil {
+				return err
+			}
+			return node.GuardUpgrade(cmd.Context(), env.Data, cmp.Or(patience, machines.UpgradeReadyTimeout), slog.New(slog.NewTextHandler(env.Stderr, nil)))
+		},
+	}
+}
+
+// Commands returns the commands that run this machine's node or change its data.
+func Commands(env *cli.Env) []*cobra.Command {
+	return []*cobra.Command{
+		upCommand(env), joinCommand(env), leaveCommand(env), devCommand(env.IO),
+		restoreCommand(env), recoverCommand(env), resetIdentityCommand(env), guardUpgradeCommand(env),
+	}
+}

@@ -1,0 +1,152 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/machines"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// leaveAgain is how often a leaving node is looked at.
+const leaveAgain = 500 * time.Millisecond
+
+func leaveCommand(env *cli.Env) *cobra.Command {
+	var now bool
+	c := &cobra.Command{
+		Use:   "leave",
+		Short: "Take this machine out of its cluster for good",
+		Long: `leave gives this machine's node no new work, waits until nothing runs on it, lets the others take over its part in the
+decisions, removes it from the cluster, and has its data directory forget the cluster. Then the node ends. What experiments
+have written here is kept. Ctrl-C while it waits leaves the node a member that gets no new work; "cvlab resume NODE" undoes
+that.`,
+		Args: cli.ExactArgs(0, "no argument: the machine that leaves is this one; for another one see: cvlab remove"),
+		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, now) },
+	}
+	c.Flags().BoolVar(&now, "now", false, "do not wait for what runs here: stop it after a checkpoint, so that it goes on elsewhere")
+	return c
+}
+
+// leaver is this machine's node as the command sees it.
+type leaver struct {
+	dir  string
+	here node.Running
+	c    *client.Client
+}
+
+func leave(ctx context.Context, env *cli.Env, now bool) error {
+	l, err := ownNode(env)
+	if err != nil {
+		return err
+	}
+	status, err := l.c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	name := status.Answered.Name
+	if len(status.Nodes) < 2 {
+		return fmt.Errorf("%s is the only machine of its cluster, so there is nothing to leave; the queue and its experiments would be lost. "+
+			"To have them forgotten nevertheless, stop the node and delete %s", name, l.dir)
+	}
+	drain, hint := l.c.Drain, "; to stop them after a checkpoint and let them go on elsewhere: cvlab leave --now"
+	if now {
+		drain, hint = l.c.DrainNow, ", which were told to stop"
+	}
+	if err := drain(ctx, l.here.Node); err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Stderr, "%s gets no new work; undo with: cvlab resume %s\n", name, name)
+	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "waiting for experiments " + display.Ranges(d.Running) + hint })
+	if err != nil {
+		return err
+	}
+	if err := letGo(ctx, env.IO, l); err != nil {
+		return err
+	}
+	if err := local.Until(ctx, "the node to end", func() bool { return !node.Locked(l.dir) }); err != nil {
+		return err
+	}
+	if node.Admitted(l.dir) {
+		return fmt.Errorf("%s was removed from the cluster, but %s still holds the cluster's files; delete it before you start a node there again", name, l.dir)
+	}
+	return env.Done(map[string]any{"node": name, "left": true, "cluster": status.Name},
+		"%s has left %s and ended; a cluster of its own: cvlab up, another one: cvlab join HOST, never again by itself: cvlab uninstall", name, status.Name)
+}
+
+// ownNode finds the node that runs on this machine's data directory; another one cannot be made to leave.
+func ownNode(env *cli.Env) (leaver, error) {
+	s, err := config.Load()
+	if err != nil {
+		return leaver{}, err
+	}
+	if env.Server != "" {
+		return leaver{}, exitcode.Usagef("leave works on the machine that leaves; to take another one out: cvlab remove NODE")
+	}
+	l := leaver{}
+	l.dir, _ = env.DataDir(s)
+	if l.here, err = node.ReadRunning(l.dir); err != nil || !node.Locked(l.dir) {
+		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node runs on %s; start it with cvlab up and leave then, or on another machine: cvlab remove NODE", l.dir)}
+	}
+	l.c, err = local.Client(l.dir)
+	return l, err
+}
+
+// letGo asks the node to leave until it has; others may need a moment to take over its part.
+func letGo(ctx context.Context, ios *term.IO, l leaver) error {
+	said := ""
+	for {
+		err := l.c.Leave(ctx)
+		refusal, refused := errors.AsType[*api.Error](err)
+		switch {
+		case err == nil:
+			return nil
+		case node.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
+			if refusal.Detail != said {
+				said = refusal.Detail
+				fmt.Fprintf(ios.Stderr, "waiting: %s\n", term.Plain(said))
+			}
+		case !refused && ctx.Err() == nil && (!node.Locked(l.dir) || !node.Admitted(l.dir)):
+			return nil // it has left, and its answer was lost
+		default:
+			return err
+		}
+		if err := backoff.Sleep(ctx, leaveAgain); err != nil {
+			return err
+		}
+	}
+}
+
+// lastWords says why a node has ended and with which code a node ends that is in no cluster any more. A service must not be started again at once:
+// it would found a cluster of its own, or be told the same again every two seconds.
+func lastWords(ios *term.IO, err error, dir string) error {
+	switch {
+	case errors.Is(err, node.ErrLeft):
+		fmt.Fprintf(ios.Stdout, "this node has left its cluster; %s has forgotten it. A new start founds a cluster of its own\n", dir)
+		if os.Getenv("NOTIFY_SOCKET") != "" {
+			return &exitcode.Error{Code: exitcode.Left}
+		}
+		return nil
+	case errors.Is(err, cluster.ErrRemoved), errors.Is(err, cluster.ErrOutdated), errors.Is(err, mesh.ErrCopied) && os.Getenv("NOTIFY_SOCKET") != "":
+		return &exitcode.Error{Code: exitcode.Removed, Err: err}
+	}
+	return err
+}

@@ -1,0 +1,236 @@
+//go:build linux
+
+package daemon
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/worker"
+)
+
+func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, error) {
+	s, err := config.Load()
+	if err != nil {
+		return node.Options{}, err
+	}
+	inFile, err := cli.ParsePairs("environment", s.Node.Environments)
+	if err != nil {
+		return node.Options{}, err
+	}
+	environments, err := environmentFlags(f.Environments, inFile)
+	if err != nil {
+		return node.Options{}, err
+	}
+	f.Complete(&s.Node)
+	labels, err := cli.ParsePairs("label", f.Labels)
+	if err != nil {
+		return node.Options{}, err
+	}
+	dir, _ := env.DataDir(s)
+	level := slog.LevelInfo
+	if f.Verbose {
+		level = slog.LevelDebug
+	}
+	o := node.Options{
+		DataDir: dir, DataMount: os.Getenv(systemd.DataMountVariable), Name: f.Name, HTTP: f.HTTP, Mesh: f.Mesh, Gossip: f.Gossip, Advertise: f.Advertise,
+		ClusterName: f.ClusterName, Accounts: fsm.AccountRule(f.Accounts), Join: peer, Labels: labels, Environments: environments,
+		CPUSlots: max(f.CPUSlots, 0), SimulatedGPUs: f.SimGPUs, SimulatedFile: f.SimFile,
+		NoExec: f.ServerOnly, NoUI: f.ClientOnly, PlainHTTP: f.PlainHTTP, TLSCert: f.TLSCert, TLSKey: f.TLSKey, Version: cli.Version(),
+		Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level})),
+	}
+	// A service starts all the same: nobody is there to renew a certificate in the night of a power cut. The node says what is wrong with it.
+	if given := o.TLSCert + o.TLSKey; given != "" && os.Getenv("NOTIFY_SOCKET") == "" {
+		if _, err := node.ReadCertificate(o.TLSCert, o.TLSKey); err != nil {
+			return o, exitcode.Usagef("%w", err)
+		}
+	}
+	if o.ArchiveSize, err = sizeFlag("archive-size", f.ArchiveSize); err != nil {
+		return o, err
+	}
+	if o.MirrorRate, err = sizeFlag("mirror-rate", f.MirrorRate); err != nil {
+		return o, err
+	}
+	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
+		return o, exitcode.Usagef("--mirror-copies %d: want 1 to 16, or 0 for the usual", o.MirrorCopies)
+	}
+	o.Machine = os.Getenv(testMachine)
+	if o.Disk, err = testDisk(os.Getenv("CVLAB_TEST_DISK")); err != nil {
+		return o, err
+	}
+	// Faults of disks are tested on FUSE.
+	o.AnyFilesystem = f.AnyFilesystem || os.Getenv("CVLAB_TEST_ANY_FILESYSTEM") == "1"
+	if o.Lease, err = testLease(os.Getenv("CVLAB_TEST_LEASE")); err != nil {
+		return o, err
+	}
+	if o.At, err = testFailpoint(os.Getenv("CVLAB_TEST_FAILPOINT"), killSelf); err != nil {
+		return o, err
+	}
+	o.BootID = os.Getenv("CVLAB_TEST_BOOT_ID")
+	ahead, err := testDuration("CVLAB_TEST_CLOCK")
+	if err != nil {
+		return o, err
+	}
+	if ahead != 0 {
+		o.Clock = func() time.Time { return time.Now().Add(ahead) }
+	}
+	if o.Forget, err = testDuration("CVLAB_TEST_FORGET"); err != nil {
+		return o, err
+	}
+	if o.Kit.Dir = f.KitDir; o.Kit.Dir != "" {
+		if o.Kit.Dir, err = filepath.Abs(o.Kit.Dir); err != nil {
+			return o, fmt.Errorf("--kit-dir: %w", err)
+		}
+		if _, err := os.Stat(filepath.Join(o.Kit.Dir, "main.py")); err != nil && f.KitCommand == "" {
+			return o, exitcode.Usagef("--kit-dir %s: there is no main.py in it; clone cvlab-kit there first", o.Kit.Dir)
+		}
+	}
+	if o.Kit.Command, err = term.SplitWords(f.KitCommand); err != nil {
+		return o, exitcode.Usagef("--kit-command: %w", err)
+	}
+	if len(o.Kit.Command) > 0 && o.Kit.Command[0] == "cvlab" {
+		// This program, even where it is not on the PATH of a run.
+		if o.Kit.Command[0], err = os.Executable(); err != nil {
+			return o, fmt.Errorf("--kit-command: %w", err)
+		}
+	}
+	return o, nil
+}
+
+// testDuration reads a hidden setting that is a time; 0 when it is not there.
+func testDuration(variable string) (time.Duration, error) {
+	text := cmp.Or(os.Getenv(variable), "0s")
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return 0, exitcode.Usagef("%s: %w", variable, err)
+	}
+	return d, nil
+}
+
+// testLease reads the hidden setting by which tests make leases short: their length and the margin for stopping a process, such
+// as "6s,1s". All machines of a cluster must have the same.
+func testLease(text string) (node.LeaseTimes, error) {
+	if text == "" {
+		return node.LeaseTimes{}, nil
+	}
+	length, margin, _ := strings.Cut(text, ",")
+	f, err := time.ParseDuration(length)
+	k, kerr := time.ParseDuration(margin)
+	if err = errors.Join(err, kerr); err != nil || f <= 0 || k <= 0 {
+		return node.LeaseTimes{}, exitcode.Usagef("CVLAB_TEST_LEASE=%q: want LENGTH,MARGIN such as 6s,1s (%w)", text, err)
+	}
+	return node.LeaseTimes{Length: f, Margin: k}, nil
+}
+
+// testDisk reads the hidden setting by which tests fit a node on a small file system: the size of its reserve and the free
+// space below which its disk is low, such as "8MiB,16MiB".
+func testDisk(text string) (raftlog.DiskLimits, error) {
+	if text == "" {
+		return raftlog.DiskLimits{}, nil
+	}
+	reserve, floor, _ := strings.Cut(text, ",")
+	r, rerr := bytesOf(reserve)
+	f, ferr := bytesOf(floor)
+	if err := errors.Join(rerr, ferr); err != nil {
+		return raftlog.DiskLimits{}, exitcode.Usagef("CVLAB_TEST_DISK=%q: want RESERVE,FLOOR such as 8MiB,16MiB (%w)", text, err)
+	}
+	return raftlog.DiskLimits{Reserve: r, Floor: f}, nil
+}
+
+// sizeFlag reads a size that may be left out.
+func sizeFlag(name, text string) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	n, err := bytesOf(text)
+	if err != nil {
+		return 0, exitcode.Usagef("--%s %s: want a size such as 500GiB", name, text)
+	}
+	return n, nil
+}
+
+// bytesOf reads a size as configs have it, or a number of bytes.
+func bytesOf(text string) (int64, error) {
+	if n, err := strconv.ParseInt(strings.TrimSuffix(text, "B"), 10, 64); err == nil && n > 0 {
+		return n, nil
+	}
+	return spec.Size(text)
+}
+
+// environmentFlags reads the Python environments that a machine offers: those of its settings, and over them those of its flags.
+func environmentFlags(flags []string, settings map[string]string) (map[string]string, error) {
+	all := maps.Clone(settings)
+	if all == nil {
+		all = map[string]string{}
+	}
+	for _, text := range flags {
+		name, dir, named := strings.Cut(text, "=")
+		if !named {
+			name, dir = worker.DefaultEnvironment, text
+		}
+		if name == "" || dir == "" || name == fsm.EnvironmentNone || strings.Contains(name, "/") {
+			return nil, exitcode.Usagef("--environment %q: want DIRECTORY, or NAME=DIRECTORY", text)
+		}
+		whole, err := filepath.Abs(dir)
+		if err != nil {
+			return nil, fmt.Errorf("--environment: %w", err)
+		}
+		if _, err := os.Stat(whole); err != nil {
+			return nil, exitcode.Usagef("--environment %s: %w", text, err)
+		}
+		all[name] = whole
+	}
+	return all, nil
+}
+
+// testFailpoint reads the hidden setting by which tests let a node die at a step, such as "committed:3": when it is reached
+// the third time. A file may follow, as in "ended:1:/tmp/armed": steps count only while it exists. See the Steps of packages
+// cluster and worker. Empty gives nil.
+func testFailpoint(text string, die func()) (func(step string), error) {
+	if text == "" {
+		return nil, nil
+	}
+	step, count, _ := strings.Cut(text, ":")
+	count, file, armed := strings.Cut(count, ":")
+	n, err := strconv.Atoi(count)
+	if err != nil || n < 1 || step == "" {
+		return nil, exitcode.Usagef("CVLAB_TEST_FAILPOINT=%q: want STEP:COUNT or STEP:COUNT:FILE such as committed:3", text)
+	}
+	var reached atomic.Int64
+	return func(s string) {
+		if s != step {
+			return
+		}
+		if _, err := os.Stat(file); armed && err != nil {
+			return
+		}
+		if reached.Add(1) == int64(n) {
+			die()
+		}
+	}, nil
+}
+
+// killSelf ends this process as kill -9 does, and lets nothing happen until it has.
+func killSelf() {
+	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // it cannot fail for oneself
+	select {}
+}

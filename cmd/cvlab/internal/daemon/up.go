@@ -1,0 +1,253 @@
+//go:build linux
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node"
+)
+
+func upCommand(env *cli.Env) *cobra.Command {
+	f := &config.NodeFlags{}
+	c := &cobra.Command{
+		Use:   "up",
+		Short: "Run this machine's node; a fresh data directory founds a cluster of one",
+		Args:  cli.ExactArgs(0, "no argument; to join a cluster: cvlab join HOST"),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), env, f, "") },
+	}
+	f.Define(c.Flags(), false)
+	return c
+}
+
+func joinCommand(env *cli.Env) *cobra.Command {
+	f := &config.NodeFlags{}
+	c := &cobra.Command{
+		Use:   "join PEER",
+		Short: "Run this machine's node as a member of PEER's cluster (host or host:port)",
+		Long: `join runs this machine's node as a member of PEER's cluster. The first time it needs a join token, which any member
+prints with "cvlab token create --join". Give it by --token-file, CVLAB_JOIN_TOKEN or at the prompt; --token works too, but
+other users of this machine can see it there. Once admitted, later starts need none.`,
+		Args: cli.ExactArgs(1, "one PEER: the host, or host:port, of any member"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runNode(cmd.Context(), env, f, args[0]) },
+	}
+	f.Define(c.Flags(), true)
+	c.Flags().StringVar(&f.Token, "token", "", "join token")
+	c.Flags().StringVar(&f.TokenFile, "token-file", "", "file that holds the join token")
+	c.Flags().BoolVar(&f.AsNew, "as-new", false, "join as a new node: the present identity and state of this directory are set aside")
+	c.Flags().BoolVar(&f.Yes, "yes", false, "with --as-new: stop what runs here, the cluster runs it again")
+	return c
+}
+
+func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string) error {
+	o, err := nodeOptions(env, f, peer)
+	if err != nil {
+		return err
+	}
+	if f.AsNew {
+		kept, err := startAnew(ctx, env.IO, o.DataDir, f.Yes, true)
+		if err != nil {
+			return err
+		}
+		if kept != "" {
+			fmt.Fprintf(env.Stderr, "cvlab: this node joins as a new one; its former files are in %s\n", kept)
+		}
+	}
+	if peer != "" {
+		if told, err := JoinRunning(ctx, env.IO, f, o.DataDir, peer); told || err != nil {
+			return err
+		}
+	}
+	if peer != "" && !node.Admitted(o.DataDir) {
+		if o.JoinToken, err = JoinToken(ctx, env.IO, f); err != nil {
+			return err
+		}
+	}
+	var then *node.Rejoin // to be told to the node once it is up
+	for {
+		err := runOnce(ctx, env.IO, o, f.WithParent, then)
+		again, rejoin := errors.AsType[*node.Rejoin](err)
+		switch {
+		case rejoin:
+			o.Join, o.JoinToken, o.Replace, then = again.Peer, again.Token, true, nil
+		case errors.Is(err, cluster.ErrMovesOn):
+			fmt.Fprintf(env.Stderr, "cvlab: %v\n", err)
+		case o.Replace && node.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
+			// The join failed and the old cluster is back: go on in it, as before.
+			fmt.Fprintf(env.Stderr, "cvlab: %v; going on in the old cluster\n", err)
+			o.Join, o.JoinToken, o.Replace = "", "", false
+			if peer != "" {
+				return err // it was this command that wanted to join
+			}
+		case errors.Is(err, cluster.ErrOtherMember) && then == nil:
+			// This node was up once before, and is to join now: whether it may is seen when it is up.
+			token, terr := JoinToken(ctx, env.IO, f)
+			if terr != nil {
+				return terr
+			}
+			o.Join, then = "", &node.Rejoin{Peer: peer, Token: token}
+		default:
+			return lastWords(env.IO, local.ExplainPortInUse(err, o.HTTP), o.DataDir)
+		}
+	}
+}
+
+// runOnce runs one node until it ends.
+func runOnce(ctx context.Context, ios *term.IO, o node.Options, withParent bool, then *node.Rejoin) error {
+	if err := offerExample(); err != nil {
+		return err
+	}
+	opener := node.Opener{Options: o, Say: func(sentence string) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(sentence)) }}
+	n, err := opener.Open(ctx)
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.Run(ctx) })
+	g.Go(func() error {
+		if then == nil {
+			return printBanner(ctx, ios, n, !o.NoUI)
+		}
+		if err := n.WaitForLeader(ctx, func(message.Message) {}); err != nil {
+			return nil // it ends before it was ready, and says why itself
+		}
+		return n.JoinOther(ctx, then.Peer, then.Token)
+	})
+	if withParent {
+		g.Go(func() error { return endWithParent(ctx) })
+	}
+	err = g.Wait()
+	if err != nil && !errors.Is(err, errParentGone) {
+		return err
+	}
+	if err == nil && !inJournal(ios.Stdout) {
+		tellWhatGoesOn(ios, n)
+	}
+	return nil
+}
+
+// JoinTimeout bounds how long a running node may take to join another cluster.
+const JoinTimeout = 60 * time.Second
+
+// JoinRunning tells the node that runs on the data directory, if one does, to join a peer's cluster, and waits until it
+// has or says why not.
+func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, peer string) (told bool, err error) {
+	if !node.Locked(dir) {
+		return false, nil
+	}
+	c, err := local.Client(dir)
+	if err != nil {
+		return true, err
+	}
+	here, err := node.ReadRunning(dir)
+	if err != nil {
+		return true, err
+	}
+	before, err := c.Cluster(ctx)
+	if err != nil {
+		return true, err
+	}
+	if len(before.Nodes) > 1 {
+		if err := c.JoinOther(ctx, peer, ""); err != nil {
+			return true, fmt.Errorf("a node runs here already (process %d), as a member of %s: %w", here.PID, before.Name, err)
+		}
+		fmt.Fprintf(ios.Stdout, "the node that runs here (process %d) has found %s, and tells the others\n", here.PID, peer)
+		return true, nil
+	}
+	token, err := JoinToken(ctx, ios, f)
+	if err != nil {
+		return true, err
+	}
+	if err := c.JoinOther(ctx, peer, token); err != nil {
+		return true, fmt.Errorf("a node runs here already (process %d): %w", here.PID, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, JoinTimeout)
+	defer cancel()
+	err = local.Until(ctx, "the running node to join", func() bool {
+		if node.ReadJoinError(dir) != "" {
+			return true
+		}
+		c, err := local.Client(dir) // its port may be another one now
+		if err != nil {
+			return false
+		}
+		now, err := c.Cluster(ctx)
+		return err == nil && now.ID != before.ID && now.Leader != nil
+	})
+	if err != nil {
+		return true, err
+	}
+	if why := node.ReadJoinError(dir); why != "" {
+		return true, errors.New(strings.TrimSpace(why))
+	}
+	fmt.Fprintf(ios.Stdout, "the node that runs here (process %d) has joined the cluster of %s\n", here.PID, peer)
+	return true, nil
+}
+
+// offerExample lets runs find this program, as the last of their PATH: configs of the built-in example name it "cvlab".
+func offerExample() error {
+	if _, err := exec.LookPath("cvlab"); err == nil {
+		return nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find this program: %w", err)
+	}
+	path := strings.TrimPrefix(os.Getenv("PATH")+":"+filepath.Dir(self), ":")
+	if err := os.Setenv("PATH", path); err != nil {
+		return fmt.Errorf("let runs find this program: %w", err)
+	}
+	return nil
+}
+
+// JoinToken finds the token for the first join.
+func JoinToken(ctx context.Context, ios *term.IO, f *config.NodeFlags) (string, error) {
+	if f.TokenFile != "" && f.Token == "" {
+		text, err := os.ReadFile(f.TokenFile)
+		if err != nil {
+			return "", fmt.Errorf("read the join token: %w", err)
+		}
+		return strings.TrimSpace(string(text)), nil
+	}
+	if token := cmp.Or(f.Token, os.Getenv("CVLAB_JOIN_TOKEN")); token != "" {
+		return token, nil
+	}
+	return ios.ReadSecret(ctx, `Join token (from "cvlab token create --join" on a member): `,
+		`joining needs a token the first time: run "cvlab token create --join" on a member, then give it by --token-file FILE or CVLAB_JOIN_TOKEN`)
+}
+
+var errParentGone = errors.New("the parent process is gone")
+
+// endWithParent returns errParentGone when another process than the one that started this one is its parent.
+func endWithParent(ctx context.Context) error {
+	parent := os.Getppid()
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			if os.Getppid() != parent {
+				return errParentGone
+			}
+		}
+	}
+}

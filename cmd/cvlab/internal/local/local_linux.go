@@ -1,0 +1,105 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"strconv"
+	"syscall"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// Until waits for a condition.
+func Until(ctx context.Context, what string, holds func() bool) error {
+	return processes.Until(ctx, what, func() (bool, error) { return holds(), nil })
+}
+
+// Supported reports whether nodes can run on this operating system.
+const Supported = true
+
+type (
+	// Running describes the node that runs on a data directory.
+	Running = node.Running
+	// Finding is the result of one check of "cvlab doctor".
+	Finding = node.Finding
+)
+
+// ReadRunning returns the process ID and addresses of the node that runs on dir.
+func ReadRunning(dir string) (Running, error) { return node.ReadRunning(dir) }
+
+// ReadToken returns the administrator token that is stored in dir.
+func ReadToken(dir string) (string, error) { return node.ReadToken(dir) }
+
+// IsOptionError reports whether err rejects an option of the node.
+func IsOptionError(err error) bool { return errors.Is(err, node.ErrOption) }
+
+// Examine checks whether this machine can run a node on dir.
+func Examine(ctx context.Context, dir string) []Finding {
+	return node.Examine(ctx, dir, executor.OwnSupervisor())
+}
+
+// PortInUseMessage is what somebody has to know who wants a node on a machine where another account runs one.
+func PortInUseMessage(port, uid int) string {
+	return fmt.Sprintf("port %d is used by a program of %s. If that is this machine's node, use it, and start none of your own: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
+}
+
+// ExplainPortInUse says whose node it probably is that has the port of one that cannot start.
+func ExplainPortInUse(err error, addr string) error {
+	_, text, _ := net.SplitHostPort(cmp.Or(addr, ":8000"))
+	port, perr := strconv.Atoi(text)
+	if perr != nil || !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	if other := node.Listening(port); other != nil && other.UID != os.Geteuid() {
+		return fmt.Errorf("%w\n%s", err, PortInUseMessage(port, other.UID))
+	}
+	return err
+}
+
+// AccountName gives an account's name, or its number where the name is not known.
+func AccountName(uid int) string {
+	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		return u.Username
+	}
+	return strconv.Itoa(uid)
+}
+
+// InstalledDataDir gives the data directory of the service that keeps this account's node running, "" for none.
+func InstalledDataDir() string {
+	u, err := systemd.FindUnit(os.Geteuid() != 0)
+	if err != nil {
+		return ""
+	}
+	return systemd.InstalledData(u.Path)
+}
+
+// Client speaks to the node that runs on a data directory, with that node's own rights.
+func Client(dir string) (*client.Client, error) {
+	here, err := node.ReadRunning(dir)
+	if err != nil {
+		return nil, fmt.Errorf("a node uses %s but does not answer yet: %w; try again", dir, err)
+	}
+	token, err := node.ReadToken(dir)
+	if err != nil {
+		return nil, err
+	}
+	return client.New(client.Options{URL: here.HTTP, Token: token})
+}
+
+// OtherOwner returns the account that listens on a local port, or "" if there is none or it is the
+// caller's own.
+func OtherOwner(port int) string {
+	if other := node.Listening(port); other != nil && other.UID != os.Geteuid() {
+		return AccountName(other.UID)
+	}
+	return ""
+}

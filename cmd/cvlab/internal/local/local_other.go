@@ -1,0 +1,43 @@
+//go:build !linux
+
+package local
+
+import (
+	"context"
+	"os"
+)
+
+// Supported reports whether nodes can run on this operating system.
+const Supported = false
+
+// Running is what is known of a node on this machine: nothing.
+type Running struct {
+	PID  int
+	HTTP string
+}
+
+// Finding is the result of one check of "cvlab doctor".
+type Finding struct {
+	Check  string `json:"check"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+	Fix    string `json:"fix,omitempty"`
+}
+
+// ReadRunning returns os.ErrNotExist.
+func ReadRunning(string) (Running, error) { return Running{}, os.ErrNotExist }
+
+// ReadToken returns os.ErrNotExist.
+func ReadToken(string) (string, error) { return "", os.ErrNotExist }
+
+// InstalledDataDir returns "".
+func InstalledDataDir() string { return "" }
+
+// OtherOwner returns "".
+func OtherOwner(int) string { return "" }
+
+// IsOptionError returns false.
+func IsOptionError(error) bool { return false }
+
+// Examine returns no findings.
+func Examine(context.Context, string) []Finding { return nil }

@@ -1,0 +1,39 @@
+package root
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/daemon"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/service"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/node/worker"
+)
+
+// nodeCommands are those that run a node, or change what it keeps.
+func nodeCommands(env *cli.Env) []*cobra.Command {
+	return append(daemon.Commands(env), service.InstallCommand(env), service.UninstallCommand(env.IO))
+}
+
+// Supervise runs the supervisor of one attempt and returns its exit code.
+func Supervise(args []string, stderr io.Writer) int { return supervisor.Command(args, stderr) }
+
+// ckptDoneCommand talks to no node, which may be away.
+func ckptDoneCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "done PATH",
+		Short: "Say, from within a run, that the checkpoint at PATH is whole",
+		Args:  cli.ExactArgs(1, "the path of one checkpoint, a file or a directory below CVLAB_RUN_DIR"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			run, checkpoints := os.Getenv("CVLAB_RUN_DIR"), os.Getenv("CVLAB_CKPT_DIR")
+			if run == "" || checkpoints == "" {
+				return fmt.Errorf("CVLAB_RUN_DIR and CVLAB_CKPT_DIR are not set; this command is for programs that cvlab runs")
+			}
+			return worker.Announce(run, checkpoints, args[0])
+		},
+	}
+}

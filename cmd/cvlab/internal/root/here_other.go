@@ -1,0 +1,46 @@
+//go:build !linux
+
+package root
+
+import (
+	"errors"
+	"io"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Nodes run on Linux: see here_linux.go. On people's laptops the other commands work, with a cluster elsewhere.
+
+func nodeCommands(*cli.Env) []*cobra.Command {
+	var list []*cobra.Command
+	for _, name := range []string{"up", "join", "leave", "install", "uninstall", "dev", "restore", "recover", "reset-identity"} {
+		list = append(list, linuxOnly(name))
+	}
+	return list
+}
+
+func ckptDoneCommand() *cobra.Command { return linuxOnly("done") }
+
+// linuxOnly stands for a command that is about this machine's node.
+func linuxOnly(name string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: "On Linux only", Hidden: true, DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error { return errors.New(onlyOnLinux()) },
+	}
+}
+
+func onlyOnLinux() string {
+	system := map[string]string{"darwin": "macOS", "windows": "Windows"}[runtime.GOOS]
+	return message.New("start.linux_only", "system", system).In(cli.Language())
+}
+
+// Supervise reports that supervisors run only on Linux.
+func Supervise(_ []string, stderr io.Writer) int {
+	_, _ = io.WriteString(stderr, onlyOnLinux()+"\n") // the exit code says it, too
+	return exitcode.Failed
+}

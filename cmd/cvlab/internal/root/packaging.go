@@ -1,0 +1,53 @@
+//go:build packaging
+
+package root
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/node"
+)
+
+// packagingCommands is in a program that is only built while packages are made: see cmd/release.
+func packagingCommands() []*cobra.Command {
+	return []*cobra.Command{{
+		Use: "package-files DIR", Short: "Write what packages have beside the program", Hidden: true, Args: cli.ExactArgs(1, "a directory"),
+		RunE: func(cmd *cobra.Command, args []string) error { return packageFiles(cmd.Root(), args[0]) },
+	}}
+}
+
+// packageFiles writes the manual pages, what makes shells complete, and the unit of systemd.
+func packageFiles(root *cobra.Command, dir string) error {
+	man := filepath.Join(dir, "man")
+	if err := os.MkdirAll(man, 0o755); err != nil {
+		return fmt.Errorf("make the directory: %w", err)
+	}
+	root.DisableAutoGenTag = true // it has the date
+	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "cvlab", Manual: "cvlab"}, man); err != nil {
+		return fmt.Errorf("write the manual pages: %w", err)
+	}
+	if err := root.GenBashCompletionFileV2(filepath.Join(dir, "cvlab.bash"), true); err != nil {
+		return fmt.Errorf("write the completion of bash: %w", err)
+	}
+	if err := root.GenZshCompletionFile(filepath.Join(dir, "cvlab.zsh")); err != nil {
+		return fmt.Errorf("write the completion of zsh: %w", err)
+	}
+	if err := root.GenFishCompletionFile(filepath.Join(dir, "cvlab.fish"), true); err != nil {
+		return fmt.Errorf("write the completion of fish: %w", err)
+	}
+	text, err := systemd.Unit{Name: node.Unit, Words: []string{"/usr/bin/cvlab", "up"}}.Text()
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, "cvlab.service"), []byte(text), 0o644); err != nil {
+		return fmt.Errorf("write the unit: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+//go:build linux
+
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/node"
+)
+
+// nodeHere finds the data directory that is meant, and the node that runs on it. A second node beside the first would found a second, empty
+// cluster; so the one that has the port is meant, whoever has started it.
+func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, here *node.Process, err error) {
+	dir, named := env.DataDir(s)
+	if dir, err = filepath.Abs(dir); err != nil {
+		return "", nil, fmt.Errorf("data directory: %w", err)
+	}
+	if here = node.FindProcess(dir); here != nil {
+		return dir, here, nil
+	}
+	_, text, _ := net.SplitHostPort(cmp.Or(f.node.HTTP, s.Node.HTTP, ":8000"))
+	port, err := strconv.Atoi(text)
+	if err != nil {
+		return dir, nil, nil // the node says better what is wrong with it
+	}
+	other := node.Listening(port)
+	switch {
+	case other == nil:
+		if theirs := invokersData(); !named && !f.user && !node.Admitted(dir) && node.Admitted(theirs) {
+			return theirs, nil, nil
+		}
+		return dir, nil, nil
+	case other.Dir != "" && !named:
+		return other.Dir, other, nil
+	case f.print:
+		return dir, nil, nil
+	case other.Dir != "":
+		return "", nil, fmt.Errorf("port %d belongs to the node of %s that runs on %s (process %d); to keep that one, leave out --data; for a second node choose other ports with --http, --mesh and --gossip",
+			port, local.AccountName(other.UID), other.Dir, other.PID)
+	case other.PID != 0:
+		return "", nil, fmt.Errorf("port %d is used by %s (process %d of %s); choose another one with --http", port, strings.Join(other.Args, " "), other.PID, local.AccountName(other.UID))
+	}
+	return "", nil, errors.New(local.PortInUseMessage(port, other.UID))
+}
+
+// invokersData is where a node that was started without sudo has its data, "" when this is no sudo.
+func invokersData() string {
+	name := os.Getenv("SUDO_USER")
+	if name == "" || os.Geteuid() != 0 {
+		return ""
+	}
+	u, err := user.Lookup(name)
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(u.HomeDir, ".local", "share", "cvlab")
+}
+
+// chooseAccount says whose rights the node has: those of who owns its data.
+func (i *installation) chooseAccount(f *installFlags) error {
+	if f.user {
+		if f.account != "" {
+			return exitcode.Usagef("--account is for the system's service; with --user the node runs as you")
+		}
+		return nil
+	}
+	owner := ""
+	if info, err := os.Stat(i.dir); err == nil && i.began {
+		if st, ok := info.Sys().(*syscall.Stat_t); ok {
+			owner = local.AccountName(int(st.Uid))
+		}
+	}
+	i.Account = cmp.Or(f.account, owner, "root")
+	if owner != "" && i.Account != owner {
+		return fmt.Errorf("%s belongs to %s; stop the node and give the directory away first: chown -R %s: %[1]s", i.dir, owner, i.Account)
+	}
+	if _, err := user.Lookup(i.Account); err != nil && f.account != "" {
+		return exitcode.Usagef("--account: %w", err)
+	}
+	return nil
+}
+
+// mayKeep refuses to take a node away from whoever keeps it running already.
+func (i *installation) mayKeep() error {
+	h := i.here
+	switch {
+	case h == nil || h.Unit == "" && h.UID == os.Geteuid() || h.Unit == i.Name && h.UserUnit == i.User && !i.User:
+		return nil
+	case i.User && h.UID != os.Geteuid():
+		return fmt.Errorf("this machine's node runs already, as %s; sign in to it: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
+	case h.Unit == "" || i.User && h.UserUnit:
+		return nil
+	case h.UserUnit:
+		return fmt.Errorf("%s has a service that keeps this node running; first, as %[1]s: cvlab uninstall --user", local.AccountName(h.UID))
+	}
+	return fmt.Errorf("the service %s keeps this node running; first: sudo systemctl disable --now %[1]s", h.Unit)
+}
+
+// prepareData makes the data directory, in which the service may then found a cluster.
+func (i *installation) prepareData() error {
+	if i.began {
+		return nil
+	}
+	uid, gid := os.Geteuid(), os.Getegid()
+	if i.Account != "" && os.Geteuid() == 0 {
+		u, err := user.Lookup(i.Account)
+		if err != nil {
+			return fmt.Errorf("find the account of the node: %w", err)
+		}
+		var uerr, gerr error
+		uid, uerr = strconv.Atoi(u.Uid)
+		gid, gerr = strconv.Atoi(u.Gid)
+		if err := errors.Join(uerr, gerr); err != nil {
+			return fmt.Errorf("find the account of the node: %w", err)
+		}
+	}
+	return node.Begin(i.dir, uid, gid)
+}

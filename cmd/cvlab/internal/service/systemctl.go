@@ -1,0 +1,133 @@
+//go:build linux
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+)
+
+// service is how a unit is started, stopped and asked about.
+type service struct {
+	ios  *term.IO
+	user bool
+	name string
+}
+
+func serviceOf(ios *term.IO, u systemd.Unit) service {
+	return service{ios: ios, user: u.User, name: u.Name}
+}
+
+func (s service) command(args ...string) []string {
+	if s.user {
+		return append([]string{"systemctl", "--user"}, args...)
+	}
+	return append([]string{"systemctl"}, args...)
+}
+
+// startCommands ends with restart, and not with enable --now: it also makes a node that runs already follow the new unit.
+func (s service) startCommands() [][]string {
+	return [][]string{s.command("daemon-reload"), s.command("enable", s.name), s.command("restart", s.name)}
+}
+
+func (s service) run(ctx context.Context, args ...string) error {
+	return s.execute(ctx, s.command(args...))
+}
+
+// execute runs a command; what it prints matters only when it fails.
+func (s service) execute(ctx context.Context, command []string) error {
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s: %w %s", strings.Join(command, " "), err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// available says why there is no systemd that could keep a node running.
+func (s service) available(ctx context.Context) error {
+	if s.user && os.Getenv("XDG_RUNTIME_DIR") == "" { // as after su
+		dir := filepath.Join("/run/user", strconv.Itoa(os.Geteuid()))
+		if _, err := os.Stat(dir); err == nil {
+			if err := os.Setenv("XDG_RUNTIME_DIR", dir); err != nil {
+				return fmt.Errorf("find the user's services: %w", err)
+			}
+		}
+	}
+	command := s.command("is-system-running")
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
+	state := strings.TrimSpace(string(out))
+	switch {
+	case errors.Is(err, exec.ErrNotFound) || state == "offline":
+		return errors.New("systemd does not run here, as in most containers; keep the node running yourself: cvlab up")
+	case err != nil && state == "" && s.user:
+		name := local.AccountName(os.Geteuid())
+		return fmt.Errorf("this session has no services of its own; sign in as %s, or have an administrator say: sudo loginctl enable-linger %[1]s", name)
+	}
+	return nil
+}
+
+func (s service) active(ctx context.Context) bool {
+	return s.run(ctx, "is-active", "--quiet", s.name) == nil
+}
+
+// reason finds in the journal why the service has ended since it was started.
+func (s service) reason(ctx context.Context, since time.Time) string {
+	args := []string{"--unit=" + s.name, "--since=@" + strconv.FormatInt(since.Unix(), 10), "--output=cat", "--no-pager"}
+	if s.user {
+		args[0] = "--user-unit=" + s.name
+	}
+	out, err := exec.CommandContext(ctx, "journalctl", args...).Output()
+	if err != nil {
+		return ""
+	}
+	return reasonIn(string(out))
+}
+
+// reasonIn gives the last sentence with which a node has ended, or else what systemd says about it.
+func reasonIn(journal string) string {
+	own, systemd := "", ""
+	inOwn := false
+	for line := range strings.Lines(journal) {
+		line = strings.TrimRight(line, "\n")
+		said, begins := strings.CutPrefix(line, "cvlab: ")
+		switch {
+		case begins:
+			own, inOwn = said, true
+		case inOwn && !strings.HasPrefix(line, "time=") && !strings.Contains(line, ".service"):
+			own += "\n" + line
+		default:
+			inOwn = false
+		}
+		if strings.Contains(line, ".service: Failed ") {
+			systemd = line
+		}
+	}
+	return cmp.Or(own, systemd)
+}
+
+// linger lets a user's services run while that user is not signed in. Without it the experiments end with the last session.
+func (s service) linger(ctx context.Context) {
+	name := local.AccountName(os.Geteuid())
+	out, err := exec.CommandContext(ctx, "loginctl", "show-user", name, "--property=Linger").Output()
+	if err == nil && strings.TrimSpace(string(out)) == "Linger=yes" {
+		return
+	}
+	if err := s.execute(ctx, []string{"loginctl", "--no-ask-password", "enable-linger"}); err == nil {
+		fmt.Fprintf(s.ios.Stdout, "lingering is on now: the node and its experiments go on while %s is not signed in\n", name)
+		return
+	}
+	fmt.Fprintf(s.ios.Stderr, "warning: when %s signs out, this node ends and ALL experiments that run here are killed\n"+
+		"         an administrator changes that: sudo loginctl enable-linger %[1]s\n", name)
+}

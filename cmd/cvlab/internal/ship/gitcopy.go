@@ -1,0 +1,116 @@
+package ship
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// repository ships as much of the repository as a run needs to say what it is: the commit with its trees, and the old content of what differs
+// from it. So git status, diff, describe and log -1 work there; the history stays here.
+func (s *Snapshot) repository(ctx context.Context) error {
+	top, err := ask(ctx, s.dir, "rev-parse", "--show-prefix")
+	if s.Commit == "" || err != nil || strings.TrimSpace(top) != "" {
+		return nil // no commit, or only a part of the repository
+	}
+	at := filepath.Join(s.made, filepath.FromSlash(fsm.CodeGitDir))
+	if err := os.MkdirAll(filepath.Join(at, "objects", "pack"), 0o755); err != nil {
+		return err
+	}
+	withheld, err := s.pack(ctx, filepath.Join(at, "objects", "pack", "pack"))
+	if err != nil {
+		return err
+	}
+	index := []string{"GIT_INDEX_FILE=" + filepath.Join(at, "index")}
+	if _, err := askWith(ctx, s.dir, index, nil, "read-tree", s.Commit); err != nil {
+		return err
+	}
+	if err := s.hideInIndex(ctx, index, withheld); err != nil {
+		return err
+	}
+	files := map[string]string{
+		"HEAD": s.Commit, "shallow": s.Commit,
+		"config": "[core]\n\trepositoryformatversion = 0\n\tbare = false\n" + s.remote(ctx),
+	}
+	exclude := "/.cvlab/" // what cvlab and links in place of ignored directories add is no change of the user's
+	for _, f := range s.Files {
+		if f.Link != "" {
+			exclude += "\n/" + strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
+		}
+	}
+	files["info/exclude"] = exclude
+	if s.Branch != "" {
+		files["HEAD"], files["refs/heads/"+s.Branch] = "ref: refs/heads/"+s.Branch, s.Commit
+	} else {
+		files["refs/heads/.keep"] = ""
+	}
+	tags, err := ask(ctx, s.dir, "tag", "--points-at", s.Commit)
+	if err != nil {
+		return err
+	}
+	for _, tag := range strings.Fields(tags) {
+		files["refs/tags/"+tag] = s.Commit
+	}
+	for name, text := range files {
+		to := filepath.Join(at, filepath.FromSlash(name))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, []byte(text+"\n"), 0o644)); err != nil {
+			return err
+		}
+	}
+	return s.add(ctx, s.made, ".")
+}
+
+// pack writes the objects. Without reuse of what lies in the repository, the same commit gives the same bytes, which are shipped once. It gives
+// the tracked files whose content is withheld.
+func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err error) {
+	tree, err := ask(ctx, s.dir, "ls-tree", "-r", "-t", "-z", s.Commit)
+	if err != nil {
+		return nil, err
+	}
+	root, err := ask(ctx, s.dir, "rev-parse", s.Commit+"^{tree}")
+	if err != nil {
+		return nil, err
+	}
+	differs, err := ask(ctx, s.dir, "diff", "--name-only", "-z", "--no-renames", s.Commit)
+	if err != nil {
+		return nil, err
+	}
+	changed := map[string]bool{}
+	for name := range strings.SplitSeq(differs, "\x00") {
+		changed[name] = true
+	}
+	var objects strings.Builder
+	fmt.Fprintln(&objects, s.Commit+"\n"+strings.TrimSpace(root))
+	for entry := range strings.SplitSeq(tree, "\x00") { // MODE TYPE OBJECT<tab>NAME
+		about, name, _ := strings.Cut(entry, "\t")
+		f := strings.Fields(about)
+		switch {
+		case len(f) != 3:
+		case f[1] == "blob" && s.isWithheld(name):
+			withheld = append(withheld, name)
+		case f[1] == "tree" || f[1] == "blob" && changed[name]:
+			fmt.Fprintln(&objects, f[2])
+		}
+	}
+	_, err = askWith(ctx, s.dir, nil, strings.NewReader(objects.String()), "-c", "pack.threads=1", "pack-objects", "-q", "--no-reuse-delta", "--no-reuse-object", "--window=0", to)
+	return withheld, err
+}
+
+// remote names where the repository comes from, without what signs in there.
+func (s *Snapshot) remote(ctx context.Context) string {
+	at, err := ask(ctx, s.dir, "remote", "get-url", "origin")
+	if at = strings.TrimSpace(at); err != nil || at == "" {
+		return ""
+	}
+	if u, err := url.Parse(at); err == nil && u.User != nil && u.Scheme != "ssh" {
+		u.User = nil
+		at = u.String()
+	}
+	return "[remote \"origin\"]\n\turl = " + at
+}

@@ -1,0 +1,318 @@
+// Package ship takes the snapshot of a working tree that is uploaded with a submission.
+package ship
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Snapshot is a working tree as it is shipped: the files that belong to the code, and what a run needs besides to find the directory as it is
+// here.
+type Snapshot struct {
+	api.CodeSnapshot
+	dir string
+	// made has files that are not in the tree, below the same paths.
+	made string
+	// Notes tell what a run will not find, or finds elsewhere.
+	Notes []string
+	// withheld are files that are not shipped since they hold credentials.
+	withheld []string
+}
+
+// Take reads a directory. mentioned are words that a run is given: what they name is needed, whatever git thinks of it.
+func Take(ctx context.Context, dir string, mentioned, with []string) (*Snapshot, error) {
+	code, err := readWorktree(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Snapshot{CodeSnapshot: code}
+	if s.dir, err = filepath.Abs(dir); err != nil {
+		return nil, fmt.Errorf("read the code: %w", err)
+	}
+	s.links()
+	s.pointers()
+	if err := s.leftOut(ctx, mentioned, with); err != nil {
+		return nil, err
+	}
+	s.withhold(append(slices.Clone(mentioned), with...))
+	s.beside(mentioned)
+	if err := s.emptyDirectories(ctx); err != nil {
+		return nil, err
+	}
+	if s.made, err = os.MkdirTemp("", "cvlab-git-"); err != nil {
+		return nil, fmt.Errorf("read the code: %w", err)
+	}
+	if err := s.repository(ctx); err != nil {
+		s.note("git does not work in the run (%v); CVLAB_GIT_COMMIT names the commit", err)
+	}
+	slices.SortFunc(s.Files, func(a, b api.CodeFile) int { return strings.Compare(a.Path, b.Path) })
+	if err := fits(s.Files); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Close removes the snapshot's temporary files.
+func (s *Snapshot) Close() error { return os.RemoveAll(s.made) }
+
+// Open gives the content of one of the files.
+func (s *Snapshot) Open(f api.CodeFile) (*os.File, error) {
+	if path.Base(f.Path) == fsm.CodeEmptyFile {
+		return os.Open(os.DevNull)
+	}
+	from := s.dir
+	if strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") {
+		from = s.made
+	}
+	root, err := os.OpenRoot(from)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return root.Open(filepath.FromSlash(f.Path))
+}
+
+func (s *Snapshot) note(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+// has says whether anything is shipped at or below a path.
+func (s *Snapshot) has(name string) bool {
+	return slices.ContainsFunc(s.Files, func(f api.CodeFile) bool { return f.Path == name || strings.HasPrefix(f.Path, name+"/") })
+}
+
+func (s *Snapshot) link(name, to string) {
+	if volume := filepath.VolumeName(to); volume != "" { // C:/data of Windows is a path below / on the machines
+		to = "/" + strings.Trim(volume, ":/") + strings.TrimPrefix(to, volume)
+	}
+	s.Files = append(s.Files, api.CodeFile{Path: name, Link: to})
+}
+
+// links has those that lead out of the tree lead to the same place from a run's copy, and names the broken ones.
+func (s *Snapshot) links() {
+	for i := range s.Files {
+		f := &s.Files[i]
+		if f.Link == "" {
+			continue
+		}
+		if !path.IsAbs(f.Link) && fsm.LeadsOut(f.Path, f.Link) {
+			f.Link = filepath.ToSlash(filepath.Join(s.dir, filepath.FromSlash(path.Dir(f.Path)), filepath.FromSlash(f.Link)))
+		}
+		if _, err := os.Stat(filepath.Join(s.dir, filepath.FromSlash(f.Path))); err != nil {
+			s.note("the link %s leads nowhere", f.Path)
+		}
+	}
+}
+
+// pointerSize is more than any pointer of Git LFS has.
+const pointerSize = 1024
+
+// pointers names files that are only pointers of Git LFS.
+func (s *Snapshot) pointers() {
+	for _, f := range s.Files {
+		if f.Link != "" || f.Size > pointerSize || f.Size == 0 {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
+		if err == nil && strings.HasPrefix(string(text), "version https://git-lfs.github.com/spec/") {
+			s.note("%s is a pointer of Git LFS, not the file itself; get it with: git lfs pull", f.Path)
+		}
+	}
+}
+
+// mostIgnored is how large an ignored file may be that is shipped because the command names it. A larger one is read where it lies.
+const mostIgnored = 100 << 20
+
+// leftOut looks at what git ignores. What the run names, and data, is there: small files as copies, the rest as links to where it lies. Other
+// directories are there, but empty, since programs write results into them.
+func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error {
+	entries, err := listDirectories(ctx, s.dir, "--ignored")
+	if err != nil {
+		return err
+	}
+	var others []string
+	for _, entry := range entries {
+		name, isDir := strings.CutSuffix(entry, "/")
+		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) {
+			continue
+		}
+		at := filepath.Join(s.dir, filepath.FromSlash(name))
+		info, err := os.Stat(at)
+		if err != nil {
+			continue
+		}
+		asked := slices.ContainsFunc(with, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == name })
+		switch needed := asked || names(mentioned, name); {
+		case !isDir && needed && info.Mode().IsRegular() && (info.Size() <= mostIgnored || asked), isDir && asked:
+			if err := s.add(ctx, s.dir, name); err != nil {
+				return err
+			}
+		case needed || isDir && fsm.IsDataName(path.Base(name)):
+			s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(at))
+			s.note("%s is ignored by git and not shipped; runs find it at %s, on machines that have it there", name, at)
+		case isDir:
+			s.Files = append(s.Files, emptyFile(name))
+			others = append(others, entry)
+		default:
+			others = append(others, name)
+		}
+	}
+	if n := len(others); n > 0 {
+		more := ""
+		if n > maxNoted {
+			more = fmt.Sprintf(" and %d more", n-maxNoted)
+		}
+		s.note("left out, since git ignores it: %s%s; --with PATH ships it too", strings.Join(others[:min(n, maxNoted)], ", "), more)
+	}
+	return nil
+}
+
+// maxNoted is how many names a note has.
+const maxNoted = 5
+
+// add adds a file, or all files of a directory, that lies below a root.
+func (s *Snapshot) add(ctx context.Context, root, name string) error {
+	return filepath.WalkDir(filepath.Join(root, filepath.FromSlash(name)), func(at string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		below, err := filepath.Rel(root, at)
+		if err != nil {
+			return err
+		}
+		f, err := lookAt(root, filepath.ToSlash(below))
+		if err == nil {
+			err = sumFile(ctx, root, &f)
+		}
+		if err != nil {
+			return fmt.Errorf("read the code: %w", err)
+		}
+		s.Files = append(s.Files, f)
+		return nil
+	})
+}
+
+// names says whether one of the words names a path or something below it.
+func names(words []string, name string) bool {
+	return slices.ContainsFunc(words, func(w string) bool {
+		w = path.Clean(filepath.ToSlash(w))
+		return w == name || strings.HasPrefix(w, name+"/")
+	})
+}
+
+// isLitter says whether no run needs a file that git ignores.
+func isLitter(name string) bool {
+	base := path.Base(name)
+	return slices.Contains(unwanted(), base) || strings.HasSuffix(base, ".pyc") || strings.HasSuffix(base, ".egg-info") || base == ".git" || base == ".cvlab"
+}
+
+// emptyFile makes a directory appear that has no files.
+func emptyFile(dir string) api.CodeFile {
+	const sha256OfNothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	return api.CodeFile{Path: path.Join(dir, fsm.CodeEmptyFile), SHA256: sha256OfNothing}
+}
+
+// emptyDirectories ships those that are neither tracked nor ignored.
+func (s *Snapshot) emptyDirectories(ctx context.Context) error {
+	entries, err := listDirectories(ctx, s.dir)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if name, isDir := strings.CutSuffix(entry, "/"); isDir {
+			s.emptyBelow(name)
+		}
+	}
+	return nil
+}
+
+func (s *Snapshot) emptyBelow(name string) {
+	entries, err := os.ReadDir(filepath.Join(s.dir, filepath.FromSlash(name)))
+	if err != nil || isLitter(name) {
+		return
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			s.emptyBelow(path.Join(name, e.Name()))
+		}
+	}
+	if len(entries) == 0 && !s.has(name) {
+		s.Files = append(s.Files, emptyFile(name))
+	}
+}
+
+// listDirectories lists what git does not track, with directories as one entry that ends in a slash; nothing without git.
+func listDirectories(ctx context.Context, dir string, args ...string) ([]string, error) {
+	args = append([]string{"ls-files", "-z", "--others", "--exclude-standard", "--directory"}, args...)
+	listed, err := ask(ctx, dir, args...)
+	if errors.Is(err, errNoRepository) {
+		listed, err = askPlain(ctx, dir, args...)
+	}
+	if errors.Is(err, exec.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(strings.Split(listed, "\x00"), func(name string) bool { return name == "" }), nil
+}
+
+// parent finds what a text names beside the project, such as ../datasets/coco128.
+var parent = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)(?:^|[\s"'=(\[:,])\.\./([A-Za-z0-9_][A-Za-z0-9_.-]*)`)
+})
+
+const (
+	// readForParents is how much of one file, and of all, is read to find such names.
+	readForParents    = 256 << 10
+	readAllForParents = 64 << 20
+)
+
+// beside has runs find what lies beside the project, where the code or the command asks for it.
+func (s *Snapshot) beside(mentioned []string) {
+	var found []string
+	look := func(text string) {
+		for _, m := range parent().FindAllStringSubmatch(text, -1) {
+			found = append(found, m[1])
+		}
+	}
+	for _, word := range mentioned {
+		look(word)
+	}
+	left := int64(readAllForParents)
+	for _, f := range s.Files {
+		if !slices.Contains([]string{".py", ".yaml", ".yml", ".sh", ".json", ".toml", ".cfg", ".ini"}, path.Ext(f.Path)) || f.Link != "" || f.Size > readForParents || f.Size > left {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
+		if err == nil {
+			look(string(text))
+		}
+		left -= f.Size
+	}
+	slices.Sort(found)
+	for _, name := range slices.Compact(found) {
+		at := filepath.Join(filepath.Dir(s.dir), name)
+		_, err := os.Stat(at)
+		if at == s.dir || err != nil && !fsm.IsDataName(name) {
+			continue
+		}
+		s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
+		if err == nil {
+			s.note("../%s lies beside the code; runs find it at %s, on machines that have it there", name, at)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package ship
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
+)
+
+// What a program finds in its directory, it finds in the copy that a run gets, or the submission says what will be missing.
+func TestASnapshotHasWhatARunNeeds(t *testing.T) {
+	dir := clitest.GitTree(t)
+	write := func(name, text string) {
+		t.Helper()
+		at := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(at, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(".gitignore", "data/\n*.pt\nresults/\nweights/\nlocal.yaml\n.venv\n")
+	write("results/old.csv", "x")
+	write("weights/yolo.bin", "x")
+	write("local.yaml", "x")
+	write(".venv/bin/python", "x")
+	write("coco.yaml", "path: ../datasets/coco128\ntrain: ../pictures\n")
+	write("large.onnx", "version https://git-lfs.github.com/spec/v1\noid sha256:1\nsize 5\n")
+	write("logs/today/.gitkeep", "")
+	for _, empty := range []string{"logs/yesterday", "tmp/a/b"} {
+		if err := os.MkdirAll(filepath.Join(dir, empty), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink("../elsewhere", filepath.Join(dir, "side")); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Take(t.Context(), dir, []string{"train.py", "weights/yolo.bin", "model.pt"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	links, files := map[string]string{}, []string{}
+	for _, f := range s.Files {
+		if links[f.Path] = f.Link; f.Link == "" {
+			files = append(files, f.Path)
+		}
+	}
+	for path, want := range map[string]string{
+		".cvlab/inside/data": dir + "/data", ".cvlab/inside/weights": dir + "/weights", "side": filepath.Dir(dir) + "/elsewhere", ".cvlab/beside/datasets": filepath.Dir(dir) + "/datasets", "mnt": "/mnt/data",
+	} {
+		if links[path] != want {
+			t.Errorf("%s leads to %q, want %q", path, links[path], want)
+		}
+	}
+	for _, want := range []string{"train.py", "model.pt", "results/.cvlab-empty", "logs/yesterday/.cvlab-empty", "tmp/a/b/.cvlab-empty", ".cvlab/git/HEAD"} {
+		if !slices.Contains(files, want) {
+			t.Errorf("%s is not shipped: %v", want, files)
+		}
+	}
+	for _, path := range []string{"local.yaml", ".venv", "results/old.csv", ".cvlab/beside/pictures"} {
+		if _, there := links[path]; there {
+			t.Errorf("%s is shipped", path)
+		}
+	}
+	said := strings.Join(s.Notes, "\n")
+	for _, want := range []string{"local.yaml, results/", "large.onnx is a pointer", "side leads nowhere", "weights is ignored by git"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("nobody says %q:\n%s", want, said)
+		}
+	}
+	again, err := Take(t.Context(), dir, []string{"train.py", "weights/yolo.bin", "model.pt"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer again.Close()
+	if !slices.Equal(s.Files, again.Files) {
+		t.Error("the same directory gives another snapshot the second time")
+	}
+	if with, err := Take(t.Context(), dir, nil, []string{"weights", "local.yaml"}); err != nil || !with.has("weights/yolo.bin") || !with.has("local.yaml") {
+		t.Errorf("--with: %v", err)
+	} else {
+		with.Close()
+	}
+}
+
+// Nobody's keys reach the lab unless they are named: not in a file, not in what git in the run knows, not in a patch.
+func TestCredentialsAreNotShipped(t *testing.T) {
+	dir := clitest.GitTree(t)
+	git := func(args ...string) string {
+		t.Helper()
+		out, err := exec.Command("git", append([]string{"-c", "user.name=a", "-c", "user.email=a@b", "-C", dir}, args...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("git %v: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(".env", "KEY=canary-1\n")
+	write(".netrc", "machine a password canary-2\n")
+	write(".env.example", "KEY=\n")
+	write("server.pem", "-----BEGIN CERTIFICATE-----\nMIIB\n")
+	git("add", ".env", ".netrc", ".env.example", "server.pem")
+	git("commit", "-qm", "with keys")
+	write(".env", "KEY=canary-3\n")
+	write("server.pem", "-----BEGIN PRIVATE KEY-----\ncanary-4\n")
+	write("id_ed25519", "-----BEGIN OPENSSH PRIVATE KEY-----\ncanary-5\n")
+	if err := os.Remove(filepath.Join(dir, ".netrc")); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Take(t.Context(), dir, []string{"train.py"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	run := t.TempDir()
+	for _, f := range s.Files {
+		if f.Link != "" {
+			continue
+		}
+		in, err := s.Open(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(in)
+		in.Close()
+		if err != nil || bytes.Contains(text, []byte("canary")) {
+			t.Errorf("%s: %v, %s", f.Path, err, text)
+		}
+		to := filepath.Join(run, strings.Replace(f.Path, ".cvlab/git/", ".git/", 1))
+		mode := os.FileMode(0o644)
+		if f.Executable {
+			mode = 0o755
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, text, mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if strings.Contains(s.Diff, "canary") || !strings.Contains(s.Diff, "train.py") || !s.has(".env.example") {
+		t.Errorf("%s\n%s", shipped(s.CodeSnapshot), s.Diff)
+	}
+	if said, want := strings.Join(s.Notes, "\n"), "not shipped, since they hold credentials: .env, id_ed25519, server.pem; --with FILE"; !strings.Contains(said, want) {
+		t.Errorf("nobody says %q:\n%s", want, said)
+	}
+	// git in the run does not miss them, and its objects do not have them. It first looks at the times of the files, as each run has it do.
+	_ = exec.Command("git", "-C", run, "update-index", "-q", "--refresh").Run() // it ends with 1 where a file was changed
+	for _, args := range [][]string{{"status", "--porcelain"}, {"diff", "HEAD"}, {"cat-file", "--batch-all-objects", "--batch"}} {
+		out, err := exec.Command("git", append([]string{"-C", run}, args...)...).CombinedOutput()
+		if err != nil || bytes.Contains(out, []byte("canary")) || bytes.Contains(out, []byte(".netrc")) && args[0] != "cat-file" {
+			t.Errorf("git %v: %v\n%s", args, err, out)
+		}
+	}
+	named, err := Take(t.Context(), dir, []string{"train.py", ".env"}, []string{"id_ed25519"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer named.Close()
+	if !named.has(".env") || !named.has("id_ed25519") || named.has("server.pem") {
+		t.Errorf("ships %s", shipped(named.CodeSnapshot))
+	}
+}

@@ -1,0 +1,71 @@
+package ship
+
+import (
+	"context"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// withhold leaves out files with credentials that nobody has named, since everybody in the lab can read shipped code. asked are paths that
+// were named: a directory does not name the files in it.
+func (s *Snapshot) withhold(asked []string) {
+	s.Files = slices.DeleteFunc(s.Files, func(f api.CodeFile) bool {
+		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !s.hasCredentials(f) {
+			return false
+		}
+		if slices.ContainsFunc(asked, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == f.Path }) {
+			s.note("%s holds credentials, and is shipped since you name it; only you and administrators can read it", f.Path)
+			return false
+		}
+		s.withheld = append(s.withheld, f.Path)
+		return true
+	})
+	if n := len(s.withheld); n > 0 {
+		more := ""
+		if n > maxWithheld {
+			more = " and others"
+		}
+		s.note("not shipped, since they hold credentials: %s%s; --with FILE ships one all the same", strings.Join(s.withheld[:min(n, maxWithheld)], ", "), more)
+	}
+	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
+}
+
+// maxWithheld is how many names are told. More are test data of a project about keys.
+const maxWithheld = 20
+
+// isWithheld says whether a file of the repository must not reach a run in any form, also when it was deleted here.
+func (s *Snapshot) isWithheld(name string) bool {
+	return slices.Contains(s.withheld, name) || credential.IsFile(name) && !s.has(name)
+}
+
+func (s *Snapshot) hasCredentials(f api.CodeFile) bool {
+	if credential.IsFile(f.Path) {
+		return true
+	}
+	if f.Size > credential.MostRead || f.Size == 0 || !credential.MayBeFile(f.Path) {
+		return false
+	}
+	file, err := os.Open(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
+	if err != nil {
+		return false // shipping it will say so
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, credential.MostRead))
+	return err == nil && credential.InFile(f.Path, text)
+}
+
+// hideInIndex has git in a run take files for unchanged that are not there.
+func (s *Snapshot) hideInIndex(ctx context.Context, env []string, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	_, err := askWith(ctx, s.dir, env, strings.NewReader(strings.Join(names, "\x00")), "update-index", "--skip-worktree", "-z", "--stdin")
+	return err
+}

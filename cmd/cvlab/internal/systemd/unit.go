@@ -1,0 +1,146 @@
+//go:build linux
+
+// Package systemd writes the unit file of a node, and reads installed ones.
+package systemd
+
+import (
+	"bytes"
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"text/template"
+
+	escape "github.com/coreos/go-systemd/v22/unit"
+
+	"github.com/deveronica/cvlab/node"
+)
+
+//go:embed cvlab.service.tmpl
+var unitTemplate string
+
+// DataMountVariable is the variable by which a unit tells its node that data exist, and on which disk. Programs of older versions pass over a
+// variable, and would not start with a flag that they do not know.
+const DataMountVariable = "CVLAB_DATA_MOUNT"
+
+// Unit is a service of systemd that keeps a node running.
+type Unit struct {
+	// User makes it a user's own and not the system's.
+	User bool
+	// Name and Path are those of its file.
+	Name, Path string
+	// Machine is the ID of the one machine that it is for, where several have the same home.
+	Machine string
+	// Account is whose rights the node has, "" for the user's own.
+	Account string
+	// Mount is where the disk with the data is mounted; "" for a node that may have none yet.
+	Mount string
+	// Words are the node's command.
+	Words []string
+}
+
+// FindUnit gives the name and the place of the unit for this machine.
+func FindUnit(user bool) (Unit, error) {
+	if !user {
+		return Unit{Name: node.Unit, Path: filepath.Join("/etc/systemd/system", node.Unit)}, nil
+	}
+	home, err := os.UserConfigDir()
+	if err != nil {
+		return Unit{}, fmt.Errorf("find the user's units: %w", err)
+	}
+	u := Unit{User: true, Name: node.Unit}
+	dir := filepath.Join(home, "systemd", "user")
+	if node.OnNetwork(home) {
+		host, err := os.Hostname()
+		if err != nil {
+			return u, fmt.Errorf("name the unit after this machine: %w", err)
+		}
+		id, err := os.ReadFile("/etc/machine-id")
+		if err != nil {
+			return u, fmt.Errorf("tell this machine's unit from those of others with the same home: %w", err)
+		}
+		u.Name, u.Machine = "cvlab-"+strings.ToLower(host)+".service", strings.TrimSpace(string(id))
+	}
+	u.Path = filepath.Join(dir, u.Name)
+	return u, nil
+}
+
+// Text gives the unit's file.
+func (u Unit) Text() (string, error) {
+	t, err := template.New(u.Name).Parse(unitTemplate)
+	if err != nil {
+		return "", fmt.Errorf("read the unit's template: %w", err)
+	}
+	var text bytes.Buffer
+	err = t.Execute(&text, struct {
+		Unit
+		Command, DataMount, MountUnit string
+	}{u, commandLine(u.Words), strings.ReplaceAll(commandLine([]string{DataMountVariable + "=" + u.Mount}), "$$", "$"), u.mountUnit()})
+	if err != nil {
+		return "", fmt.Errorf("fill the unit's template: %w", err)
+	}
+	return text.String(), nil
+}
+
+// mountUnit is what mounts the disk, if the system's own manager does.
+func (u Unit) mountUnit() string {
+	if u.User || u.Mount == "/" || u.Mount == "" {
+		return ""
+	}
+	return escape.UnitNamePathEscape(u.Mount) + ".mount"
+}
+
+// commandLine quotes words as systemd reads them (systemd.service(5), "Command lines").
+func commandLine(words []string) string {
+	quoted := make([]string, len(words))
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, `%`, `%%`, `$`, `$$`, "\n", `\n`)
+	for i, w := range words {
+		quoted[i] = escape.Replace(w)
+		if w == "" || strings.ContainsAny(w, " \t\n\"'\\;") {
+			quoted[i] = `"` + quoted[i] + `"`
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// Write puts the unit's file in place and gives what brings back the one before.
+func (u Unit) Write() (undo func() error, err error) {
+	text, err := u.Text()
+	if err != nil {
+		return nil, err
+	}
+	before, err := os.ReadFile(u.Path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		undo = func() error { return os.Remove(u.Path) }
+	case err != nil:
+		return nil, fmt.Errorf("read the present unit: %w", err)
+	default:
+		undo = func() error { return os.WriteFile(u.Path, before, 0o644) }
+	}
+	if err := os.MkdirAll(filepath.Dir(u.Path), 0o755); err != nil {
+		return nil, fmt.Errorf("write the unit: %w", err)
+	}
+	if err := os.WriteFile(u.Path, []byte(text), 0o644); err != nil {
+		return nil, fmt.Errorf("write the unit: %w; run this as root, or with --user", err)
+	}
+	return undo, u.leaveShared()
+}
+
+// leaveShared keeps a unit that older versions have written for all machines with this home from starting a second node on this one.
+func (u Unit) leaveShared() error {
+	shared := filepath.Join(filepath.Dir(u.Path), node.Unit)
+	if _, err := os.Stat(shared); err != nil || u.Machine == "" {
+		return nil
+	}
+	if err := os.MkdirAll(shared+".d", 0o755); err != nil {
+		return fmt.Errorf("leave the unit of all machines: %w", err)
+	}
+	text := "[Unit]\nConditionHost=!" + u.Machine + "\n"
+	if err := os.WriteFile(filepath.Join(shared+".d", strings.TrimSuffix(u.Name, ".service")+".conf"), []byte(text), 0o644); err != nil {
+		return fmt.Errorf("leave the unit of all machines: %w", err)
+	}
+	return nil
+}

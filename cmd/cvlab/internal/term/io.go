@@ -1,0 +1,106 @@
+// Package term handles terminal input and output: prompts, tables, CSV, formatted values, and the
+// escaping of untrusted text.
+package term
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+)
+
+// IO holds a command's standard streams and its output format.
+type IO struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// JSON is set by --json.
+	JSON bool
+}
+
+// PrintJSON prints a value for scripts.
+func (ios *IO) PrintJSON(v any) error {
+	out := json.NewEncoder(ios.Stdout)
+	out.SetIndent("", "  ")
+	if err := out.Encode(v); err != nil {
+		return fmt.Errorf("print: %w", err)
+	}
+	return nil
+}
+
+// Done says that something was done: in a sentence, or for programs.
+func (ios *IO) Done(v any, format string, args ...any) error {
+	return ios.DoneLines(v, Plain(fmt.Sprintf(format, args...)))
+}
+
+// DoneLines is done for more than one line.
+func (ios *IO) DoneLines(v any, text string) error {
+	if ios.JSON {
+		return ios.PrintJSON(v)
+	}
+	_, err := fmt.Fprintln(ios.Stdout, PlainLines(text))
+	return err
+}
+
+// Hint prints the command that comes next most often.
+func (ios *IO) Hint(format string, args ...any) {
+	if IsTerminal(ios.Stdout) {
+		fmt.Fprintf(ios.Stdout, "\n"+format+"\n", args...)
+	}
+}
+
+// Confirm asks for a yes at a terminal; without one the answer is no.
+func (ios *IO) Confirm(ctx context.Context, question string) (bool, error) {
+	if !IsTerminal(ios.Stdin) {
+		return false, nil
+	}
+	fmt.Fprintf(ios.Stderr, "%s [y/N] ", question)
+	if f, is := ios.Stdin.(*os.File); is {
+		if err := WaitForLine(ctx, f); err != nil {
+			return false, fmt.Errorf("read the answer: %w", err)
+		}
+	}
+	answer, err := bufio.NewReader(ios.Stdin).ReadString('\n')
+	return err == nil && strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y"), nil
+}
+
+// ReadSecret asks at the terminal without showing the answer; where there is none, it says what else to do.
+func (ios *IO) ReadSecret(ctx context.Context, prompt, otherwise string) (string, error) {
+	f, ok := ios.Stdin.(*os.File)
+	if !ok || !term.IsTerminal(int(f.Fd())) {
+		return "", exitcode.Usagef("%s (%w)", otherwise, ErrNoTerminal)
+	}
+	fd := int(f.Fd())
+	// Silent before the prompt: what is pasted at once must not show either.
+	restore, err := disableEcho(fd)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	defer restore()
+	fmt.Fprint(ios.Stderr, prompt)
+	var text []byte
+	if err = WaitForLine(ctx, f); err == nil {
+		text, err = term.ReadPassword(fd)
+	}
+	fmt.Fprintln(ios.Stderr)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	return strings.TrimSpace(string(text)), nil
+}
+
+// IsTerminal says whether a stream is a terminal that wants colour.
+func IsTerminal(w any) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// ErrNoTerminal reports that a prompt is needed but standard input is not a terminal.
+var ErrNoTerminal = errors.New("no terminal to ask on")

@@ -1,0 +1,20 @@
+package term
+
+import (
+	"bytes"
+	"testing"
+)
+
+// What people have written stays text in a spreadsheet, and numbers stay numbers.
+func TestSheet(t *testing.T) {
+	var b bytes.Buffer
+	s := NewSheet(&b)
+	s.Texts("=1+1", "@a", "-x", "a,b", "ok")
+	s.Row("-0.5", AsText("+ana"))
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	if want := "'=1+1,'@a,'-x,\"a,b\",ok\n-0.5,'+ana\n"; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}

@@ -1,0 +1,78 @@
+//go:build linux || darwin
+
+package term
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+)
+
+// EnableColors is for terminals that print escape sequences as text until they are told not to.
+func EnableColors() {}
+
+// disableEcho lets a terminal no longer show what is typed, until restore is called.
+func disableEcho(fd int) (restore func(), err error) {
+	before, err := unix.IoctlGetTermios(fd, getTermios)
+	if err != nil {
+		return nil, err
+	}
+	silent := *before
+	silent.Lflag &^= unix.ECHO
+	if err := unix.IoctlSetTermios(fd, setTermios, &silent); err != nil {
+		return nil, err
+	}
+	return func() { _ = unix.IoctlSetTermios(fd, setTermios, before) }, nil // there is nobody left to tell
+}
+
+// WaitForLine waits until a line was typed. A read cannot be interrupted, and Ctrl-C at a question has to work.
+func WaitForLine(ctx context.Context, f *os.File) error {
+	for {
+		ready, err := readable(f, 100*time.Millisecond)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil || ready:
+			return err
+		}
+	}
+}
+
+// RawKeys has each key come by itself and unseen, until restore is called.
+func RawKeys(in *os.File) (restore func(), err error) {
+	before, err := term.MakeRaw(int(in.Fd()))
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = term.Restore(int(in.Fd()), before) }, nil // there is nobody left to tell
+}
+
+// ReadKeys waits for keys; "" means that none came, or that a signal did.
+func ReadKeys(in *os.File, wait time.Duration) (string, error) {
+	key, n := make([]byte, 16), 0
+	ready, err := readable(in, max(0, wait)+time.Millisecond)
+	if ready {
+		n, err = in.Read(key)
+	}
+	if err != nil {
+		return "", fmt.Errorf("read the keyboard: %w", err)
+	}
+	return string(key[:n]), nil
+}
+
+// readable waits until there is something to read. It uses select, since poll knows no terminals on macOS.
+func readable(f *os.File, wait time.Duration) (bool, error) {
+	var set unix.FdSet
+	set.Set(int(f.Fd()))
+	limit := unix.NsecToTimeval(wait.Nanoseconds())
+	n, err := unix.Select(int(f.Fd())+1, &set, nil, nil, &limit)
+	if errors.Is(err, unix.EINTR) {
+		return false, nil
+	}
+	return n > 0, err
+}
