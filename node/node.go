@@ -306,15 +306,18 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	renew := &renewals{member: n.member, peers: n.peers, leader: l, others: n.members}
 	w := worker.New(worker.Options{
-		Checkpoints: n.archive, Secrets: n.vault.Values,
+		Checkpoints: n.archive,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
-		Results: n.charts.Final, GPULoad: n.gpuLoads.of, Earlier: jobFiles{n.gate},
-		Login: func(ctx context.Context) map[string]string {
-			return worker.Login(ctx, n.o.Logger.With("component", "worker"))
-		}, Environments: n.o.Environments,
-		ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
-		RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: account(), Kit: n.o.Kit, KitFailed: n.kit.again, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"), Logger: n.o.Logger.With("component", "worker"),
+		Results: n.charts.Final, GPULoad: n.gpuLoads.of, KitFailed: n.kit.again, Logger: n.o.Logger.With("component", "worker"),
+		Jobs: worker.JobConfig{
+			Secrets: n.vault.Values, Earlier: jobFiles{n.gate},
+			Login: func(ctx context.Context) map[string]string {
+				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
+			}, Environments: n.o.Environments,
+			ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
+			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
+		},
 	})
 	n.kit.code, n.kit.try = w.KitCode, w.TryKit
 	n.machines.keeper = w // before anybody can ask: the servers start below

@@ -183,7 +183,7 @@ func TestAnnounceNeedsARun(t *testing.T) {
 	}
 	in := newPerson(t, "CVLAB_RUN_DIR="+dir, "CVLAB_CKPT_DIR="+filepath.Join(dir, "checkpoints"))
 	for _, path := range []string{"/etc/passwd", dir, filepath.Join(dir, "..")} {
-		if _, errs, code := in.cvlab("ckpt", "done", path); code != exitFailed || !strings.Contains(errs, "not below the run directory") {
+		if _, errs, code := in.cvlab("ckpt", "done", path); code != exitFailed || !strings.Contains(errs, "outside the run directory") {
 			t.Errorf("%s: exit code %d, %s", path, code, errs)
 		}
 	}

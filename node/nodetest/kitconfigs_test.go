@@ -198,7 +198,7 @@ func smallData(t *testing.T, python, kit string) {
 		}
 	}
 	for _, root := range []string{"data", "data/cifar10"} {
-		if out, err := exec.Command(python, "../worker/testdata/kit/smallcifar.py", filepath.Join(kit, root)).CombinedOutput(); err != nil {
+		if out, err := exec.Command(python, "../worker/internal/prepare/testdata/kit/smallcifar.py", filepath.Join(kit, root)).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}

@@ -3,6 +3,8 @@ package worker
 import (
 	"context"
 	"errors"
+	"regexp"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,102 +15,63 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
 // begin takes an assigned attempt to its start: record, commit, launch. The order is the fence: a record without a commit
 // is thrown away, a commit without a launch is launched by the next daemon, a launch without a commit does not exist.
 func (w *Worker) begin(ctx context.Context, o Order, t *task) {
 	token := o.Attempt.Token
-	w.reached(StepOrdered)
-	if err := w.ready(ctx, o, t); err != nil {
+	reached(w.o.At, StepOrdered)
+	res, err := w.preparer.Prepare(w.tasks.getsOn(ctx, token), prepare.Request{
+		Attempt: o.Attempt, Experiment: o.Experiment, Spec: o.Spec,
+		Meet:      func(ctx context.Context) (*prepare.Rendezvous, error) { return w.gangs.meet(ctx, o, t) },
+		HoldLease: func() { w.leases.hold(token, time.Duration(o.Attempt.Lease), w.o.Boottime()) },
+	})
+	if err == nil {
+		t.rights = res.Job.Account
+		err = w.record(ctx, token, res.Job)
+	}
+	if err != nil {
 		w.reportNotReady(ctx, token, err)
 		return
 	}
-	w.reached(StepRecorded)
-	w.startPrepared(ctx, token, t)
-}
-
-// ready brings an attempt all that it needs, and writes its record.
-func (w *Worker) ready(ctx context.Context, o Order, t *task) error {
-	job, err := w.equip(w.getsOn(ctx, o.Attempt.Token), o, t)
-	if err != nil {
-		return err
-	}
-	return w.prepare(ctx, o.Attempt.Token, job)
+	reached(w.o.At, StepRecorded)
+	w.startPrepared(ctx, token, t, res)
 }
 
 // reportNotReady tells why an attempt cannot start here, unless the daemon ends or nobody wants it any more.
 func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error) {
-	if ctx.Err() != nil || errors.Is(why, errClosed) {
+	if ctx.Err() != nil || errors.Is(why, replica.ErrClosed) {
 		return
 	}
-	how := outcome{class: fsm.ClassStartFailed, message: message.Of(why)}
-	if errors.Is(why, errNotHere) { // no fault of the experiment's; another machine may do better
-		how.class, how.lacks = fsm.ClassPreempted, w.o.Cluster.State().View().Version() >= fsm.VersionOfLacks
+	how := outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)}
+	if errors.Is(why, prepare.ErrUnavailable) { // no fault of the experiment's; another machine may do better
+		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.VersionOfLacks
 	}
 	w.report(ctx, token, how)
 }
 
-// equip makes the job of an attempt, with all that it needs on this machine.
-func (w *Worker) equip(ctx context.Context, o Order, t *task) (executor.Job, error) {
-	archive.Progress(ctx, 0)
-	var err error
-	if o.person, err = w.personOf(ctx, o); err != nil {
-		return executor.Job{}, err
-	}
-	meeting, err := w.meet(ctx, o, t)
-	if err != nil {
-		return executor.Job{}, err
-	}
-	job, err := w.job(ctx, o, meeting)
-	if err != nil {
-		return job, err
-	}
-	t.rights = job.Account
-	if runsKit(&o.Spec) {
-		t.kitCode = w.KitCode(ctx)
-	}
-	steps := []func() error{
-		func() error { return w.resume(ctx, o, &job, t) },
-		func() error { return w.bringPrevious(ctx, o, &job, t) },
-	}
-	if o.Spec.Code != "" {
-		steps = append(steps, func() error { return w.bringCode(ctx, o, &job) })
-	}
-	if len(o.Spec.Files) > 0 {
-		steps = append(steps, func() error { return w.bringEarlier(ctx, o, &job) })
-	}
-	steps = append(steps,
-		func() error { return handOver(w.runDir(o.Attempt.Experiment, o.Attempt.Number), job.Account) },
-		func() error { return refreshGit(ctx, &o.Spec, &job) },
-		func() error { return asPerson(job.Account, func() error { return w.surround(&o.Spec, &job) }) })
-	for _, step := range steps {
-		archive.Progress(ctx, 0)
-		if err := step(); err != nil {
-			return job, err
-		}
-	}
-	return job, nil
-}
-
-// prepare writes the record, waiting while an earlier attempt of the same experiment may still run here, but no longer
+// record writes the record, waiting while an earlier attempt of the same experiment may still run here, but no longer
 // than the attempt is wanted.
-func (w *Worker) prepare(ctx context.Context, token fsm.Token, job executor.Job) error {
+func (w *Worker) record(ctx context.Context, token fsm.Token, job executor.Job) error {
 	for said := false; ; said = true {
 		// Before the record: the leader takes an attempt from a node that says nothing, and this may wait.
-		w.hold(token, job.Lease, w.o.Boottime())
+		w.leases.hold(token, job.Lease, w.o.Boottime())
 		err := w.o.Processes.Prepare(ctx, job)
 		if !errors.Is(err, executor.ErrBusy) {
 			return err
 		}
 		if !said {
-			w.log(ctx, token, "waiting to start", "why", err)
+			w.logger.InfoContext(ctx, "waiting to start", "token", token.String(), "why", err)
 		}
 		if backoff.Sleep(ctx, lookBusy) != nil {
 			return ctx.Err()
 		}
-		if w.over(token) {
-			return errClosed
+		if w.replica.Ended(token) {
+			return replica.ErrClosed
 		}
 	}
 }
@@ -116,27 +79,15 @@ func (w *Worker) prepare(ctx context.Context, token fsm.Token, job executor.Job)
 // lookBusy is how often an attempt that waits for an earlier one looks whether that has ended.
 const lookBusy = 100 * time.Millisecond
 
-var errClosed = errors.New("the attempt was closed before it began")
-
-// over says that this machine's replica knows the attempt, or this machine's part of it, as ended.
-func (w *Worker) over(token fsm.Token) bool {
-	a := w.o.Cluster.State().View().Attempt(token)
-	if a == nil {
-		return false
-	}
-	p := a.On(w.o.Cluster.ID())
-	return p == nil || !p.Open()
-}
-
 // startPrepared commits Start for a record on disk, and launches it if the commit was granted.
-func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task) {
-	archive.Progress(w.getsOn(ctx, token), 0)
-	start := &fsm.Start{Token: token, Node: w.o.Cluster.ID(), BootID: w.o.BootID, Port: w.portOfTask(t), Resumed: t.resumed, KitCode: t.kitCode}
-	if w.o.Cluster.State().View().Version() >= 3 { // older machines do not know the field
-		start.Anew = t.anew
+func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, res prepare.Result) {
+	archive.Progress(w.tasks.getsOn(ctx, token), 0)
+	start := &fsm.Start{Token: token, Node: w.replica.ID(), BootID: w.o.BootID, Port: w.tasks.portOfTask(t), Resumed: res.Resumed, KitCode: res.KitCode}
+	if w.replica.View().Version() >= 3 { // older machines do not know the field
+		start.Anew = res.Anew
 	}
-	r, err := w.insist(ctx, start)
-	if errors.Is(err, errRejected) {
+	r, err := w.replica.Propose(ctx, start)
+	if errors.Is(err, replica.ErrRejected) {
 		w.discard(ctx, token)
 		w.reportNotReady(ctx, token, err)
 		return
@@ -145,34 +96,57 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task) {
 		return // the daemon ends; the next one finds the record
 	}
 	if r.Refused() {
-		w.log(ctx, token, "start refused, the record is dropped", "why", r.Message)
+		w.logger.InfoContext(ctx, "start rejected; discarding the record", "token", token.String(), "why", r.Message)
 		w.discard(ctx, token)
-		w.catchUp(ctx, r.Index)
+		w.replica.CatchUp(ctx, r.Index)
 		return
 	}
-	w.begun(token)
-	w.reached(StepStarted)
+	w.tasks.begun(token)
+	reached(w.o.At, StepStarted)
 	if err := w.mayLaunch(ctx, token, t); err != nil {
 		stopped, is := errors.AsType[errStopped](err)
 		switch {
 		case is:
 			w.giveBack(ctx, token, stopped)
-		case errors.Is(err, errRevoked), errors.Is(err, errClosed):
-			w.log(ctx, token, "the record is dropped", "why", err)
+		case errors.Is(err, errRevoked), errors.Is(err, replica.ErrClosed):
+			w.logger.InfoContext(ctx, "discarding the record", "token", token.String(), "why", err)
 			w.discard(ctx, token)
 		}
 		return
 	}
-	w.reached(StepLaunching)
+	reached(w.o.At, StepLaunching)
 	if err := w.o.Processes.Launch(ctx, token.String()); err != nil {
 		if ctx.Err() == nil {
 			w.launchFailed(ctx, token, t, err)
 		}
 		return
 	}
-	w.reached(StepLaunched)
-	w.log(ctx, token, "started")
+	reached(w.o.At, StepLaunched)
+	w.logger.InfoContext(ctx, "started", "token", token.String())
 	w.attend(ctx, token, t)
+}
+
+// mayLaunch waits until all parts of the attempt are ready and its lease is valid. It returns the
+// errors of gangs.gather and leaseKeeper.awaitValid. After nil, a supervisor may exist.
+func (w *Worker) mayLaunch(ctx context.Context, token fsm.Token, t *task) error {
+	if t.gathers {
+		if err := w.gangs.gather(ctx, token); err != nil {
+			return err
+		}
+	}
+	return w.leases.awaitValid(ctx, token)
+}
+
+// giveBack ends a prepared part that is not to be launched any more. It is reported first: a record whose part has ended is
+// dropped by whichever daemon finds it, while a part without a record would count as lost.
+func (w *Worker) giveBack(ctx context.Context, token fsm.Token, s errStopped) {
+	index, err := w.reporter.commitFinish(ctx, token, outcome.Outcome{Class: s.as, Message: s.why})
+	if err != nil {
+		return // the daemon ends; the next one finds the record
+	}
+	w.discard(ctx, token)
+	w.replica.CatchUp(ctx, index)
+	w.preparer.DropResumeCopy(ctx, token)
 }
 
 // launchFailed sorts out a launch that gave an error. Only what can be thrown away as never launched may be reported as
@@ -180,17 +154,17 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task) {
 func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why error) {
 	err := w.o.Records.Discard(ctx, token.String())
 	if errors.Is(err, executor.ErrState) {
-		w.log(ctx, token, "its supervisor did not confirm the launch; waiting for the end", "why", why)
+		w.logger.InfoContext(ctx, "supervisor did not confirm the launch; waiting for it to exit", "token", token.String(), "why", why)
 		w.attend(ctx, token, t)
 		return
 	}
-	w.report(ctx, token, outcome{class: fsm.ClassStartFailed, message: message.Of(why)})
+	w.report(ctx, token, outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)})
 }
 
 // attend waits for the end of a launched attempt, passing on what is asked of it, and reports it.
 func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 	g, watch := errgroup.WithContext(ctx)
-	g.Go(func() error { return w.obey(watch, token, t) })
+	g.Go(func() error { return w.stopper.obey(watch, token, t) })
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -201,147 +175,88 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		return err
 	})
 	g.Go(func() error {
-		w.publish(ctx, token, watch.Done())
+		w.checkpoints.Publish(ctx, token, t.rights, t.preempt, watch.Done())
 		return nil
 	})
 	if err := g.Wait(); !errors.Is(err, errEnded) {
 		return // the daemon ends; the job goes on
 	}
-	w.reached(StepEnded)
+	reached(w.o.At, StepEnded)
 	w.finish(ctx, token, t, exit, t.cancelRequested())
 }
 
 // finish takes out of an ended attempt's files what was only brought for it, and reports how it ended.
 func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, cancelled bool) {
-	w.awaitAttempt(ctx, token)
-	w.stripCode(ctx, token)
-	w.dropPrevious(ctx, token, t)
-	w.dropEarlier(ctx, token)
-	w.dropAccess(ctx, token, t)
+	w.replica.AwaitAttempt(ctx, token)
+	w.preparer.Cleanup(ctx, token, t.about.experiment, t.about.number)
 	var tail []byte
 	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
-		tail = w.outputTail(token)
+		tail = w.reporter.outputTail(token)
 	}
-	how := classify(exit, tail, cancelled)
-	if _, s := w.specOf(token); s != nil && s.Interactive {
-		how = how.ofPerson()
+	how := outcome.Classify(exit, tail, cancelled)
+	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
+		how = how.OfInteractive()
 	}
 	w.report(ctx, token, w.orBrokenKit(ctx, token, how, tail))
 }
 
-// awaitAttempt waits until this machine's replica knows an attempt. A short job may end before that, and its checkpoints, results and secrets
-// are found by the state.
-func (w *Worker) awaitAttempt(ctx context.Context, token fsm.Token) {
-	ctx, cancel := context.WithTimeout(ctx, replicaWait)
-	defer cancel()
-	w.await(ctx, func(v fsm.View) bool { return v.Index() >= token.Index || v.Attempt(token) != nil })
+// notImported matches what Python says when a package, or a library that it needs, is not there.
+var notImported = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`ModuleNotFoundError|ImportError|cannot open shared object file|No module named`)
+})
+
+// orBrokenKit gives how an attempt ended, or, where the machine's kit has stopped starting, that the machine was the cause: then it goes on
+// elsewhere, and costs no retry.
+func (w *Worker) orBrokenKit(ctx context.Context, token fsm.Token, o outcome.Outcome, tail []byte) outcome.Outcome {
+	a, s := w.replica.SpecOf(token)
+	if o.Class != fsm.ClassUserError || o.Ran > fsm.SoonFailed || a == nil || !notImported().Match(tail) || !prepare.RunsKit(s) {
+		return o
+	}
+	problem := w.preparer.TryKit(ctx)
+	if problem.IsZero() {
+		return o
+	}
+	if w.o.KitFailed != nil {
+		w.o.KitFailed()
+	}
+	o.Class, o.Message = fsm.ClassPreempted, problem
+	return o
 }
 
-// replicaWait is well above how far a replica is behind that gets its entries.
-const replicaWait = 2 * time.Second
+// publishLast is publish for an attempt that has ended already.
+func (w *Worker) publishLast(ctx context.Context, token fsm.Token, t *task) {
+	ended := make(chan struct{})
+	close(ended)
+	w.checkpoints.Publish(ctx, token, t.rights, t.preempt, ended)
+}
 
 var errEnded = errors.New("the attempt has ended")
 
-// obey passes on a cancel, or stops the attempt after a checkpoint when it is to go on elsewhere.
-func (w *Worker) obey(ctx context.Context, token fsm.Token, t *task) error {
-	var how message.Message
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-t.cancel:
-	case <-t.preempt:
-		how = w.untilCheckpoint(ctx, token, t)
-		if ctx.Err() != nil {
-			return nil // it has ended, or the daemon does
-		}
-	}
-	if t.cancelRequested() {
-		return w.stop(ctx, token, t.cancelWhy)
-	}
-	return w.stop(ctx, token, message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how))
-}
-
-// stop asks until the supervisor has heard it; the end itself is seen by Wait.
-func (w *Worker) stop(ctx context.Context, token fsm.Token, why message.Message) error {
-	for {
-		err := w.o.Processes.Stop(ctx, token.String(), why.Encode())
-		if err == nil || ctx.Err() != nil {
-			return nil
-		}
-		w.log(ctx, token, "the supervisor was not reached; asking again", "error", err)
-		if backoff.Sleep(ctx, time.Second) != nil {
-			return nil
-		}
-	}
-}
-
 // report commits how an attempt ended, and then lets the record go.
-func (w *Worker) report(ctx context.Context, token fsm.Token, o outcome) {
-	w.dropKept(ctx, token, o.class)
-	index, err := w.commitFinish(ctx, token, o)
+func (w *Worker) report(ctx context.Context, token fsm.Token, o outcome.Outcome) {
+	w.checkpoints.DropEnded(ctx, token, o.Class)
+	index, err := w.reporter.commitFinish(ctx, token, o)
 	if err != nil {
 		return // the daemon ends; the exit record is still there for the next one
 	}
-	w.reached(StepReported)
+	reached(w.o.At, StepReported)
 	w.forget(ctx, token)
-	w.reached(StepForgotten)
-	w.catchUp(ctx, index)
-	w.dropCopy(ctx, token)
-	w.dropCode(ctx, token)
-}
-
-// commitFinish insists on Finish and gives the index of its answer.
-func (w *Worker) commitFinish(ctx context.Context, token fsm.Token, o outcome) (uint64, error) {
-	w.log(ctx, token, "ended", "class", o.class, "message", o.message)
-	w.reached(StepReporting)
-	finish := &fsm.Finish{Token: token, Node: w.o.Cluster.ID(), Class: o.class, ExitCode: o.code, Message: o.message, Ran: o.ran, Results: w.results(ctx, token, o), Lacks: o.lacks, Follows: o.follows && w.o.Cluster.State().View().Version() >= fsm.VersionOfLacks}
-	if w.o.GPULoad != nil && w.o.Cluster.State().View().Version() >= fsm.VersionOfUsage {
-		finish.Load = w.o.GPULoad(token)
-	}
-	r, err := w.insistOnFinish(ctx, finish)
-	if err == nil && r.Code == fsm.NotFound && w.readopt(ctx, token) {
-		r, err = w.insistOnFinish(ctx, finish)
-	}
-	if err == nil && r.Refused() {
-		w.log(ctx, token, "the report was not taken", "why", r.Message)
-	}
-	return r.Index, err
-}
-
-// results are what the attempt has reached, with the end of its output if it failed.
-func (w *Worker) results(ctx context.Context, token fsm.Token, o outcome) *fsm.Results {
-	var r *fsm.Results
-	if w.o.Results != nil {
-		r = w.o.Results(ctx, token)
-	}
-	if o.class == fsm.ClassCompleted || o.class == fsm.ClassCancelled {
-		return r
-	}
-	if tail := lastLines(w.outputTail(token), tailLines, fsm.MaxTail); tail != "" {
-		if r == nil {
-			r = &fsm.Results{}
-		}
-		r.Tail = tail
-	}
-	return r
-}
-
-// catchUp waits until this machine's replica has an entry. An attempt stays in hand until the replica knows of its end,
-// or the worker would take it for new work.
-func (w *Worker) catchUp(ctx context.Context, index uint64) {
-	w.await(ctx, func(v fsm.View) bool { return v.Index() >= index })
+	reached(w.o.At, StepForgotten)
+	w.replica.CatchUp(ctx, index)
+	w.preparer.DropResumeCopy(ctx, token)
+	w.preparer.PruneCode(ctx, func() []string { return w.tasks.codeExcept(token) })
 }
 
 func (w *Worker) discard(ctx context.Context, token fsm.Token) {
 	if err := w.o.Records.Discard(ctx, token.String()); err != nil && ctx.Err() == nil {
-		w.log(ctx, token, "the record could not be dropped", "error", err)
+		w.logger.InfoContext(ctx, "failed to discard the record", "token", token.String(), "error", err)
 	}
 }
 
 // forget closes the record of a reported attempt: its token can never be launched again, its output stays.
 func (w *Worker) forget(ctx context.Context, token fsm.Token) {
 	if err := w.o.Records.Forget(ctx, token.String()); err != nil && ctx.Err() == nil {
-		w.log(ctx, token, "the record could not be closed", "error", err)
+		w.logger.InfoContext(ctx, "failed to close the record", "token", token.String(), "error", err)
 	}
 }
 
@@ -351,30 +266,31 @@ func (w *Worker) adopt(ctx context.Context, g *errgroup.Group, f executor.Found)
 	if err != nil {
 		return // put aside by the executor, which has told why
 	}
-	t, _ := w.task(token, foundIdentity(f))
+	t, _ := w.tasks.task(token, foundIdentity(f))
 	t.rights = f.Account
 	switch f.State { // here and not in the task: the first question to the cluster is about it
 	case executor.Running:
-		w.launched(token)
-		w.hold(token, w.leaseOf(f, token), f.LeaseStart)
+		w.leases.launched(token)
+		w.leases.hold(token, w.leases.leaseOf(f, token), f.LeaseStart)
 	case executor.Prepared:
-		w.hold(token, w.leaseOf(f, token), f.LeaseStart)
+		w.leases.hold(token, w.leases.leaseOf(f, token), f.LeaseStart)
 	}
 	w.spawn(ctx, g, token, func(ctx context.Context) {
 		switch f.State {
 		case executor.Quarantined:
-			w.log(ctx, token, "its records were damaged", "alive", f.Alive, "error", f.Err)
+			w.logger.InfoContext(ctx, "attempt records are damaged", "token", token.String(), "alive", f.Alive, "error", f.Err)
 			w.reportDamaged(ctx, token)
 		case executor.Running:
-			w.log(ctx, token, "found running")
+			w.logger.InfoContext(ctx, "found running", "token", token.String())
 			w.attend(ctx, token, t)
 		case executor.Prepared:
-			t.resumed, t.kitCode, t.gathers = w.resumedFrom(f.Experiment, f.Attempt), w.kitCodeOf(ctx, token), true
-			w.setPort(t, w.portOf(f.Experiment, f.Attempt))
-			w.startPrepared(ctx, token, t)
+			res, port := w.preparer.Recover(ctx, token, f.Experiment, f.Attempt)
+			t.gathers = true
+			w.tasks.setPort(t, port)
+			w.startPrepared(ctx, token, t, res)
 		default:
-			w.publishLast(ctx, token)
-			w.finish(ctx, token, t, f.Exit, w.cancelled(token))
+			w.publishLast(ctx, token, t)
+			w.finish(ctx, token, t, f.Exit, w.replica.Cancelled(token))
 		}
 	})
 }
@@ -391,30 +307,8 @@ func (w *Worker) reportDamaged(ctx context.Context, token fsm.Token) {
 			return
 		}
 	}
-	index, err := w.commitFinish(ctx, token, outcome{class: fsm.ClassSupervisorLost, message: message.New("job.records_damaged")})
+	index, err := w.reporter.commitFinish(ctx, token, outcome.Outcome{Class: fsm.ClassSupervisorLost, Message: message.New("job.records_damaged")})
 	if err == nil {
-		w.catchUp(ctx, index)
+		w.replica.CatchUp(ctx, index)
 	}
-}
-
-// specOf gives an attempt with what was submitted; nil if this machine's replica does not know it.
-func (w *Worker) specOf(token fsm.Token) (*fsm.Attempt, *fsm.Spec) {
-	v := w.o.Cluster.State().View()
-	if a := v.Attempt(token); a != nil {
-		if e := v.Experiment(a.Experiment); e != nil {
-			return a, v.Spec(e)
-		}
-	}
-	return nil, nil
-}
-
-// cancelled says whether this machine's replica knows that the attempt is to stop, other than to go on elsewhere.
-func (w *Worker) cancelled(token fsm.Token) bool {
-	v := w.o.Cluster.State().View()
-	a := v.Attempt(token)
-	if a == nil {
-		return false
-	}
-	_, as := v.Experiment(a.Experiment).Stop(a)
-	return as == fsm.ClassCancelled
 }

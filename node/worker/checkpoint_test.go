@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 )
 
 // run is one attempt's job, as its files show it.
@@ -46,7 +47,7 @@ func (r *run) must(err error) {
 	}
 }
 
-func (r *run) ckpt(name string) string { return filepath.Join(r.dir, checkpointDir, name) }
+func (r *run) ckpt(name string) string { return filepath.Join(r.dir, checkpoint.Dir, name) }
 
 // write writes a file in place, with its directories.
 func (r *run) write(path, text string) {
@@ -80,17 +81,17 @@ func (r *run) save(name, text string) {
 // announce is `cvlab ckpt done`.
 func (r *run) announce(path string) {
 	r.l.t.Helper()
-	r.must(Announce(r.dir, filepath.Join(r.dir, checkpointDir), path))
+	r.must(Announce(r.dir, filepath.Join(r.dir, checkpoint.Dir), path))
 }
 
 // say leaves an announcement that `cvlab ckpt done` would not make.
 func (r *run) say(text string) { r.write(r.ckpt(archive.Announcement+"X"), text) }
 
 // soon lets the worker look.
-func (l *lab) soon() { l.after(leastBetween + 2*lookForCheckpoints) }
+func (l *lab) soon() { l.after(checkpoint.MinInterval + 2*checkpoint.PollInterval) }
 
 // later lets the worker look where nothing is noted by a supervisor.
-func (l *lab) later() { l.after(2 * lookForAnnouncements) }
+func (l *lab) later() { l.after(2 * checkpoint.ScanInterval) }
 
 // published is what the state knows of an experiment, the oldest first.
 func (l *lab) published(id uint64) []string {
@@ -173,13 +174,14 @@ func TestOvertakenCheckpointsAreLeftOut(t *testing.T) {
 		r.save("e3", "3")
 		l.soon()
 		l.wantPublished(1, "1 of 1: checkpoints/e3, 1 files, 1 bytes")
-		l.worker.reading <- struct{}{} // another checkpoint is being read
+		done, err := l.worker.checkpoints.TakeTurn(t.Context()) // another checkpoint is being read
+		r.must(err)
 		r.save("e4", "4")
 		l.soon()
 		r.save("e5", "5")
 		r.save("e6", "6")
 		l.after(time.Minute)
-		<-l.worker.reading
+		done()
 		l.soon()
 		l.wantPublished(1, "1 of 1: checkpoints/e3, 1 files, 1 bytes", "2 of 1: checkpoints/e4, 1 files, 1 bytes", "3 of 1: checkpoints/e6, 1 files, 1 bytes")
 		r.save("e7", "7")
@@ -200,7 +202,7 @@ func TestARemovedRunDirectoryIsMadeAgain(t *testing.T) {
 		r.save("e1.pt", "one")
 		l.soon()
 		r.must(os.RemoveAll(r.dir))
-		l.after(2 * lookForAnnouncements)
+		l.after(2 * checkpoint.ScanInterval)
 		r.must(os.WriteFile(r.ckpt("e2.part"), []byte("two"), 0o644)) // a job makes no directory for it
 		r.must(os.Rename(r.ckpt("e2.part"), r.ckpt("e2.pt")))
 		r.renamed("e2.pt")
@@ -265,7 +267,7 @@ func TestNothingIsMissedOrRepeatedOverRestarts(t *testing.T) {
 		}
 		// Its memory is damaged: what there is may be published again, under numbers that were not used.
 		l.stop()
-		r.must(os.WriteFile(filepath.Join(l.machine.dir(r.order.Attempt.Token.String()), journalFile), []byte("{"), 0o600))
+		r.must(os.WriteFile(filepath.Join(l.machine.dir(r.order.Attempt.Token.String()), checkpoint.JournalFile), []byte("{"), 0o600))
 		r.save("e5", "55555")
 		l.start()
 		l.soon()
@@ -302,10 +304,11 @@ func TestTheLastCheckpointComesBeforeTheReport(t *testing.T) {
 		tell(t, func(t *testing.T, l *lab) {
 			l.start()
 			r := l.begun()
-			l.worker.reading <- struct{}{}
+			_, err := l.worker.checkpoints.TakeTurn(t.Context())
+			r.must(err)
 			r.save("last", "1")
 			l.machine.exit(r.order.Attempt.Token.String(), exited(0))
-			l.after(lastLook - time.Second)
+			l.after(checkpoint.FinalTimeout - time.Second)
 			l.wantStory("prepared", "start committed", "launched", "exited")
 			l.after(2 * time.Second)
 			l.wantStory("prepared", "start committed", "launched", "exited", "finish committed", "forgotten")
@@ -364,7 +367,7 @@ func TestBadCheckpoints(t *testing.T) {
 		},
 		"a link as the checkpoint directory": func(r *run) {
 			r.must(os.RemoveAll(r.ckpt("")))
-			r.must(os.Symlink(secret+"/checkpoints", filepath.Join(r.dir, checkpointDir)))
+			r.must(os.Symlink(secret+"/checkpoints", filepath.Join(r.dir, checkpoint.Dir)))
 			r.renamed("e1")
 		},
 		"a pipe": func(r *run) { r.must(unix.Mkfifo(r.ckpt("e1"), 0o644)); r.renamed("e1") },
@@ -385,7 +388,7 @@ func TestBadCheckpoints(t *testing.T) {
 		"the run itself":          func(r *run) { r.say(done(".")) },
 		"nothing there":           func(r *run) { r.say(done("checkpoints/e1")) },
 		"no announcement":         func(r *run) { r.say("checkpoints/e1") },
-		"a long announcement":     func(r *run) { r.say(done("checkpoints/e1") + strings.Repeat(" ", maxAnnouncement)) },
+		"a long announcement":     func(r *run) { r.say(done("checkpoints/e1") + strings.Repeat(" ", checkpoint.MaxAnnouncement)) },
 		"two announcements":       func(r *run) { r.say(done("a") + done("b")) },
 		"a field of later":        func(r *run) { r.say(`{"version":1,"path":"checkpoints/e1","x":1}`) },
 		"deeper than can be":      func(r *run) { r.write(r.ckpt("e1"+strings.Repeat("/d", 65)+"/f"), "x"); r.renamed("e1") },
@@ -445,46 +448,6 @@ func TestOldManifestsAreRemoved(t *testing.T) {
 		left, err := filepath.Glob(filepath.Join(l.machine.dir(r.order.Attempt.Token.String()), "checkpoint-*.json"))
 		if err != nil || len(left) != len(kept) || len(kept) != fsm.KeptCheckpoints {
 			t.Errorf("%d manifests of %d checkpoints, %v", len(left), len(kept), err)
-		}
-	})
-}
-
-func TestAnnounceSaysWhatIsWrong(t *testing.T) {
-	l := newLab(t)
-	r := &run{l: l, dir: filepath.Join(l.runs, "1", "1")}
-	r.write(r.ckpt("e1"), "1")
-	r.must(os.Symlink("e1", r.ckpt("latest")))
-	for path, want := range map[string]string{"/etc/passwd": "not below the run directory", r.dir: "not below", r.ckpt("nothing"): "no such file"} {
-		if err := Announce(r.dir, r.ckpt(""), path); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
-	if err := Announce(r.dir, r.ckpt("nowhere"), r.ckpt("e1")); err == nil {
-		t.Error("announced into a directory that is not there")
-	}
-	r.announce(r.ckpt("latest")) // a link of its own is resolved by the job, who may
-	files, err := filepath.Glob(r.ckpt(".done-*"))
-	if err != nil || len(files) != 1 {
-		t.Fatalf("announcements %v, %v", files, err)
-	}
-	data, err := os.ReadFile(files[0])
-	r.must(err)
-	if path, err := decodeAnnouncement(data); err != nil || path != "checkpoints/e1" {
-		t.Errorf("announced %q, %v", path, err)
-	}
-}
-
-func FuzzDecodeAnnouncement(f *testing.F) {
-	for _, text := range []string{`{"version":1,"path":"checkpoints/e1"}`, `{"version":1,"path":"../x"}`, `{"version":1,"path":"a//b"}`, `{"version":1,"path":"\u0000"}`, `{}`, ``} {
-		f.Add([]byte(text))
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		path, err := decodeAnnouncement(data)
-		if err != nil {
-			return
-		}
-		if !filepath.IsLocal(path) || path == "." || strings.ContainsRune(path, 0) || filepath.Clean(path) != path || len(path) > fsm.MaxCheckpointPath {
-			t.Errorf("took the path %q", path)
 		}
 	})
 }

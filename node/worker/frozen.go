@@ -25,10 +25,10 @@ const lookFrozen = time.Second
 
 // Frozen gives the attempts of this machine that stand still until a word comes, in the order of their tokens.
 func (w *Worker) Frozen() []Frozen {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.tasks.mu.Lock()
+	defer w.tasks.mu.Unlock()
 	var list []Frozen
-	for _, t := range w.tasks {
+	for _, t := range w.tasks.all {
 		if t.frozen != nil && t.orphan.frozen == "" {
 			list = append(list, *t.frozen)
 		}
@@ -37,11 +37,18 @@ func (w *Worker) Frozen() []Frozen {
 	return list
 }
 
+// frozenWatcher polls the supervisors of attempts whose lease has expired, for Worker.Frozen.
+type frozenWatcher struct {
+	tasks    *taskTable
+	fences   Fences
+	boottime func() time.Duration
+}
+
 // watchFrozen keeps in mind what stands still, until ctx ends. The supervisors decide it; here it is only told to people.
-func (w *Worker) watchFrozen(ctx context.Context) error {
+func (f *frozenWatcher) watchFrozen(ctx context.Context) error {
 	for backoff.Sleep(ctx, lookFrozen) == nil {
-		kick := w.leaseKick()
-		if len(w.Held()) == 0 {
+		kick := f.tasks.leaseKick()
+		if len(f.tasks.tokens()) == 0 {
 			select {
 			case <-ctx.Done():
 			case <-kick: // an attempt
@@ -49,9 +56,9 @@ func (w *Worker) watchFrozen(ctx context.Context) error {
 		}
 		var g errgroup.Group
 		g.SetLimit(atOnce)
-		for token, t := range w.overdue() {
+		for token, t := range f.overdue() {
 			g.Go(func() error {
-				w.lookFrozen(ctx, token, t)
+				f.lookFrozen(ctx, token, t)
 				return nil
 			})
 		}
@@ -62,12 +69,12 @@ func (w *Worker) watchFrozen(ctx context.Context) error {
 }
 
 // overdue gives the attempts whose lease should have ended by now, and forgets that the others were frozen.
-func (w *Worker) overdue() map[fsm.Token]*task {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (f *frozenWatcher) overdue() map[fsm.Token]*task {
+	f.tasks.mu.Lock()
+	defer f.tasks.mu.Unlock()
 	due := map[fsm.Token]*task{}
-	now := w.o.Boottime()
-	for token, t := range w.tasks {
+	now := f.boottime()
+	for token, t := range f.tasks.all {
 		switch {
 		case t.lease.launched && t.lease.length > 0 && now >= t.lease.start+t.lease.length:
 			due[token] = t
@@ -78,13 +85,13 @@ func (w *Worker) overdue() map[fsm.Token]*task {
 	return due
 }
 
-func (w *Worker) lookFrozen(ctx context.Context, token fsm.Token, t *task) {
-	s, err := w.o.Fences.Standing(ctx, token.String())
+func (f *frozenWatcher) lookFrozen(ctx context.Context, token fsm.Token, t *task) {
+	s, err := f.fences.Standing(ctx, token.String())
 	if err != nil {
 		return // it has just ended, or is asked again
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	f.tasks.mu.Lock()
+	defer f.tasks.mu.Unlock()
 	switch {
 	case !s.Frozen:
 		t.frozen = nil

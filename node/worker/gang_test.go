@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -69,42 +68,6 @@ func (l *lab) wantTold(token fsm.Token, address string, port int, rank string) {
 	want := map[string]string{"MASTER_ADDR": address, "MASTER_PORT": strconv.Itoa(port), "NNODES": "2", "NODE_RANK": rank}
 	if diff := cmp.Diff(want, l.told(token, "MASTER_ADDR", "MASTER_PORT", "NNODES", "NODE_RANK")); diff != "" {
 		l.t.Errorf("environment (-want +got):\n%s", diff)
-	}
-}
-
-// What is told to programs depends on who starts a machine's processes, and what the user has set stays.
-func TestWhatRanksAreTold(t *testing.T) {
-	for name, c := range map[string]struct {
-		g    gang
-		gpus int
-		set  map[string]string
-		want map[string]string
-	}{
-		"one machine, four GPUs": {gang{Nodes: 1, Address: "127.0.0.1", Port: 20001}, 4, nil, map[string]string{
-			"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "127.0.0.1", "PET_MASTER_PORT": "20001",
-			"PET_NNODES": "1", "PET_NODE_RANK": "0", "PET_NPROC_PER_NODE": "4",
-		}},
-		"two machines, four GPUs each: a program starts its own ranks": {gang{Nodes: 2, Rank: 1, Address: "fd00::2", Port: 20001, device: "eth0"}, 4, nil, map[string]string{
-			"MASTER_ADDR": "fd00::2", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "[fd00::2]", "PET_MASTER_PORT": "20001",
-			"PET_NNODES": "2", "PET_NODE_RANK": "1", "PET_NPROC_PER_NODE": "4", "NNODES": "2", "NODE_RANK": "1",
-			"GLOO_SOCKET_IFNAME": "eth0", "NCCL_SOCKET_IFNAME": "=eth0",
-		}},
-		"two machines, a CPU slot each: the program is a rank": {gang{Nodes: 2, Rank: 1, Address: "10.0.0.2", Port: 20001}, 0, map[string]string{"PET_NPROC_PER_NODE": "3", "GLOO_SOCKET_IFNAME": "ib0"}, map[string]string{
-			"MASTER_ADDR": "10.0.0.2", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "10.0.0.2", "PET_MASTER_PORT": "20001",
-			"PET_NNODES": "2", "PET_NODE_RANK": "1", "PET_NPROC_PER_NODE": "3", "NNODES": "2", "NODE_RANK": "1",
-			"RANK": "1", "WORLD_SIZE": "2", "LOCAL_RANK": "0", "GLOO_SOCKET_IFNAME": "ib0",
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			env := maps.Clone(c.set)
-			if env == nil {
-				env = map[string]string{}
-			}
-			c.g.tell(env, c.gpus)
-			if diff := cmp.Diff(c.want, env); diff != "" {
-				t.Errorf("environment (-want +got):\n%s", diff)
-			}
-		})
 	}
 }
 

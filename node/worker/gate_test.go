@@ -94,7 +94,7 @@ func TestIdleMachineSpeaksUpInALaterEpoch(t *testing.T) {
 
 func TestNoLeasesNoWait(t *testing.T) {
 	w := New(Options{})
-	if !w.mayBegin() {
+	if !w.leases.mayBegin() {
 		t.Error("without renewals nothing would ever begin")
 	}
 }

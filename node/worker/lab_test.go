@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 )
 
 // lab is one machine's worker over a pretended member and pretended processes. The daemon may be started again; what is on
@@ -27,7 +28,7 @@ type lab struct {
 	runs    string
 	kit     Kit
 	cluster *cluster
-	fetch   Checkpoints
+	fetch   prepare.Checkpoints
 
 	worker  *Worker
 	end     context.CancelFunc
@@ -56,7 +57,7 @@ func tell(t *testing.T, do func(t *testing.T, l *lab)) {
 func (l *lab) start() {
 	l.worker = New(Options{
 		Cluster: l.member, Processes: l.machine, Records: l.machine, Found: l.machine.recover(), Orders: l.orders, BootID: boot,
-		RunsDir: l.runs, NodeName: "here", Kit: l.kit, Checkpoints: l.fetch, Renewals: l.cluster, Fences: l.machine, Boottime: l.story.boottime, Logger: slog.New(slog.DiscardHandler),
+		Jobs: JobConfig{RunsDir: l.runs, NodeName: "here", Kit: l.kit}, Checkpoints: l.fetch, Renewals: l.cluster, Fences: l.machine, Boottime: l.story.boottime, Logger: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	l.end = cancel

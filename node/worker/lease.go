@@ -3,7 +3,9 @@ package worker
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
 // Renewals asks the leader, by whatever way, whether attempts of this machine are still the ones. It is tried for as long as
@@ -38,7 +41,7 @@ type Fences interface {
 	Standing(ctx context.Context, token string) (executor.Standing, error)
 }
 
-// lease is what the worker knows of one attempt's lease, guarded by Worker.mu. The supervisor alone enforces it.
+// lease is what the worker knows of one attempt's lease, guarded by taskTable.mu. The supervisor alone enforces it.
 type lease struct {
 	length  time.Duration // 0: none
 	start   time.Duration // Boottime when the newest confirmed question was sent, or the record was made
@@ -61,13 +64,41 @@ const (
 // that has just come up waits for it with all new work.
 const firstAsk = 50 * time.Millisecond
 
+// leaseKeeper renews the leases of all tasks and passes the cluster's verdicts to the supervisors.
+type leaseKeeper struct {
+	tasks    *taskTable
+	replica  *replica.Replica
+	renewals Renewals
+	fences   Fences
+	orphans  *orphanHandler
+	boottime func() time.Duration
+	logger   *slog.Logger
+
+	// heard is closed once the cluster has answered; before that nothing new begins.
+	heard     chan struct{}
+	heardOnce sync.Once
+}
+
+// open lets new work begin.
+func (k *leaseKeeper) open() { k.heardOnce.Do(func() { close(k.heard) }) }
+
+// mayBegin says whether new work may begin.
+func (k *leaseKeeper) mayBegin() bool {
+	select {
+	case <-k.heard:
+		return true
+	default:
+		return false
+	}
+}
+
 // renew asks for all attempts of this machine, again and again, until ctx ends. The first question is asked in any case.
-func (w *Worker) renew(ctx context.Context) error {
+func (k *leaseKeeper) renew(ctx context.Context) error {
 	first := firstAsk
 	for {
-		kick, changed := w.leaseKick(), w.o.Cluster.State().Changed()
-		tokens, every := w.leased()
-		if len(tokens) == 0 && w.mayBegin() && !w.restored() {
+		kick, changed := k.tasks.leaseKick(), k.replica.State().Changed()
+		tokens, every := k.leased()
+		if len(tokens) == 0 && k.mayBegin() && !k.restored() {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -79,9 +110,9 @@ func (w *Worker) renew(ctx context.Context) error {
 		}
 		wait := every
 		switch {
-		case w.renewOnce(ctx, tokens, every):
-			w.open()
-		case !w.mayBegin():
+		case k.renewOnce(ctx, tokens, every):
+			k.open()
+		case !k.mayBegin():
 			wait = min(first, every/renewTries)
 			first = 2 * wait
 		default:
@@ -104,16 +135,16 @@ func (w *Worker) renew(ctx context.Context) error {
 
 // restored says that the state has gone back once. Then each new leader waits until every machine has said what it runs,
 // also that it runs nothing.
-func (w *Worker) restored() bool { return w.o.Cluster.State().View().EpochExperiments() > 0 }
+func (k *leaseKeeper) restored() bool { return k.replica.View().EpochExperiments() > 0 }
 
 // leased gives the attempts that may execute or are about to under a lease, and how often to ask for them. Those that hold
 // are among them once they run: their lease cannot end, but somebody may have closed them. Orphans stand still, so they need no
 // answer.
-func (w *Worker) leased() (tokens []fsm.Token, every time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (k *leaseKeeper) leased() (tokens []fsm.Token, every time.Duration) {
+	k.tasks.mu.Lock()
+	defer k.tasks.mu.Unlock()
 	every = renewAtMost
-	for token, t := range w.tasks {
+	for token, t := range k.tasks.all {
 		if t.lease.revoked || t.orphan.frozen != "" || t.lease.length == 0 && !t.lease.launched {
 			continue
 		}
@@ -125,20 +156,14 @@ func (w *Worker) leased() (tokens []fsm.Token, every time.Duration) {
 	return tokens, every
 }
 
-func (w *Worker) leaseKick() <-chan struct{} {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.kick
-}
-
 // renewOnce asks once and tells the supervisors. It says whether there was an answer.
-func (w *Worker) renewOnce(ctx context.Context, tokens []fsm.Token, every time.Duration) bool {
-	sent := w.o.Boottime() // before the question leaves: the lease never counts from later than that
+func (k *leaseKeeper) renewOnce(ctx context.Context, tokens []fsm.Token, every time.Duration) bool {
+	sent := k.boottime() // before the question leaves: the lease never counts from later than that
 	asking, cancel := context.WithTimeout(ctx, max(2*every, shortestAsk))
-	verdict, err := w.o.Renewals.Renew(asking, tokens)
+	verdict, err := k.renewals.Renew(asking, tokens)
 	cancel()
 	if err != nil {
-		w.o.Logger.DebugContext(ctx, "leases were not renewed, asking again", "error", err)
+		k.logger.DebugContext(ctx, "failed to renew leases; retrying", "error", err)
 		return false
 	}
 	var g errgroup.Group
@@ -151,13 +176,13 @@ func (w *Worker) renewOnce(ctx context.Context, tokens []fsm.Token, every time.D
 			})
 		}
 	}
-	each(slices.DeleteFunc(verdict.Valid, func(t fsm.Token) bool { return !w.confirm(t, sent) }), func(ctx context.Context, token fsm.Token) {
-		if err := w.o.Fences.Renew(ctx, token.String(), sent); err != nil && ctx.Err() == nil {
-			w.log(ctx, token, "the supervisor did not take the renewal", "error", err)
+	each(slices.DeleteFunc(verdict.Valid, func(t fsm.Token) bool { return !k.confirm(t, sent) }), func(ctx context.Context, token fsm.Token) {
+		if err := k.fences.Renew(ctx, token.String(), sent); err != nil && ctx.Err() == nil {
+			k.logger.InfoContext(ctx, "failed to pass the lease renewal to the supervisor", "token", token.String(), "error", err)
 		}
 	})
-	each(verdict.Revoked, w.giveUp)
-	each(verdict.Unknown, w.unknown)
+	each(verdict.Revoked, k.giveUp)
+	each(verdict.Unknown, k.orphans.unknown)
 	// The functions above give no error.
 	_ = g.Wait()
 	return true
@@ -167,10 +192,10 @@ func (w *Worker) renewOnce(ctx context.Context, tokens []fsm.Token, every time.D
 const atOnce = 16
 
 // confirm counts the lease of an attempt from sent, and says whether it has one that its supervisor must hear of.
-func (w *Worker) confirm(token fsm.Token, sent time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	t := w.tasks[token]
+func (k *leaseKeeper) confirm(token fsm.Token, sent time.Duration) bool {
+	k.tasks.mu.Lock()
+	defer k.tasks.mu.Unlock()
+	t := k.tasks.all[token]
 	if t == nil {
 		return false
 	}
@@ -183,11 +208,11 @@ func (w *Worker) confirm(token fsm.Token, sent time.Duration) bool {
 }
 
 // giveUp ends an attempt that the cluster has closed.
-func (w *Worker) giveUp(ctx context.Context, token fsm.Token) {
-	w.mu.Lock()
-	t := w.tasks[token]
+func (k *leaseKeeper) giveUp(ctx context.Context, token fsm.Token) {
+	k.tasks.mu.Lock()
+	t := k.tasks.all[token]
 	if t == nil {
-		w.mu.Unlock()
+		k.tasks.mu.Unlock()
 		return
 	}
 	launched := t.lease.launched
@@ -195,17 +220,17 @@ func (w *Worker) giveUp(ctx context.Context, token fsm.Token) {
 		t.lease.revoked = true // it will not be launched any more
 		t.lease.wakeLocked()
 	}
-	w.mu.Unlock()
+	k.tasks.mu.Unlock()
 	if !launched {
 		return
 	}
-	err := w.o.Fences.Revoke(ctx, token.String(), "the cluster has given this attempt up")
-	w.log(ctx, token, "revoked", "error", err)
+	err := k.fences.Revoke(ctx, token.String(), "the cluster revoked this attempt")
+	k.logger.InfoContext(ctx, "revoked", "token", token.String(), "error", err)
 	if err != nil {
 		return // asked for again, and revoked again
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	k.tasks.mu.Lock()
+	defer k.tasks.mu.Unlock()
 	t.lease.revoked = true
 	t.lease.wakeLocked()
 }
@@ -217,33 +242,28 @@ func (l *lease) wakeLocked() {
 	l.news = make(chan struct{})
 }
 
-var errRevoked = errors.New("the cluster has given the attempt up")
+var errRevoked = errors.New("the cluster revoked the attempt")
 
-// mayLaunch returns when the attempt may execute: all parts of it are ready, and its lease has not ended, counted from before
-// Start was first asked for. It waits for a renewal when it has, and gives errRevoked when the cluster has closed the attempt, or
-// what gather gives. After nil a supervisor may exist.
-func (w *Worker) mayLaunch(ctx context.Context, token fsm.Token, t *task) error {
-	if t.gathers {
-		if err := w.gather(ctx, token); err != nil {
-			return err
-		}
-	}
+// awaitValid returns once the attempt's lease is valid, counted from before Start was first proposed.
+// If the lease has expired, it waits for a renewal. It returns errRevoked if the cluster has closed
+// the attempt. After nil, a supervisor may exist.
+func (k *leaseKeeper) awaitValid(ctx context.Context, token fsm.Token) error {
 	for {
-		w.mu.Lock()
-		l := &w.tasks[token].lease
+		k.tasks.mu.Lock()
+		l := &k.tasks.all[token].lease
 		switch {
 		case l.revoked:
-			w.mu.Unlock()
+			k.tasks.mu.Unlock()
 			return errRevoked
-		case l.length == 0 || w.o.Boottime() < l.start+l.length:
+		case l.length == 0 || k.boottime() < l.start+l.length:
 			l.launched = true
-			w.kickLocked()
-			w.mu.Unlock()
+			k.tasks.kickLocked()
+			k.tasks.mu.Unlock()
 			return nil
 		}
 		news := l.news
-		w.mu.Unlock()
-		w.log(ctx, token, "its lease has ended before it could start; waiting for a renewal")
+		k.tasks.mu.Unlock()
+		k.logger.InfoContext(ctx, "lease expired before launch; waiting for a renewal", "token", token.String())
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -253,40 +273,34 @@ func (w *Worker) mayLaunch(ctx context.Context, token fsm.Token, t *task) error 
 }
 
 // hold puts an attempt under a lease that counts from start, so that it is renewed from now on.
-func (w *Worker) hold(token fsm.Token, length, start time.Duration) {
-	if length <= 0 || w.o.Renewals == nil {
+func (k *leaseKeeper) hold(token fsm.Token, length, start time.Duration) {
+	if length <= 0 || k.renewals == nil {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	t := w.tasks[token]
+	k.tasks.mu.Lock()
+	defer k.tasks.mu.Unlock()
+	t := k.tasks.all[token]
 	if t == nil {
 		return
 	}
 	t.lease.length, t.lease.start = length, max(start, t.lease.start)
 	t.lease.wakeLocked()
-	w.kickLocked()
-}
-
-// kickLocked has the loop of renewals look for new attempts.
-func (w *Worker) kickLocked() {
-	close(w.kick)
-	w.kick = make(chan struct{})
+	k.tasks.kickLocked()
 }
 
 // launched says that a supervisor stands over the attempt already.
-func (w *Worker) launched(token fsm.Token) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if t := w.tasks[token]; t != nil {
+func (k *leaseKeeper) launched(token fsm.Token) {
+	k.tasks.mu.Lock()
+	defer k.tasks.mu.Unlock()
+	if t := k.tasks.all[token]; t != nil {
 		t.lease.launched = true
 	}
 }
 
 // leaseOf is the length of a lease that was found on disk; if its record is damaged, what the state says. The supervisor has
 // read the record when it was whole.
-func (w *Worker) leaseOf(f executor.Found, token fsm.Token) time.Duration {
-	if a := w.o.Cluster.State().View().Attempt(token); a != nil && f.Lease == 0 {
+func (k *leaseKeeper) leaseOf(f executor.Found, token fsm.Token) time.Duration {
+	if a := k.replica.View().Attempt(token); a != nil && f.Lease == 0 {
 		return time.Duration(a.Lease)
 	}
 	return f.Lease

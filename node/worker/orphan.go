@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
-// orphan is what is known of an attempt that the state does not know, guarded by Worker.mu.
+// orphan is what is known of an attempt that the state does not know, guarded by taskTable.mu.
 type orphan struct {
 	answers int    // in a row, that did not know it
 	frozen  string // why it was frozen for good; "" if it was not
@@ -27,14 +29,14 @@ type Orphan struct {
 }
 
 // ErrNoOrphan is returned by KillOrphan for what is no orphan of this machine.
-var ErrNoOrphan = errors.New("no orphan of this node has that token")
+var ErrNoOrphan = errors.New("this node has no orphan with that token")
 
 // Orphans gives the orphan attempts of this machine, in the order of their tokens.
 func (w *Worker) Orphans() []Orphan {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.tasks.mu.Lock()
+	defer w.tasks.mu.Unlock()
 	var list []Orphan
-	for token, t := range w.tasks {
+	for token, t := range w.tasks.all {
 		if t.orphan.frozen != "" {
 			list = append(list, Orphan{Token: token, Experiment: t.about.experiment, Reason: t.orphan.frozen})
 		}
@@ -45,15 +47,24 @@ func (w *Worker) Orphans() []Orphan {
 
 // KillOrphan ends an orphan in somebody's name.
 func (w *Worker) KillOrphan(ctx context.Context, token fsm.Token, by string) error {
-	w.mu.Lock()
-	t := w.tasks[token]
+	w.tasks.mu.Lock()
+	t := w.tasks.all[token]
 	is := t != nil && t.orphan.frozen != ""
-	w.mu.Unlock()
+	w.tasks.mu.Unlock()
 	if !is {
 		return ErrNoOrphan
 	}
-	w.log(ctx, token, "an orphan is killed", "by", by)
-	return w.o.Fences.Revoke(ctx, token.String(), "killed by "+by+", since the state does not know it")
+	w.logger.InfoContext(ctx, "killing orphan", "token", token.String(), "by", by)
+	return w.o.Fences.Revoke(ctx, token.String(), "killed by "+by+" because the cluster has no record of this attempt")
+}
+
+// orphanHandler offers attempts that the state does not know for adoption, and freezes those that
+// are rejected.
+type orphanHandler struct {
+	tasks   *taskTable
+	replica *replica.Replica
+	fences  Fences
+	logger  *slog.Logger
 }
 
 // certain is how many answers in a row must not know a token of the present recovery epoch before that is believed.
@@ -61,55 +72,55 @@ const certain = 2
 
 // unknown deals with an attempt of which an answer said that the state does not know it. It may have gone back in
 // time: then they take it up again, or else nothing of it executes any more.
-func (w *Worker) unknown(ctx context.Context, token fsm.Token) {
-	_, _, epoch := w.o.Cluster.State().View().Cluster()
-	w.mu.Lock()
-	t := w.tasks[token]
+func (h *orphanHandler) unknown(ctx context.Context, token fsm.Token) {
+	_, _, epoch := h.replica.View().Cluster()
+	h.tasks.mu.Lock()
+	t := h.tasks.all[token]
 	if t == nil || t.orphan.frozen != "" {
-		w.mu.Unlock()
+		h.tasks.mu.Unlock()
 		return
 	}
 	t.orphan.answers++
 	if token.RecoveryEpoch >= epoch && t.orphan.answers < certain {
-		w.mu.Unlock()
+		h.tasks.mu.Unlock()
 		return
 	}
 	if !t.lease.launched { // and never will be
 		t.lease.revoked = true
 		t.lease.wakeLocked()
-		w.mu.Unlock()
+		h.tasks.mu.Unlock()
 		return
 	}
-	w.mu.Unlock()
-	standing, err := w.o.Fences.Standing(ctx, token.String())
+	h.tasks.mu.Unlock()
+	standing, err := h.fences.Standing(ctx, token.String())
 	switch {
 	case err != nil:
-		w.log(ctx, token, "the state does not know it, and its supervisor was not reached; trying again", "error", err)
+		h.logger.InfoContext(ctx, "attempt is unknown to the cluster and its supervisor is unreachable; retrying", "token", token.String(), "error", err)
 		return
 	case standing.Held != "": // by the daemon of before
-		w.setOrphan(token, standing.Held)
+		h.setOrphan(token, standing.Held)
 		return
 	}
-	r, err := w.adoption(ctx, token, t)
+	r, err := h.adoption(ctx, token, t)
 	switch {
 	case err != nil:
-		w.o.Logger.DebugContext(ctx, "an attempt was not adopted yet, trying again", "token", token.String(), "error", err)
+		h.logger.DebugContext(ctx, "attempt not adopted yet; retrying", "token", token.String(), "error", err)
 		return
 	case !r.Refused():
-		w.log(ctx, token, "the state had forgotten it and has adopted it")
+		h.logger.InfoContext(ctx, "the cluster adopted an attempt that was missing from its state", "token", token.String())
 		return
 	}
-	err = w.o.Fences.Freeze(ctx, token.String(), r.Message.Encode())
-	w.log(ctx, token, "the state does not know it and does not take it: it is frozen until a person decides", "why", r.Message, "error", err)
+	err = h.fences.Freeze(ctx, token.String(), r.Message.Encode())
+	h.logger.InfoContext(ctx, "the cluster did not adopt this unknown attempt; it stays frozen until a user kills it", "token", token.String(), "why", r.Message, "error", err)
 	if err == nil {
-		w.setOrphan(token, cmp.Or(r.Message, message.New("job.not_in_state")).Encode())
+		h.setOrphan(token, cmp.Or(r.Message, message.New("job.not_in_state")).Encode())
 	}
 }
 
-func (w *Worker) setOrphan(token fsm.Token, why string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if t := w.tasks[token]; t != nil {
+func (h *orphanHandler) setOrphan(token fsm.Token, why string) {
+	h.tasks.mu.Lock()
+	defer h.tasks.mu.Unlock()
+	if t := h.tasks.all[token]; t != nil {
 		t.orphan.frozen = why
 	}
 }
@@ -118,31 +129,29 @@ func (w *Worker) setOrphan(token fsm.Token, why string) {
 const adoptWithin = 5 * time.Second
 
 // adoption offers an attempt to a state that does not know it.
-func (w *Worker) adoption(ctx context.Context, token fsm.Token, t *task) (fsm.Result, error) {
+func (h *orphanHandler) adoption(ctx context.Context, token fsm.Token, t *task) (fsm.Result, error) {
 	if !t.about.known {
 		return fsm.Result{Code: fsm.Invalid, Message: message.New("job.record_damaged")}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, adoptWithin)
 	defer cancel()
-	return w.o.Cluster.Commit(ctx, fsm.Entry{By: w.o.Cluster.ID(), At: time.Now().UTC(), Command: w.adopting(token, t)})
+	return h.replica.Commit(ctx, fsm.Entry{By: h.replica.ID(), At: time.Now().UTC(), Command: h.adopting(token, t)})
 }
 
-func (w *Worker) adopting(token fsm.Token, t *task) *fsm.Adopt {
+func (h *orphanHandler) adopting(token fsm.Token, t *task) *fsm.Adopt {
 	return &fsm.Adopt{
-		Token: token, Experiment: t.about.experiment, Number: t.about.number, Node: w.o.Cluster.ID(), GPUs: t.about.gpus,
+		Token: token, Experiment: t.about.experiment, Number: t.about.number, Node: h.replica.ID(), GPUs: t.about.gpus,
 		Lease: fsm.Duration(t.about.lease), BootID: t.about.bootID, StartedAt: t.about.created,
 	}
 }
 
 // readopt has the state take an ended attempt up again that they had forgotten, so that its end counts, and says whether
 // they did.
-func (w *Worker) readopt(ctx context.Context, token fsm.Token) bool {
-	w.mu.Lock()
-	t := w.tasks[token]
-	w.mu.Unlock()
+func (h *orphanHandler) readopt(ctx context.Context, token fsm.Token) bool {
+	t := h.tasks.get(token)
 	if t == nil || !t.about.known {
 		return false
 	}
-	r, err := w.insist(ctx, w.adopting(token, t))
+	r, err := h.replica.Propose(ctx, h.adopting(token, t))
 	return err == nil && !r.Refused()
 }

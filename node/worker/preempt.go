@@ -2,11 +2,54 @@ package worker
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
+
+// stopper delivers cancellations and preemptions to the supervisors of running attempts.
+type stopper struct {
+	replica   *replica.Replica
+	processes Processes
+	logger    *slog.Logger
+}
+
+// obey passes on a cancel, or stops the attempt after a checkpoint when it is to go on elsewhere.
+func (s *stopper) obey(ctx context.Context, token fsm.Token, t *task) error {
+	var how message.Message
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-t.cancel:
+	case <-t.preempt:
+		how = s.untilCheckpoint(ctx, token, t)
+		if ctx.Err() != nil {
+			return nil // it has ended, or the daemon does
+		}
+	}
+	if t.cancelRequested() {
+		return s.stop(ctx, token, t.cancelWhy)
+	}
+	return s.stop(ctx, token, message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how))
+}
+
+// stop asks until the supervisor has heard it; the end itself is seen by Wait.
+func (s *stopper) stop(ctx context.Context, token fsm.Token, why message.Message) error {
+	for {
+		err := s.processes.Stop(ctx, token.String(), why.Encode())
+		if err == nil || ctx.Err() != nil {
+			return nil
+		}
+		s.logger.InfoContext(ctx, "supervisor unreachable; retrying", "token", token.String(), "error", err)
+		if backoff.Sleep(ctx, time.Second) != nil {
+			return nil
+		}
+	}
+}
 
 // preemptWait is how long a checkpoint may take that was asked for because the attempt is to go on elsewhere: time to write
 // some tens of GB to a local disk, and no more than a person with a hand on the plug waits for.
@@ -14,20 +57,20 @@ const preemptWait = 60 * time.Second
 
 // untilCheckpoint asks the attempt for a checkpoint and waits until one that is newer is published, until preemptWait is
 // over, or until a cancel asks for less. It says in words what became of it.
-func (w *Worker) untilCheckpoint(ctx context.Context, token fsm.Token, t *task) message.Message {
-	w.log(ctx, token, "preempted, asking for a checkpoint", "why", t.why)
+func (s *stopper) untilCheckpoint(ctx context.Context, token fsm.Token, t *task) message.Message {
+	s.logger.InfoContext(ctx, "preempted; requesting a checkpoint", "token", token.String(), "why", t.why)
 	limit := time.NewTimer(preemptWait)
 	defer limit.Stop()
-	before := w.published(token, t.about.experiment)
+	before := s.replica.LastPublished(token, t.about.experiment)
 	for {
-		reached, err := w.o.Processes.Signal(ctx, token.String(), "SIGUSR1")
-		if err == nil && reached == 0 && !w.follows(token) {
+		reached, err := s.processes.Signal(ctx, token.String(), "SIGUSR1")
+		if err == nil && reached == 0 && !s.follows(token) {
 			return message.New("job.no_checkpoint_handler")
 		}
 		if err == nil {
 			break
 		}
-		w.log(ctx, token, "the supervisor was not reached; asking again", "error", err)
+		s.logger.InfoContext(ctx, "supervisor unreachable; retrying", "token", token.String(), "error", err)
 		select {
 		case <-ctx.Done():
 			return message.Message{}
@@ -39,11 +82,11 @@ func (w *Worker) untilCheckpoint(ctx context.Context, token fsm.Token, t *task) 
 		}
 	}
 	for {
-		changed := w.o.Cluster.State().Changed()
+		changed := s.replica.State().Changed()
 		switch {
-		case w.published(token, t.about.experiment) > before:
+		case s.replica.LastPublished(token, t.about.experiment) > before:
 			return message.New("job.checkpoint_written")
-		case w.follows(token) && w.rank0Ended(token):
+		case s.follows(token) && s.rank0Ended(token):
 			return message.New("job.rank_0_ended")
 		}
 		select {
@@ -60,21 +103,11 @@ func (w *Worker) untilCheckpoint(ctx context.Context, token fsm.Token, t *task) 
 
 // follows says whether the attempt's checkpoints are written by another machine, rank 0 of its gang, which needs this one to
 // go on until then.
-func (w *Worker) follows(token fsm.Token) bool {
-	a := w.o.Cluster.State().View().Attempt(token)
-	return a != nil && a.Rank(w.o.Cluster.ID()) > 0
+func (s *stopper) follows(token fsm.Token) bool {
+	a := s.replica.View().Attempt(token)
+	return a != nil && a.Rank(s.replica.ID()) > 0
 }
 
-func (w *Worker) rank0Ended(token fsm.Token) bool {
-	return !w.o.Cluster.State().View().Attempt(token).Parts()[0].Open()
-}
-
-// published gives the number of the attempt's newest checkpoint that this machine's replica knows, 0 for none.
-func (w *Worker) published(token fsm.Token, experiment uint64) uint64 {
-	for _, c := range w.o.Cluster.State().View().Checkpoints(experiment) {
-		if c.Token == token {
-			return c.Seq
-		}
-	}
-	return 0
+func (s *stopper) rank0Ended(token fsm.Token) bool {
+	return !s.replica.View().Attempt(token).Parts()[0].Open()
 }

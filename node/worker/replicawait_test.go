@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
 // A machine without a vote hears of an assignment by its order first, and its replica follows up to a second later.
@@ -17,7 +18,7 @@ func TestAJobThatEndsBeforeTheReplicaKnowsItKeepsItsCheckpoint(t *testing.T) {
 		synctest.Wait()
 		l.runOf(o).save("last.pt", "one")
 		l.machine.exit(o.Attempt.Token.String(), exited(0))
-		l.after(replicaWait / 2)
+		l.after(replica.LagTimeout / 2)
 		l.member.follow()
 		l.soon()
 		l.wantPublished(1, "1 of 1: checkpoints/last.pt, 1 files, 3 bytes")

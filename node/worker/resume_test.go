@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 )
 
 // Programs of state version 4 read only the SHA-256 of a checkpoint's files. What was published for them stays usable when the cluster goes on.
@@ -268,7 +269,7 @@ func TestWhileACheckpointIsCopied(t *testing.T) {
 				o := begin(t, l, f)
 				l.member.must(end(o))
 				synctest.Wait()
-				if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, resumeDir)); err == nil {
+				if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, prepare.ResumeDir)); err == nil {
 					t.Error("half a checkpoint is left behind")
 				}
 				if held := l.worker.Held(); len(held) != 0 {
@@ -369,7 +370,7 @@ func TestAGangGoesOnFromWhatRank0Says(t *testing.T) {
 				l.member.must(&fsm.Start{Token: token, Node: elsewhere, BootID: "x", Port: 29500, Resumed: c.says})
 				synctest.Wait()
 				if c.lost {
-					l.wantEnd(token, fsm.ClassPreempted, "cannot be brought to this machine")
+					l.wantEnd(token, fsm.ClassPreempted, "not available on this machine")
 					if e := l.member.experiment(1); e.Status != fsm.Pending || e.Failures != 0 || e.AvoidNode != here {
 						t.Errorf("the experiment is %s after %d failures of its own, away from %q", e.Status, e.Failures, e.AvoidNode)
 					}

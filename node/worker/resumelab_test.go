@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 )
 
 // fetcher brings checkpoints from this machine's own disk, unless a test wants something else.
@@ -105,7 +106,7 @@ func (l *lab) wantResumed(o Order, from *run, seq uint64, text string) {
 	l.t.Helper()
 	path := l.resumesFrom(o)
 	got, err := os.ReadFile(path)
-	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, resumeDir)+"/") {
+	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, prepare.ResumeDir)+"/") {
 		l.t.Errorf("resumes from %s, %q, %v; want %q", path, got, err, text)
 	}
 	want := &fsm.Resumed{Token: from.order.Attempt.Token, Seq: seq}
@@ -122,7 +123,7 @@ func (l *lab) wantFresh(o Order) {
 	if r := l.member.order(o.Attempt.Token).Attempt.Resumed; r != nil {
 		l.t.Errorf("the state says that it resumes from %+v", r)
 	}
-	if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, resumeDir)); err == nil {
+	if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, prepare.ResumeDir)); err == nil {
 		l.t.Error("half a checkpoint is left behind")
 	}
 }

@@ -19,8 +19,8 @@ func Steps() []string {
 }
 
 // reached tells Options.At, if anybody wants to know.
-func (w *Worker) reached(step string) {
-	if w.o.At != nil {
-		w.o.At(step)
+func reached(at func(step string), step string) {
+	if at != nil {
+		at(step)
 	}
 }

@@ -1,0 +1,45 @@
+package worker
+
+import (
+	"context"
+	"io/fs"
+	"log/slog"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+)
+
+// This file exposes the parts of the internal packages that the node and the command line need.
+
+type (
+	// JobConfig describes what a machine provides to its jobs.
+	JobConfig = prepare.Config
+	// Kit specifies how a machine runs cvlab-kit configs.
+	Kit = prepare.Kit
+)
+
+const (
+	// DefaultEnvironment names the Python environment of commands that specify none.
+	DefaultEnvironment = prepare.DefaultEnvironment
+	// CodeList is the path of the file list in a shipped tree.
+	CodeList = prepare.CodeList
+	// RunsDir, PeopleDir and PythonDir are the parts of the data directory that users' runs access.
+	RunsDir, PeopleDir, PythonDir = prepare.RunsDir, prepare.PeopleDir, prepare.PythonDir
+)
+
+// ModeOfRuns returns the mode for new directories below runs, the parent of all run directories.
+func ModeOfRuns(runs string) fs.FileMode { return prepare.ModeOfRuns(runs) }
+
+// Login returns the daemon's environment, completed by the login environment of its account.
+func Login(ctx context.Context, log *slog.Logger) map[string]string { return prepare.Login(ctx, log) }
+
+// Announce notifies this machine's daemon that path, below runDir, is a complete checkpoint.
+// checkpoints is the job's CVLAB_CKPT_DIR.
+func Announce(runDir, checkpoints, path string) error {
+	return checkpoint.Announce(runDir, checkpoints, path)
+}
+
+// Outgrown returns the reason for killing an attempt that exceeds its share of a GPU's memory.
+func Outgrown(used, share uint64) message.Message { return outcome.Outgrown(used, share) }

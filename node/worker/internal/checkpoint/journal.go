@@ -1,0 +1,49 @@
+package checkpoint
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+)
+
+// journal is what has been dealt with, over restarts of the daemon. It lies among the records, where no job writes.
+type journal struct {
+	Handled uint64 `json:"handled"` // renames, as the supervisor counts them
+	Seq     uint64 `json:"seq"`     // of the newest publication that was asked for
+	Path    string `json:"path"`    // and what it was
+	Digest  string `json:"digest"`
+}
+
+const JournalFile = "published.json"
+
+func (p *publisher) readJournal(ctx context.Context) {
+	data, err := os.ReadFile(filepath.Join(p.kept.Records, JournalFile))
+	if err == nil {
+		err = json.Unmarshal(data, &p.journal)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// What is there is read and published once more under greater numbers.
+		p.journal = journal{}
+		p.complain(ctx, JournalFile, err)
+	}
+}
+
+func (p *publisher) writeJournal(ctx context.Context) {
+	if err := p.storeJournal(); err != nil {
+		p.complain(ctx, JournalFile, err)
+	}
+}
+
+func (p *publisher) storeJournal() error {
+	data, err := json.Marshal(p.journal)
+	if err != nil {
+		return fmt.Errorf("encode the checkpoint journal: %w", err)
+	}
+	return atomicfile.Write(filepath.Join(p.kept.Records, JournalFile), data, 0o600)
+}

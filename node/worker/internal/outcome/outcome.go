@@ -1,0 +1,163 @@
+// Package outcome classifies how an attempt ended, and finds the line of its output that explains a
+// failure.
+package outcome
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Outcome is how an attempt ended, as it is reported.
+type Outcome struct {
+	Class   fsm.Class
+	Code    *int
+	Message message.Message
+	Ran     time.Duration // 0 if nobody knows
+	Lacks   bool          // as fsm.Finish.Lacks
+	Follows bool          // as fsm.Finish.Follows
+}
+
+// gpuOOM matches what PyTorch, JAX and CUDA print when a card's memory is full.
+var gpuOOM = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)cuda out of memory|CUDA error: out of memory|OutOfMemoryError: CUDA|CUDA_ERROR_OUT_OF_MEMORY|CUBLAS_STATUS_ALLOC_FAILED|RESOURCE_EXHAUSTED: Out of memory`)
+})
+
+// Classify turns an exit and the end of the output into an outcome. cancelled says that a cancel was passed on before.
+func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
+	o := Outcome{Code: &x.Code, Ran: x.EndedAt.Sub(x.StartedAt)}
+	switch x.Reason {
+	case supervisor.ReasonStopped:
+		// Without a cancel it was the machine that stopped it, by going down in order.
+		o.Class, o.Message = fsm.ClassPreempted, message.Decode(x.Message)
+		if cancelled {
+			o.Class = fsm.ClassCancelled
+		}
+	case supervisor.ReasonLeaseExpired:
+		// The same class as the leader's, who may have closed it already.
+		o.Class, o.Message = fsm.ClassNodeLost, message.Decode(x.Message)
+	case supervisor.ReasonRevoked:
+		o.Class, o.Message = fsm.ClassPreempted, message.Decode(x.Message)
+		if isOutgrown(o.Message) {
+			o.Class = fsm.ClassGPUOOM
+		}
+	case supervisor.ReasonTimeLimit:
+		o.Class, o.Message = fsm.ClassTimeLimit, message.Decode(x.Message)
+	case supervisor.ReasonStartFailed:
+		o.Class, o.Message = fsm.ClassStartFailed, message.Decode(x.Message)
+	case supervisor.ReasonLost:
+		o = Outcome{Class: fsm.ClassSupervisorLost, Message: message.Decode(x.Message)}
+	default:
+		o.classifyExit(x, tail, cancelled)
+	}
+	return o
+}
+
+func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
+	sig := unix.Signal(x.Signal)
+	if sig == 0 && x.Code > 128 { // as a shell tells it of its child
+		sig = unix.Signal(x.Code - 128)
+	}
+	switch {
+	case x.Code == 0 && x.Signal == 0:
+		o.Class, o.Message = fsm.ClassCompleted, message.Decode(x.Message) // what was left behind and stopped
+	case cancelled:
+		o.Class, o.Message = fsm.ClassCancelled, message.New("job.stopped_on_request")
+	case x.OOMKills > 0:
+		o.Class, o.Message = fsm.ClassHostOOM, withMemory("job.out_of_memory", "job.out_of_memory_used", x.MaxRSS)
+	case x.HostOOMKills > 0:
+		o.Class, o.Message = fsm.ClassHostOOM, withMemory("job.maybe_out_of_memory", "job.maybe_out_of_memory_used", x.MaxRSS)
+	case gpuOOM().Match(tail):
+		o.Class, o.Message = fsm.ClassGPUOOM, message.New("job.gpu_out_of_memory", "output", reasonOf(tail))
+	case unix.SignalName(sig) != "":
+		o.Class, o.Message = fsm.ClassUserError, killed(sig, tail)
+	default:
+		// Whoever shows it says the exit code; what helps is what the program complained of.
+		why := reasonOf(tail)
+		o.Class, o.Message, o.Follows = fsm.ClassUserError, message.Plain(why), consequence().MatchString(why)
+	}
+}
+
+// withMemory says with the second code how much memory the largest process of an attempt had, if that is known.
+func withMemory(code, withUse string, bytes int64) message.Message {
+	if bytes <= 0 {
+		return message.New(code)
+	}
+	return message.New(withUse, "used", fmt.Sprintf("%.1f", float64(bytes)/(1<<30)))
+}
+
+// maxLastLine keeps a sentence a sentence; it is stored in the replicated state.
+const maxLastLine = 300
+
+// LastLine gives the last line with text in it.
+func LastLine(tail []byte) string {
+	for _, line := range slices.Backward(terminalLines(tail)) {
+		if text := clipLine(line); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// TailSize is how much of the output is searched for the reason of a failure: launchers print the
+// tracebacks of all ranks after it.
+const TailSize = 64 << 10
+
+// TailLines is how many lines of a failed attempt's output are kept in the state.
+const TailLines = 50
+
+// LastLines gives the last lines, at most so many and so many bytes. A line that does not fit ends them.
+func LastLines(tail []byte, lines, most int) string {
+	var kept []string
+	for _, line := range slices.Backward(terminalLines(bytes.TrimRight(tail, "\r\n"))) {
+		if most -= len(line) + 1; most < 0 || len(kept) == lines {
+			break
+		}
+		kept = append(kept, line)
+	}
+	slices.Reverse(kept)
+	return strings.Join(kept, "\n")
+}
+
+// terminalLines gives the lines as a terminal would show them: what a carriage return overwrote is gone.
+func terminalLines(tail []byte) []string {
+	var lines []string
+	for line := range bytes.SplitSeq(tail, []byte("\n")) {
+		line = bytes.TrimRight(line, "\r")
+		lines = append(lines, strings.ToValidUTF8(stripControl(string(line[bytes.LastIndexByte(line, '\r')+1:])), "\uFFFD"))
+	}
+	return lines
+}
+
+var escape = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\x1b\[[0-9;:?<=>]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)`)
+})
+
+// stripControl takes terminal colours, titles and other control characters out.
+func stripControl(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' && r != '\t' && r != '\r' || r == 0x7f {
+			return -1
+		}
+		return r
+	}, escape().ReplaceAllString(s, ""))
+}
+
+// OfInteractive judges the end of what somebody worked in: a shell ends with the code of whatever was typed last, and they have seen it.
+func (o Outcome) OfInteractive() Outcome {
+	if o.Class == fsm.ClassUserError {
+		o.Class, o.Message, o.Follows = fsm.ClassCompleted, message.Message{}, false
+	}
+	return o
+}

@@ -1,0 +1,381 @@
+package prepare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
+)
+
+// Code brings shipped working trees to this machine.
+type Code interface {
+	// Unpack writes a tree into a new directory, which appears when all of it is there. If it exists, the error wraps fs.ErrExist.
+	Unpack(ctx context.Context, digest, dir string) error
+}
+
+const (
+	// CodeList is the file of a shipped tree that lists the others, and says from which commit they come. Its files[].path and
+	// files[].link are read here: links that lead out of the tree are only there.
+	CodeList = ".cvlab/code.json"
+	// codeDir is where a run has its copy of the code, below its run directory.
+	codeDir = "code"
+)
+
+// codeStore has each shipped tree that is needed here unpacked once, below dir. Runs get copies.
+type codeStore struct {
+	dir string
+	mu  sync.Mutex
+	// busy is held while a tree is unpacked, copied or deleted.
+	busy map[string]*sync.Mutex
+	// needs are the starts that wait for a tree or bring it.
+	needs map[string]map[*context.Context]bool
+}
+
+// together has all who need a tree get on with the one who brings it.
+func (s *codeStore) together(ctx context.Context, digest string) (shared context.Context, done func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.needs == nil {
+		s.needs = map[string]map[*context.Context]bool{}
+	}
+	if s.needs[digest] == nil {
+		s.needs[digest] = map[*context.Context]bool{}
+	}
+	own := &ctx
+	s.needs[digest][own] = true
+	shared = archive.WithProgress(ctx, func(quiet time.Duration) {
+		s.mu.Lock()
+		all := slices.Collect(maps.Keys(s.needs[digest]))
+		s.mu.Unlock()
+		for _, who := range all {
+			archive.Progress(*who, quiet)
+		}
+	})
+	return shared, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if delete(s.needs[digest], own); len(s.needs[digest]) == 0 {
+			delete(s.needs, digest)
+		}
+	}
+}
+
+func (s *codeStore) lock(digest string) (unlock func()) {
+	s.mu.Lock()
+	if s.busy == nil {
+		s.busy = map[string]*sync.Mutex{}
+	}
+	m := s.busy[digest]
+	if m == nil {
+		m = &sync.Mutex{}
+		s.busy[digest] = m
+	}
+	s.mu.Unlock()
+	m.Lock()
+	return m.Unlock
+}
+
+// home is the directory of all that belongs to a tree, also while it is unpacked: whoever deletes it waits for the lock.
+func (s *codeStore) home(digest string) string { return filepath.Join(s.dir, filepath.Base(digest)) }
+
+func (s *codeStore) path(digest string) string { return filepath.Join(s.home(digest), "tree") }
+
+// environment is where uv installs what a shipped kit needs, once for all its runs.
+func (s *codeStore) environment(digest string) string { return filepath.Join(s.home(digest), "venv") }
+
+// checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours until one of them is written to.
+func (s *codeStore) checkOut(ctx context.Context, from Code, digest, into string, reach reach) error {
+	ctx, done := s.together(ctx, digest)
+	defer done()
+	defer s.lock(digest)()
+	if err := os.MkdirAll(s.home(digest), 0o700); err != nil {
+		return fmt.Errorf("unpack the code: %w", err)
+	}
+	if err := from.Unpack(ctx, digest, s.path(digest)); err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("unpack the code: %w", err)
+	}
+	if err := os.RemoveAll(into); err != nil { // of a start that was broken off
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	if err := copyTree(ctx, s.path(digest), into); err != nil {
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	if err := complete(into, reach); err != nil {
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	return nil
+}
+
+func copyTree(ctx context.Context, from, to string) error {
+	err := filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		into := filepath.Join(to, strings.TrimPrefix(name, from))
+		switch {
+		case d.IsDir():
+			return os.MkdirAll(into, 0o755)
+		case d.Type() == fs.ModeSymlink:
+			link, err := os.Readlink(name)
+			return errors.Join(err, os.Symlink(link, into))
+		}
+		if info, err := d.Info(); err == nil {
+			archive.Progress(ctx, archive.ReadingTime(info.Size()))
+		}
+		return copyFile(name, into)
+	})
+	if err != nil {
+		return err
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, info.Mode().Perm())
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in) // by copy_file_range, which shares blocks where that is possible
+	return errors.Join(err, out.Close(), os.Chtimes(to, fsm.CodeTime(), fsm.CodeTime()))
+}
+
+// strip takes out of a run's copy what it has not changed, so that only results stay, and Python's caches with it.
+func (s *codeStore) strip(digest, copied string) error {
+	defer s.lock(digest)()
+	run, root, err := openInRun(copied)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("remove the shipped code from the run directory: %w", err)
+	}
+	defer run.Close()
+	defer root.Close()
+	ours := s.path(digest)
+	if _, err := os.Stat(filepath.Join(ours, filepath.FromSlash(fsm.CodeGitDir))); err == nil {
+		if err := removeAll(root, ".git"); err != nil {
+			return fmt.Errorf("remove the shipped code from the run directory: %w", err)
+		}
+	}
+	if list, err := readCodeList(ours); err == nil { // without it the links stay, which costs nothing
+		list.removeLinks(run, root)
+	}
+	var dirs []string
+	err = filepath.WalkDir(ours, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		below := filepath.ToSlash(strings.TrimPrefix(strings.TrimPrefix(name, ours), "/"))
+		if d.IsDir() {
+			if below != "" {
+				dirs = append(dirs, below)
+			}
+			return removeAll(root, path.Join(below, "__pycache__"))
+		}
+		return removeUnchanged(root, below, d)
+	})
+	for i := len(dirs) - 1; i >= 0; i-- {
+		_ = root.Remove(dirs[i]) // fails where the run has put something
+	}
+	_ = run.Remove(filepath.Base(copied))
+	if err != nil {
+		return fmt.Errorf("remove the shipped code from the run directory: %w", err)
+	}
+	return nil
+}
+
+// onlyDir after a name makes an open fail unless that is a directory. OpenRoot would wait for ever on a pipe that a job has put there.
+const onlyDir = "/."
+
+// openInRun opens a directory right below a run directory, and that. A program may have put a link there, which would lead out of it.
+func openInRun(dir string) (run, inner *os.Root, err error) {
+	if run, err = os.OpenRoot(filepath.Dir(dir) + onlyDir); err != nil {
+		return nil, nil, err
+	}
+	if inner, err = run.OpenRoot(filepath.Base(dir) + onlyDir); err != nil {
+		return nil, nil, errors.Join(err, run.Close())
+	}
+	return run, inner, nil
+}
+
+func removeAll(root *os.Root, name string) error {
+	if err := root.RemoveAll(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func removeUnchanged(root *os.Root, name string, ours fs.DirEntry) error {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return nil // the run has taken it away, or something on the way to it
+	}
+	was, err := ours.Info()
+	if err != nil {
+		return err
+	}
+	same := info.Mode().IsRegular() && info.Size() == was.Size() && info.ModTime().Equal(fsm.CodeTime())
+	if same || info.Mode()&fs.ModeSymlink != 0 && ours.Type() == fs.ModeSymlink {
+		return root.Remove(name)
+	}
+	return nil
+}
+
+// drop deletes the trees that no experiment needs any more.
+func (s *codeStore) drop(needed func(digest string) bool) error {
+	entries, err := os.ReadDir(s.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if needed(e.Name()) {
+			continue
+		}
+		unlock := s.lock(e.Name())
+		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, e.Name())))
+		unlock()
+	}
+	if err != nil {
+		return fmt.Errorf("delete unused code: %w", err)
+	}
+	return nil
+}
+
+// shippedCode provides runs with the code that was shipped with their submission.
+type shippedCode struct {
+	source  Code
+	store   codeStore
+	kit     Kit
+	dirs    *Layout
+	replica *replica.Replica
+	logger  *slog.Logger
+}
+
+// bringCode gives an attempt its copy of the shipped code. A command of the user's own runs in it; cvlab-kit in the run directory.
+func (c *shippedCode) bringCode(ctx context.Context, o Request, res *Result) error {
+	if o.Spec.Code == "" {
+		return nil
+	}
+	job := &res.Job
+	if c.source == nil {
+		return errors.New("this node cannot unpack shipped code")
+	}
+	digest, into := o.Spec.Code, filepath.Join(job.Dir, codeDir)
+	err := o.whileWanted(ctx, c.replica, func(ctx context.Context) error {
+		return c.store.checkOut(ctx, c.source, digest, into, c.dirs.reachAs(job.Account))
+	})
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(into))
+	}
+	list, err := readCodeList(into)
+	if err != nil {
+		return err
+	}
+	// Questions to git leave no trace among the results. What uv installs for this code is many GB at times, no result, and the same for all its
+	// runs.
+	job.Env = append(job.Env, "CVLAB_CODE_DIR="+into, "CVLAB_GIT_COMMIT="+list.Commit, "GIT_OPTIONAL_LOCKS=0")
+	if o.Spec.Env["UV_PROJECT_ENVIRONMENT"] == "" {
+		job.Env = append(job.Env, "UV_PROJECT_ENVIRONMENT="+c.installedFor(job.Account, digest))
+	}
+	if !o.Spec.NeedsKit() {
+		job.Dir = into
+		return nil
+	}
+	return c.dirs.linkData(job.Account, job.Dir, Kit{Dir: into}, c.kit)
+}
+
+// installedFor is where uv installs what shipped code needs, once for all runs with it that have the same rights.
+func (c *shippedCode) installedFor(as *account.Account, digest string) string {
+	if as == nil {
+		return c.store.environment(digest)
+	}
+	return filepath.Join(c.dirs.ownDir(as.UID), installedDir, digest)
+}
+
+// installedDir is below what a person has on a machine.
+const installedDir = "venv"
+
+// dropInstalled deletes what was installed for people's code that nobody needs any more.
+func (c *shippedCode) dropInstalled(needed func(digest string) bool) error {
+	people, err := filepath.Glob(filepath.Join(c.dirs.ownDir(0), "..", "*")) // the pattern is right
+	for _, dir := range people {
+		root, openErr := os.OpenRoot(dir) // whatever its owner puts there, nothing outside of it is deleted
+		if openErr != nil {
+			continue
+		}
+		var entries []fs.DirEntry
+		if installed, openErr := root.Open(installedDir + onlyDir); openErr == nil { // most have none
+			entries, _ = installed.ReadDir(-1) // the rest is found the next time
+			err = errors.Join(err, installed.Close())
+		}
+		for _, e := range entries {
+			if !needed(e.Name()) {
+				err = errors.Join(err, root.RemoveAll(installedDir+"/"+e.Name()))
+			}
+		}
+		err = errors.Join(err, root.Close())
+	}
+	return err
+}
+
+// stripCode leaves of the code in a run directory what the run has made of it.
+func (c *shippedCode) stripCode(ctx context.Context, token fsm.Token) {
+	a, s := c.replica.SpecOf(token)
+	if a == nil || s.Code == "" {
+		return
+	}
+	if err := c.store.strip(s.Code, filepath.Join(c.dirs.RunDir(a.Experiment, a.Number), codeDir)); err != nil {
+		c.logger.InfoContext(ctx, "failed to remove the run's copy of the code", "token", token.String(), "error", err)
+	}
+}
+
+// neededCode returns the code digests of unfinished experiments, and those that held returns.
+func (c *shippedCode) neededCode(held func() []string) map[string]bool {
+	needed := map[string]bool{}
+	v := c.replica.View()
+	var batch uint64
+	for _, status := range []fsm.Status{fsm.Pending, fsm.Running, fsm.Held} {
+		for e := range v.ByStatus(status) {
+			if e.Batch != batch {
+				batch, needed[v.Spec(e).Code] = e.Batch, true
+			}
+		}
+	}
+	for _, digest := range held() {
+		needed[digest] = true // which this replica may not know yet
+	}
+	return needed
+}
+
+// dropCode deletes unpacked code when the last experiment with it has ended. The attempt itself has.
+func (c *shippedCode) dropCode(ctx context.Context, held func() []string) {
+	codes := sync.OnceValue(func() map[string]bool { return c.neededCode(held) }) // most machines have no code unpacked
+	needed := func(digest string) bool { return codes()[digest] }
+	if err := errors.Join(c.store.drop(needed), c.dropInstalled(needed)); err != nil {
+		c.logger.WarnContext(ctx, "failed to remove unused code", "error", err)
+	}
+}

@@ -1,0 +1,269 @@
+package prepare
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
+)
+
+// Directories below the node's own through which people pass to what is theirs, when experiments run under their accounts. They cannot list them.
+const (
+	RunsDir   = "runs"
+	PeopleDir = "people"
+)
+
+// passed is the mode of such a directory.
+const passed = 0o711
+
+// Layout locates and creates the directories that runs use below the node's data directory.
+type Layout struct {
+	runs string
+
+	waysLock   sync.Mutex // held while directories are opened for people to pass
+	nodeClosed bool       // the rest of the node's directory is closed to them
+}
+
+// Runs returns the directory that contains all run directories.
+func (l *Layout) Runs() string { return l.runs }
+
+// RunDir returns the run directory of an attempt.
+func (l *Layout) RunDir(experiment uint64, attempt int) string {
+	return filepath.Join(l.runs, strconv.FormatUint(experiment, 10), strconv.Itoa(attempt))
+}
+
+// ownDir is what a person has on this machine beside their runs: what runs of theirs download and install, and a home if they have no other.
+func (l *Layout) ownDir(uid uint32) string {
+	return filepath.Join(filepath.Dir(l.runs), PeopleDir, strconv.FormatUint(uint64(uid), 10))
+}
+
+// dataDir holds what runs download, for all of them.
+func (l *Layout) dataDir() string { return filepath.Join(filepath.Dir(l.runs), "data") }
+
+func (l *Layout) pythonDir() string { return filepath.Join(filepath.Dir(l.runs), PythonDir) }
+
+// Recreate creates the run directory of a running attempt again after it was removed. A nil owner
+// means the node's own account.
+func (l *Layout) Recreate(experiment uint64, attempt int, owner *account.Account) error {
+	dir := l.RunDir(experiment, attempt)
+	return errors.Join(os.MkdirAll(filepath.Join(dir, checkpoint.Dir), ModeOfRuns(l.runs)), handOver(dir, owner))
+}
+
+// makeRunDir makes the directory of an attempt. That of a person is root's, and closed, until handOver.
+func (l *Layout) makeRunDir(o Request) (string, error) {
+	dir := l.RunDir(o.Attempt.Experiment, o.Attempt.Number)
+	if o.person != nil {
+		if err := l.openRuns(filepath.Dir(dir)); err != nil {
+			return "", fmt.Errorf("create the run directory: %w", err)
+		}
+		if err := reachable(filepath.Dir(dir), &o.person.Account); err != nil {
+			return "", err
+		}
+	}
+	// A start that was broken off has given it away already. Root writes nothing into what a person can change.
+	if info, err := os.Lstat(dir); os.Geteuid() == 0 && err == nil && info.Sys().(*syscall.Stat_t).Uid != 0 {
+		if err := os.Rename(dir, dir+".before-"+o.Attempt.Token.String()); err != nil {
+			return "", fmt.Errorf("create the run directory: %w", err)
+		}
+	}
+	if err := os.MkdirAll(filepath.Join(dir, checkpoint.Dir), ModeOfRuns(l.runs)); err != nil {
+		return "", fmt.Errorf("create the run directory: %w", err)
+	}
+	return dir, nil
+}
+
+// ModeOfRuns is the mode of new directories in that of all runs: closed when people pass through it.
+func ModeOfRuns(runs string) fs.FileMode {
+	if info, err := os.Stat(runs); err == nil && info.Mode().Perm() == passed {
+		return 0o700
+	}
+	return 0o755
+}
+
+// openRuns lets people pass to the attempts of an experiment. Runs that have the node's account were closed by the directory above them until now.
+func (l *Layout) openRuns(experiment string) error {
+	l.waysLock.Lock()
+	defer l.waysLock.Unlock()
+	if !l.nodeClosed { // its owner may have opened the directory to others
+		if err := closeAll(filepath.Dir(l.runs), "data", RunsDir, PeopleDir, PythonDir); err != nil {
+			return err
+		}
+		l.nodeClosed = true
+	}
+	for _, dir := range []string{l.runs, experiment} {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		info, err := os.Stat(dir)
+		if err != nil {
+			return err
+		}
+		if info.Mode().Perm() == passed {
+			continue
+		}
+		if err := closeAll(dir); err != nil {
+			return err
+		}
+		if err := os.Chmod(dir, passed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// closeAll closes what is in a directory to other accounts, but for some entries.
+func closeAll(dir string, but ...string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		info, err := e.Info()
+		if err == nil && info.Mode()&fs.ModeSymlink == 0 && info.Mode()&0o077 != 0 && !slices.Contains(but, e.Name()) {
+			err = os.Chmod(filepath.Join(dir, e.Name()), info.Mode().Perm()&0o700)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// handOver gives a run directory, with all that was put there, to the person. The top comes last: before that nobody else can enter.
+func handOver(dir string, to *account.Account) error {
+	if to == nil || !ownedBy(dir, &account.Account{}) { // root changes nothing in what is given away: the person could put links there
+		return nil
+	}
+	err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || name == dir {
+			return err
+		}
+		return os.Lchown(name, int(to.UID), int(to.GID))
+	})
+	if err == nil {
+		err = os.Lchown(dir, int(to.UID), int(to.GID))
+	}
+	if err != nil {
+		return fmt.Errorf("change the owner of the run directory: %w", err)
+	}
+	return nil
+}
+
+// reachable says which directory keeps a person from one of the node's.
+func reachable(dir string, a *account.Account) error {
+	if asPerson(a, func() error { return enterable(dir) }) == nil {
+		return nil
+	}
+	closed := dir
+	for at := filepath.Dir(dir); at != "/"; at = filepath.Dir(at) {
+		if info, err := os.Stat(at); err == nil && info.Mode()&0o001 == 0 {
+			closed = at
+		}
+	}
+	return notHere{message.Err("job.way_closed", "dir", closed)}
+}
+
+// readSmall reads a file of a run directory that the node has written, and a person may have changed since.
+func readSmall(name string) ([]byte, error) {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, errors.Join(fs.ErrInvalid, err)
+	}
+	return io.ReadAll(io.LimitReader(f, 64<<10))
+}
+
+// ownedBy says whether a directory belongs to an account; nil stands for root, to whom all are open.
+func ownedBy(dir string, a *account.Account) bool {
+	info, err := os.Lstat(dir)
+	return err == nil && (a == nil || info.Sys().(*syscall.Stat_t).Uid == a.UID)
+}
+
+// makeOwnDir makes the directory of a person on this machine, and a home in it for one who has no other.
+func (l *Layout) makeOwnDir(a *account.Account, home string) error {
+	dir := l.ownDir(a.UID)
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = os.Chmod(filepath.Dir(dir), passed)
+	}
+	if err == nil {
+		err = os.Lchown(dir, int(a.UID), int(a.GID))
+	}
+	for _, below := range []string{home, filepath.Join(dir, installedDir)} {
+		if err == nil && filepath.Dir(below) == dir {
+			err = asPerson(a, func() error { return os.MkdirAll(below, 0o700) })
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("create the directory of user %d: %w", a.UID, err)
+	}
+	return nil
+}
+
+// dataFor gives the directory in which runs find and download data sets: a common one of the machine, or for a person one of their own, which has
+// all that is in the common one.
+func (l *Layout) dataFor(a *account.Account, common string) (string, error) {
+	if a == nil {
+		if err := os.MkdirAll(common, 0o755); err != nil {
+			return "", fmt.Errorf("create a data directory: %w", err)
+		}
+		return common, nil
+	}
+	sum := sha256.Sum256([]byte(common))
+	own := filepath.Join(l.ownDir(a.UID), "data", filepath.Base(common)+"-"+hex.EncodeToString(sum[:4]))
+	err := asPerson(a, func() error {
+		if err := os.MkdirAll(own, 0o755); err != nil {
+			return err
+		}
+		entries, err := os.ReadDir(common)
+		if err != nil {
+			return nil // it is not there, or not for everybody
+		}
+		for _, e := range entries {
+			if err := os.Symlink(filepath.Join(common, e.Name()), filepath.Join(own, e.Name())); err != nil && !errors.Is(err, fs.ErrExist) {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return "", fmt.Errorf("create a data directory: %w", err)
+	}
+	return own, nil
+}
+
+// writeNote leaves something in a run directory for a daemon that finds the attempt prepared.
+func writeNote(dir, name string, v any) error {
+	data, err := json.Marshal(v)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, name), data, 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
+}
+
+// readNote reads it. The job has not run, but the person may have changed the file; one that cannot be read says nothing.
+func (l *Layout) readNote(experiment uint64, attempt int, name string, v any) bool {
+	data, err := readSmall(filepath.Join(l.RunDir(experiment, attempt), name))
+	return err == nil && json.Unmarshal(data, v) == nil
+}

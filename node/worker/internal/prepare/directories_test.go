@@ -1,0 +1,51 @@
+package prepare
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// A start that was broken off after the directory was given away begins in a new one: root writes nothing where the person could have put a link.
+func TestRootWritesNothingIntoWhatIsGivenAway(t *testing.T) {
+	needs.Root(t)
+	data, err := os.MkdirTemp("", "cvlab")
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(data) })
+	must(t, os.Chmod(data, 0o711))
+	must(t, os.MkdirAll(filepath.Join(data, "runs/3/1"), 0o755)) // as older versions left it
+	w := &Layout{runs: filepath.Join(data, "runs")}
+	o := order(fsm.Spec{})
+	o.person = &account.Person{Account: account.Account{UID: 2_100_000_001, GID: 2_100_000_001}}
+	var dirs []os.FileInfo
+	for range 2 {
+		dir, err := w.makeRunDir(o)
+		must(t, err)
+		if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
+			t.Fatalf("it begins with %v, %v", entries, err)
+		}
+		must(t, os.WriteFile(filepath.Join(dir, "config.yaml"), []byte("lr: 1\n"), 0o644))
+		must(t, handOver(dir, &o.person.Account))
+		for _, name := range []string{"", "checkpoints", "config.yaml"} {
+			if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Sys().(*syscall.Stat_t).Uid != o.person.UID {
+				t.Errorf("%q is not given away: %v, %v", name, info, err)
+			}
+		}
+		info, err := os.Stat(dir)
+		must(t, err)
+		dirs = append(dirs, info)
+	}
+	if os.SameFile(dirs[0], dirs[1]) {
+		t.Error("both began in one directory")
+	}
+	for name, want := range map[string]os.FileMode{"runs": 0o711, "runs/7": 0o711, "runs/7/2": 0o700, "runs/3": 0o700} {
+		if info, err := os.Stat(filepath.Join(data, name)); err != nil || info.Mode().Perm() != want {
+			t.Errorf("%s: %v, %v, want %s", name, info, err, want)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package prepare
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// torchrun is the launcher that starts a process per GPU; the other is none.
+const torchrun = "torchrun"
+
+// stopGrace is the time between SIGTERM and SIGKILL: enough to write a checkpoint of a few GB to a local disk.
+const stopGrace = 30 * time.Second
+
+// job makes the attempt's run directory and says what to run in it; meeting says where its processes find each other.
+func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (executor.Job, error) {
+	if err := p.mayRunKit(o.person, &o.Spec); err != nil {
+		return executor.Job{}, err
+	}
+	if o.person != nil {
+		if err := p.dirs.makeOwnDir(&o.person.Account, o.person.Home); err != nil {
+			return executor.Job{}, err
+		}
+	}
+	dir, err := p.dirs.makeRunDir(o)
+	if err != nil {
+		return executor.Job{}, err
+	}
+	if err := meeting.write(dir); err != nil {
+		return executor.Job{}, err
+	}
+	argv, err := p.argv(o, dir)
+	if err != nil {
+		return executor.Job{}, err
+	}
+	if o.Spec.Env, err = spec.Environ(&o.Spec, o.Experiment.Ordinal, dir); err != nil {
+		return executor.Job{}, err
+	}
+	env := p.environment(ctx, o, dir, meeting)
+	if err := p.addSecrets(env, o); err != nil {
+		return executor.Job{}, err
+	}
+	if err := p.giveAccess(o.Attempt.Token, dir, env); err != nil {
+		return executor.Job{}, err
+	}
+	p.python.guideDownloads(ctx, env)
+	return executor.Job{
+		Token: o.Attempt.Token.String(), Experiment: o.Attempt.Experiment, Attempt: o.Attempt.Number,
+		BootID: p.bootID, Argv: argv, Env: asList(env), Dir: dir,
+		Grace: stopGrace, TimeLimit: time.Duration(o.Spec.TimeLimit),
+		Lease: time.Duration(o.Attempt.Lease), ContactLoss: o.Spec.OnContactLoss,
+		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person),
+	}, nil
+}
+
+// addSecrets adds the secrets of the person and the project. What the submission says itself is stronger.
+func (p *Preparer) addSecrets(env map[string]string, o Request) error {
+	if p.cfg.Secrets == nil {
+		return nil
+	}
+	secrets, err := p.cfg.Secrets(o.Experiment.User, o.Experiment.Project)
+	if err != nil {
+		return notHere{err}
+	}
+	for name, value := range secrets {
+		if _, said := o.Spec.Env[name]; !said {
+			env[name] = value
+		}
+	}
+	return nil
+}
+
+// config gives the text of an attempt's config. The next attempt is mostly of the same sweep, whose lists may have thousands of values.
+func (p *Preparer) config(o Request) (string, error) {
+	grid, kept := p.grids.Get().(*spec.Grid)
+	if !kept {
+		grid = new(spec.Grid)
+	}
+	defer p.grids.Put(grid)
+	return grid.Render(&o.Spec, o.Experiment.Ordinal, spec.Handed{CPU: len(o.Attempt.GPUs) == 0})
+}
+
+func (p *Preparer) argv(o Request, dir string) ([]string, error) {
+	s := &o.Spec
+	if s.Config != "" {
+		text, err := p.config(o)
+		if err != nil {
+			return nil, fmt.Errorf("write the config: %w", err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, spec.ConfigFile), []byte(text), 0o644); err != nil {
+			return nil, fmt.Errorf("write the config: %w", err)
+		}
+		if text, err = spec.AsJSON(s, text); err == nil && text != "" {
+			err = os.WriteFile(filepath.Join(dir, spec.JSONFile), []byte(text), 0o644)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("write the config as JSON: %w", err)
+		}
+	}
+	if len(s.Command) > 0 || s.Shell != "" {
+		argv, err := spec.Argv(s, o.Experiment.Ordinal, dir)
+		if err != nil {
+			return nil, fmt.Errorf("expand the command: %w", err)
+		}
+		if s.Launcher == torchrun && s.Shell == "" {
+			return onEachGPU(argv, len(o.Attempt.GPUs), dir, true)
+		}
+		return argv, nil
+	}
+	kit := p.cfg.Kit
+	if s.Code != "" {
+		kit = kit.shipped(filepath.Join(dir, codeDir)) // its data is linked when it is there
+	} else if err := p.dirs.linkData(rightsOf(o.person), dir, kit); err != nil {
+		return nil, err
+	}
+	argv, err := kit.argv(filepath.Join(dir, spec.ConfigFile))
+	if err == nil && s.Launcher == torchrun {
+		return onEachGPU(argv, len(o.Attempt.GPUs), dir, false)
+	}
+	return argv, err
+}

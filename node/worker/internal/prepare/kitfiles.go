@@ -1,0 +1,74 @@
+package prepare
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// How much of a checkout is read for its inventory.
+const (
+	maxKitSources = 500     // agents, and components
+	maxKitSource  = 1 << 20 // bytes of each agent
+	maxKitFiles   = 5000    // files beside the code
+)
+
+// Inventory reads what the checkout offers to configs; nil without one that has agents.
+func (k Kit) Inventory() *spec.Inventory {
+	if k.Dir == "" {
+		return nil
+	}
+	i := &spec.Inventory{Agents: map[string]spec.Agent{}, Components: map[string][]string{}}
+	for _, file := range sources(filepath.Join(k.Dir, "cvlabkit", "agent", "*.py")) {
+		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || info.Size() > maxKitSource {
+			continue
+		}
+		if text, err := os.ReadFile(file); err == nil {
+			i.Agents[moduleOf(file)] = spec.ReadAgent(string(text))
+		}
+	}
+	if len(i.Agents) == 0 {
+		return nil
+	}
+	for _, file := range sources(filepath.Join(k.Dir, "cvlabkit", "component", "*", "*.py")) {
+		if category := filepath.Base(filepath.Dir(file)); category != "base" {
+			i.Components[category] = append(i.Components[category], moduleOf(file))
+		}
+	}
+	i.Files = k.looseFiles()
+	return i
+}
+
+// sources gives the modules of a pattern, sorted.
+func sources(pattern string) []string {
+	files, _ := filepath.Glob(pattern) // the pattern is well formed
+	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasPrefix(filepath.Base(f), "_") })
+	return files[:min(len(files), maxKitSources)]
+}
+
+func moduleOf(file string) string { return strings.TrimSuffix(filepath.Base(file), ".py") }
+
+// looseFiles gives the files beside code and data, by their paths in the checkout: configs that name one work there, and not in a run.
+func (k Kit) looseFiles() []string {
+	var files []string
+	_ = filepath.WalkDir(k.Dir, func(path string, d fs.DirEntry, err error) error {
+		below, _ := filepath.Rel(k.Dir, path)
+		switch name := d.Name(); {
+		case len(files) >= maxKitFiles:
+			return fs.SkipAll
+		case err != nil:
+			return nil // what cannot be read cannot be named either
+		case d.IsDir() && below != "." && (strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "cvlabkit", "web_helper", "docs", "node_modules", "__pycache__"}, name)):
+			return fs.SkipDir
+		case d.Type().IsRegular() && strings.Contains(below, "/") && !strings.HasSuffix(name, ".py"):
+			files = append(files, filepath.ToSlash(below))
+		}
+		return nil
+	})
+	slices.Sort(files)
+	return files
+}

@@ -1,0 +1,148 @@
+package prepare
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+)
+
+// kitTry imports what a kit's program imports. It is handed over as an argument, so nothing is written anywhere.
+//
+//go:embed kittry.py
+var kitTry string
+
+// kitTryLimit bounds a try: with uv it may install all packages first.
+const kitTryLimit = 10 * time.Minute
+
+var isPython = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^python[0-9.]*$`) })
+
+// trial is the command that finds out whether the kit starts; nil when there is nothing to try but whether its program is there.
+// It starts Python as a training does, so it finds the same packages.
+func (k Kit) trial() []string {
+	words := k.Command
+	if len(words) == 0 {
+		words = append(k.python(), "{kit}/main.py")
+	}
+	words = slices.Clone(words)
+	for i := range words {
+		words[i] = strings.ReplaceAll(words[i], "{kit}", k.Dir)
+	}
+	isModule := func(w string) bool { return w == "-m" }
+	isScript := func(w string) bool { return strings.HasSuffix(w, ".py") }
+	at := slices.IndexFunc(words, func(w string) bool { return isModule(w) || isScript(w) })
+	if at < 1 {
+		return nil
+	}
+	begin, what := slices.Clone(words[:at]), words[at:at+1]
+	if isModule(words[at]) {
+		what = words[at:min(at+2, len(words))]
+	}
+	last := slices.IndexFunc(begin, func(w string) bool { return isPython().MatchString(filepath.Base(w)) })
+	switch {
+	case last >= 0 && len(what) > 0:
+	case filepath.Base(begin[0]) == "uv" && slices.Contains(begin, "run") && isScript(words[at]):
+		begin = append(begin, "python")
+	default:
+		return nil // a launcher with options of its own, such as torchrun or docker
+	}
+	return append(append(begin, "-c", kitTry), what...)
+}
+
+// Try starts Python as a config's training would, with the imports of the kit's program and nothing else, and says why that fails;
+// nothing when all is well. env is the environment of a job, and as its account.
+func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message.Message {
+	if len(k.Command) == 0 {
+		if _, err := os.Stat(filepath.Join(k.Dir, "main.py")); err != nil {
+			return message.New("kit.no_main", "dir", k.Dir)
+		}
+	}
+	argv, path, home := k.trial(), asMap(env)["PATH"], cmp.Or(k.Dir, "/") // Python may import from where it is started
+	find := func(program string) (found string) {
+		_ = as.Do(func() { found = findProgram(program, path, home) }) // an account that cannot be used finds nothing
+		return found
+	}
+	if argv == nil {
+		if program := strings.ReplaceAll(k.Command[0], "{kit}", k.Dir); find(program) == "" {
+			return k.fails(message.New("kit.no_program", "program", program), program)
+		}
+		return message.Message{}
+	}
+	limited, cancel := context.WithTimeout(ctx, kitTryLimit)
+	defer cancel()
+	if found := find(argv[0]); found != "" {
+		argv[0] = found
+	}
+	var said bytes.Buffer
+	cmd := exec.CommandContext(limited, argv[0], argv[1:]...)
+	cmd.Env, cmd.Dir, cmd.Stderr = env, home, &said
+	// uv and conda start Python as a child, which must not stay behind.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = time.Second
+	err := as.Run(cmd)
+	switch last := outcome.LastLine(said.Bytes()[max(0, said.Len()-outcome.TailSize):]); {
+	case err == nil || ctx.Err() != nil:
+		return message.Message{}
+	case limited.Err() != nil:
+		return k.fails(message.New("kit.too_slow", "limit", kitTryLimit), argv[0])
+	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist):
+		return k.fails(message.New("kit.no_program", "program", argv[0]), argv[0])
+	case last != "":
+		return k.fails(message.Plain(last), argv[0])
+	}
+	return k.fails(message.Of(err), argv[0])
+}
+
+// fails says why the kit does not start, and how to mend it.
+func (k Kit) fails(output message.Message, program string) message.Message {
+	remedy := message.New("kit.sync", "dir", k.Dir)
+	if _, err := os.Stat(filepath.Join(k.Dir, "uv.lock")); k.Dir == "" || len(k.Command) > 0 || err != nil {
+		remedy = message.New("kit.install", "program", program)
+	}
+	return message.New("kit.no_start", "output", output, "remedy", remedy)
+}
+
+// TryKit finds out whether the machine's kit starts in the environment that jobs have; see Kit.Try.
+func (p *Preparer) TryKit(ctx context.Context) message.Message {
+	person := p.kitAccount(ctx)
+	var env map[string]string
+	switch {
+	case person == nil:
+		env = maps.Clone(p.accounts.login(ctx))
+	case person.Home != "":
+		env = p.accounts.loginOf(ctx, person)
+	default:
+		var err error
+		if person.Home, err = temporaryHome(&person.Account); err != nil {
+			return message.Of(err)
+		}
+		defer func() {
+			if err := asPerson(&person.Account, func() error { return os.RemoveAll(person.Home) }); err != nil {
+				p.logger.WarnContext(ctx, "failed to remove the temporary home used to test cvlab-kit", "error", err)
+			}
+		}()
+		env = p.accounts.askLogin(ctx, person)
+		delete(env, umaskTold)
+	}
+	env[visibleDevices] = ""
+	if !p.cfg.Kit.UV {
+		env[noBytecode] = "1"
+	}
+	return p.cfg.Kit.Try(ctx, rightsOf(person), asList(env))
+}

@@ -1,0 +1,33 @@
+package prepare
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// What is cleaned up after a run belongs to its person. A pipe in its place must not keep the run from ending, and its GPU from others.
+func TestCleaningUpWaitsForNoPipe(t *testing.T) {
+	w := preparerIn(filepath.Join(t.TempDir(), RunsDir), Kit{})
+	code := filepath.Join(w.dirs.RunDir(1, 1), codeDir)
+	unused := filepath.Join(w.dirs.ownDir(1001), installedDir, "digest")
+	write(t, unused, "")
+	for pipe, clean := range map[string]func() error{
+		code: func() error { return w.code.store.strip("digest", code) },
+		filepath.Join(w.dirs.ownDir(1000), installedDir): func() error { return w.code.dropInstalled(func(string) bool { return false }) },
+	} {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(pipe), 0o700), syscall.Mkfifo(pipe, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		release := time.AfterFunc(10*time.Second, func() { _ = os.WriteFile(pipe, nil, 0) })
+		if err := clean(); !release.Stop() {
+			t.Errorf("waited for %s: %v", pipe, err)
+		}
+	}
+	if _, err := os.Stat(unused); err == nil {
+		t.Error("another person's unused environment stays")
+	}
+}

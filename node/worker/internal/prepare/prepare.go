@@ -1,0 +1,199 @@
+// Package prepare turns an assigned attempt into a job that the executor can launch. It selects the
+// account, creates the run directory, builds the command and the environment, copies in code,
+// checkpoints and files, and wraps the command in its container or Python environment.
+//
+// [Preparer.Prepare] is the entry point. To provide a run with something new, add a step there, and
+// remove what the step leaves behind in [Preparer.Cleanup].
+package prepare
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
+)
+
+// Config describes what this machine provides to its jobs.
+type Config struct {
+	// RunsDir holds the working directory of every attempt.
+	RunsDir string
+	// NodeName is told to jobs.
+	NodeName string
+	// NodeUser is the user who runs the node. Only their jobs inherit its credentials.
+	NodeUser string
+	// ServerURL is where jobs reach this node, and AccessToken makes the token with which an attempt does so; nil for none.
+	ServerURL   string
+	AccessToken func(attempt fsm.Token) (string, error)
+	Kit         Kit
+	// Login gives the environment in which jobs begin; nil: the daemon's own.
+	Login func(ctx context.Context) map[string]string
+	// Environments are the Python environments that people may name, each with its directory; DefaultEnvironment is for commands that name none.
+	Environments map[string]string
+	// Secrets gives the variables that a person's runs in a project get besides those that were asked for; nil for none.
+	Secrets func(user, project string) (map[string]string, error)
+	// Code brings shipped code here, which is unpacked below CodeDir, once for all runs of it.
+	Code    Code
+	CodeDir string
+	// Earlier brings files of earlier runs here.
+	Earlier Earlier
+}
+
+// Request is one attempt to prepare. Attempt.GPUs lists only the GPUs of this machine.
+type Request struct {
+	Attempt    fsm.Attempt
+	Experiment fsm.Experiment
+	Spec       fsm.Spec
+	// Meet returns where the processes of the attempt find each other. It may wait for rank 0.
+	Meet func(ctx context.Context) (*Rendezvous, error)
+	// HoldLease starts the renewal of the attempt's lease. It is called before every slow transfer.
+	HoldLease func()
+
+	person *account.Person // whose account it has on this machine; nil: the node's own
+}
+
+// Result is a prepared job, with the details that its fsm.Start reports.
+type Result struct {
+	Job     executor.Job
+	Resumed *fsm.Resumed    // the checkpoint from which it resumes, or nil
+	Anew    message.Message // why a later attempt does not resume
+	KitCode string          // see Kit.Code; empty unless it runs the machine's kit
+}
+
+// Preparer prepares the attempts of one machine. It is safe for concurrent use.
+type Preparer struct {
+	cfg     Config
+	bootID  string
+	replica *replica.Replica
+	logger  *slog.Logger
+
+	dirs     *Layout
+	accounts *accounts
+	python   *pythonHooks
+	code     *shippedCode
+	earlier  *earlierFiles
+	resumer  *resumer
+	grids    sync.Pool // of *spec.Grid
+}
+
+// New returns a Preparer. If checkpoints is nil, no attempt resumes.
+func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string, logger *slog.Logger) *Preparer {
+	dirs := &Layout{runs: cfg.RunsDir}
+	return &Preparer{
+		cfg: cfg, bootID: bootID, replica: r, logger: logger, dirs: dirs,
+		accounts: &accounts{nodeLogin: cfg.Login, dirs: dirs, logger: logger},
+		python:   &pythonHooks{dir: dirs.pythonDir(), logger: logger},
+		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
+		earlier:  &earlierFiles{source: cfg.Earlier, dirs: dirs, replica: r, logger: logger},
+		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
+	}
+}
+
+// Dirs returns the layout of the run directories.
+func (p *Preparer) Dirs() *Layout { return p.dirs }
+
+// Prepare creates everything that an attempt needs on this machine, and reports its progress through
+// archive.Progress. The error wraps ErrUnavailable if another machine may succeed, and
+// replica.ErrClosed if the attempt was closed in the meantime.
+func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err error) {
+	archive.Progress(ctx, 0)
+	if o.person, err = p.accounts.personOf(ctx, o); err != nil {
+		return res, err
+	}
+	meeting, err := o.Meet(ctx)
+	if err != nil {
+		return res, err
+	}
+	if res.Job, err = p.job(ctx, o, meeting); err != nil {
+		return res, err
+	}
+	if RunsKit(&o.Spec) {
+		res.KitCode = p.KitCode(ctx)
+	}
+	for _, step := range []func(context.Context, Request, *Result) error{
+		// The node still owns the run directory, so these steps may write into it.
+		p.resumer.resume, p.earlier.bringPrevious, p.code.bringCode, p.earlier.bringEarlier,
+		p.transferOwnership,
+		// The user could now plant links in it, so these steps act with the user's permissions.
+		refreshGit, p.wrapCommand,
+	} {
+		archive.Progress(ctx, 0)
+		if err := step(ctx, o, &res); err != nil {
+			return res, err
+		}
+	}
+	return res, nil
+}
+
+func (p *Preparer) transferOwnership(_ context.Context, o Request, res *Result) error {
+	return handOver(p.dirs.RunDir(o.Attempt.Experiment, o.Attempt.Number), res.Job.Account)
+}
+
+func (p *Preparer) wrapCommand(_ context.Context, o Request, res *Result) error {
+	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job) })
+}
+
+// Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and the
+// rendezvous port if this machine is rank 0 of a gang.
+func (p *Preparer) Recover(ctx context.Context, token fsm.Token, experiment uint64, attempt int) (res Result, port int) {
+	res = Result{Resumed: p.dirs.resumedFrom(experiment, attempt), KitCode: p.kitCodeOf(ctx, token)}
+	return res, p.dirs.portOf(experiment, attempt)
+}
+
+// Cleanup removes the inputs from the run directory of an attempt that has exited, so that only its
+// results remain. Call it before the exit is reported.
+func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint64, attempt int) {
+	dir := p.dirs.RunDir(experiment, attempt)
+	p.code.stripCode(ctx, token)
+	p.earlier.dropPrevious(ctx, token, dir)
+	p.earlier.dropEarlier(ctx, token)
+	p.dropAccess(ctx, token, dir)
+}
+
+// DropResumeCopy removes the checkpoint copy of an attempt once the replica has recorded its end.
+func (p *Preparer) DropResumeCopy(ctx context.Context, token fsm.Token) {
+	p.resumer.dropCopy(ctx, token)
+}
+
+// PruneCode deletes unpacked code that no unfinished experiment needs. held returns the code digests
+// of the attempts that the worker still holds.
+func (p *Preparer) PruneCode(ctx context.Context, held func() []string) { p.code.dropCode(ctx, held) }
+
+// whileWanted brings something for an attempt, and fails as soon as that is closed. It may take long, and the leader takes back what says nothing, so
+// the attempt is under its lease from here on.
+func (o Request) whileWanted(ctx context.Context, r *replica.Replica, bring func(context.Context) error) error {
+	o.HoldLease()
+	g, ctx := errgroup.WithContext(ctx)
+	brought, done := context.WithCancel(ctx)
+	g.Go(func() error {
+		if r.Await(brought, func(fsm.View) bool { return r.Ended(o.Attempt.Token) }) {
+			return replica.ErrClosed
+		}
+		return nil
+	})
+	g.Go(func() error {
+		defer done()
+		return bring(ctx)
+	})
+	return g.Wait()
+}
+
+// ErrUnavailable is why a part of a gang does not start while the others could.
+var ErrUnavailable = errors.New("not available on this machine")
+
+// notHere says that this machine lacks something that another one may have.
+type notHere struct{ error }
+
+// Is implements errors.Is for ErrUnavailable.
+func (notHere) Is(target error) bool { return target == ErrUnavailable }
+
+// Said gives the message.
+func (e notHere) Said() message.Message { return message.Of(e.error) }

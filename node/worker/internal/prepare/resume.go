@@ -1,0 +1,191 @@
+package prepare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
+)
+
+// Checkpoints brings published checkpoints to this machine, from wherever a whole copy is, and names what is published.
+type Checkpoints interface {
+	checkpoint.Summer
+	// Fetch copies a checkpoint into the directory into, which it makes, and returns when every byte of the copy is what was
+	// published. The copy is nobody else's: what any other process writes elsewhere never changes it. It gives up within
+	// seconds on a machine that says nothing, and takes as long as it needs while bytes come. After an error into may be
+	// there, half filled; the error wraps archive.ErrWrite if the place is to blame and not the checkpoint.
+	Fetch(ctx context.Context, k fsm.Checkpoint, into string) error
+}
+
+// Names in the run directory of an attempt that goes on from a checkpoint.
+const (
+	ResumeDir  = "resume"
+	resumeFile = "resume.json" // what it goes on from, as fsm.Resumed
+)
+
+// resumer provides a later attempt with the checkpoint from which it resumes.
+type resumer struct {
+	source  Checkpoints
+	dirs    *Layout
+	replica *replica.Replica
+	logger  *slog.Logger
+}
+
+// resume brings the newest published checkpoint of the experiment that can be read whole to the attempt's own directory and tells
+// the job where it is. What is damaged or cannot be reached is passed over; if nothing is left, the attempt begins anew.
+func (r *resumer) resume(ctx context.Context, o Request, res *Result) error {
+	job := &res.Job
+	if o.Attempt.Number <= 1 || r.source == nil {
+		return nil
+	}
+	err := o.whileWanted(ctx, r.replica, func(ctx context.Context) error {
+		at, from, err := r.fetchNewest(ctx, o, job.Dir, res)
+		if at != "" {
+			res.Resumed = from
+			job.Env = append(job.Env, "CVLAB_RESUME_FROM="+at)
+		}
+		return err
+	})
+	if err != nil {
+		// Half a checkpoint may be many GB, and nobody will come for it.
+		return errors.Join(err, os.RemoveAll(filepath.Join(job.Dir, ResumeDir)))
+	}
+	return nil
+}
+
+// fetchNewest tries the checkpoints that the attempt may go on from. It gives where the copy is, "" for none.
+func (r *resumer) fetchNewest(ctx context.Context, o Request, dir string, res *Result) (at string, from *fsm.Resumed, err error) {
+	list, must, err := r.origins(ctx, o)
+	if err != nil {
+		return "", nil, err
+	}
+	into := filepath.Join(dir, ResumeDir)
+	res.Anew = message.New("job.no_checkpoint_published")
+	for _, k := range list {
+		if err := makePlace(dir); err != nil {
+			return "", nil, err
+		}
+		why, err := r.fetch(ctx, o.Attempt.Token, k, into)
+		if err != nil {
+			return "", nil, err
+		}
+		if why != nil {
+			if k == list[0] {
+				res.Anew = message.New("job.checkpoints_unusable", "count", len(list), "checkpoint", k.Seq, "attempt", k.Attempt, "why", why.Error())
+			}
+			continue
+		}
+		res.Anew = message.Message{}
+		from := &fsm.Resumed{Token: k.Token, Seq: k.Seq}
+		if err := writeNote(dir, resumeFile, from); err != nil {
+			return "", nil, err
+		}
+		return filepath.Join(into, path.Base(k.Path)), from, nil
+	}
+	if must != nil {
+		return "", nil, fmt.Errorf("rank 0 resumes from checkpoint %d of attempt %s, which is %w", must.Seq, must.Token, ErrUnavailable)
+	}
+	return "", nil, makePlace(dir)
+}
+
+// origins gives the checkpoints to try, newest first. Of a gang rank 0 decides, with its Start: the others go on from the same
+// one, must, or not at all.
+func (r *resumer) origins(ctx context.Context, o Request) (list []*fsm.Checkpoint, must *fsm.Resumed, err error) {
+	// The order may be ahead of this machine's replica. A replica that has the Assign has everything before it: what the
+	// attempts before have published, to the last.
+	token, follows := o.Attempt.Token, o.Attempt.Rank(r.replica.ID()) > 0
+	known := r.replica.Await(ctx, func(v fsm.View) bool {
+		a := v.Attempt(token)
+		return a != nil && (!follows || a.Parts()[0].State() != fsm.AttemptAssigned)
+	})
+	if !known {
+		return nil, nil, context.Cause(ctx)
+	}
+	v := r.replica.View()
+	if follows {
+		if must = v.Attempt(token).Resumed; must == nil {
+			return nil, nil, nil
+		}
+	}
+	for _, k := range v.Checkpoints(o.Experiment.ID) {
+		if k.Token.Less(token) && (must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}) {
+			list = append(list, k)
+		}
+	}
+	return list, must, nil
+}
+
+// fetch brings one checkpoint here, or says why that one cannot be used. An error means that none should be tried.
+func (r *resumer) fetch(ctx context.Context, token fsm.Token, k *fsm.Checkpoint, into string) (why, err error) {
+	begun := time.Now()
+	err = r.source.Fetch(ctx, *k, into)
+	about := []any{"token", token.String(), "checkpoint", k.Path, "of_attempt", k.Attempt, "seq", k.Seq, "node", k.Node, "bytes", k.Size}
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case errors.Is(err, archive.ErrWrite):
+		// To begin anew because of a full disk would cost more than to wait for its owner.
+		return nil, fmt.Errorf("copy the checkpoint %s of attempt %d: %w", k.Path, k.Attempt, err)
+	case err != nil:
+		r.logger.InfoContext(ctx, "cannot resume from this checkpoint; trying the previous one", append(about, "why", err)...)
+		return err, nil
+	}
+	r.logger.InfoContext(ctx, "resuming from checkpoint", append(about, "took", time.Since(begun).Round(time.Millisecond))...)
+	return nil, nil
+}
+
+// makePlace removes what an earlier try or daemon has left.
+func makePlace(dir string) error {
+	if err := errors.Join(os.RemoveAll(filepath.Join(dir, ResumeDir)), remove(filepath.Join(dir, resumeFile))); err != nil {
+		return fmt.Errorf("clear the resume directory: %w", err)
+	}
+	return nil
+}
+
+// resumedFrom is what a prepared attempt goes on from, for a daemon that has not prepared it itself.
+func (l *Layout) resumedFrom(experiment uint64, attempt int) *fsm.Resumed {
+	var from fsm.Resumed
+	if !l.readNote(experiment, attempt, resumeFile, &from) || from.Seq == 0 || from.Token.IsZero() {
+		return nil
+	}
+	return &from
+}
+
+// dropCopy removes what an ended attempt began from: it is as large as a checkpoint, and the original is elsewhere. It stays if the job
+// has published something out of it.
+func (r *resumer) dropCopy(ctx context.Context, token fsm.Token) {
+	v := r.replica.View()
+	a := v.Attempt(token)
+	if a == nil || a.Resumed == nil {
+		return
+	}
+	if p := a.On(r.replica.ID()); p == nil || p.Open() {
+		return
+	}
+	for _, k := range v.Checkpoints(a.Experiment) {
+		if k.Token == token && (k.Path == ResumeDir || strings.HasPrefix(k.Path, ResumeDir+"/")) {
+			return
+		}
+	}
+	if err := os.RemoveAll(filepath.Join(r.dirs.RunDir(a.Experiment, a.Number), ResumeDir)); err != nil {
+		r.logger.InfoContext(ctx, "failed to remove the checkpoint copy that the attempt resumed from", "token", token.String(), "error", err)
+	}
+}
+
+func remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package prepare
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// DefaultEnvironment is the name of the environment that a machine gives to commands that name none.
+const DefaultEnvironment = "default"
+
+// surround puts the command of an experiment into its container or its Python environment. It comes last, when directory and variables are known.
+func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
+	if s.NeedsKit() {
+		return nil
+	}
+	env := asMap(job.Env)
+	if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && findProgram("bash", env["PATH"], job.Dir) == "" {
+		job.Argv[0] = "sh"
+	}
+	var err error
+	if s.Image != "" {
+		err = p.contain(s, job, env)
+	} else {
+		err = p.activate(s.Environment, job, env)
+	}
+	if err != nil {
+		return notHere{err}
+	}
+	job.Env = asList(env)
+	return nil
+}
+
+func asMap(list []string) map[string]string {
+	env := make(map[string]string, len(list))
+	for _, kv := range list {
+		k, v, _ := strings.Cut(kv, "=")
+		env[k] = v
+	}
+	return env
+}
+
+// activate does what activating a Python environment does in a shell.
+func (p *Preparer) activate(named string, job *executor.Job, env map[string]string) error {
+	if named == fsm.EnvironmentNone {
+		return nil
+	}
+	dir, known := p.cfg.Environments[named]
+	switch {
+	case named == "":
+		if dir, known = p.cfg.Environments[DefaultEnvironment]; !known {
+			return nil
+		}
+	case known:
+	case strings.Contains(named, "/") || named[0] == '~':
+		dir = named
+	default:
+		if dir = condaNamed(named, env); dir == "" {
+			return message.Err("job.environment_unknown", "name", named)
+		}
+	}
+	e, err := openEnvironment(expandHome(dir, env["HOME"]))
+	if err != nil {
+		return message.Err("job.environment_missing", "directory", dir)
+	}
+	e.enter(env)
+	if e.conda {
+		job.Argv = e.withScripts(job.Argv)
+	}
+	return nil
+}
+
+func expandHome(dir, home string) string {
+	if rest, is := strings.CutPrefix(dir, "~"); is && (rest == "" || rest[0] == '/') {
+		return home + rest
+	}
+	return dir
+}
+
+// condaNamed looks for an environment of conda by its name, as "conda activate NAME" does.
+func condaNamed(name string, env map[string]string) string {
+	var places []string
+	if exe := env["CONDA_EXE"]; exe != "" {
+		places = append(places, filepath.Dir(filepath.Dir(exe)))
+	}
+	for _, root := range []string{"miniconda3", "anaconda3", "miniforge3", "mambaforge", ".conda"} {
+		places = append(places, filepath.Join(env["HOME"], root))
+	}
+	places = append(places, "/opt/conda")
+	for _, root := range places {
+		if dir := filepath.Join(root, "envs", name); isDir(filepath.Join(dir, "conda-meta")) {
+			return dir
+		}
+		if name == "base" && isDir(filepath.Join(root, "conda-meta")) {
+			return root
+		}
+	}
+	return ""
+}
+
+// pythonEnvironment is a directory made by venv, uv, virtualenv or conda.
+type pythonEnvironment struct {
+	dir   string
+	conda bool
+}
+
+// openEnvironment looks at a directory: the environment itself, or a project with one in .venv.
+func openEnvironment(dir string) (pythonEnvironment, error) {
+	if isDir(filepath.Join(dir, "conda-meta")) {
+		return pythonEnvironment{dir, true}, nil
+	}
+	for _, at := range []string{dir, filepath.Join(dir, ".venv")} {
+		if _, err := os.Stat(filepath.Join(at, "pyvenv.cfg")); err == nil {
+			return pythonEnvironment{at, false}, nil
+		}
+	}
+	return pythonEnvironment{}, os.ErrNotExist
+}
+
+func (e pythonEnvironment) enter(env map[string]string) {
+	bin := filepath.Join(e.dir, "bin")
+	path := slices.DeleteFunc(filepath.SplitList(env["PATH"]), func(dir string) bool { return dir == bin })
+	env["PATH"] = strings.Join(append([]string{bin}, path...), string(filepath.ListSeparator))
+	delete(env, "PYTHONHOME")
+	if !e.conda {
+		env["VIRTUAL_ENV"] = e.dir
+		return
+	}
+	delete(env, "VIRTUAL_ENV")
+	env["CONDA_PREFIX"], env["CONDA_DEFAULT_ENV"], env["CONDA_SHLVL"] = e.dir, filepath.Base(e.dir), "1"
+}
+
+// withScripts has the scripts run that packages of a conda environment have for its activation: compilers and CUDA set their variables there.
+func (e pythonEnvironment) withScripts(argv []string) []string {
+	if scripts, err := filepath.Glob(filepath.Join(e.dir, "etc/conda/activate.d/*.sh")); err != nil || len(scripts) == 0 {
+		return argv
+	}
+	const run = `for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script"; done; exec "$@"`
+	return append([]string{"bash", "-c", run, "bash"}, argv...)
+}
+
+func isDir(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// findProgram gives where a program is that a job would start by its name, "" for nowhere.
+func findProgram(name, path, dir string) string {
+	places := filepath.SplitList(path)
+	if strings.Contains(name, "/") { // it says by itself where it is, seen from the directory
+		places = []string{dir}
+	}
+	for _, at := range places {
+		full := name
+		if !filepath.IsAbs(full) {
+			full = filepath.Join(at, name)
+		}
+		if !filepath.IsAbs(full) {
+			full = filepath.Join(dir, full)
+		}
+		if info, err := os.Stat(full); err == nil && !info.IsDir() && info.Mode()&0o111 != 0 {
+			return full
+		}
+	}
+	return ""
+}

@@ -1,0 +1,116 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"os"
+
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+// reporter commits the end of an attempt, with its results and the end of its output.
+type reporter struct {
+	replica *replica.Replica
+	orphans *orphanHandler
+	masks   *runaccess.MaskCache
+	logPath func(token string) string
+	metrics func(ctx context.Context, token fsm.Token) *fsm.Results // Options.Results
+	gpuLoad func(token fsm.Token) *fsm.GPULoad                      // Options.GPULoad
+	at      func(step string)                                       // Options.At
+	logger  *slog.Logger
+}
+
+// commitFinish insists on Finish and gives the index of its answer.
+func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome.Outcome) (uint64, error) {
+	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
+	reached(rp.at, StepReporting)
+	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Follows: o.Follows && rp.replica.View().Version() >= fsm.VersionOfLacks}
+	if rp.gpuLoad != nil && rp.replica.View().Version() >= fsm.VersionOfUsage {
+		finish.Load = rp.gpuLoad(token)
+	}
+	r, err := rp.replica.ProposeFinish(ctx, finish)
+	if err == nil && r.Code == fsm.NotFound && rp.orphans.readopt(ctx, token) {
+		r, err = rp.replica.ProposeFinish(ctx, finish)
+	}
+	if err == nil && r.Refused() {
+		rp.logger.InfoContext(ctx, "the cluster rejected the final report", "token", token.String(), "why", r.Message)
+	}
+	return r.Index, err
+}
+
+// results are what the attempt has reached, with the end of its output if it failed.
+func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outcome) *fsm.Results {
+	var r *fsm.Results
+	if rp.metrics != nil {
+		r = rp.metrics(ctx, token)
+	}
+	if o.Class == fsm.ClassCompleted || o.Class == fsm.ClassCancelled {
+		return r
+	}
+	if tail := outcome.LastLines(rp.outputTail(token), outcome.TailLines, fsm.MaxTail); tail != "" {
+		if r == nil {
+			r = &fsm.Results{}
+		}
+		r.Tail = tail
+	}
+	return r
+}
+
+// outputTail returns the masked end of an attempt's output. The tail is replicated and shown to
+// every reader, so it is empty for a shell and whenever the run's secrets are not all known.
+func (rp *reporter) outputTail(token fsm.Token) []byte {
+	v := rp.replica.View()
+	a := v.Attempt(token)
+	if a == nil {
+		return nil
+	}
+	e := v.Experiment(a.Experiment)
+	if e == nil || v.Spec(e).Interactive {
+		return nil
+	}
+	masks, err := rp.masks.Of(v, e)
+	if err != nil {
+		rp.logger.Warn("omitting the output tail from the report", "token", token.String(), "error", err)
+		return nil
+	}
+	f, err := supervisor.OpenRegular(rp.logPath(token.String()), os.O_RDONLY)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil
+	}
+	text := make([]byte, min(info.Size(), int64(outcome.TailSize+masks.All.Reach())))
+	n, _ := f.ReadAt(text, info.Size()-int64(len(text)))
+	text = text[:n]
+	// Secrets that cross the tail's beginning or the output's end are only found in place.
+	start := max(0, n-outcome.TailSize)
+	starred := bytes.Clone(text)
+	masks.All.InPlace(starred)
+	return shortenStars(text[start:], starred[start:])
+}
+
+// shortenStars returns starred with *** for each masked stretch, which hides its length.
+func shortenStars(original, starred []byte) []byte {
+	out := make([]byte, 0, len(starred))
+	for i := 0; i < len(starred); {
+		n := len(starred[i:]) - len(bytes.TrimLeft(starred[i:], "*"))
+		switch {
+		case n == 0:
+			out, n = append(out, starred[i]), 1
+		case bytes.Equal(original[i:i+n], starred[i:i+n]): // the program's own stars
+			out = append(out, starred[i:i+n]...)
+		default:
+			out = append(out, "***"...)
+		}
+		i += n
+	}
+	return out
+}
