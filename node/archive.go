@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net"
 	"path/filepath"
 	"time"
@@ -46,19 +45,6 @@ func neededCode(v fsm.View, now time.Time) map[archive.Digest]bool {
 		}
 	}
 	return needed
-}
-
-// errAway is why a machine was not asked.
-var errAway = errors.New("it does not answer")
-
-// away says whether a member is known not to answer.
-func (n *Node) away(node string) bool {
-	for _, m := range n.member.Members() {
-		if m.ID == node && m.Registered {
-			return m.Alive == cluster.Dead
-		}
-	}
-	return true
 }
 
 // archiveCluster is the cluster member as the archive needs it.

@@ -4,15 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/status"
 )
 
 // Banner is what a person wants to know when a node has come up.
@@ -48,7 +46,7 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 		Cluster: n.member.Name(), Node: n.o.Name, GPUs: n.cards(), URL: n.URL(), HTTP: n.member.Address(n.http.Addr()),
 		Mesh: n.member.Address(n.mesh.Addr()), // the registry may not have it yet
 	}
-	w.Accounts = accountsSentence(accounts(n.member.State().View()), os.Geteuid() == 0)
+	w.Accounts = status.AccountsMessage(status.Accounts(n.member.State().View()), os.Geteuid() == 0)
 	if known := n.member.State().View().Node(n.member.ID()); known != nil {
 		w.Node = known.Name
 	}
@@ -99,46 +97,24 @@ func (n *Node) cards() string {
 	if len(r.GPUs) == 0 {
 		return fmt.Sprintf("none; experiments run on %d CPU slots", n.o.CPUSlots)
 	}
-	return counted(r.GPUs) + " (" + r.Source + ")"
+	return gpu.Summary(r.GPUs) + " (" + r.Source + ")"
 }
 
 // awaited says whether there may be GPUs whose driver has not answered yet, or answers with errors since it was upgraded. A machine that just has its
 // library has none.
 func awaited(r gpu.Reading) bool {
-	return !r.Answered && (r.Taken.IsZero() || cardsOnBus("/sys/bus/pci/devices") > 0)
-}
-
-// counted names the models of GPUs, with the number of each.
-func counted(gpus []gpu.GPU) string {
-	counts := map[string]int{}
-	var order []string
-	for _, g := range gpus {
-		if counts[g.Name]++; counts[g.Name] == 1 {
-			order = append(order, g.Name)
-		}
-	}
-	var words []string
-	for _, name := range order {
-		words = append(words, fmt.Sprintf("%d × %s", counts[name], name))
-	}
-	return strings.Join(words, ", ")
+	return !r.Answered && (r.Taken.IsZero() || gpu.CountOnBus("/sys/bus/pci/devices") > 0)
 }
 
 // OwnExperiments gives the experiments that run on this machine; they outlive the node.
 func (n *Node) OwnExperiments() []uint64 {
 	running := n.runner.Running()
 	var list []uint64
-	n.openHere(func(a *fsm.Attempt) {
+	for _, a := range n.openHere() {
 		if slices.Contains(running, a.Token.String()) {
 			list = append(list, a.Experiment)
 		}
-	})
+	}
 	slices.Sort(list)
 	return list
-}
-
-// Admitted says whether the node of a data directory is a member of a cluster already, so that it needs no join token.
-func Admitted(dataDir string) bool {
-	_, err := os.Stat(filepath.Join(dataDir, "cluster.json"))
-	return err == nil
 }

@@ -13,10 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// attach mounts one directory over another, as a disk is.
-func attach(t *testing.T, disk, on string) {
+// mountOver mounts one directory over another, as a disk is.
+func mountOver(t *testing.T, disk, on string) {
 	t.Helper()
 	needs.Root(t)
 	if err := unix.Mount(disk, on, "", unix.MS_BIND, ""); err != nil {
@@ -45,7 +47,7 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 	}
 	options := Options{
 		DataDir: filepath.Join(data, "cvlab"), Name: "a", HTTP: "127.0.0.1:0", Mesh: "127.0.0.1:0", Gossip: "127.0.0.1:0", SimulatedGPUs: 1,
-		Supervisor: []string{"false"}, Logger: quiet(),
+		Supervisor: []string{"false"}, Logger: fixture.Quiet(),
 	}
 	open := func(o *Opener) (cluster string) {
 		n, err := o.Open(t.Context())
@@ -59,7 +61,7 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 		}
 		return cluster
 	}
-	attach(t, disk, data)
+	mountOver(t, disk, data)
 	founded := open(&Opener{Options: options, fstab: table})
 
 	installed := options
@@ -79,7 +81,7 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 		if left, err := os.ReadDir(data); err != nil || len(left) > 0 {
 			t.Errorf("%s: %v %v lie below the mount point", name, left, err)
 		}
-		attach(t, disk, data)
+		mountOver(t, disk, data)
 		opening.Wait()
 		if now != founded || founded == "" {
 			t.Errorf("%s: the cluster is %q, was %q", name, now, founded)
@@ -103,7 +105,7 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 // A service founds nothing where its node's data are gone; who starts a node by hand may begin anew.
 func TestAServiceFoundsNothingByItself(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "gone", "cvlab")
-	mount, err := MountOf(dir)
+	mount, err := datadir.MountOf(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

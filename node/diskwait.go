@@ -13,6 +13,9 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/systemd"
 )
 
 // Opener starts a node when the disk of its data directory lets it.
@@ -40,7 +43,7 @@ func (o *Opener) Open(ctx context.Context) (*Node, error) {
 		return nil, err
 	}
 	if o.Options.Replace {
-		defer whileJoining(ctx)()
+		defer systemd.WhileJoining(ctx)()
 	}
 	for pause := firstRetryPause; ; pause = min(2*pause, longestRetry) {
 		if err := o.awaitRoom(ctx); err != nil {
@@ -48,9 +51,9 @@ func (o *Opener) Open(ctx context.Context) (*Node, error) {
 		}
 		n, err := New(ctx, o.Options)
 		late := errors.Is(err, syscall.EADDRNOTAVAIL) // it was told to listen on an address that the machine has not got yet
-		if err == nil || !diskFault(err) && !late || !Admitted(o.Options.DataDir) {
+		if err == nil || !diskFault(err) && !late || !datadir.Admitted(o.Options.DataDir) {
 			if o.said != "" {
-				tellStatus("")
+				systemd.SetStatus("")
 			}
 			return n, err
 		}
@@ -74,7 +77,7 @@ func (o *Opener) awaitRoom(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		waits := errors.Is(err, raftlog.ErrDiskFull) || diskFault(err) && Admitted(o.Options.DataDir)
+		waits := errors.Is(err, raftlog.ErrDiskFull) || diskFault(err) && datadir.Admitted(o.Options.DataDir)
 		if ctx.Err() != nil || !waits {
 			return err
 		}
@@ -104,7 +107,7 @@ func (o *Opener) look(ctx context.Context) error {
 
 func (o *Opener) say(sentence string) {
 	if sentence != o.said {
-		tellStatus(sentence)
+		systemd.SetStatus(sentence)
 		if o.Say != nil {
 			o.Say(sentence)
 		}
@@ -137,4 +140,28 @@ func diskFault(err error) bool {
 		}
 	}
 	return errors.Is(err, raftlog.ErrDisk)
+}
+
+// awaitData keeps a node from starting on an empty mount point: it would found a second cluster beside the one on the disk that comes later.
+func (o *Opener) awaitData(ctx context.Context) error {
+	for {
+		why, err := o.missing()
+		if err != nil {
+			return err
+		}
+		if why.IsZero() {
+			return nil
+		}
+		o.say(why.String())
+		if err := backoff.Sleep(ctx, roomPause); err != nil {
+			return err
+		}
+	}
+}
+
+// MissingDisk says why a node should not start on its data directory now, zero if it may.
+func MissingDisk(o Options) (message.Message, error) { return (&Opener{Options: o}).missing() }
+
+func (o *Opener) missing() (message.Message, error) {
+	return datadir.Missing(o.Options.DataDir, o.Options.DataMount, o.fstab)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
 // smallDisk mounts a file system of 64 MiB and fills it.
@@ -64,7 +65,7 @@ func TestANodeWaitsForRoomAtItsStart(t *testing.T) {
 	e := newEar()
 	o := Opener{Options: Options{
 		DataDir: filepath.Join(disk, "data"), Name: "a", HTTP: "127.0.0.1:0", Mesh: "127.0.0.1:0", Gossip: "127.0.0.1:0", SimulatedGPUs: 1,
-		Disk: raftlog.DiskLimits{Reserve: 8 << 20, Floor: 16 << 20}, Supervisor: []string{"false"}, Logger: quiet(),
+		Disk: raftlog.DiskLimits{Reserve: 8 << 20, Floor: 16 << 20}, Supervisor: []string{"false"}, Logger: fixture.Quiet(),
 	}, Say: e.hear}
 	var opening sync.WaitGroup
 	opening.Go(func() {

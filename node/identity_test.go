@@ -14,6 +14,8 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/repair"
 )
 
 // founded makes a data directory of a node that was up once, on machine A.
@@ -89,22 +91,22 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := founded(t)
-			if err := c.do(filepath.Join(dir, keyFile)); err != nil {
+			if err := c.do(filepath.Join(dir, datadir.KeyFile)); err != nil {
 				t.Fatal(err)
 			}
 			said := begin(t, dir, "A", raftlog.ErrDamaged)
-			for _, want := range []string{keyFile, "cvlab recover", "go on"} {
+			for _, want := range []string{datadir.KeyFile, "cvlab recover", "go on"} {
 				if !strings.Contains(said, want) {
 					t.Errorf("%q is not in: %s", want, said)
 				}
 			}
 			// The way out.
-			r, err := Recover(t.Context(), RecoverOptions{DataDir: dir, Name: "m1", Carry: true, Logger: slog.New(slog.DiscardHandler)})
+			r, err := repair.Recover(t.Context(), repair.RecoverOptions{DataDir: dir, Name: "m1", Carry: true, Logger: slog.New(slog.DiscardHandler)})
 			if err != nil || !r.NewKey || r.Kept == "" {
 				t.Fatalf("recover: %+v, %v", r, err)
 			}
 			begin(t, dir, "A", nil)
-			if was, err := readFormer(dir); err != nil || was == "" || was == cluster.Owner(dir) {
+			if was, err := datadir.ReadFormer(dir); err != nil || was == "" || was == cluster.Owner(dir) {
 				t.Errorf("the former self is noted as %q, %v", was, err)
 			}
 		})
@@ -119,17 +121,17 @@ func TestADirectoryOfAnotherMachineIsRefused(t *testing.T) {
 	}
 	begin(t, dir, "A", nil)
 	// The same machine with a new mainboard.
-	if err := KeepIdentity(dir, "B"); err != nil {
+	if err := repair.KeepIdentity(dir, "B"); err != nil {
 		t.Fatal(err)
 	}
 	begin(t, dir, "B", nil)
 	owner := cluster.Owner(dir)
 	// A copy starts over; its original is not removed from the cluster.
-	kept, err := ResetIdentity(context.Background(), ResetOptions{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})
+	kept, err := repair.ResetIdentity(context.Background(), repair.ResetOptions{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil || kept == "" {
 		t.Fatalf("start anew: %q, %v", kept, err)
 	}
-	if _, err := os.Stat(formerPath(dir)); !os.IsNotExist(err) {
+	if _, err := os.Stat(datadir.FormerPath(dir)); !os.IsNotExist(err) {
 		t.Errorf("a copy tells the cluster that its original is gone: %v", err)
 	}
 	begin(t, dir, "C", nil)
@@ -141,7 +143,7 @@ func TestADirectoryOfAnotherMachineIsRefused(t *testing.T) {
 func TestMarksThatAreDamagedAreMadeAnew(t *testing.T) {
 	for _, text := range []string{"", "{}", `{"machine_id":"B","board":"B","macs":["B"]}` + "\n\"00000000\"\n"} {
 		dir := founded(t)
-		if err := os.WriteFile(filepath.Join(dir, machineFile), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, datadir.MachineFile), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		begin(t, dir, "A", nil)

@@ -4,19 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor"
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/repair"
 )
 
 var (
@@ -45,7 +41,7 @@ func (n *Node) Leave(ctx context.Context, by string) error {
 	if open > 0 {
 		return fmt.Errorf("%w: %d experiments still run here; wait for their end, or give them to other machines with: cvlab leave --now", ErrStays, open)
 	}
-	if err := noteLeaving(n.o.DataDir, n.member.ClusterID()); err != nil {
+	if err := datadir.NoteLeaving(n.o.DataDir, n.member.ClusterID()); err != nil {
 		return err
 	}
 	err := n.propose(ctx, by, &fsm.Remove{Node: n.member.ID()})
@@ -53,7 +49,7 @@ func (n *Node) Leave(ctx context.Context, by string) error {
 	case errors.Is(err, cluster.ErrUnknown): // it may be out: whoever tells it so then finds the note
 		return err
 	case err != nil:
-		return errors.Join(err, dropNote(n.o.DataDir))
+		return errors.Join(err, datadir.DropLeaving(n.o.DataDir))
 	}
 	select {
 	case n.left <- struct{}{}:
@@ -96,13 +92,13 @@ const revokeLimit = 30 * time.Second
 // and the directory is left so that a later start says or does the right thing. Nothing else of the node runs then.
 func (n *Node) removed(why error) error {
 	revokeAll(n.runner, n.o)
-	if _, leaving := readNote(n.o.DataDir); !leaving {
-		if err := atomicfile.Write(removedFile(n.o.DataDir), []byte(n.id.ID()+"\n"), 0o600); err != nil {
+	if _, leaving := datadir.ReadLeaving(n.o.DataDir); !leaving {
+		if err := datadir.MarkRemoved(n.o.DataDir, n.id.ID()); err != nil {
 			n.o.Logger.Warn("note that this node was removed", "error", err)
 		}
 		return why
 	}
-	kept, err := forget(n.o.DataDir)
+	kept, err := datadir.Forget(n.o.DataDir)
 	if err != nil {
 		return err
 	}
@@ -119,107 +115,16 @@ func revokeAll(r *executor.Runner, o Options) {
 	o.Logger.Warn("this machine was removed from its cluster; what runs here is ended", "attempts", strings.Join(running, " "))
 	ctx, cancel := context.WithTimeout(context.Background(), revokeLimit)
 	defer cancel()
-	if err := endRunning(ctx, r, "its machine was removed from the cluster"); err != nil {
+	if err := repair.EndRunning(ctx, r, "its machine was removed from the cluster"); err != nil {
 		o.Logger.Error("not everything that runs here could be ended", "error", err)
 		return
 	}
 	o.Logger.Info("what ran here has ended", "attempts", len(running))
 }
 
-// endRunning ends every attempt that runs, and waits for that.
-func endRunning(ctx context.Context, r *executor.Runner, why string) error {
-	watching, stop := context.WithCancel(ctx)
-	defer stop()
-	var watch, each errgroup.Group
-	watch.Go(func() error { return r.Run(watching) })
-	for _, token := range r.Running() {
-		each.Go(func() error {
-			if err := r.Revoke(ctx, token, why); err != nil {
-				return err
-			}
-			_, err := r.Wait(ctx, token)
-			return err
-		})
-	}
-	err := each.Wait()
-	stop()
-	return errors.Join(err, watch.Wait())
-}
-
-// wasRemoved says whether the node of a data directory, by its ID, has learned that it was removed. With another key it is
-// another node.
-func wasRemoved(dataDir, id string) bool {
-	text, err := os.ReadFile(removedFile(dataDir))
-	return err == nil && strings.TrimSpace(string(text)) == id
-}
-
-func removedFile(dataDir string) string { return filepath.Join(dataDir, "removed") }
-
-// The note of a node that leaves, DATA/leaving, holds the cluster's ID, and once the node is out the word "gone" before
-// it: from then on the rest is done at the next start, should this process end in the midst of it.
-func noteFile(dataDir string) string { return filepath.Join(dataDir, "leaving") }
-
-const gone = "gone "
-
-func noteLeaving(dataDir, clusterID string) error {
-	if err := atomicfile.Write(noteFile(dataDir), []byte(clusterID+"\n"), 0o600); err != nil {
-		return fmt.Errorf("note that this node leaves: %w", err)
-	}
-	return nil
-}
-
-func readNote(dataDir string) (text string, there bool) {
-	b, err := os.ReadFile(noteFile(dataDir))
-	return strings.TrimSpace(string(b)), err == nil
-}
-
-func dropNote(dataDir string) error {
-	if err := os.Remove(noteFile(dataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget that this node leaves: %w", err)
-	}
-	return nil
-}
-
-// forget makes the data directory one of a machine in no cluster. What experiments have written is kept in a directory of
-// its own, which it names: the next cluster counts from 1 again, and must not find results under its numbers.
-func forget(dataDir string) (kept string, err error) {
-	note, _ := readNote(dataDir)
-	id := strings.TrimPrefix(note, gone)
-	if err := noteLeaving(dataDir, gone+id); err != nil {
-		return "", err
-	}
-	kept = filepath.Join(dataDir, "left-"+id[:min(8, len(id))])
-	if err := atomicfile.MkdirAll(kept, 0o700); err != nil {
-		return "", fmt.Errorf("forget the cluster: %w", err)
-	}
-	for _, name := range []string{"runs", "attempts", "archive", "metrics"} {
-		if err := atomicfile.Rename(filepath.Join(dataDir, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("forget the cluster: %w", err)
-		}
-	}
-	for _, name := range []string{"cluster.json", "raft", "identity.key", "token", "join.token", "join.error", "removed"} {
-		if err := os.RemoveAll(filepath.Join(dataDir, name)); err != nil {
-			return "", fmt.Errorf("forget the cluster: %w", err)
-		}
-	}
-	if err := atomicfile.SyncDir(dataDir); err != nil { // the note must outlast the files
-		return "", fmt.Errorf("forget the cluster: %w", err)
-	}
-	return kept, dropNote(dataDir)
-}
-
-// finishLeaving ends what a node began that was out of its cluster and then ended before its time.
-func finishLeaving(dataDir string) error {
-	if note, there := readNote(dataDir); !there || !strings.HasPrefix(note, gone) {
-		return nil
-	}
-	_, err := forget(dataDir)
-	return err
-}
-
 // refuseRemoved keeps a node that was removed from coming near its old cluster again.
 func (n *Node) refuseRemoved(id *mesh.Identity) error {
-	if !wasRemoved(n.o.DataDir, id.ID()) {
+	if !datadir.WasRemoved(n.o.DataDir, id.ID()) {
 		return nil
 	}
 	revokeAll(n.runner, n.o)

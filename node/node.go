@@ -13,7 +13,6 @@ import (
 	"crypto/hpke"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -33,9 +32,25 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/attach"
+	"github.com/deveronica/cvlab/node/internal/codestore"
+	"github.com/deveronica/cvlab/node/internal/dispatch"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/node/internal/httpserver"
+	"github.com/deveronica/cvlab/node/internal/kit"
 	"github.com/deveronica/cvlab/node/internal/leader"
+	"github.com/deveronica/cvlab/node/internal/localtoken"
 	"github.com/deveronica/cvlab/node/internal/notify"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/node/internal/results"
+	"github.com/deveronica/cvlab/node/internal/runfiles"
+	"github.com/deveronica/cvlab/node/internal/status"
+	"github.com/deveronica/cvlab/node/internal/systemd"
+	"github.com/deveronica/cvlab/node/internal/vault"
+	"github.com/deveronica/cvlab/node/tlscert"
+	"github.com/deveronica/cvlab/node/upgrade"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -54,32 +69,34 @@ type Node struct {
 	boot     string
 	marks    []string        // what tells this machine from others, for them
 	sealed   hpke.PrivateKey // opens secrets that were sealed for this machine
-	vault    *vault
+	vault    *vault.Vault
 	gate     *runaccess.Gate
 	token    string
-	certs    *certificates
+	certs    *tlscert.Store
 
 	member  *cluster.Member
 	monitor *gpu.Monitor
-	kit     *kitWatch
+	kit     *kit.Watcher
 	runner  *executor.Runner
 	found   []executor.Found
 	archive *archive.Archive
-	peers   *peers
+	peers   *peer.Client
 	api     *server.Server
-	front   *httpServer
+	front   *httpserver.Server
 	ready   chan struct{}
 	rejoin  chan *Rejoin
 	left    chan struct{} // filled when the node has left its cluster
 
-	machines *machines
-	charts   *charts
-	gpuLoads *gpuLoads
-	memory   *gpuMemory
-	code     *code
-	programs *programs
+	machines *status.Machines
+	charts   *results.Charts
+	gpuLoads *health.GPULoads
+	memory   *health.GPUMemory
+	code     *codestore.Store
+	programs *upgrade.Programs
 	notifier *notify.Notifier
-	attach   *attachments
+	attach   *attach.Proxy
+
+	kitInventory *kit.Inventory
 
 	unable message.Message // why it runs no experiments; zero if it does
 
@@ -115,21 +132,21 @@ func (n *Node) openData(context.Context) error {
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
 	}
-	if err := n.checkFilesystem(dir); err != nil {
+	if err := datadir.CheckFilesystem(dir, n.o.AnyFilesystem, n.o.Logger); err != nil {
 		return err
 	}
-	lockFile, err := lock(dir)
+	lockFile, err := datadir.Lock(dir)
 	if err != nil {
 		return err
 	}
 	n.closers.add("lock", lockFile.Close)
-	if err := finishLeaving(dir); err != nil {
+	if err := datadir.FinishLeaving(dir); err != nil {
 		return err
 	}
 	if err = n.openIdentity(); err != nil {
 		return err
 	}
-	if n.token, err = loadToken(dir, n.o.Logger); err != nil {
+	if n.token, err = localtoken.Load(dir, n.o.Logger); err != nil {
 		return err
 	}
 	if n.boot = n.o.BootID; n.boot == "" {
@@ -143,7 +160,7 @@ func (n *Node) openPorts(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("make the certificate of the HTTP port: %w", err)
 	}
-	n.certs = &certificates{own: own, certFile: n.o.TLSCert, keyFile: n.o.TLSKey, logger: n.o.Logger.With("component", "http")}
+	n.certs = &tlscert.Store{Own: own, CertFile: n.o.TLSCert, KeyFile: n.o.TLSKey, Logger: n.o.Logger.With("component", "http")}
 	if n.http, err = net.Listen("tcp", n.o.HTTP); err != nil {
 		return fmt.Errorf("listen for HTTP: %w; is another node running here, or Triton, which takes 8000 to 8002? choose another port with --http", err)
 	}
@@ -164,7 +181,7 @@ func (n *Node) openPorts(context.Context) error {
 func (n *Node) openMachine(ctx context.Context) error {
 	var err error
 	n.monitor, err = gpu.Open(ctx, gpu.Options{
-		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs, Pretended: n.pretended,
+		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs, Pretended: n.simulatedProcesses,
 		DataDir: n.o.DataDir, Logger: n.o.Logger,
 	})
 	if err != nil {
@@ -175,9 +192,9 @@ func (n *Node) openMachine(ctx context.Context) error {
 		_, lookErr := exec.LookPath("uv")
 		n.o.Kit.UV = lookErr == nil
 	}
-	n.kit = newKitWatch(n.o.Kit, n.o.Logger.With("component", "kit"))
+	n.kit = kit.NewWatcher(n.o.Kit, n.o.Logger.With("component", "kit"))
 	look := ctx
-	if Admitted(n.o.DataDir) { // the cluster knows its GPUs
+	if datadir.Admitted(n.o.DataDir) { // the cluster knows its GPUs
 		var cancel context.CancelFunc
 		look, cancel = context.WithTimeout(ctx, firstLook)
 		defer cancel()
@@ -207,13 +224,13 @@ func (n *Node) openExecutor(ctx context.Context) error {
 func (n *Node) openCluster(ctx context.Context) error {
 	o := cluster.Options{
 		Dir: n.o.DataDir, Identity: n.id, Mesh: n.mesh, Peers: n.peerList, GossipAddr: n.o.Gossip, Advertise: n.o.Advertise,
-		Self: n.self, Disk: n.o.Disk, DiskOf: diskOf, UnavailableOf: missingOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
+		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
 		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}},
 	}
 	if n.o.Join == "" {
 		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts}
 	} else {
-		o.Join = &cluster.Joining{Peer: findMesh(ctx, n.o.Join)}
+		o.Join = &cluster.Joining{Peer: httpserver.FindMesh(ctx, n.o.Join)}
 		if n.o.JoinToken != "" {
 			token, err := mesh.ParseJoinToken(n.o.JoinToken)
 			if err != nil {
@@ -223,7 +240,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		}
 	}
 	open := cluster.Open
-	if n.o.Replace && Admitted(n.o.DataDir) {
+	if n.o.Replace && datadir.Admitted(n.o.DataDir) {
 		open = n.replaceCluster
 	}
 	member, err := open(ctx, o)
@@ -240,61 +257,48 @@ func (n *Node) openCluster(ctx context.Context) error {
 func (n *Node) openHandlers(context.Context) error {
 	logger := n.o.Logger
 	dial := func(ctx context.Context, id string) (net.Conn, error) { return n.member.DialPeer(ctx, id, "peer") }
-	n.peers = newPeers(dial, logger.With("component", "peers"))
-	n.machines = &machines{member: n.member, peers: n.peers, logger: logger.With("component", "machines")}
-	n.vault = &vault{key: n.sealed, self: n.member.ID(), state: n.member.State(), commit: n.member.Commit, announce: n.member.Announce, logger: logger.With("component", "secrets")}
+	n.peers = peer.NewClient(dial, logger.With("component", "peers"))
+	n.machines = &status.Machines{Member: n.member, Peers: n.peers, Logger: logger.With("component", "machines")}
+	n.vault = &vault.Vault{Key: n.sealed, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit, Announce: n.member.Announce, Logger: logger.With("component", "secrets")}
 	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Values)
 	n.notifier = notify.New(notify.Options{
-		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
+		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.Open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
 	})
-	n.attach = &attachments{self: n.member.ID(), runner: n.runner, peers: n.peers, gpus: n.monitor.Reading, logger: logger.With("component", "interactive")}
-	n.memory = &gpuMemory{state: n.member.State(), monitor: n.monitor, owners: n.owners, kill: n.runner.Revoke, logger: logger.With("component", "GPU memory")}
-	n.charts = &charts{
-		self: n.member.ID(), member: n.member, peers: n.peers, runs: filepath.Join(n.o.DataDir, "runs"), cache: filepath.Join(n.o.DataDir, "metrics"),
-		files: n.gate.Shared(), logger: logger.With("component", "metrics"), away: n.away, commit: n.member.Commit, memory: n.memory,
-		telemetry: newTelemetry(n.monitor, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
+	n.attach = &attach.Proxy{Self: n.member.ID(), Runner: n.runner, Peers: n.peers, GPUs: n.monitor.Reading, Logger: logger.With("component", "interactive")}
+	n.memory = &health.GPUMemory{State: n.member.State(), Monitor: n.monitor, Owners: n.owners, Kill: n.runner.Revoke, Logger: logger.With("component", "GPU memory")}
+	n.charts = &results.Charts{
+		Self: n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
+		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: n.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
+		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
-	n.gpuLoads = &gpuLoads{self: n.member.ID(), state: n.member.State(), reading: n.monitor.Reading, peak: n.memory.peak, commit: n.member.Commit, logger: logger.With("component", "GPU load")}
-	n.code = &code{dir: filepath.Join(n.o.DataDir, "uploads"), trees: n.archive, logger: logger.With("component", "code")}
-	n.programs = newPrograms(n.o, n.member, n.peers)
-	own := ownAccess(n.id.ID(), n.token)
-	inventory := &kitInventory{kit: n.o.Kit, self: n.member.ID(), view: n.member.State().View, peers: n.peers, logger: logger.With("component", "kit")}
+	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
+	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, Logger: logger.With("component", "code")}
+	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
+	own := localtoken.Access(n.id.ID(), n.token)
+	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}
 	var err error
 	n.api, err = server.New(server.Options{
-		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: inventory.get,
-		Cluster: &clusterView{Member: n.member, name: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
-		Imports: &importer{member: n.member, runs: filepath.Join(n.o.DataDir, "runs"), logger: n.o.Logger.With("component", "import")},
+		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get,
+		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
+		Imports: &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
 		Version: n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
 		Local: &own, AllowedHosts: n.allowedHosts, NoUI: n.o.NoUI, Pages: ui.Handler(),
 	})
 	if err != nil {
 		return fmt.Errorf("open the API: %w", err)
 	}
-	n.front = newHTTPServer(httpServerOptions{
-		listener: n.http, cert: n.certs.get, handler: n.tellMesh(n.api.Handler()), plainHTTP: n.o.PlainHTTP, logger: logger.With("component", "http"),
+	n.front = httpserver.New(httpserver.Options{
+		Listener: n.http, Cert: n.certs.Get, Handler: httpserver.AdvertiseMesh(n.mesh.Addr(), n.api.Handler()), PlainHTTP: n.o.PlainHTTP, Logger: logger.With("component", "http"),
 	})
 	return n.announce()
 }
 
 // announce writes DATA/node.json, where the programs of this machine look for their node.
 func (n *Node) announce() error {
-	data, err := marshalRunning(Running{
+	n.closers.add("node.json", func() error { return datadir.RemoveRunning(n.o.DataDir) })
+	return datadir.WriteRunning(n.o.DataDir, datadir.Running{
 		PID: os.Getpid(), Node: n.member.ID(), Name: n.o.Name, HTTP: n.URL(), Mesh: n.member.Address(n.mesh.Addr()),
 	})
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(n.o.DataDir, "node.json")
-	n.closers.add("node.json", func() error {
-		if r, err := ReadRunning(n.o.DataDir); err != nil || r.PID != os.Getpid() {
-			return nil // not ours any more
-		}
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
-	})
-	return atomicfile.Write(path, data, 0o644)
 }
 
 // Run runs the node until ctx ends or a part of it fails. Experiments that run here go on.
@@ -304,35 +308,40 @@ func (n *Node) Run(ctx context.Context) error {
 		Cluster: n.member, Health: &leaderHealth{machines: n.machines, member: n.member}, Logger: n.o.Logger.With("component", "leader"),
 		Self: n.member.ID(), Voters: n.voters, Lease: leader.LeaseTimes(n.o.Lease),
 	})
-	renew := &renewals{member: n.member, peers: n.peers, leader: l, others: n.members}
+	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: n.members}
 	w := worker.New(worker.Options{
 		Checkpoints: n.archive,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
-		Results: n.charts.Final, GPULoad: n.gpuLoads.of, KitFailed: n.kit.again, Logger: n.o.Logger.With("component", "worker"),
+		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		Jobs: worker.JobConfig{
-			Secrets: n.vault.Values, Earlier: jobFiles{n.gate},
+			Secrets: n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate},
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
 			ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
-			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
+			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},
 	})
-	n.kit.code, n.kit.try = w.KitCode, w.TryKit
-	n.machines.keeper = w // before anybody can ask: the servers start below
-	aside := asides(n.found, n.runner.QuarantineDir())
+	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
+	n.machines.Worker = w // before anybody can ask: the servers start below
+	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
 	if !n.unable.IsZero() {
 		aside = append(aside, n.unable)
 	}
-	peer := &peerServer{state: n.member.State(), machines: n.machines, charts: n.charts, programs: n.programs, kit: n.o.Kit, renewals: renew, attach: n.attach, who: mesh.PeerID, logger: n.o.Logger.With("component", "peers")}
-	announce := &announcer{announce: n.member.Announce, changed: n.monitor.Changed, kit: n.kit.news, logger: n.o.Logger}
-	keys := &credentials{member: n.member, own: ownAccess(n.id.ID(), n.token)}
-	systemd := &notifier{ready: n.ready, alive: n.alive, ends: func() bool { return ctx.Err() != nil }, logger: n.o.Logger}
-	wake := &awake{busy: func() bool { return len(n.runner.Running()) > 0 }, hold: holdAwake, every: 10 * time.Second, logger: n.o.Logger}
-	reports := &healthReporter{member: n.member, monitor: n.monitor, disk: n.member, held: n.holds, shared: n.memory.use, far: n.charts.Here, begins: w.Begins, alerts: func() nodeAlerts { return n.alerts(w, aside) }, logger: n.o.Logger}
+	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
+	mux := http.NewServeMux()
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach} {
+		c.Mount(mux)
+	}
+	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
+	announce := &announcer{announce: n.member.Announce, changed: n.monitor.Changed, kit: n.kit.Changed, logger: n.o.Logger}
+	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
+	watchdog := &systemd.Notifier{Ready: n.ready, Alive: n.alive, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
+	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
-	disk := &runDisk{member: n.member, archive: n.archive, charts: n.charts, running: n.runner.Running, logger: n.o.Logger.With("component", "files")}
+	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
 		[]loop{{"mesh", n.runMesh}},
 		[]loop{{"cluster", n.member.Run}},
@@ -340,27 +349,27 @@ func (n *Node) Run(ctx context.Context) error {
 			{"GPU monitor", n.monitor.Run},
 			{"executor", n.runner.Run},
 			{"old records", n.runner.Tidy},
-			{"peer server", func(ctx context.Context) error { return peer.Run(ctx, n.member.PeerListener()) }},
+			{"peer server", func(ctx context.Context) error { return peers.Run(ctx, n.member.PeerListener()) }},
 			{"archive", func(ctx context.Context) error { return n.archive.Run(ctx, n.mesh.Accept(archive.Protocol)) }},
 		},
 		[]loop{
 			{"HTTP server", n.front.Run},
 			{"leader", l.Run},
 			{"worker", w.Run},
-			{"orders", func(ctx context.Context) error { return n.peers.followOrders(ctx, n.member, orders) }},
+			{"orders", func(ctx context.Context) error { return stream.Follow(ctx, orders) }},
 			{"inventory", announce.Run},
 			{"kit", n.watchKit},
 			{"credentials", keys.Run},
 			{"health reports", reports.Run},
 			{"metrics", n.charts.Run},
-			{"telemetry", n.charts.telemetry.Run},
+			{"telemetry", n.charts.Telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
 			{"GPU memory", n.memory.Run},
-			{"trials", (&trialWatcher{charts: n.charts, logger: n.o.Logger.With("component", "search")}).Run},
-			{"results", (&reporter{charts: n.charts, logger: n.o.Logger.With("component", "metrics")}).Run},
+			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},
+			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
-			{"keep times", (&keepTimes{member: n.member, logger: n.o.Logger.With("component", "files")}).Run},
-			{"systemd", systemd.Run},
+			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
+			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},
 			{"sleep", wake.Run},
@@ -369,7 +378,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"former identity", was.Run},
 			{"readiness", func(ctx context.Context) error { close(n.ready); <-ctx.Done(); return nil }},
 		})
-	n.peers.close()
+	n.peers.Close()
 	if errors.Is(err, raftlog.ErrDisk) {
 		if left := n.closers.closeHung(); left != nil {
 			n.o.Logger.Warn("the node ends with what waits for the disk", "left", left)
@@ -423,7 +432,7 @@ func (n *Node) self() fsm.Node {
 	self := fsm.Node{
 		Name: n.o.Name, HTTP: n.http.Addr().String(), NoExec: n.o.NoExec || !n.unable.IsZero(), NoUI: n.o.NoUI, GPUs: inventory(r),
 		CPUSlots: n.o.CPUSlots, Labels: n.o.Labels, BootID: n.boot, Version: n.o.Version, Marks: n.marks, SealKey: n.sealed.PublicKey().Bytes(),
-		Certificates: n.certs.trust(),
+		Certificates: n.certs.Trust(),
 	}
 	n.memberMu.Lock()
 	member := n.member
@@ -435,6 +444,35 @@ func (n *Node) self() fsm.Node {
 	if old != nil && awaited(r) {
 		self.GPUs = old.GPUs // they are not gone because their driver is slow, or hangs
 	}
-	n.kit.describe(&self, old)
+	n.kit.Describe(&self, old)
 	return self
+}
+
+// watchKit begins once the state is current: the cluster's rule says with whose rights the kit is tried, and a node that founds, joins or replays
+// its log does not know it yet.
+func (n *Node) watchKit(ctx context.Context) error {
+	for {
+		now, changed := n.member.Freshness()
+		state := n.member.State().Changed()
+		if now == cluster.Fresh && n.member.State().View().Node(n.member.ID()) != nil {
+			return n.kit.Run(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-state:
+		}
+	}
+}
+
+// shareData opens the way to the data sets. Without them the node works all the same.
+func (n *Node) shareData(ctx context.Context) error {
+	if n.o.NoExec {
+		return nil
+	}
+	if err := datadir.Share(n.o.DataDir); err != nil {
+		n.o.Logger.WarnContext(ctx, "other accounts of this machine cannot read the data sets that runs download", "error", err)
+	}
+	return nil
 }

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/httpserver"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -31,7 +29,7 @@ func (n *Node) JoinOther(ctx context.Context, peer, token string) error {
 	if token == "" {
 		peer, err := api.PeerAddress(peer)
 		if err == nil {
-			err = n.member.Meet(ctx, findMesh(ctx, peer))
+			err = n.member.Meet(ctx, httpserver.FindMesh(ctx, peer))
 		}
 		return err
 	}
@@ -54,7 +52,7 @@ func (n *Node) JoinOther(ctx context.Context, peer, token string) error {
 		return fmt.Errorf("%w: its own has %d members; leave it first", ErrNotEmpty, members)
 	}
 	// Whoever asks looks for the note next, and must not find that of an earlier try.
-	if err := noteJoin(n.o.DataDir, nil); err != nil {
+	if err := datadir.NoteJoin(n.o.DataDir, nil); err != nil {
 		return err
 	}
 	select {
@@ -85,31 +83,10 @@ func (n *Node) replaceCluster(ctx context.Context, o cluster.Options) (*cluster.
 	}
 	member, err := cluster.Open(ctx, o)
 	if err != nil {
-		return nil, errors.Join(err, old.Restore(), noteJoin(n.o.DataDir, err))
+		return nil, errors.Join(err, old.Restore(), datadir.NoteJoin(n.o.DataDir, err))
 	}
 	if err := old.Drop(); err != nil {
 		n.o.Logger.WarnContext(ctx, "the old cluster's files are still there", "error", err)
 	}
-	return member, noteJoin(n.o.DataDir, nil)
-}
-
-// noteJoin leaves in DATA/join.error why the last join failed, for whoever told the running node to join.
-func noteJoin(dataDir string, why error) error {
-	path := filepath.Join(dataDir, "join.error")
-	if why == nil {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("note the join: %w", err)
-		}
-		return nil
-	}
-	return atomicfile.Write(path, []byte(why.Error()+"\n"), 0o600)
-}
-
-// ReadJoinError gives why the last join that a running node was told to do has failed, "" if it has not.
-func ReadJoinError(dataDir string) string {
-	text, err := os.ReadFile(filepath.Join(dataDir, "join.error"))
-	if err != nil {
-		return ""
-	}
-	return string(text)
+	return member, datadir.NoteJoin(n.o.DataDir, nil)
 }

@@ -21,15 +21,3 @@ func (n *Node) tryProcesses(ctx context.Context, program []string) {
 	}
 	n.o.Logger.DebugContext(ctx, "experiments can be stopped and frozen", "how", means)
 }
-
-func examineProcesses(ctx context.Context, program []string) Finding {
-	f := Finding{Check: "processes"}
-	means, err := supervisor.Try(ctx, program)
-	if err != nil {
-		f.Detail = "experiments cannot run here: " + err.Error()
-		f.Fix = "run the node outside of the container or sandbox that forbids it, on Linux 4.18 or newer"
-		return f
-	}
-	f.OK, f.Detail = true, "an experiment ends with all its processes, "+means
-	return f
-}

@@ -5,30 +5,32 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+	"github.com/deveronica/cvlab/node/internal/health"
 )
 
 // A machine on which nothing can be stopped takes no experiments, and tells everybody why.
 func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
-	n := &Node{o: Options{Logger: quiet()}}
+	n := &Node{o: Options{Logger: fixture.Quiet()}}
 	n.tryProcesses(t.Context(), []string{"false"})
 	if !strings.Contains(n.unable.String(), "could not stop them safely") {
 		t.Fatalf("it says %q", n.unable)
 	}
-	data, err := healthReport{nodeAlerts: nodeAlerts{Unable: n.unable}}.encode()
+	data, err := health.Report{NodeAlerts: health.NodeAlerts{Unable: n.unable}}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	heard, err := decodeHealthReport(data)
+	heard, err := health.Decode(data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h := heard.schedHealth(&fsm.Node{}); h.Unable.String() != n.unable.String() {
+	if h := heard.SchedHealth(&fsm.Node{}); h.Unable.String() != n.unable.String() {
 		t.Errorf("the planner hears %q", h.Unable)
 	}
 }
 
 func TestAMachineWithoutExperimentsIsNotTried(t *testing.T) {
-	n := &Node{o: Options{NoExec: true, Logger: quiet()}}
+	n := &Node{o: Options{NoExec: true, Logger: fixture.Quiet()}}
 	if n.tryProcesses(t.Context(), []string{"false"}); !n.unable.IsZero() {
 		t.Error(n.unable)
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -266,7 +266,7 @@ func (b *bed) get(ctx context.Context, m *member, path string) (status int, body
 
 // ask makes one plain request to one node, with its token, and gives the answer as it came.
 func (b *bed) ask(ctx context.Context, m *member, method, path string, question []byte) (status int, body string, err error) {
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	if err != nil {
 		return 0, "", err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/bootid"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -178,7 +178,7 @@ func (l *lab) once(m *member) *client.Client {
 }
 
 func (l *lab) clientFor(via *http.Client, retry time.Duration, m *member, others ...*member) (*client.Client, error) {
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -145,7 +145,7 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 
 // crowd gives n clients of one node. Like those of the peers, they send prepared bytes and only read the answer. Each submission has a key of its own.
 func (l *lab) crowd(m *member, n int, record api.AddRequest) (clients []write) {
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	l.must(err)
 	body, err := json.Marshal(record)
 	l.must(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -212,13 +212,13 @@ func TestWipedFollowerIsANewNode(t *testing.T) {
 	l := newLab(t, 3)
 	_, others := l.leader()
 	wiped, witness := others[0], others[1]
-	old, err := node.ReadRunning(wiped.dir)
+	old, err := datadir.ReadRunning(wiped.dir)
 	l.must(err)
 	wiped.kill()
 	l.must(os.RemoveAll(wiped.dir))
 	token := strings.TrimSpace(witness.must("token", "create", "--join"))
 	wiped.join(witness, token)
-	fresh, err := node.ReadRunning(wiped.dir)
+	fresh, err := datadir.ReadRunning(wiped.dir)
 	l.must(err)
 	if fresh.Node == old.Node {
 		t.Fatal("the wiped node came back under its old ID")
@@ -329,7 +329,7 @@ func TestMachineComesBackUnderAnotherAddress(t *testing.T) {
 	l := newLab(t, 3)
 	_, others := l.leader()
 	moved, witness := others[0], others[1]
-	before, err := node.ReadRunning(moved.dir)
+	before, err := datadir.ReadRunning(moved.dir)
 	l.must(err)
 	moved.kill()
 	moved.http, moved.mesh, moved.gossip = freePort(t), freePort(t), freePort(t)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -83,7 +83,7 @@ func (l *lab) led(asked *machine) (leader *machine, others []*machine) {
 // hasty is a client that takes the first answer.
 func (m *machine) hasty() *client.Client {
 	m.lab.t.Helper()
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	m.lab.must(err)
 	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token, RetryFor: time.Nanosecond})
 	m.lab.must(err)

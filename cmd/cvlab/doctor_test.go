@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/doctor"
 )
 
 // Machines that reach each other get ticks; one that is gone is found by the others.
@@ -14,13 +14,13 @@ func TestDoctor(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2)
 	asked, other := l.machines[0], l.machines[1]
-	findings := func() map[string]node.Finding {
+	findings := func() map[string]doctor.Finding {
 		out, errs, _ := asked.cvlab("doctor", "--json")
-		var a struct{ Findings []node.Finding }
+		var a struct{ Findings []doctor.Finding }
 		if err := json.Unmarshal([]byte(out), &a); err != nil {
 			t.Fatalf("%v in %s%s", err, out, errs)
 		}
-		byName := map[string]node.Finding{}
+		byName := map[string]doctor.Finding{}
 		for _, f := range a.Findings {
 			byName[f.Check] = f
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/upgrade"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -54,7 +55,7 @@ func newInstaller(t *testing.T) (u *person, calls func() []string) {
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	script := fmt.Sprintf(fakeSystemd, u.home, filepath.Join(u.home, ".config/systemd/user", node.Unit))
+	script := fmt.Sprintf(fakeSystemd, u.home, filepath.Join(u.home, ".config/systemd/user", upgrade.Unit))
 	for _, name := range []string{"systemctl", "journalctl", "loginctl"} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte(script), 0o755); err != nil {
 			t.Fatal(err)
@@ -130,7 +131,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	if !strings.Contains(said.String(), "1 experiment goes on here: 1\n") || !strings.Contains(said.String(), "cvlab cancel 1") {
 		t.Errorf("whoever ended it was not told what goes on:\n%s", said.String())
 	}
-	path := filepath.Join(u.home, ".config/systemd/user", node.Unit)
+	path := filepath.Join(u.home, ".config/systemd/user", upgrade.Unit)
 	want := []string{testProgram.path, "up", "--data", u.home + "/data", "--cpu-slots", "3", "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0", "--label", "zone=c", "--mesh", "127.0.0.1:0"}
 	if d := cmp.Diff(want, systemd.InstalledWords(path)); d != "" {
 		t.Errorf("the service runs with other options:\n%s", d)
@@ -170,7 +171,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	if out, errs, code := u.cvlab("uninstall", "--user"); code != 0 || !strings.Contains(out, u.home+"/data") {
 		t.Fatalf("uninstall: exit code %d, said %s%s", code, out, errs)
 	}
-	if _, err := os.Stat(path); err == nil || node.Locked(filepath.Join(u.home, "data")) || !node.Admitted(filepath.Join(u.home, "data")) {
+	if _, err := os.Stat(path); err == nil || datadir.Locked(filepath.Join(u.home, "data")) || !datadir.Admitted(filepath.Join(u.home, "data")) {
 		t.Error("the unit or the node is still there, or the data are not")
 	}
 	if _, errs, code := u.cvlab("uninstall", "--user"); code != exitFailed || !strings.Contains(errs, "--user") {
@@ -188,7 +189,7 @@ func TestInstallJoins(t *testing.T) {
 	bare := u.env
 	u.env = append(bare, "CVLAB_JOIN_TOKEN="+l.joinToken(1, time.Hour)+"x")
 	out, errs, code := u.cvlab(install...)
-	if path := filepath.Join(u.home, ".config/systemd/user", node.Unit); code == 0 || !strings.Contains(errs, "token") || systemd.InstalledWords(path) != nil {
+	if path := filepath.Join(u.home, ".config/systemd/user", upgrade.Unit); code == 0 || !strings.Contains(errs, "token") || systemd.InstalledWords(path) != nil {
 		t.Errorf("a wrong token: exit code %d, said %s%s", code, out, errs)
 	}
 	u.env = append(bare, "CVLAB_JOIN_TOKEN="+l.joinToken(1, time.Hour))

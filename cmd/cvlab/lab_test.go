@@ -17,7 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -249,7 +249,7 @@ func (m *machine) must(args ...string) string {
 
 func (m *machine) client() *client.Client {
 	m.lab.t.Helper()
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	m.lab.must(err)
 	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token})
 	m.lab.must(err)
@@ -259,7 +259,7 @@ func (m *machine) client() *client.Client {
 func (m *machine) waitLed() {
 	m.lab.t.Helper()
 	m.lab.eventually(30*time.Second, m.name+" to have a leader", func() bool {
-		if _, err := node.ReadToken(m.dir); err != nil {
+		if _, err := datadir.ReadToken(m.dir); err != nil {
 			return false
 		}
 		s, err := m.client().Cluster(m.lab.t.Context())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -137,7 +137,7 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	if after.Term != before.Term || len(after.Nodes) != 2 {
 		t.Errorf("the removed node's start changed something: %+v, was %+v", after, before)
 	}
-	if !node.Admitted(gone.dir) {
+	if !datadir.Admitted(gone.dir) {
 		t.Error("a removed node has forgotten its cluster by itself")
 	}
 }

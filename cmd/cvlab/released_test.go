@@ -18,7 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/server"
 )
 
@@ -354,7 +354,7 @@ func (m *machine) holds(at string, want, got any) {
 
 func (m *machine) ask(path string) any {
 	m.lab.t.Helper()
-	token, err := node.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.dir)
 	m.lab.must(err)
 	r, err := http.NewRequestWithContext(m.lab.t.Context(), http.MethodGet, "http://"+m.http+path, nil)
 	m.lab.must(err)

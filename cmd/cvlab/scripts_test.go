@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -69,7 +69,7 @@ func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 	good := l.submit(first, api.AddRequest{Command: l.job("6000", 0), Device: "cpu"})
 	bad := l.submit(first, api.AddRequest{Command: l.job("6000", 3), Device: "cpu"})
 
-	here, err := node.ReadRunning(second.dir)
+	here, err := datadir.ReadRunning(second.dir)
 	l.must(err)
 	l.must(os.WriteFile(filepath.Join(l.dir, "cvlab_client.py"), []byte(first.must("example", "client")), 0o644))
 	l.must(os.WriteFile(filepath.Join(l.dir, "notebook.py"), []byte(notebook), 0o644))

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 // expect runs a command of the story and wants its exit code and words in what it prints.
@@ -330,7 +330,7 @@ func TestRoles(t *testing.T) {
 	server.expect(t, 0, say("show %s", id), "worker")
 	worker.expect(t, 0, say("show %s", id), "completed")
 	page := func(m *machine) (int, string) {
-		token, err := node.ReadToken(m.dir)
+		token, err := datadir.ReadToken(m.dir)
 		l.must(err)
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+m.http+"/", nil)
 		l.must(err)

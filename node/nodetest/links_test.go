@@ -12,7 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -30,7 +30,7 @@ func TestJobsThatReplaceTheirOwnFiles(t *testing.T) {
 func replaceOwnFiles(t *testing.T, m *nodetest.Node, reachesRecords bool) {
 	const secret = "Error: not for the job\n"
 	eve := newPerson(t, m, "eve")
-	token, err := node.ReadToken(m.DataDir())
+	token, err := datadir.ReadToken(m.DataDir())
 	if err != nil {
 		t.Fatal(err)
 	}

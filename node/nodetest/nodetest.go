@@ -34,6 +34,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -154,7 +155,7 @@ func (m *Node) Start() {
 	running, end := context.WithCancel(context.Background())
 	m.node, m.end, m.err = n, end, nil
 	m.running.Go(func() { m.err = n.Run(running) })
-	r, err := node.ReadRunning(m.o.DataDir)
+	r, err := datadir.ReadRunning(m.o.DataDir)
 	if err != nil {
 		m.t.Fatalf("start %s: %v", m.o.Name, err)
 	}
@@ -227,7 +228,7 @@ func (m *Node) DataDir() string { return m.o.DataDir }
 // Client speaks to this node as a program of its own machine does.
 func (m *Node) Client() *client.Client {
 	m.t.Helper()
-	token, err := node.ReadToken(m.o.DataDir)
+	token, err := datadir.ReadToken(m.o.DataDir)
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
 )
 
@@ -45,7 +45,7 @@ func TestExperimentSurvivesItsLeader(t *testing.T) {
 	leader := lab.Leader()
 	before := leader.ID()
 	leader.Stop()
-	if _, err := node.ReadRunning(leader.DataDir()); err == nil {
+	if _, err := datadir.ReadRunning(leader.DataDir()); err == nil {
 		t.Error("node.json is there although the node was ended in order")
 	}
 	other := lab.Other(leader)

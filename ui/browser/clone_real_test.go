@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -21,9 +21,9 @@ import (
 func openNode(l *lab, m *nodetest.Node, path string) *tab {
 	l.t.Helper()
 	x := l.open("/help")
-	running, err := node.ReadRunning(m.DataDir())
+	running, err := datadir.ReadRunning(m.DataDir())
 	x.must(err)
-	token, err := node.ReadToken(m.DataDir())
+	token, err := datadir.ReadToken(m.DataDir())
 	x.must(err)
 	x.goToPlain("/healthz") // the pages of the made-up lab must not see the other cookie
 	l.url = running.HTTP

@@ -9,19 +9,19 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/machines"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 // guardUpgradeCommand is what a node starts beside itself while its program is replaced.
 func guardUpgradeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: node.GuardCommand, Short: "Stand over an upgrade of this machine's node, which starts this by itself", Hidden: true, Args: cli.ExactArgs(0, "no argument"),
+		Use: upgrade.GuardCommand, Short: "Stand over an upgrade of this machine's node, which starts this by itself", Hidden: true, Args: cli.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			patience, err := testDuration("CVLAB_TEST_UPGRADE")
 			if err != nil {
 				return err
 			}
-			return node.GuardUpgrade(cmd.Context(), env.Data, cmp.Or(patience, machines.UpgradeReadyTimeout), slog.New(slog.NewTextHandler(env.Stderr, nil)))
+			return upgrade.GuardUpgrade(cmd.Context(), env.Data, cmp.Or(patience, machines.UpgradeReadyTimeout), slog.New(slog.NewTextHandler(env.Stderr, nil)))
 		},
 	}
 }

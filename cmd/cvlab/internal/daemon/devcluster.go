@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -36,7 +36,7 @@ type devNode struct {
 	name string
 	dir  string
 	*processes.Process
-	running node.Running
+	running datadir.Running
 	again   string // the command that starts it again
 }
 
@@ -102,7 +102,7 @@ func (d *devCluster) launch(ctx context.Context, number int, peer, token string)
 	}
 	d.nodes = append(d.nodes, n)
 	err = local.Until(ctx, n.name+" to answer", func() bool {
-		running, err := node.ReadRunning(n.dir)
+		running, err := datadir.ReadRunning(n.dir)
 		n.running = running
 		return err == nil && running.HTTP != "" || n.HasEnded()
 	})
@@ -116,7 +116,7 @@ func (n *devNode) logPath() string { return filepath.Join(n.dir, "node.log") }
 
 // client makes a client that asks the nodes in turn and waits until the cluster has a leader and its token is granted.
 func (d *devCluster) client(ctx context.Context) (*client.Client, error) {
-	token, err := node.ReadToken(d.nodes[0].dir)
+	token, err := datadir.ReadToken(d.nodes[0].dir)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -49,7 +50,7 @@ that.`,
 // leaver is this machine's node as the command sees it.
 type leaver struct {
 	dir  string
-	here node.Running
+	here datadir.Running
 	c    *client.Client
 }
 
@@ -82,10 +83,10 @@ func leave(ctx context.Context, env *cli.Env, now bool) error {
 	if err := letGo(ctx, env.IO, l); err != nil {
 		return err
 	}
-	if err := local.Until(ctx, "the node to end", func() bool { return !node.Locked(l.dir) }); err != nil {
+	if err := local.Until(ctx, "the node to end", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}
-	if node.Admitted(l.dir) {
+	if datadir.Admitted(l.dir) {
 		return fmt.Errorf("%s was removed from the cluster, but %s still holds the cluster's files; delete it before you start a node there again", name, l.dir)
 	}
 	return env.Done(map[string]any{"node": name, "left": true, "cluster": status.Name},
@@ -103,7 +104,7 @@ func ownNode(env *cli.Env) (leaver, error) {
 	}
 	l := leaver{}
 	l.dir, _ = env.DataDir(s)
-	if l.here, err = node.ReadRunning(l.dir); err != nil || !node.Locked(l.dir) {
+	if l.here, err = datadir.ReadRunning(l.dir); err != nil || !datadir.Locked(l.dir) {
 		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node runs on %s; start it with cvlab up and leave then, or on another machine: cvlab remove NODE", l.dir)}
 	}
 	l.c, err = local.Client(l.dir)
@@ -119,12 +120,12 @@ func letGo(ctx context.Context, ios *term.IO, l leaver) error {
 		switch {
 		case err == nil:
 			return nil
-		case node.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
+		case datadir.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
 			if refusal.Detail != said {
 				said = refusal.Detail
 				fmt.Fprintf(ios.Stderr, "waiting: %s\n", term.Plain(said))
 			}
-		case !refused && ctx.Err() == nil && (!node.Locked(l.dir) || !node.Admitted(l.dir)):
+		case !refused && ctx.Err() == nil && (!datadir.Locked(l.dir) || !datadir.Admitted(l.dir)):
 			return nil // it has left, and its answer was lost
 		default:
 			return err

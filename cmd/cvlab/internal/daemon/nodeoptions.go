@@ -25,6 +25,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -60,7 +61,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	}
 	// A service starts all the same: nobody is there to renew a certificate in the night of a power cut. The node says what is wrong with it.
 	if given := o.TLSCert + o.TLSKey; given != "" && os.Getenv("NOTIFY_SOCKET") == "" {
-		if _, err := node.ReadCertificate(o.TLSCert, o.TLSKey); err != nil {
+		if _, err := tlscert.Read(o.TLSCert, o.TLSKey); err != nil {
 			return o, exitcode.Usagef("%w", err)
 		}
 	}

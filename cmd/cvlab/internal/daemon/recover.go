@@ -22,11 +22,11 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/repair"
 )
 
 func recoverCommand(env *cli.Env) *cobra.Command {
-	o := node.RecoverOptions{}
+	o := repair.RecoverOptions{}
 	c := &cobra.Command{
 		Use:   "recover",
 		Short: "Go on from this machine's files when the majority of a cluster is lost for good",
@@ -69,8 +69,8 @@ switched on later. One that has taken changes meanwhile which are missing here s
 }
 
 // recoverOnce plans a recovery or does it, and prints what came of that.
-func recoverOnce(ctx context.Context, ios *term.IO, o node.RecoverOptions) (*node.Recovered, error) {
-	r, err := node.Recover(ctx, o)
+func recoverOnce(ctx context.Context, ios *term.IO, o repair.RecoverOptions) (*repair.Recovered, error) {
+	r, err := repair.Recover(ctx, o)
 	if r == nil || r.Recovery == nil {
 		return r, err
 	}
@@ -81,7 +81,7 @@ func recoverOnce(ctx context.Context, ios *term.IO, o node.RecoverOptions) (*nod
 	return r, err
 }
 
-func recovered(r *node.Recovered) map[string]any {
+func recovered(r *repair.Recovered) map[string]any {
 	members := []map[string]any{}
 	for _, m := range r.Peers {
 		members = append(members, map[string]any{"id": m.ID, "name": m.Name, "answers": m.Kept(), "last_index": m.Last, "last_term": m.Term, "running": m.Running})
@@ -93,7 +93,7 @@ func recovered(r *node.Recovered) map[string]any {
 	}
 }
 
-func printRecovery(ios *term.IO, r *node.Recovered) {
+func printRecovery(ios *term.IO, r *repair.Recovered) {
 	fmt.Fprintf(ios.Stdout, "cluster   %s (%s), epoch %d after the recovery\n", term.Plain(r.Name), r.Cluster, r.Epoch)
 	fmt.Fprintf(ios.Stdout, "this node reaches entry %d of term %d, of %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
 	for _, x := range r.Lost {
@@ -148,7 +148,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 			}
 			dir, _ := env.DataDir(s)
 			if keep {
-				if err := node.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
+				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
 				return env.Done(map[string]any{"kept": true}, "the node keeps its identity, on this machine; start it with: cvlab up")
@@ -173,20 +173,20 @@ const testMachine = "CVLAB_TEST_MACHINE"
 
 // startAnew lets the node of a directory forget who it is. Where something runs, the person is asked.
 func startAnew(ctx context.Context, ios *term.IO, dir string, yes, former bool) (string, error) {
-	o := node.ResetOptions{DataDir: dir, Stop: yes, Former: former, Logger: slog.New(slog.NewTextHandler(ios.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-	kept, err := node.ResetIdentity(ctx, o)
-	if err == nil || yes || !term.IsTerminal(ios.Stdin) || !errors.Is(err, node.ErrStillRuns) {
+	o := repair.ResetOptions{DataDir: dir, Stop: yes, Former: former, Logger: slog.New(slog.NewTextHandler(ios.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	kept, err := repair.ResetIdentity(ctx, o)
+	if err == nil || yes || !term.IsTerminal(ios.Stdin) || !errors.Is(err, repair.ErrStillRuns) {
 		return kept, err
 	}
 	if sure, _ := ios.Confirm(ctx, err.Error()+"\nStop them now?"); !sure {
 		return "", err
 	}
 	o.Stop = true
-	return node.ResetIdentity(ctx, o)
+	return repair.ResetIdentity(ctx, o)
 }
 
 func restoreCommand(env *cli.Env) *cobra.Command {
-	o := node.RestoreOptions{}
+	o := repair.RestoreOptions{}
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Make the cluster of a backup on this machine, when all others are lost",
@@ -211,7 +211,7 @@ machine is back, or until somebody says that it is off: cvlab remove NODE --it-i
 				defer f.Close()
 				in = f
 			}
-			r, err := node.Restore(o, in)
+			r, err := repair.Restore(o, in)
 			if errors.Is(err, cluster.ErrNotFresh) {
 				return fmt.Errorf("%w; choose a new one with --data, or go on from what is there with: cvlab up", err)
 			}

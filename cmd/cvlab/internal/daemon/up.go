@@ -23,6 +23,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 func upCommand(env *cli.Env) *cobra.Command {
@@ -75,7 +76,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			return err
 		}
 	}
-	if peer != "" && !node.Admitted(o.DataDir) {
+	if peer != "" && !datadir.Admitted(o.DataDir) {
 		if o.JoinToken, err = JoinToken(ctx, env.IO, f); err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			o.Join, o.JoinToken, o.Replace, then = again.Peer, again.Token, true, nil
 		case errors.Is(err, cluster.ErrMovesOn):
 			fmt.Fprintf(env.Stderr, "cvlab: %v\n", err)
-		case o.Replace && node.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
+		case o.Replace && datadir.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
 			// The join failed and the old cluster is back: go on in it, as before.
 			fmt.Fprintf(env.Stderr, "cvlab: %v; going on in the old cluster\n", err)
 			o.Join, o.JoinToken, o.Replace = "", "", false
@@ -149,14 +150,14 @@ const JoinTimeout = 60 * time.Second
 // JoinRunning tells the node that runs on the data directory, if one does, to join a peer's cluster, and waits until it
 // has or says why not.
 func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, peer string) (told bool, err error) {
-	if !node.Locked(dir) {
+	if !datadir.Locked(dir) {
 		return false, nil
 	}
 	c, err := local.Client(dir)
 	if err != nil {
 		return true, err
 	}
-	here, err := node.ReadRunning(dir)
+	here, err := datadir.ReadRunning(dir)
 	if err != nil {
 		return true, err
 	}
@@ -181,7 +182,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	ctx, cancel := context.WithTimeout(ctx, JoinTimeout)
 	defer cancel()
 	err = local.Until(ctx, "the running node to join", func() bool {
-		if node.ReadJoinError(dir) != "" {
+		if datadir.ReadJoinError(dir) != "" {
 			return true
 		}
 		c, err := local.Client(dir) // its port may be another one now
@@ -194,7 +195,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	if err != nil {
 		return true, err
 	}
-	if why := node.ReadJoinError(dir); why != "" {
+	if why := datadir.ReadJoinError(dir); why != "" {
 		return true, errors.New(strings.TrimSpace(why))
 	}
 	fmt.Fprintf(ios.Stdout, "the node that runs here (process %d) has joined the cluster of %s\n", here.PID, peer)

@@ -15,6 +15,9 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/doctor"
+	"github.com/deveronica/cvlab/node/procinfo"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
@@ -28,23 +31,23 @@ const Supported = true
 
 type (
 	// Running describes the node that runs on a data directory.
-	Running = node.Running
+	Running = datadir.Running
 	// Finding is the result of one check of "cvlab doctor".
-	Finding = node.Finding
+	Finding = doctor.Finding
 )
 
 // ReadRunning returns the process ID and addresses of the node that runs on dir.
-func ReadRunning(dir string) (Running, error) { return node.ReadRunning(dir) }
+func ReadRunning(dir string) (Running, error) { return datadir.ReadRunning(dir) }
 
 // ReadToken returns the administrator token that is stored in dir.
-func ReadToken(dir string) (string, error) { return node.ReadToken(dir) }
+func ReadToken(dir string) (string, error) { return datadir.ReadToken(dir) }
 
 // IsOptionError reports whether err rejects an option of the node.
 func IsOptionError(err error) bool { return errors.Is(err, node.ErrOption) }
 
 // Examine checks whether this machine can run a node on dir.
 func Examine(ctx context.Context, dir string) []Finding {
-	return node.Examine(ctx, dir, executor.OwnSupervisor())
+	return doctor.Examine(ctx, dir, executor.OwnSupervisor())
 }
 
 // PortInUseMessage is what somebody has to know who wants a node on a machine where another account runs one.
@@ -59,7 +62,7 @@ func ExplainPortInUse(err error, addr string) error {
 	if perr != nil || !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	if other := node.Listening(port); other != nil && other.UID != os.Geteuid() {
+	if other := procinfo.Listening(port); other != nil && other.UID != os.Geteuid() {
 		return fmt.Errorf("%w\n%s", err, PortInUseMessage(port, other.UID))
 	}
 	return err
@@ -84,11 +87,11 @@ func InstalledDataDir() string {
 
 // Client speaks to the node that runs on a data directory, with that node's own rights.
 func Client(dir string) (*client.Client, error) {
-	here, err := node.ReadRunning(dir)
+	here, err := datadir.ReadRunning(dir)
 	if err != nil {
 		return nil, fmt.Errorf("a node uses %s but does not answer yet: %w; try again", dir, err)
 	}
-	token, err := node.ReadToken(dir)
+	token, err := datadir.ReadToken(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +101,7 @@ func Client(dir string) (*client.Client, error) {
 // OtherOwner returns the account that listens on a local port, or "" if there is none or it is the
 // caller's own.
 func OtherOwner(port int) string {
-	if other := node.Listening(port); other != nil && other.UID != os.Geteuid() {
+	if other := procinfo.Listening(port); other != nil && other.UID != os.Geteuid() {
 		return AccountName(other.UID)
 	}
 	return ""

@@ -12,7 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 // packagingCommands is in a program that is only built while packages are made: see cmd/release.
@@ -42,7 +42,7 @@ func packageFiles(root *cobra.Command, dir string) error {
 	if err := root.GenFishCompletionFile(filepath.Join(dir, "cvlab.fish"), true); err != nil {
 		return fmt.Errorf("write the completion of fish: %w", err)
 	}
-	text, err := systemd.Unit{Name: node.Unit, Words: []string{"/usr/bin/cvlab", "up"}}.Text()
+	text, err := systemd.Unit{Name: upgrade.Unit, Words: []string{"/usr/bin/cvlab", "up"}}.Text()
 	if err != nil {
 		return err
 	}

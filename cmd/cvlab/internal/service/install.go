@@ -27,6 +27,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/procinfo"
 )
 
 type installFlags struct {
@@ -91,7 +93,7 @@ type installation struct {
 	systemd.Unit
 	dir string
 	// here is the node that runs now, nil for none.
-	here *node.Process
+	here *procinfo.Process
 	// began says that the data directory has had a node before.
 	began bool
 }
@@ -122,7 +124,7 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) error {
 	if err := s.available(ctx); err != nil {
 		return err
 	}
-	if f.join != "" && !node.Admitted(i.dir) {
+	if f.join != "" && !datadir.Admitted(i.dir) {
 		if f.node.Token, err = daemon.JoinToken(ctx, env.IO, &f.node); err != nil {
 			return err
 		}
@@ -162,7 +164,7 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 	if i.dir, i.here, err = nodeHere(env, f, s); err != nil {
 		return nil, err
 	}
-	i.began = node.Begun(i.dir)
+	i.began = datadir.Begun(i.dir)
 	if err := i.chooseAccount(f); err != nil {
 		return nil, err
 	}
@@ -178,7 +180,7 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 			return nil, err
 		}
 	}
-	i.Mount, err = node.MountOf(i.dir)
+	i.Mount, err = datadir.MountOf(i.dir)
 	return i, err
 }
 
@@ -201,7 +203,7 @@ func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
 		}
 	}
 	name := os.Getenv("CVLAB_DEVICE_ID")
-	if r, err := node.ReadRunning(i.dir); err == nil && i.here != nil {
+	if r, err := datadir.ReadRunning(i.dir); err == nil && i.here != nil {
 		name = cmp.Or(name, r.Name)
 	}
 	host, err := os.Hostname()
@@ -284,7 +286,7 @@ func endHere(ctx context.Context, ios *term.IO, i *installation, s service) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, endLimit)
 	defer cancel()
-	return local.Until(ctx, "the node that runs here to end", func() bool { return !node.Locked(i.dir) })
+	return local.Until(ctx, "the node that runs here to end", func() bool { return !datadir.Locked(i.dir) })
 }
 
 // joinInstalled has the node that was just started join a cluster, unless it is in one with others.

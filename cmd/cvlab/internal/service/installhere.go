@@ -18,17 +18,18 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/procinfo"
 )
 
 // nodeHere finds the data directory that is meant, and the node that runs on it. A second node beside the first would found a second, empty
 // cluster; so the one that has the port is meant, whoever has started it.
-func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, here *node.Process, err error) {
+func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, here *procinfo.Process, err error) {
 	dir, named := env.DataDir(s)
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", nil, fmt.Errorf("data directory: %w", err)
 	}
-	if here = node.FindProcess(dir); here != nil {
+	if here = procinfo.FindProcess(dir); here != nil {
 		return dir, here, nil
 	}
 	_, text, _ := net.SplitHostPort(cmp.Or(f.node.HTTP, s.Node.HTTP, ":8000"))
@@ -36,10 +37,10 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	if err != nil {
 		return dir, nil, nil // the node says better what is wrong with it
 	}
-	other := node.Listening(port)
+	other := procinfo.Listening(port)
 	switch {
 	case other == nil:
-		if theirs := invokersData(); !named && !f.user && !node.Admitted(dir) && node.Admitted(theirs) {
+		if theirs := invokersData(); !named && !f.user && !datadir.Admitted(dir) && datadir.Admitted(theirs) {
 			return theirs, nil, nil
 		}
 		return dir, nil, nil
@@ -127,5 +128,5 @@ func (i *installation) prepareData() error {
 			return fmt.Errorf("find the account of the node: %w", err)
 		}
 	}
-	return node.Begin(i.dir, uid, gid)
+	return datadir.Begin(i.dir, uid, gid)
 }

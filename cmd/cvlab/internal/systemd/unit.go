@@ -15,7 +15,8 @@ import (
 
 	escape "github.com/coreos/go-systemd/v22/unit"
 
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 //go:embed cvlab.service.tmpl
@@ -44,15 +45,15 @@ type Unit struct {
 // FindUnit gives the name and the place of the unit for this machine.
 func FindUnit(user bool) (Unit, error) {
 	if !user {
-		return Unit{Name: node.Unit, Path: filepath.Join("/etc/systemd/system", node.Unit)}, nil
+		return Unit{Name: upgrade.Unit, Path: filepath.Join("/etc/systemd/system", upgrade.Unit)}, nil
 	}
 	home, err := os.UserConfigDir()
 	if err != nil {
 		return Unit{}, fmt.Errorf("find the user's units: %w", err)
 	}
-	u := Unit{User: true, Name: node.Unit}
+	u := Unit{User: true, Name: upgrade.Unit}
 	dir := filepath.Join(home, "systemd", "user")
-	if node.OnNetwork(home) {
+	if datadir.OnNetwork(home) {
 		host, err := os.Hostname()
 		if err != nil {
 			return u, fmt.Errorf("name the unit after this machine: %w", err)
@@ -131,7 +132,7 @@ func (u Unit) Write() (undo func() error, err error) {
 
 // leaveShared keeps a unit that older versions have written for all machines with this home from starting a second node on this one.
 func (u Unit) leaveShared() error {
-	shared := filepath.Join(filepath.Dir(u.Path), node.Unit)
+	shared := filepath.Join(filepath.Dir(u.Path), upgrade.Unit)
 	if _, err := os.Stat(shared); err != nil || u.Machine == "" {
 		return nil
 	}

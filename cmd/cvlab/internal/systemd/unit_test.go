@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
-	"github.com/deveronica/cvlab/node"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -21,9 +21,9 @@ var update = flag.Bool("update", false, "write the golden files anew")
 // units are the ways to be installed.
 func units() map[string]Unit {
 	return map[string]Unit{
-		"system":       {Name: node.Unit, Account: "root", Mount: "/", Words: []string{"up", "--data", "/var/lib/cvlab"}},
-		"system-disk":  {Name: node.Unit, Account: "daemon", Mount: "/srv/big disk", Words: []string{"up", "--data", "/srv/big disk/cvlab", "--name", "gpu 2"}},
-		"user":         {User: true, Name: node.Unit, Mount: "/home", Words: []string{"up", "--kit-command", `sh -c "exec python3 $KIT --x 100%"`}},
+		"system":       {Name: upgrade.Unit, Account: "root", Mount: "/", Words: []string{"up", "--data", "/var/lib/cvlab"}},
+		"system-disk":  {Name: upgrade.Unit, Account: "daemon", Mount: "/srv/big disk", Words: []string{"up", "--data", "/srv/big disk/cvlab", "--name", "gpu 2"}},
+		"user":         {User: true, Name: upgrade.Unit, Mount: "/home", Words: []string{"up", "--kit-command", `sh -c "exec python3 $KIT --x 100%"`}},
 		"user-network": {User: true, Name: "cvlab-gpu2.service", Machine: "0123456789abcdef0123456789abcdef", Mount: "/", Words: []string{"up"}},
 	}
 }

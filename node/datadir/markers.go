@@ -1,0 +1,147 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+)
+
+// WasRemoved says whether the node of a data directory, by its ID, has learned that it was removed. With another key it is
+// another node.
+func WasRemoved(dataDir, id string) bool {
+	text, err := os.ReadFile(removedFile(dataDir))
+	return err == nil && strings.TrimSpace(string(text)) == id
+}
+
+func removedFile(dataDir string) string { return filepath.Join(dataDir, "removed") }
+
+// The note of a node that leaves, DATA/leaving, holds the cluster's ID, and once the node is out the word "gone" before
+// it: from then on the rest is done at the next start, should this process end in the midst of it.
+func noteFile(dataDir string) string { return filepath.Join(dataDir, "leaving") }
+
+const gone = "gone "
+
+// NoteLeaving records that the node has asked to leave the cluster.
+func NoteLeaving(dataDir, clusterID string) error {
+	if err := atomicfile.Write(noteFile(dataDir), []byte(clusterID+"\n"), 0o600); err != nil {
+		return fmt.Errorf("note that this node leaves: %w", err)
+	}
+	return nil
+}
+
+// ReadLeaving returns the content of DATA/leaving and whether the file exists.
+func ReadLeaving(dataDir string) (text string, there bool) {
+	b, err := os.ReadFile(noteFile(dataDir))
+	return strings.TrimSpace(string(b)), err == nil
+}
+
+// DropLeaving removes DATA/leaving.
+func DropLeaving(dataDir string) error {
+	if err := os.Remove(noteFile(dataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("forget that this node leaves: %w", err)
+	}
+	return nil
+}
+
+// Forget makes the data directory one of a machine in no cluster. What experiments have written is kept in a directory of
+// its own, which it names: the next cluster counts from 1 again, and must not find results under its numbers.
+func Forget(dataDir string) (kept string, err error) {
+	note, _ := ReadLeaving(dataDir)
+	id := strings.TrimPrefix(note, gone)
+	if err := NoteLeaving(dataDir, gone+id); err != nil {
+		return "", err
+	}
+	kept = filepath.Join(dataDir, "left-"+id[:min(8, len(id))])
+	if err := atomicfile.MkdirAll(kept, 0o700); err != nil {
+		return "", fmt.Errorf("forget the cluster: %w", err)
+	}
+	for _, name := range []string{"runs", "attempts", "archive", "metrics"} {
+		if err := atomicfile.Rename(filepath.Join(dataDir, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", fmt.Errorf("forget the cluster: %w", err)
+		}
+	}
+	for _, name := range []string{"cluster.json", "raft", "identity.key", "token", "join.token", "join.error", "removed"} {
+		if err := os.RemoveAll(filepath.Join(dataDir, name)); err != nil {
+			return "", fmt.Errorf("forget the cluster: %w", err)
+		}
+	}
+	if err := atomicfile.SyncDir(dataDir); err != nil { // the note must outlast the files
+		return "", fmt.Errorf("forget the cluster: %w", err)
+	}
+	return kept, DropLeaving(dataDir)
+}
+
+// FinishLeaving ends what a node began that was out of its cluster and then ended before its time.
+func FinishLeaving(dataDir string) error {
+	if note, there := ReadLeaving(dataDir); !there || !strings.HasPrefix(note, gone) {
+		return nil
+	}
+	_, err := Forget(dataDir)
+	return err
+}
+
+// NoteJoin leaves in DATA/join.error why the last join failed, for whoever told the running node to join.
+func NoteJoin(dataDir string, why error) error {
+	path := filepath.Join(dataDir, "join.error")
+	if why == nil {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("note the join: %w", err)
+		}
+		return nil
+	}
+	return atomicfile.Write(path, []byte(why.Error()+"\n"), 0o600)
+}
+
+// ReadJoinError gives why the last join that a running node was told to do has failed, "" if it has not.
+func ReadJoinError(dataDir string) string {
+	text, err := os.ReadFile(filepath.Join(dataDir, "join.error"))
+	if err != nil {
+		return ""
+	}
+	return string(text)
+}
+
+// FormerPath returns the path of the file that holds the previous node ID of this machine.
+func FormerPath(dataDir string) string { return filepath.Join(dataDir, "former.json") }
+
+type formerNode struct {
+	Node string `json:"node"`
+}
+
+// WriteFormer records the node ID that this machine is giving up.
+func WriteFormer(dataDir, id string) error {
+	data, err := json.Marshal(formerNode{Node: id})
+	if err != nil {
+		return fmt.Errorf("note the former identity: %w", err)
+	}
+	return atomicfile.Write(FormerPath(dataDir), mesh.Seal(append(data, '\n')), 0o600)
+}
+
+// ReadFormer returns the node ID that WriteFormer recorded.
+func ReadFormer(dataDir string) (string, error) {
+	text, err := os.ReadFile(FormerPath(dataDir))
+	if err != nil {
+		return "", err
+	}
+	body, sealed, err := mesh.Unseal(text)
+	if err == nil && !sealed {
+		err = mesh.ErrSeal
+	}
+	var f formerNode
+	if err == nil {
+		err = json.Unmarshal(body, &f)
+	}
+	return f.Node, err
+}
+
+// MarkRemoved records that the node with this ID was removed from its cluster.
+func MarkRemoved(dataDir, id string) error {
+	return atomicfile.Write(removedFile(dataDir), []byte(id+"\n"), 0o600)
+}

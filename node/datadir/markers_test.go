@@ -1,0 +1,44 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+func TestMain(m *testing.M) {
+	if !powerloss.Serve() {
+		goleak.VerifyTestMain(m)
+	}
+}
+
+// A node that leaves is a member with all its files, or has none of the cluster's and keeps its
+// results.
+func TestPowerLossWhileLeaving(t *testing.T) {
+	disk := powerloss.New(t)
+	fixture.WriteFiles(t, disk.Dir, map[string]string{"cluster.json": "", KeyFile: "", "raft/raft.db": "", "runs/1/result": ""})
+	disk.Settle()
+	fixture.Must(t, NoteLeaving(disk.Dir, "lab"))
+	_, err := Forget(disk.Dir)
+	fixture.Must(t, err)
+	disk.EachCrash(func(c powerloss.Crash) error {
+		if err := FinishLeaving(c.Dir); err != nil {
+			return err
+		}
+		member := !fixture.HasFile(c.Dir, "left-lab")
+		for _, name := range []string{"cluster.json", KeyFile, "raft", "runs"} {
+			if fixture.HasFile(c.Dir, name) != member {
+				return fmt.Errorf("it is a member: %v, but has %s: %v", member, name, !member)
+			}
+		}
+		if !member && !fixture.HasFile(c.Dir, "left-lab/runs/1/result") {
+			return errors.New("its results are lost")
+		}
+		return nil
+	})
+}

@@ -1,0 +1,147 @@
+// Package doctor checks whether this machine can run a node: disk space and speed, GPU drivers,
+// and control over processes.
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+)
+
+// Finding is what one check of a machine has found.
+type Finding struct {
+	Check  string `json:"check"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+	// Fix is a command or a sentence that mends it; empty when nothing is wrong.
+	Fix string `json:"fix,omitempty"`
+}
+
+// Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes that obey. It leaves nothing behind.
+// supervisor is the program with its first arguments that stands over experiments.
+func Examine(ctx context.Context, dataDir string, supervisor []string) []Finding {
+	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx), examineProcesses(ctx, supervisor)}
+}
+
+// littleRoom is below what a node works with for long: its reserve, its log, and output of a few runs.
+const littleRoom = 5 << 30
+
+func examineRoom(dataDir string) Finding {
+	f := Finding{Check: "disk"}
+	var st unix.Statfs_t
+	if err := unix.Statfs(datadir.Nearest(dataDir), &st); err != nil {
+		f.Detail, f.Fix = fmt.Sprintf("%s: %v", dataDir, err), "choose another directory with --data"
+		return f
+	}
+	free := st.Bavail * uint64(st.Bsize)
+	f.Detail = fmt.Sprintf("%s has %d GiB free", dataDir, free>>30)
+	if kind, fault := datadir.JudgeFilesystem(int64(st.Type)); fault != "" {
+		f.Detail, f.Fix = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault), "choose a directory on a local disk with --data"
+		return f
+	}
+	if f.OK = free >= littleRoom; !f.OK {
+		f.Fix = "make room, or choose another disk with --data"
+	}
+	return f
+}
+
+// slowSync is a time for one small durable write from which on every change of the queue is felt.
+const slowSync = 50 * time.Millisecond
+
+func examineSync(dataDir string) Finding {
+	f := Finding{Check: "disk speed"}
+	dir, err := os.MkdirTemp(datadir.Nearest(dataDir), ".cvlab-doctor-")
+	if err != nil {
+		f.Detail, f.Fix = err.Error(), "run it as the user who runs the node, or choose another directory with --data"
+		return f
+	}
+	defer os.RemoveAll(dir)
+	var took []time.Duration
+	for range 15 {
+		began := time.Now()
+		if err := atomicfile.Write(filepath.Join(dir, "probe"), make([]byte, 4096), 0o600); err != nil {
+			f.Detail, f.Fix = err.Error(), "look after the disk, or choose another one with --data"
+			return f
+		}
+		took = append(took, time.Since(began))
+	}
+	slices.Sort(took)
+	median := took[len(took)/2]
+	f.OK, f.Detail = median < slowSync, fmt.Sprintf("a small write is durable in %.1f ms", float64(median.Microseconds())/1000)
+	if !f.OK {
+		f.Fix = "put the data directory on an SSD with --data"
+	}
+	return f
+}
+
+func examineGPUs(ctx context.Context) Finding {
+	f := Finding{Check: "GPUs"}
+	m, err := gpu.Open(ctx, gpu.Options{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		f.Detail, f.Fix = err.Error(), "see what nvidia-smi says"
+		return f
+	}
+	defer m.Close()
+	began := time.Now()
+	r := m.Measure(ctx)
+	return judgeGPUs(r, gpu.CountOnBus("/sys/bus/pci/devices"), time.Since(began))
+}
+
+// slowGPUs is from when on the cards were most likely started for the answer. A driver that keeps them on answers within a part of it.
+const slowGPUs = time.Second
+
+// judgeGPUs compares what the driver tells, and how long that took, with the cards that are there.
+func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
+	f := Finding{Check: "GPUs", OK: true}
+	var bad, fixes []string
+	for _, t := range gpu.Troubles(r) {
+		what, fix, _ := strings.Cut(t.String(), ": ")
+		bad, fixes = append(bad, what), append(fixes, fix)
+	}
+	for _, g := range r.GPUs {
+		if g.State != gpu.OK && g.Trouble.IsZero() {
+			bad = append(bad, fmt.Sprintf("GPU %d is %s", g.Index, g.State))
+			fixes = append(fixes, "see what nvidia-smi -q and sudo dmesg say; restarting the machine often helps")
+		}
+	}
+	switch {
+	case len(bad) > 0:
+		f.OK, f.Detail, f.Fix = false, strings.Join(bad, "; "), strings.Join(slices.Compact(fixes), "; ")
+	case len(r.GPUs) == 0 && cards > 0:
+		f.OK, f.Detail = false, fmt.Sprintf("%d NVIDIA cards are there, and no driver answers", cards)
+		f.Fix = "sudo ubuntu-drivers install && sudo reboot (elsewhere: install NVIDIA's driver)"
+	case len(r.GPUs) == 0:
+		f.Detail = "no card of NVIDIA or AMD; experiments run on CPU slots"
+	default:
+		f.Detail = fmt.Sprintf("%s, told by %s", gpu.Summary(r.GPUs), r.Source)
+		if took >= slowGPUs && r.Source != "simulated" {
+			f.Detail += fmt.Sprintf(" after %.1f s: the driver starts them anew for each program", took.Seconds())
+			f.Fix = "keep them on: sudo systemctl enable --now nvidia-persistenced (or, until the next restart, sudo nvidia-smi -pm 1)"
+		}
+	}
+	return f
+}
+
+func examineProcesses(ctx context.Context, program []string) Finding {
+	f := Finding{Check: "processes"}
+	means, err := supervisor.Try(ctx, program)
+	if err != nil {
+		f.Detail = "experiments cannot run here: " + err.Error()
+		f.Fix = "run the node outside of the container or sandbox that forbids it, on Linux 4.18 or newer"
+		return f
+	}
+	f.OK, f.Detail = true, "an experiment ends with all its processes, "+means
+	return f
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/datadir"
+)
+
+// former tells the cluster that the node which this machine was before runs nothing any more: whoever gave up its identity
+// has stopped all of it first. So its experiments start elsewhere without anybody's word that a machine is off.
+type former struct {
+	dataDir string
+	member  *cluster.Member
+	// renamed tells the cluster this node's name again, which its former self had.
+	renamed func(ctx context.Context) error
+	logger  *slog.Logger
+}
+
+// Run tries until the cluster has taken it, and waits for ctx then.
+func (f *former) Run(ctx context.Context) error {
+	id, err := datadir.ReadFormer(f.dataDir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		f.logger.WarnContext(ctx, "who this machine was before cannot be read; remove that node with: cvlab remove NODE --it-is-off", "error", err)
+	}
+	// Its own name is there when giving up the identity was cut short.
+	for err == nil && id != f.member.ID() {
+		var r fsm.Result
+		r, err = f.member.Propose(ctx, fsm.Entry{By: f.member.ID(), At: time.Now().UTC(), Command: &fsm.Remove{Node: id, Off: true}})
+		if err == nil {
+			err = f.renamed(ctx)
+		}
+		if err == nil {
+			f.logger.InfoContext(ctx, "this machine's former identity was removed from the cluster", "node", id, "answer", r.Code)
+			break
+		}
+		if err = backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	if err := os.Remove(datadir.FormerPath(f.dataDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		f.logger.WarnContext(ctx, "forget the former identity", "error", err)
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}

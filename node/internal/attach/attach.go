@@ -1,0 +1,256 @@
+// Package attach connects users to the terminals and ports of running experiments.
+package attach
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/terminal"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Proxy lead people to the terminals and ports of running experiments: on this machine to their supervisors and servers, and through the
+// mesh to other machines.
+type Proxy struct {
+	Self   string
+	Runner attachable
+	Peers  *peer.Client
+	GPUs   func() gpu.Reading
+	Logger *slog.Logger
+}
+
+// attachable is what executor.Runner does for them.
+type attachable interface {
+	Terminal(token string) (http.RoundTripper, error)
+	Listens(token string, port uint16) (bool, error)
+	DialPort(ctx context.Context, token string, port uint16) (net.Conn, error)
+	Use(ctx context.Context, token string) error
+	Interactive() map[string][]string
+}
+
+// Names of what one node asks another one.
+const (
+	terminalPath = "/terminal"
+	portPath     = "/port"
+)
+
+// Terminal implements server.Attachments.
+func (a *Proxy) Terminal(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, visitor string) error {
+	q := url.Values{"attempt": {attempt.String()}}
+	for _, name := range []string{terminal.FromParameter, terminal.RowsParameter, terminal.ColumnsParameter} {
+		if r.URL.Query().Has(name) {
+			q.Set(name, r.URL.Query().Get(name))
+		}
+	}
+	if visitor != "" {
+		q.Set(terminal.VisitorParameter, visitor)
+	}
+	return a.lead(w, r, node, terminalPath, q)
+}
+
+// Port implements server.Attachments.
+func (a *Proxy) Port(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, port uint16) error {
+	return a.lead(w, r, node, portPath, url.Values{"attempt": {attempt.String()}, "port": {strconv.Itoa(int(port))}})
+}
+
+// lead hands a request on to the machine that can answer it.
+func (a *Proxy) lead(w http.ResponseWriter, r *http.Request, node, path string, q url.Values) error {
+	at := &url.URL{Scheme: "http", Host: node, Path: path, RawQuery: q.Encode()}
+	if node != a.Self {
+		return handOn(w, r, a.Peers.HTTP.Transport, at)
+	}
+	here := r.Clone(r.Context())
+	here.URL = at
+	return a.paths()[path](w, here)
+}
+
+// paths has what this machine answers itself.
+func (a *Proxy) paths() map[string]func(http.ResponseWriter, *http.Request) error {
+	return map[string]func(http.ResponseWriter, *http.Request) error{terminalPath: a.terminal, portPath: a.port}
+}
+
+// Mount lets other nodes ask.
+func (a *Proxy) Mount(mux *http.ServeMux) {
+	for path, do := range a.paths() {
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
+			err := do(w, r)
+			if err == nil {
+				return
+			}
+			refusal, is := errors.AsType[*api.Error](err)
+			if !is {
+				a.Logger.WarnContext(r.Context(), "lead somebody to an experiment", "path", path, "error", err)
+				refusal = api.NewError(http.StatusBadGateway, message.Of(err))
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(refusal.Status)
+			_ = json.NewEncoder(w).Encode(refusal) // the asking node's connection; it asks again
+		})
+	}
+}
+
+// handOn lets the two ends speak with each other, whatever they say. What refuses is returned as an error.
+func handOn(w http.ResponseWriter, r *http.Request, to http.RoundTripper, at *url.URL) error {
+	var failed error
+	p := httputil.ReverseProxy{
+		Transport: to,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.Out.URL, p.Out.Host = at, at.Host
+			for _, private := range []string{"Authorization", "Cookie", "Origin", "Referer"} {
+				p.Out.Header.Del(private)
+			}
+		},
+		ModifyResponse: func(resp *http.Response) error {
+			if resp.StatusCode < http.StatusBadRequest {
+				return nil
+			}
+			return refusedBy(resp)
+		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
+		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
+	}
+	p.ServeHTTP(w, r)
+	return failed
+}
+
+func refusedBy(resp *http.Response) error {
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	refusal := &api.Error{}
+	switch {
+	case err != nil:
+		return fmt.Errorf("read why it refuses: %w", err)
+	case json.Unmarshal(text, refusal) == nil && refusal.Title != "":
+		refusal.Status = resp.StatusCode
+		return refusal
+	case resp.StatusCode == http.StatusNotFound: // a node of an older version does not know the question
+		return api.NewError(http.StatusNotImplemented, message.New("api.attach_not_yet"), message.New("api.attach_upgrade"))
+	}
+	return &peer.StatusError{Status: resp.StatusCode, Text: string(text)}
+}
+
+// awaitTime is how long a request waits for what is about to be there. It is less than clients wait for an answer.
+const awaitTime = 5 * time.Second
+
+// await looks until there is an answer, or awaitTime is over.
+func await(ctx context.Context, look func() (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, awaitTime)
+	defer cancel()
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+		ok, err := look()
+		if ok || backoff.Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+// terminal leads to the supervisor of an attempt that runs here. The start was agreed on before the program is started, so it may take a moment.
+func (a *Proxy) terminal(w http.ResponseWriter, r *http.Request) error {
+	var to http.RoundTripper
+	err := await(r.Context(), func() (ready bool, err error) {
+		to, err = a.Runner.Terminal(r.URL.Query().Get("attempt"))
+		return err == nil, err
+	})
+	if err == nil {
+		err = handOn(w, r, to, &url.URL{Scheme: "http", Host: "supervisor", Path: "/", RawQuery: r.URL.RawQuery})
+	}
+	if err != nil { // it has ended, or is about to
+		a.Logger.InfoContext(r.Context(), "nobody can be led to a terminal", "error", err)
+		return api.NewError(http.StatusConflict, message.New("api.attach_not_running"))
+	}
+	return nil
+}
+
+// port leads to a server of an attempt that runs here. Without an upgrade it only says whether there is one.
+func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
+	q := r.URL.Query()
+	token := q.Get("attempt")
+	port, err := strconv.ParseUint(q.Get("port"), 10, 16)
+	if err != nil || port == 0 {
+		return api.NewError(http.StatusBadRequest, message.New("api.port_invalid", "port", message.Clip(q.Get("port"), 20)))
+	}
+	asks := r.Header.Get("Upgrade") == ""
+	listens := false
+	err = await(r.Context(), func() (bool, error) {
+		var err error
+		listens, err = a.Runner.Listens(token, uint16(port))
+		return listens || asks, err
+	})
+	switch {
+	case err != nil:
+		a.Logger.InfoContext(r.Context(), "nobody can be led to a port", "error", err)
+		return api.NewError(http.StatusConflict, message.New("api.attach_not_running"))
+	case !listens:
+		return api.NewError(http.StatusConflict, message.New("api.port_closed", "port", port), message.New("api.port_own_only"))
+	case asks:
+		peer.Respond(w, api.PortAnswer{Port: int(port), Listens: true})
+		return nil
+	}
+	conn, err := a.Runner.DialPort(r.Context(), token, uint16(port))
+	if errors.Is(err, supervisor.ErrNotListening) {
+		return api.NewError(http.StatusConflict, message.New("api.port_closed", "port", port), message.New("api.port_own_only"))
+	}
+	if err != nil {
+		return api.NewError(http.StatusBadGateway, message.New("api.port_refused", "port", port, "error", err))
+	}
+	// The node that people have reached has looked at who they are, and that no other website asks.
+	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{terminal.StreamProtocol}, InsecureSkipVerify: true})
+	if err != nil {
+		return conn.Close() // it has answered
+	}
+	if err := terminal.Join(r.Context(), ws, conn, a.using(r.Context(), token)); err != nil {
+		a.Logger.DebugContext(r.Context(), "a connection to an experiment broke", "port", port, "error", err)
+	}
+	return nil
+}
+
+// usedEvery is how often an interactive experiment is told that somebody works with it.
+const usedEvery = 20 * time.Second
+
+// using gives what is called for each piece of a connection.
+func (a *Proxy) using(ctx context.Context, token string) func() {
+	var told atomic.Int64
+	return func() {
+		now := time.Now().UnixNano()
+		if last := told.Load(); now-last > int64(usedEvery) && told.CompareAndSwap(last, now) {
+			a.use(ctx, token)
+		}
+	}
+}
+
+func (a *Proxy) use(ctx context.Context, token string) {
+	if err := a.Runner.Use(ctx, token); err != nil {
+		a.Logger.DebugContext(ctx, "tell an experiment that it is in use", "error", err)
+	}
+}
+
+// Run tells interactive experiments when their GPUs work, which only the node sees, until ctx ends.
+func (a *Proxy) Run(ctx context.Context) error {
+	for backoff.Sleep(ctx, usedEvery) == nil {
+		for token, held := range a.Runner.Interactive() {
+			if slices.ContainsFunc(a.GPUs().GPUs, func(g gpu.GPU) bool { return g.Utilization > 0 && slices.Contains(held, g.UUID) }) {
+				a.use(ctx, token)
+			}
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,270 @@
+// Package codestore receives the code that users submit, and stores it as snapshots in the archive.
+package codestore
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Store takes people's working trees. What is uploaded lies in dir, file by file under its SHA-256, until room is needed: so the next
+// snapshot of the same tree only sends what has changed. A snapshot itself is a tree in the archive, with a list of its files in it.
+type Store struct {
+	Dir    string
+	Trees  trees
+	Logger *slog.Logger
+
+	mu     sync.Mutex
+	taking map[string]bool // by SHA-256: two who send the same must not write into one file
+}
+
+// trees is what code needs of the archive.
+type trees interface {
+	Save(ctx context.Context, tree iter.Seq2[archive.TreeFile, error]) (archive.Digest, error)
+	OpenTree(ctx context.Context, d archive.Digest, name string) (*runs.Reader, error)
+	Unpack(ctx context.Context, d archive.Digest, dir string) error
+	Spread(ctx context.Context, d archive.Digest) error
+}
+
+// Limits of what uploads leave behind. What is younger than keepUpload may belong to a snapshot that is being sent.
+const (
+	roomForUploads = 4 << 30 // bytes
+	keepUpload     = time.Hour
+	partial        = ".part"
+)
+
+// Lacks implements api.Code.
+func (c *Store) Lacks(_ context.Context, s api.CodeSnapshot) ([]api.CodeGap, error) {
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("make room for uploads: %w", err)
+	}
+	var gaps []api.CodeGap
+	now, asked := time.Now(), map[string]bool{}
+	for _, f := range s.Files {
+		if f.Link != "" || asked[f.SHA256] {
+			continue
+		}
+		asked[f.SHA256] = true
+		name := filepath.Join(c.Dir, f.SHA256)
+		if info, err := os.Stat(name); err == nil && info.Size() == f.Size {
+			if err := os.Chtimes(name, now, now); err == nil { // so that it stays until the snapshot is kept
+				continue
+			}
+		}
+		gap := api.CodeGap{SHA256: f.SHA256}
+		if info, err := os.Stat(name + partial); err == nil && info.Size() <= f.Size {
+			gap.Have = info.Size()
+		}
+		gaps = append(gaps, gap)
+	}
+	return gaps, nil
+}
+
+// Take implements api.Code.
+func (c *Store) Take(ctx context.Context, sum string, from int64, content io.Reader) error {
+	if !c.begin(sum) {
+		_, err := io.Copy(io.Discard, content) // somebody else sends it just now
+		return err
+	}
+	defer c.end(sum)
+	name := filepath.Join(c.Dir, sum)
+	part, err := os.OpenFile(name+partial, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return fmt.Errorf("take code: %w", err)
+	}
+	defer part.Close()
+	info, err := part.Stat()
+	if err == nil && info.Size() < from {
+		_, err = io.Copy(io.Discard, content) // what it goes on from is gone; the sender hears so when it asks again
+		return err
+	}
+	if err == nil {
+		err = part.Truncate(from)
+	}
+	hash := sha256.New()
+	if err == nil {
+		_, err = io.Copy(hash, part)
+	}
+	if err != nil {
+		return fmt.Errorf("take code: %w", err)
+	}
+	if _, err := io.Copy(io.MultiWriter(part, hash), content); err != nil {
+		return fmt.Errorf("take code: %w", err) // what has come is where the next try begins
+	}
+	if hex.EncodeToString(hash.Sum(nil)) != sum {
+		return errors.Join(fmt.Errorf("take code: %w", runs.ErrChanged), os.Remove(part.Name()))
+	}
+	if err := os.Rename(part.Name(), name); err != nil {
+		return fmt.Errorf("take code: %w", err)
+	}
+	return ctx.Err()
+}
+
+func (c *Store) begin(sum string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.taking == nil {
+		c.taking = map[string]bool{}
+	}
+	if c.taking[sum] {
+		return false
+	}
+	c.taking[sum] = true
+	return true
+}
+
+func (c *Store) end(sum string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.taking, sum)
+}
+
+// Keep implements api.Code.
+func (c *Store) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {
+	list, err := json.Marshal(s)
+	if err != nil {
+		return "", fmt.Errorf("keep code: %w", err)
+	}
+	digest, err := c.Trees.Save(ctx, c.tree(s, list))
+	if err != nil {
+		return "", fmt.Errorf("keep code: %w", err)
+	}
+	// Whoever has heard that it is kept may submit with it, and this machine may die.
+	if err := c.Trees.Spread(ctx, digest); err != nil {
+		if ctx.Err() != nil {
+			return "", fmt.Errorf("keep code: %w", err)
+		}
+		c.Logger.WarnContext(ctx, "code lies on this machine only", "digest", digest, "error", err)
+	}
+	c.tidy(ctx)
+	return digest.String(), nil
+}
+
+// tree gives the files of a snapshot, its list last. Links that lead out are in the list only.
+func (c *Store) tree(s api.CodeSnapshot, list []byte) iter.Seq2[archive.TreeFile, error] {
+	return func(yield func(archive.TreeFile, error) bool) {
+		for _, f := range s.Files {
+			if f.Path == worker.CodeList || f.Link != "" && fsm.LeadsOut(f.Path, f.Link) {
+				continue
+			}
+			if !c.yield(s, f, yield) {
+				return
+			}
+		}
+		yield(archive.TreeFile{Path: worker.CodeList, Mode: 0o644, Content: bytes.NewReader(list)}, nil)
+	}
+}
+
+func (c *Store) yield(s api.CodeSnapshot, f api.CodeFile, yield func(archive.TreeFile, error) bool) bool {
+	if f.Link != "" {
+		return yield(archive.TreeFile{Path: f.Path, Mode: 0o777, Link: f.Link}, nil)
+	}
+	content, err := os.Open(filepath.Join(c.Dir, f.SHA256))
+	if err != nil {
+		return yield(archive.TreeFile{}, fmt.Errorf("read what was uploaded: %w", err))
+	}
+	defer content.Close()
+	mode := fs.FileMode(0o644)
+	if f.Executable {
+		mode = 0o755
+	}
+	hash := sha256.New()
+	if !yield(archive.TreeFile{Path: f.Path, Mode: mode, Content: io.TeeReader(content, hash)}, nil) {
+		return false
+	}
+	if hex.EncodeToString(hash.Sum(nil)) == f.SHA256 {
+		return true
+	}
+	// Uploads are not synced, so a power cut can leave the name and size without the content. It
+	// has probably hit others too: without them, the next submission uploads everything.
+	for _, other := range s.Files {
+		if other.Link == "" {
+			_ = os.Remove(filepath.Join(c.Dir, other.SHA256)) // one that stays is checked again
+		}
+	}
+	return yield(archive.TreeFile{}, fmt.Errorf("the upload of %s was damaged on this machine's disk; submit again", f.Path))
+}
+
+// tidy deletes the oldest uploads when they need too much room.
+func (c *Store) tidy(ctx context.Context) {
+	entries, err := os.ReadDir(c.Dir)
+	var infos []fs.FileInfo
+	room := int64(roomForUploads)
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			infos = append(infos, info)
+			room -= info.Size()
+		}
+	}
+	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	for _, info := range infos {
+		if room >= 0 || time.Since(info.ModTime()) < keepUpload {
+			break
+		}
+		if rerr := os.Remove(filepath.Join(c.Dir, info.Name())); rerr == nil {
+			room += info.Size()
+		} else {
+			err = errors.Join(err, rerr)
+		}
+	}
+	if err != nil {
+		c.Logger.WarnContext(ctx, "uploaded code could not be tidied up", "error", err)
+	}
+}
+
+// Snapshot implements api.Code.
+func (c *Store) Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot, error) {
+	list, err := c.File(ctx, digest, worker.CodeList)
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+	var s api.CodeSnapshot
+	if err := json.NewDecoder(list).Decode(&s); err != nil {
+		return nil, fmt.Errorf("read the list of code %s: %w", digest, err)
+	}
+	return &s, nil
+}
+
+// File implements api.Code.
+func (c *Store) File(ctx context.Context, digest, name string) (io.ReadCloser, error) {
+	d, err := archive.ParseDigest(digest)
+	if err != nil {
+		return nil, fmt.Errorf("open code %.80q: %w: %w", digest, fs.ErrNotExist, err)
+	}
+	f, err := c.Trees.OpenTree(ctx, d, path.Clean(name))
+	if err != nil {
+		return nil, fmt.Errorf("open %s of code %s: %w", name, digest, err)
+	}
+	return f, nil
+}
+
+// Unpack implements worker.Code.
+func (c *Store) Unpack(ctx context.Context, digest, dir string) error {
+	d, err := archive.ParseDigest(strings.TrimSpace(digest))
+	if err != nil {
+		return fmt.Errorf("unpack code: %w", err)
+	}
+	return c.Trees.Unpack(ctx, d, dir)
+}

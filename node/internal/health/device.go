@@ -1,0 +1,68 @@
+package health
+
+import (
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// How old the last word of a node may be. Within activeFor it may get work (the seed's rule); after silentFor it is most
+// likely off, which decides nothing: only people read this word.
+const (
+	activeFor = 3 * time.Second
+	silentFor = 30 * time.Second
+)
+
+// Device combines a registry entry with its last health report; heard reports whether there is one.
+func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device {
+	d := api.Device{ID: n.ID, Name: n.Name, State: "lost", GPUs: []api.GPU{}}
+	var b Report
+	if heard {
+		age := h.Heard.Seconds()
+		d.LastHeard = &age
+		switch {
+		case h.Heard <= activeFor:
+			d.State = "active"
+		case h.Heard <= silentFor:
+			d.State = "stale"
+		}
+		b, _ = Decode(h.Payload) // one that cannot be read says nothing, as if it had not come
+		d.DiskState = string(DiskOf(h.Payload))
+	}
+	d.CPU = api.CPU{Cores: b.Cores, Utilization: b.CPU}
+	d.Memory = api.Space{Used: b.Mem[0] * mib, Total: b.Mem[1] * mib}
+	d.Disk = api.Space{Used: (b.Disk[1] - min(b.Disk[0], b.Disk[1])) * mib, Total: b.Disk[1] * mib}
+	for _, g := range n.GPUs {
+		d.GPUs = append(d.GPUs, card(v, g, b))
+	}
+	b.show(&d, v, h.Heard, heard)
+	return d
+}
+
+// card is one GPU of the registry with what its machine last said of it.
+func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
+	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, MemoryTotal: g.Memory, State: string(b.unsaid()), Processes: []api.GPUProcess{}}
+	gb, ok := b.gpu(g.Index)
+	if !ok {
+		return c
+	}
+	c.MemoryUsed, c.MemoryTotal, c.SharedMemory = gb.Used*mib, gb.Total*mib, gb.Shared
+	c.Utilization, c.Temperature, c.Power = float64(gb.Utilization), gb.Temperature, gb.Power
+	for _, p := range gb.Foreign {
+		c.Processes = append(c.Processes, api.GPUProcess{PID: p.PID, Name: p.Name, User: p.User, Memory: p.Used * mib, Experiment: p.Experiment})
+	}
+	switch {
+	case gb.state() != gpu.OK:
+		c.State = string(gb.state())
+	case v.Holder(g.UUID) != nil:
+		c.State = "busy"
+	case len(gb.Foreign) > 0:
+		c.State = "foreign"
+	default:
+		c.State = "idle"
+	}
+	return c
+}

@@ -1,0 +1,47 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+)
+
+// GPUUse is who had how much of one GPU's memory at one measurement.
+type GPUUse struct {
+	// bytes lacks the holders of which nothing is known.
+	bytes map[fsm.Token]uint64
+	// foreign are the processes of nobody who holds the GPU.
+	foreign []gpu.Process
+}
+
+// useOf divides a GPU's memory among the attempts that hold it. owner is as owners.of.
+func useOf(g gpu.GPU, holders []*fsm.Attempt, owner func(pid int) (fsm.Token, bool)) GPUUse {
+	u := GPUUse{bytes: map[fsm.Token]uint64{}}
+	untold := false
+	for _, p := range g.Processes {
+		switch token, visible := owner(p.PID); {
+		case !visible:
+			untold = untold || p.Name == "" // one with a name was visible, and has ended since
+		case !slices.ContainsFunc(holders, func(a *fsm.Attempt) bool { return a.Token == token }):
+			u.foreign = append(u.foreign, p)
+		case p.MemoryUsed == 0:
+			untold = true
+		default:
+			u.bytes[token] += p.MemoryUsed
+		}
+	}
+	if untold && len(holders) == 1 && len(u.bytes) == 0 && len(u.foreign) == 0 && !g.SharedMemory {
+		u.bytes[holders[0].Token] = g.MemoryUsed
+	}
+	return u
+}
+
+// outgrown gives those of some neighbours that have to leave, beginning with the one that is furthest above its share. The last one stays
+// whatever it uses, since it is in nobody's way.
+func (u GPUUse) outgrown(neighbours []*fsm.Attempt) []*fsm.Attempt {
+	over := slices.DeleteFunc(slices.Clone(neighbours), func(a *fsm.Attempt) bool { return a.Share == 0 || u.bytes[a.Token] <= a.Share })
+	slices.SortStableFunc(over, func(a, b *fsm.Attempt) int { return cmp.Compare(u.bytes[b.Token]-b.Share, u.bytes[a.Token]-a.Share) })
+	return over[:min(len(over), max(0, len(neighbours)-1))]
+}

@@ -1,0 +1,91 @@
+package health
+
+import (
+	"context"
+	"log/slog"
+	"reflect"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// Reporter tells the others how this machine feels: the leader once a second and at once when something changed, all
+// others by gossip when something changed.
+type Reporter struct {
+	Member   teller
+	Monitor  measurer
+	Disk     disk
+	Held     func(uuid string) bool
+	Shared   func(uuid string) GPUUse           // as gpuMemory.use; nil where no GPU is shared
+	Progress func() map[uint64]metrics.Progress // how far what runs here is
+	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
+	Alerts   func() NodeAlerts
+	Logger   *slog.Logger
+}
+
+type teller interface {
+	SendHealth(payload []byte)
+	PublishHealth(payload []byte)
+	LeaderChanged() <-chan struct{}
+}
+
+// disk is what the cluster member knows of its own.
+type disk interface {
+	Disk() raftlog.DiskState
+	DiskChanged() <-chan struct{}
+	SyncTime() time.Duration
+}
+
+type measurer interface {
+	Reading() gpu.Reading
+	Changed() <-chan struct{}
+}
+
+// Run sends until ctx ends.
+func (b *Reporter) Run(ctx context.Context) error {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	publish := true
+	var said NodeAlerts
+	for n := 0; ; n++ {
+		changed, leader, room := b.Monitor.Changed(), b.Member.LeaderChanged(), b.Disk.DiskChanged()
+		reading := b.Monitor.Reading()
+		word := NewReport(reading, b.Held).WithDisk(b.Disk)
+		if b.Shared != nil {
+			word.besideShares(reading, b.Shared)
+		}
+		word.tell(b.Progress())
+		word.begin(b.Starting())
+		word.NodeAlerts = b.Alerts()
+		// Who cannot reach the leader freezes, so all are told: somebody may yet hear it.
+		publish = publish || !reflect.DeepEqual(said, word.NodeAlerts)
+		said = word.NodeAlerts
+		payload, err := word.Encode()
+		if err != nil {
+			b.Logger.ErrorContext(ctx, "no health report was sent", "error", err)
+		} else {
+			b.Member.SendHealth(payload)
+			// Every now and then also to all, so that a page served while there is no leader shows figures of this minute.
+			if publish || n%publishEvery == 0 {
+				b.Member.PublishHealth(payload)
+			}
+		}
+		publish = false
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+			publish = true
+		case <-room: // who cannot reach a leader should know, too, whose disk is full
+			publish = true
+		case <-leader: // a new leader has heard nobody yet
+		case <-tick.C:
+		}
+	}
+}
+
+// publishEvery is in health reports: each costs one gossip broadcast, which a hundred machines can afford every 10 s.
+const publishEvery = 10

@@ -1,0 +1,54 @@
+package httpserver
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// meshPort is the header by which the HTTP port tells where machines meet.
+const meshPort = "Cvlab-Mesh-Port"
+
+// AdvertiseMesh answers who has the address of the pages and wants to join.
+func AdvertiseMesh(mesh net.Addr, next http.Handler) http.Handler {
+	_, port, _ := net.SplitHostPort(mesh.String())
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/healthz" {
+			w.Header().Set(meshPort, port)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// FindMesh gives where a member meets other machines. People know the address of its pages better, and those can tell. Whoever answers is
+// believed only as far as this port: the join asks for the proof that it belongs to the cluster.
+func FindMesh(ctx context.Context, peer string) string {
+	host, port, err := net.SplitHostPort(peer)
+	if err != nil || port == api.UsualMesh {
+		return peer
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+peer+"/healthz", nil)
+	if err != nil {
+		return peer
+	}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		if port == "8000" { // the pages of an older program, or a firewall
+			return net.JoinHostPort(host, api.UsualMesh)
+		}
+		return peer
+	}
+	defer resp.Body.Close()
+	if told, err := strconv.ParseUint(resp.Header.Get(meshPort), 10, 16); err == nil && told > 0 {
+		return net.JoinHostPort(host, strconv.FormatUint(told, 10))
+	}
+	return net.JoinHostPort(host, api.UsualMesh)
+}

@@ -1,0 +1,75 @@
+package kit
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/node/worker"
+)
+
+// Inventory knows what the kit offers that will read a config: this machine's, or another one's where there is none here.
+type Inventory struct {
+	Kit    worker.Kit
+	Self   string // ID of this node
+	View   func() fsm.View
+	Peers  *peer.Client
+	Logger *slog.Logger
+
+	mu   sync.Mutex
+	read time.Time
+	last *spec.Inventory // nil: nobody knows
+}
+
+const (
+	// inventoryFor is how long an inventory is good. People submit a config again right after they have written a component for it.
+	inventoryFor = 5 * time.Second
+	// elsewhereFor is the same of another machine's.
+	elsewhereFor = time.Minute
+	askInventory = 2 * time.Second
+)
+
+// Get gives the inventory, nil when nobody knows one. It is never changed.
+func (k *Inventory) Get(ctx context.Context) *spec.Inventory {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	good := inventoryFor
+	if k.Kit.Dir == "" {
+		good = elsewhereFor
+	}
+	if !k.read.IsZero() && time.Since(k.read) < good {
+		return k.last
+	}
+	if k.last = k.Kit.Inventory(); k.last == nil {
+		k.last = k.elsewhere(ctx)
+	}
+	k.read = time.Now()
+	return k.last
+}
+
+// elsewhere asks the first machine that has a kit.
+func (k *Inventory) elsewhere(ctx context.Context) *spec.Inventory {
+	for n := range k.View().Nodes() {
+		if n.ID == k.Self || !n.Kit || n.KitCode == "" {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, askInventory)
+		defer cancel()
+		var i *spec.Inventory
+		if err := k.Peers.GetJSON(ctx, n.ID, "/kit", nil, &i); err != nil {
+			k.Logger.DebugContext(ctx, "a machine does not tell what its kit has", "node", n.Name, "error", err)
+		}
+		return i
+	}
+	return nil
+}
+
+// Mount registers the handler that returns this machine's inventory to other nodes.
+func (k *Inventory) Mount(mux *http.ServeMux) {
+	mux.HandleFunc("GET /kit", func(w http.ResponseWriter, _ *http.Request) { peer.Respond(w, k.Kit.Inventory()) })
+}

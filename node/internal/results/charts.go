@@ -1,0 +1,300 @@
+// Package results derives what users see of runs from their files: metric curves, progress,
+// summaries and search scores. It also imports cvlab-kit runs and records the machine's telemetry.
+package results
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+// Charts reads the metrics of attempts. What runs here it follows all the time, so that a question waits for no file; of the runs of other machines
+// these are asked, and only while one of them is away its files are read from here.
+type Charts struct {
+	Self   string // this node's ID
+	Member member
+	Peers  *peer.Client
+	// RunsDir holds the files of this machine's attempts, cache the columns made from them, both by experiment and attempt.
+	RunsDir, CacheDir string
+	Files             runaccess.Source
+	Reading           func(*fsm.Attempt) gpu.Reading // the newest GPU reading, as it applies to one attempt
+	Telemetry         *Telemetry
+	Commit            func(context.Context, fsm.Entry) (fsm.Result, error)
+	Logger            *slog.Logger
+	Away              func(node string) bool // says whether a machine is known not to answer
+
+	earlier earlierCurves
+
+	mu   sync.Mutex
+	open map[fsm.Token]*opened
+	far  map[uint64]metrics.Progress // of what runs here
+}
+
+// member is the part of the cluster member that Charts uses.
+type member interface {
+	peer.Leadership
+	State() *fsm.State
+	Health() []membership.Health
+}
+
+// opened is one attempt whose columns are open.
+type opened struct {
+	files runFiles
+	run   *metrics.Run
+	said  said
+	pace  metrics.Pace // only look uses it, as noted
+	// noted is when the run's system figures were written last.
+	noted time.Time
+	used  time.Time
+}
+
+const (
+	// chartsEvery is how often the files of what runs here are looked at.
+	chartsEvery = time.Second
+	// maxOpened is how many attempts' columns are kept open; an open one holds no file, only its index.
+	maxOpened = 256
+	// progressTail is how much output is read for progress at once: the line that names the epoch may lie behind thousands of bars.
+	progressTail = 1 << 20
+)
+
+// Run follows what runs here until ctx ends.
+func (c *Charts) Run(ctx context.Context) error {
+	tick := time.NewTicker(chartsEvery)
+	defer tick.Stop()
+	for {
+		changed := c.Member.State().Changed()
+		if !c.look(ctx) {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		}
+	}
+}
+
+// look says whether anything is assigned here.
+func (c *Charts) look(ctx context.Context) (any bool) {
+	v := c.Member.State().View()
+	far := map[uint64]metrics.Progress{}
+	for a := range v.Open(c.Self) {
+		any = true
+		e := v.Experiment(a.Experiment)
+		if a.State != fsm.AttemptStarted || e == nil || a.Node != c.Self || // a gang's are rank 0's
+			ctx.Err() != nil {
+			continue
+		}
+		o, err := c.of(a)
+		if err == nil {
+			_, err = o.run.Update(ctx, time.Now(), false)
+		}
+		if err != nil && ctx.Err() == nil {
+			c.Logger.DebugContext(ctx, "metrics", "token", a.Token.String(), "error", err)
+		}
+		if o == nil {
+			continue
+		}
+		if now := time.Now(); systemDue(a, o.noted, now) {
+			o.noted = now
+			if err := noteSystem(c.RunsDir, a, c.Reading(a), now); err != nil {
+				c.Logger.DebugContext(ctx, "system figures of a run", "token", a.Token.String(), "error", err)
+			}
+		}
+		if p := c.progressNow(ctx, v, a, o); p.Epoch > 0 || p.Fraction > 0 {
+			p.Left, p.Pace = o.pace.Left(time.Now(), p)
+			far[e.ID] = p
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.far = far
+	return any
+}
+
+// of opens the columns of an attempt.
+func (c *Charts) of(a *fsm.Attempt) (*opened, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if o := c.open[a.Token]; o != nil {
+		o.used = time.Now()
+		return o, nil
+	}
+	files := c.filesOf(a)
+	run, err := metrics.Open(files, c.columns(a))
+	if err != nil {
+		return nil, err
+	}
+	if c.open == nil {
+		c.open = map[fsm.Token]*opened{}
+	}
+	if len(c.open) >= maxOpened {
+		c.closeOldest()
+	}
+	o := &opened{files: files, run: run, used: time.Now()}
+	c.open[a.Token] = o
+	return o, nil
+}
+
+func (c *Charts) closeOldest() {
+	var oldest fsm.Token
+	var used time.Time
+	for t, o := range c.open {
+		if oldest.IsZero() || o.used.Before(used) {
+			oldest, used = t, o.used
+		}
+	}
+	delete(c.open, oldest)
+}
+
+// Metrics implements server.Charts.
+func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
+	node := q.Attempt.Node
+	if node == c.Self {
+		return c.local(ctx, q)
+	}
+	err := errAway
+	if !c.Away(node) {
+		var list curves.Curves
+		if list, err = c.remote(ctx, q); err == nil || ctx.Err() != nil {
+			return list, err
+		}
+	}
+	list, cerr := c.local(ctx, q)
+	if cerr != nil {
+		return curves.Curves{}, fmt.Errorf("ask node %s for metrics: %w", node, err)
+	}
+	c.tidy(c.columns(q.Attempt))
+	return list, nil
+}
+
+// remote asks the machine that ran the attempt.
+func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
+	query := url.Values{"token": {q.Attempt.Token.String()}, "key": q.Keys, "points": {strconv.Itoa(q.Points)}, "notes": {"true"},
+		"from": {formatStep(q.From)}, "to": {formatStep(q.To)}, "smoothing": {formatStep(q.Smoothing)}, "system": {strconv.FormatBool(q.System)}}
+	if q.Before != nil {
+		cut, err := json.Marshal(q.Before)
+		if err != nil {
+			return curves.Curves{}, fmt.Errorf("ask for metrics: %w", err)
+		}
+		query.Set("before", string(cut))
+	}
+	resp, err := c.Peers.Get(ctx, q.Attempt.Node, "/metrics", query)
+	if err != nil {
+		return curves.Curves{}, err
+	}
+	defer resp.Body.Close()
+	if resp.Header.Get("X-Missing") != "" {
+		return curves.Curves{}, fmt.Errorf("the run's files are no longer on its node: %w", fs.ErrNotExist)
+	}
+	var got curves.Curves
+	body := bufio.NewReader(resp.Body)
+	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node gives only the series, and all of them
+		if q.Before != nil {
+			return got, fmt.Errorf("ask node %s for metrics: it cannot cut them: %w", q.Attempt.Node, errors.ErrUnsupported)
+		}
+		err = json.NewDecoder(body).Decode(&got.Series)
+		if err != nil {
+			return got, fmt.Errorf("ask node %s for metrics: %w", q.Attempt.Node, err)
+		}
+		return got, nil
+	}
+	if err := json.NewDecoder(body).Decode(&got); err != nil {
+		return got, fmt.Errorf("ask node %s for metrics: %w", q.Attempt.Node, err)
+	}
+	return got, nil
+}
+
+func formatStep(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
+
+// local answers from the files of a run: its own, or copies.
+func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
+	o, err := c.of(q.Attempt)
+	if err != nil {
+		return curves.Curves{}, err
+	}
+	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // the others are looked at all the time
+		if _, err := o.run.Update(ctx, time.Now(), over); err != nil {
+			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", err)
+		}
+		if len(o.run.Series()) == 0 {
+			if _, err := o.files.Find(ctx); err != nil {
+				return curves.Curves{}, fmt.Errorf("read metrics: %w", err)
+			}
+		}
+	}
+	list, err := curves.ReadSeries(o.run, q)
+	if err != nil {
+		return curves.Curves{}, fmt.Errorf("read metrics: %w", err)
+	}
+	return list, nil
+}
+
+// Mount registers the handlers for other nodes' requests.
+func (c *Charts) Mount(mux *http.ServeMux) {
+	mux.HandleFunc("GET /metrics", c.serveMetrics)
+	mux.HandleFunc("GET /progress", c.serveProgress)
+	mux.HandleFunc("GET /history", c.serveHistory)
+	mux.HandleFunc("POST /reindex", c.serveReindex)
+}
+
+// serveMetrics answers another node's Metrics.
+func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	token, err := fsm.ParseToken(query.Get("token"))
+	points, err1 := strconv.Atoi(query.Get("points"))
+	from, err2 := strconv.ParseFloat(query.Get("from"), 64)
+	to, err3 := strconv.ParseFloat(query.Get("to"), 64)
+	smoothing, err4 := strconv.ParseFloat(cmp.Or(query.Get("smoothing"), "0"), 64) // an older node does not say it
+	if err := errors.Join(err, err1, err2, err3, err4); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	a := c.Member.State().View().Attempt(token)
+	if a == nil {
+		http.Error(w, "attempt "+token.String()+" is not known here yet", http.StatusServiceUnavailable)
+		return
+	}
+	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
+	if cut := query.Get("before"); cut != "" {
+		if err := json.Unmarshal([]byte(cut), &q.Before); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+	}
+	list, err := c.local(r.Context(), q)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		w.Header().Set("X-Missing", "true")
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	case query.Get("notes") == "":
+		peer.Respond(w, list.Series) // for an older node
+	default:
+		peer.Respond(w, list)
+	}
+}
+
+// errAway is why a machine was not asked.
+var errAway = errors.New("it does not answer")

@@ -1,0 +1,102 @@
+package results
+
+import (
+	"context"
+	"net/http"
+	"sync"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// progressNow reads how far an attempt is from its output, or else from the last step of its metrics.
+func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
+	epochs := 0
+	if e := v.Experiment(a.Experiment); e != nil {
+		epochs = v.Spec(e).Epochs
+	}
+	if p, ok := o.said.progress(ctx, o.files, epochs); ok {
+		return p
+	}
+	return reached(o.run.Series(), epochs)
+}
+
+// said follows the output of an attempt for what it says of its progress.
+type said struct {
+	mu      sync.Mutex
+	tracker metrics.Tracker
+	offset  int64
+}
+
+// progress reads what is new in the output; where very much is, only its end.
+func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (metrics.Progress, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f, err := files.Open(ctx, runs.Output)
+	if err != nil {
+		return s.tracker.Now()
+	}
+	defer f.Close()
+	from := s.offset
+	if from > f.Size {
+		from = 0
+	}
+	from = max(from, f.Size-progressTail)
+	text := make([]byte, f.Size-from)
+	if n, err := f.ReadAt(text, from); n > 0 || err == nil {
+		s.tracker.Read(text[:n], from != s.offset, epochs)
+		s.offset = from + int64(n)
+	}
+	return s.tracker.Now()
+}
+
+// reached is how far a run is by the last step of its metrics, where steps are epochs.
+func reached(series []metrics.Series, epochs int) metrics.Progress {
+	last := 0.0
+	for _, s := range series {
+		if s.File != curves.SystemFile {
+			last = max(last, s.All.To)
+		}
+	}
+	if last < 1 || last > float64(epochs) {
+		return metrics.Progress{}
+	}
+	return metrics.Progress{Epoch: int(last), Epochs: epochs, Fraction: last / float64(epochs)}
+}
+
+// Here gives how far the experiments are that run here.
+func (c *Charts) Here() map[uint64]metrics.Progress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.far
+}
+
+// Progress implements server.Charts: what the machines said of themselves last.
+func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Progress {
+	if len(ids) == 0 {
+		return nil
+	}
+	all := map[uint64]api.Progress{}
+	if !c.Peers.AskLeader(ctx, c.Member, "/progress", nil, &all) {
+		all = health.HeardProgress(c.Member.Health())
+	}
+	for id, p := range c.Here() {
+		all[id] = health.ShowProgress(p)
+	}
+	wanted := map[uint64]api.Progress{}
+	for _, id := range ids {
+		if p, ok := all[id]; ok {
+			wanted[id] = p
+		}
+	}
+	return wanted
+}
+
+func (c *Charts) serveProgress(w http.ResponseWriter, _ *http.Request) {
+	peer.Respond(w, health.HeardProgress(c.Member.Health()))
+}

@@ -1,0 +1,169 @@
+package results
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// Reindex implements server.Charts.
+func (c *Charts) Reindex(ctx context.Context, node string) (api.Reindexed, error) {
+	if node == c.Self {
+		return c.reindex(ctx)
+	}
+	if c.Away(node) {
+		found, err := c.reindexOf(ctx, node)
+		found.Away = true
+		return found, err
+	}
+	var r api.Reindexed
+	if err := c.Peers.PostJSON(ctx, node, "/reindex", struct{}{}, &r); err != nil {
+		return r, err
+	}
+	if r.Error != "" {
+		return r, fmt.Errorf("reindex: %s", r.Error)
+	}
+	return r, nil
+}
+
+func (c *Charts) serveReindex(w http.ResponseWriter, r *http.Request) {
+	w.WriteHeader(http.StatusOK) // who asks waits long for the end, but not for the beginning
+	if http.NewResponseController(w).Flush() != nil {
+		return
+	}
+	got, err := c.reindex(r.Context())
+	if err != nil {
+		got.Error = err.Error()
+	}
+	peer.Respond(w, got)
+}
+
+// toldAtOnce is how many runs one entry of the log tells of.
+const toldAtOnce = 100
+
+// reindex reads the files of all ended runs of this machine again, as if nothing had been derived from them, and has the state
+// corrected where it differs. What runs is followed all the time.
+func (c *Charts) reindex(ctx context.Context) (api.Reindexed, error) {
+	found, err := c.reindexOf(ctx, c.Self)
+	found.Strangers = c.strangers(c.Member.State().View())
+	return found, err
+}
+
+// reindexOf does it for the runs of one machine.
+func (c *Charts) reindexOf(ctx context.Context, node string) (api.Reindexed, error) {
+	v := c.Member.State().View()
+	found := api.Reindexed{}
+	tell := &fsm.Measure{Node: node, Again: true}
+	for e := range v.Experiments() {
+		a := v.Attempt(e.Token)
+		if a == nil || a.Open() || a.Node != node || a.FilesDeleted {
+			continue
+		}
+		if ctx.Err() != nil {
+			return found, ctx.Err()
+		}
+		anew, err := c.readAgain(ctx, v, a, &found)
+		if err != nil {
+			return found, err
+		}
+		if anew == nil {
+			continue
+		}
+		got := c.results(ctx, v, a, anew.series, anew.at)
+		if got == nil || sameButTail(got, e.Results) {
+			continue
+		}
+		found.Changed++
+		if tell.Runs = append(tell.Runs, fsm.Measured{Token: a.Token, Results: *got}); len(tell.Runs) == toldAtOnce {
+			if err := c.tell(ctx, tell); err != nil {
+				return found, err
+			}
+		}
+	}
+	return found, c.tell(ctx, tell)
+}
+
+// sameButTail leaves out the end of the output, which the report of the end has brought.
+func sameButTail(got, known *fsm.Results) bool {
+	if known == nil {
+		return false
+	}
+	plain := *known
+	plain.Tail = ""
+	return got.Equal(&plain)
+}
+
+// reread is what the files of a run say when they are read anew.
+type reread struct {
+	series curves.Curves
+	at     metrics.Progress
+}
+
+// readAgain drops what was derived from a run's files and reads them; nil if they are gone.
+func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, found *api.Reindexed) (*reread, error) {
+	if _, err := c.filesOf(a).Find(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil, err
+		}
+		found.Missing++
+		return nil, nil
+	}
+	c.mu.Lock()
+	delete(c.open, a.Token)
+	err := os.RemoveAll(c.columns(a))
+	c.mu.Unlock()
+	if err != nil {
+		return nil, fmt.Errorf("drop derived metrics: %w", err)
+	}
+	o, err := c.of(a)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := o.run.Update(ctx, time.Now(), true); err != nil && ctx.Err() == nil {
+		c.Logger.WarnContext(ctx, "some metrics of a run cannot be read", "token", a.Token.String(), "error", err)
+	}
+	found.Runs++
+	found.Series += len(o.run.Series())
+	return &reread{seriesOf(o.run), c.progressNow(ctx, v, a, o)}, nil
+}
+
+func (c *Charts) tell(ctx context.Context, m *fsm.Measure) error {
+	if len(m.Runs) == 0 {
+		return nil
+	}
+	r, err := c.Commit(ctx, fsm.Entry{By: c.Self, At: time.Now().UTC(), Command: m})
+	m.Runs = nil
+	switch {
+	case err != nil:
+		return fmt.Errorf("tell what the runs have reached: %w", err)
+	case r.Refused() && r.Code != fsm.Conflict: // some were started again meanwhile
+		return errors.New("what the runs have reached was refused: " + r.Message.String())
+	}
+	return nil
+}
+
+// strangers counts the directories of runs that the state does not know.
+func (c *Charts) strangers(v fsm.View) int {
+	n := 0
+	entries, err := os.ReadDir(c.RunsDir)
+	if err != nil {
+		return 0
+	}
+	for _, d := range entries {
+		id, err := strconv.ParseUint(d.Name(), 10, 64)
+		if err != nil || v.Experiment(id) == nil {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,128 @@
+package results
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+// runFiles are the files of a run from which its metrics are read.
+type runFiles struct {
+	runs runaccess.Source
+	run  runs.Ref
+	// dir is the run's directory if it is of this machine: that is looked through each second, and not all of it.
+	dir metrics.Dir
+}
+
+// Find implements metrics.Files.
+func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
+	if f.dir != "" {
+		if found, err := f.dir.Find(ctx); !errors.Is(err, fs.ErrNotExist) {
+			return found, err
+		} // somebody has removed it, and others have copies
+	}
+	var found []runs.File
+	for after, more := "", true; more; more = after != "" {
+		page, err := f.runs.List(ctx, f.run, after, 10_000)
+		if err != nil {
+			return nil, err
+		}
+		after = page.Next
+		found = append(found, slices.DeleteFunc(page.Files, func(x runs.File) bool { return !metrics.Holds(x.Path) })...)
+	}
+	return found, nil
+}
+
+// Open implements metrics.Files. All readers of a run see its metrics, so a file that they may not
+// read, such as a shell's transcript, has none.
+func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
+	file, err := f.runs.Open(ctx, f.run, path)
+	if errors.Is(err, runaccess.ErrDenied) {
+		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return file, err
+}
+
+func nameOf(a *fsm.Attempt) string {
+	return filepath.Join(strconv.FormatUint(a.Experiment, 10), strconv.Itoa(a.Number))
+}
+
+func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
+	f := runFiles{runs: c.Files, run: runs.Of(a)}
+	if a.Node == c.Self {
+		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
+	}
+	return f
+}
+
+// columns is where the columns of an attempt lie. Those of other machines' runs are apart: they may be deleted at any time.
+func (c *Charts) columns(a *fsm.Attempt) string {
+	if a.Node == c.Self {
+		return filepath.Join(c.CacheDir, nameOf(a))
+	}
+	return filepath.Join(c.CacheDir, "copies", "columns", nameOf(a))
+}
+
+// Forget deletes what was derived from the files of an attempt, which are deleted.
+func (c *Charts) Forget(a *fsm.Attempt) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.open, a.Token)
+	if err := os.RemoveAll(c.columns(a)); err != nil {
+		return fmt.Errorf("delete the metrics of experiment %d: %w", a.Experiment, err)
+	}
+	return nil
+}
+
+// roomForOthers is how many bytes of columns are kept of other machines' runs; what is deleted is read again when somebody asks.
+const roomForOthers = 1 << 30
+
+// tidy deletes the columns of other machines' runs that were made first, when all need too much room; keep stays.
+func (c *Charts) tidy(keep string) {
+	dirs, _ := filepath.Glob(filepath.Join(c.CacheDir, "copies", "columns", "*", "*")) // the pattern is well formed
+	total, made := int64(0), map[string]int64{}
+	for _, dir := range dirs {
+		total += sizeBelow(dir)
+		if info, err := os.Stat(dir); err == nil {
+			made[dir] = info.ModTime().UnixNano()
+		}
+	}
+	slices.SortFunc(dirs, func(a, b string) int { return int(made[a] - made[b]) })
+	for _, dir := range dirs {
+		if total <= roomForOthers || dir == keep {
+			continue
+		}
+		total -= sizeBelow(dir)
+		if err := os.RemoveAll(dir); err != nil {
+			c.Logger.Warn("metrics of other machines take more room than they should", "error", err)
+		}
+		c.mu.Lock()
+		maps.DeleteFunc(c.open, func(_ fsm.Token, o *opened) bool { return o.files.dir == "" })
+		c.mu.Unlock()
+	}
+}
+
+// sizeBelow adds up the files in a directory; what is gone or cannot be read counts nothing.
+func sizeBelow(dir string) (size int64) {
+	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return nil //nolint:nilerr // see above
+		}
+		if info, err := d.Info(); err == nil && info.Mode().IsRegular() {
+			size += info.Size()
+		}
+		return nil
+	})
+	return size
+}

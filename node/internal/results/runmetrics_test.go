@@ -1,0 +1,36 @@
+package results
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+// Columns of other machines' runs are kept as long as there is room for them; those that were made first go first.
+func TestColumnsOfOthersAreBounded(t *testing.T) {
+	c := &Charts{Self: fixture.NodeA, CacheDir: t.TempDir(), Logger: fixture.Quiet()}
+	now := time.Now()
+	var dirs []string
+	for i, id := range []uint64{3, 1, 2} {
+		dir := c.columns(&fsm.Attempt{Experiment: id, Number: 1, Node: fixture.NodeB})
+		dirs = append(dirs, dir)
+		fixture.Must(t, os.MkdirAll(dir, 0o700))
+		f, err := os.Create(filepath.Join(dir, "loss"))
+		fixture.Must(t, err)
+		fixture.Must(t, f.Truncate(roomForOthers/5*2)) // without using the disk
+		fixture.Must(t, f.Close())
+		at := now.Add(time.Duration(i) * time.Minute)
+		fixture.Must(t, os.Chtimes(dir, at, at))
+	}
+	c.tidy(dirs[0])
+	left, err := filepath.Glob(filepath.Join(c.CacheDir, "copies", "columns", "*", "*"))
+	fixture.Must(t, err)
+	if want := []string{dirs[2], dirs[0]}; !slices.Equal(left, want) {
+		t.Errorf("%q are left, want %q", left, want)
+	}
+}

@@ -1,0 +1,189 @@
+package results
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/search"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// TrialWatcher follows the metrics of the trials that run on this machine. It reports their scores at each check of their search, and has
+// those stopped that are behind. All it needs is in the state and in the runs' files, so a restart of the node changes nothing.
+type TrialWatcher struct {
+	Charts *Charts
+	Logger *slog.Logger
+	// watched are the attempts that run here, and those that have ended since the last look.
+	watched map[fsm.Token]bool
+}
+
+const (
+	// watchTrialsEvery is how long a trial may run on after it has fallen behind, without the time to stop it.
+	watchTrialsEvery = 500 * time.Millisecond
+	// scoreTime bounds one report. What is not taken is reported again.
+	scoreTime = 10 * time.Second
+	// firstCheckShare is the part of a training after which trials are first compared, and a metric is guessed, unless the search says otherwise.
+	firstCheckShare = 0.1
+	// nearlyDone is the part of a training after which stopping it would save too little.
+	nearlyDone = 0.8
+)
+
+// Run watches until ctx ends.
+func (w *TrialWatcher) Run(ctx context.Context) error {
+	w.watched = map[fsm.Token]bool{}
+	tick := time.NewTicker(watchTrialsEvery)
+	defer tick.Stop()
+	for {
+		changed := w.Charts.Member.State().Changed()
+		w.find()
+		due := tick.C
+		if len(w.watched) == 0 {
+			due = nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-due:
+			for _, token := range slices.SortedFunc(maps.Keys(w.watched), func(a, b fsm.Token) int { return int(a.Index) - int(b.Index) }) {
+				if !w.look(ctx, token) {
+					delete(w.watched, token)
+				}
+			}
+		}
+	}
+}
+
+// find notes the trials that are assigned here, so that one which ends between two looks is still scored.
+func (w *TrialWatcher) find() {
+	v := w.Charts.Member.State().View()
+	for a := range v.Open(w.Charts.Self) {
+		if s := v.Spec(v.Experiment(a.Experiment)).Search; s != nil && a.Node == w.Charts.Self && (s.Stop != "" || s.Metric == "") {
+			w.watched[a.Token] = true
+		}
+	}
+}
+
+// look reports what is new of one trial, and says whether to look again.
+func (w *TrialWatcher) look(ctx context.Context, token fsm.Token) bool {
+	v := w.Charts.Member.State().View()
+	a := v.Attempt(token)
+	if a == nil || v.Experiment(a.Experiment).Token != token {
+		return false
+	}
+	if a.StartedAt.IsZero() {
+		return a.Open()
+	}
+	ctx, cancel := context.WithTimeout(ctx, scoreTime)
+	defer cancel()
+	report, err := w.score(ctx, v, a)
+	if err != nil {
+		w.Logger.DebugContext(ctx, "a trial was not scored", "token", token.String(), "error", err)
+	}
+	if report == nil {
+		return a.Open()
+	}
+	res, err := w.Charts.Commit(ctx, fsm.Entry{By: w.Charts.Self, At: time.Now().UTC(), Command: report})
+	if err != nil || res.Refused() { // refused when another machine was first to pick the metric or the first check
+		w.Logger.DebugContext(ctx, "the score of a trial was not taken", "token", token.String(), "error", err, "why", res.Message)
+		return true
+	}
+	return a.Open()
+}
+
+// score makes the report on a trial; nil when there is nothing new.
+func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*fsm.ScoreTrial, error) {
+	o, err := w.Charts.of(a)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := o.run.Update(ctx, time.Now(), !a.Open()); err != nil {
+		return nil, err
+	}
+	all, whole := w.Charts.earlier.join(ctx, w.Charts, v, a, seriesOf(o.run))
+	if !whole {
+		return nil, nil // without the values of its earlier attempts it would be compared at the wrong point
+	}
+	e, at := v.Experiment(a.Experiment), w.Charts.progressNow(ctx, v, a, o)
+	b := v.Batch(e.Batch)
+	s, values := settled(v, b, all, at, a.Class == fsm.ClassCompleted)
+	report := &fsm.ScoreTrial{Token: a.Token, Node: w.Charts.Self, Metric: s.Metric, Goal: s.Goal, FirstCheck: s.FirstCheck}
+	reached := search.Reached(s, values)
+	if reached <= len(e.Checks()) {
+		if s.Metric == b.Spec.Search.Metric && s.FirstCheck == b.Spec.Search.FirstCheck {
+			return nil, nil
+		}
+		return report, nil
+	}
+	got, _, err := curves.Joined(ctx, w.Charts, v, curves.MetricsRequest{Attempt: a, Keys: []string{s.Metric}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
+	if err != nil || len(got.Series) == 0 || len(got.Series[0].Steps) == 0 {
+		return nil, err
+	}
+	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
+	for i := 0; i < reached && report.Stop.IsZero(); i++ { // a quick trial passes several checks between two looks
+		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))
+		if stoppable && i >= len(e.Checks()) {
+			report.Stop = search.Judge(s, report.Checks[i], search.Others(v, b, e.ID, i))
+		}
+	}
+	return report, nil
+}
+
+// settled gives the search of a batch with the metric and the first check, as far as one trial tells them, and how many values of the metric
+// that trial has. Both wait for a tenth of the training: before that, a validation may not have run yet.
+func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progress, completed bool) (*fsm.Search, uint64) {
+	s := *b.Spec.Search
+	farEnough := completed || at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare
+	counts := map[string]uint64{}
+	for i := range all {
+		if len(all[i].Key) <= fsm.MaxMetricName {
+			counts[all[i].Key] = all[i].Count
+		}
+	}
+	if s.Metric == "" && farEnough {
+		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts))); metric != "" {
+			s.Metric, s.Goal = metric, goal
+		}
+	}
+	values := counts[s.Metric]
+	if s.Stop != "" && s.FirstCheck == 0 && farEnough && values > 0 {
+		inAll := float64(values)
+		switch {
+		case completed:
+		case math.Abs(inAll-float64(at.Epoch)) <= 1: // one value an epoch
+			inAll = float64(at.Epochs)
+		default:
+			inAll /= at.Fraction
+		}
+		s.FirstCheck = max(1, int(math.Round(inAll*firstCheckShare)))
+	}
+	return &s, values
+}
+
+// checkOf gives the best of the first values of a series. In a very long one, a point stands for several values.
+func checkOf(s *api.MetricSeries, goal fsm.Goal, values float64) fsm.Check {
+	last := min(len(s.Steps), max(1, int(math.Ceil(values*float64(len(s.Steps))/float64(s.Count))))) - 1
+	c := fsm.Check{Step: fsm.Real(s.Steps[last]), Best: fsm.Real(math.NaN())}
+	if s.Diverged != nil && *s.Diverged <= s.Steps[last] {
+		return c
+	}
+	list := s.Values
+	if len(s.Min) > 0 {
+		if list = s.Max; goal == fsm.Min {
+			list = s.Min
+		}
+	}
+	for _, x := range list[:last+1] {
+		if !math.IsInf(float64(x), 0) && goal.Better(float64(x), float64(c.Best)) {
+			c.Best = fsm.Real(x)
+		}
+	}
+	return c
+}

@@ -1,0 +1,82 @@
+package results
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// systemEvery is how often a run's own system figures are noted in its first hour; afterwards once a minute, so that a run of
+// a month has a file of a few megabytes.
+const (
+	systemEvery  = 10 * time.Second
+	systemSeldom = time.Minute
+)
+
+// noteSystem appends to a run's files what its cards and its machine do, so that the figures live as long as its results.
+func noteSystem(runs string, a *fsm.Attempt, r gpu.Reading, now time.Time) error {
+	line := map[string]any{
+		"_step": math.Round(now.Sub(a.StartedAt).Seconds()), "_timestamp": now.Unix(),
+		"cpu": health.Tenths(r.Host.CPU), "memory": r.Host.MemoryUsed,
+	}
+	for _, g := range r.GPUs {
+		if g.State == gpu.OK && slices.Contains(a.GPUs, g.UUID) {
+			line["gpu"+strconv.Itoa(g.Index)] = map[string]any{
+				"utilization": g.Utilization, "memory_used": g.MemoryUsed, "temperature": health.Tenths(g.Temperature), "power": health.Tenths(g.Power),
+			}
+		}
+	}
+	data, err := json.Marshal(line)
+	if err != nil {
+		return fmt.Errorf("note system figures: %w", err)
+	}
+	// The directory is the job's: whatever lies there under this name is followed nowhere and waited for never.
+	// The job may also have replaced the directory itself, so it is opened from the one above.
+	root, err := os.OpenRoot(filepath.Join(runs, strconv.FormatUint(a.Experiment, 10)))
+	if err != nil {
+		return fmt.Errorf("note system figures: %w", err)
+	}
+	defer root.Close()
+	own, err := root.OpenRoot(strconv.Itoa(a.Number))
+	if err != nil {
+		return fmt.Errorf("note system figures: %w", err)
+	}
+	defer own.Close()
+	f, err := own.OpenFile(curves.SystemFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
+	if err != nil {
+		return fmt.Errorf("note system figures: %w", err)
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is no regular file", curves.SystemFile)
+	}
+	if err == nil {
+		_, err = f.Write(append(data, '\n'))
+	}
+	return errors.Join(err, f.Close())
+}
+
+// systemDue says whether a run's figures are to be noted again.
+// A run gets none in its first second: they would show what ran before it, and would hold up the end of a short job.
+func systemDue(a *fsm.Attempt, last, now time.Time) bool {
+	if ran := now.Sub(a.StartedAt); ran >= 0 && ran < chartsEvery { // below 0, this machine's clock is behind
+		return false
+	}
+	every := systemEvery
+	if now.Sub(a.StartedAt) > time.Hour {
+		every = systemSeldom
+	}
+	return now.Sub(last) >= every-chartsEvery/2
+}

@@ -1,0 +1,174 @@
+// Package runfiles manages the files of runs on this machine: it measures their size, deletes
+// them on request or expiry, and copies them into new runs as inputs.
+package runfiles
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Cleaner deletes on this machine what the state says is deleted, and tells the state how much the other runs take here. It goes through all runs when
+// the node starts, so nothing is left of what was deleted while the machine was away, or when it broke off.
+type Cleaner struct {
+	Member interface {
+		ID() string
+		State() *fsm.State
+		Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
+	}
+	Archive *archive.Archive
+	Forget  func(*fsm.Attempt) error // deletes the data derived from an attempt's files
+	Running func() []string          // tokens of the attempts that have processes here
+	Logger  *slog.Logger
+
+	seen  uint64          // log index up to which changes were looked at
+	again map[uint64]bool // experiments with which something was in the way
+	grown time.Time       // when running attempts were measured last
+	swept time.Time       // when copies were looked at last
+}
+
+const (
+	diskPause = 2 * time.Second
+	// diskRetry is how soon it is tried again when something was in the way, and how often copies are looked at that came late.
+	diskRetry = time.Minute
+	// grownEvery is how often what runs is measured: a training of weeks counts before it ends.
+	grownEvery = 10 * time.Minute
+)
+
+// Run blocks until ctx ends.
+func (d *Cleaner) Run(ctx context.Context) error {
+	d.again = map[uint64]bool{}
+	for {
+		changed := d.Member.State().Changed()
+		if v := d.Member.State().View(); v.Version() >= fsm.VersionOfFiles {
+			d.look(ctx, v)
+		}
+		timer := time.NewTimer(diskRetry)
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-timer.C:
+		}
+		timer.Stop()
+		if err := backoff.Sleep(ctx, diskPause); err != nil { // many entries are one look
+			return err
+		}
+	}
+}
+
+// look takes the runs that have changed since, and those with which something was in the way.
+func (d *Cleaner) look(ctx context.Context, v fsm.View) {
+	var due []uint64
+	for e := range v.Modified(d.seen) {
+		if e.Attempts > 0 {
+			due = append(due, e.ID)
+		}
+	}
+	first := d.seen == 0
+	d.seen = v.Index()
+	if time.Since(d.swept) > diskRetry {
+		for id := range d.again {
+			due = append(due, id)
+		}
+		clear(d.again)
+	}
+	running, report, deleted := d.Running(), &fsm.ReportSizes{Node: d.Member.ID()}, first
+	for _, id := range due {
+		for a := range v.Attempts(id) {
+			switch {
+			case ctx.Err() != nil:
+				return
+			case a.FilesDeleted:
+				deleted = true
+				d.delete(a, running)
+			case d.unmeasured(a):
+				d.measure(ctx, a, running, report)
+			}
+		}
+	}
+	if time.Since(d.grown) > grownEvery {
+		d.grown = time.Now()
+		for a := range v.Open(d.Member.ID()) {
+			if a.State == fsm.AttemptStarted {
+				d.measure(ctx, a, nil, report)
+			}
+		}
+	}
+	d.tell(ctx, report)
+	if deleted || time.Since(d.swept) > diskRetry {
+		d.swept = time.Now()
+		if n, err := d.Archive.DeleteCopies(ctx); err != nil && ctx.Err() == nil {
+			d.Logger.WarnContext(ctx, "some copies of deleted runs are still here; trying again in a minute", "error", err)
+		} else if n > 0 {
+			d.Logger.InfoContext(ctx, "copies of deleted runs were removed", "runs", n)
+		}
+	}
+}
+
+// delete removes what this machine has of an attempt but copies.
+func (d *Cleaner) delete(a *fsm.Attempt, running []string) {
+	err := d.Forget(a)
+	if a.Rank(d.Member.ID()) >= 0 {
+		if slices.Contains(running, a.Token.String()) { // the state has given it up, and it is about to be ended
+			d.again[a.Experiment] = true
+			return
+		}
+		run := runs.OfRank(a, a.Rank(d.Member.ID()))
+		if derr := d.Archive.Delete(run); derr != nil {
+			err = derr
+		}
+	}
+	if err != nil {
+		d.again[a.Experiment] = true
+		d.Logger.Warn("the files of a deleted run are not all gone yet; trying again in a minute", "experiment", a.Experiment, "error", err)
+	}
+}
+
+// unmeasured says whether an attempt has ended here and nobody knows how much it has written.
+func (d *Cleaner) unmeasured(a *fsm.Attempt) bool {
+	p := a.On(d.Member.ID())
+	return p != nil && !p.Open() && !p.DiskFinal
+}
+
+func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string, report *fsm.ReportSizes) {
+	if slices.Contains(running, a.Token.String()) {
+		d.again[a.Experiment] = true
+		return
+	}
+	begun := time.Now()
+	size, err := d.Archive.Size(ctx, runs.OfRank(a, a.Rank(d.Member.ID())))
+	if err != nil {
+		if ctx.Err() == nil {
+			d.Logger.InfoContext(ctx, "nobody knows how much a run has written", "experiment", a.Experiment, "error", err)
+		}
+		return
+	}
+	if report.Runs = append(report.Runs, fsm.RunSize{Token: a.Token, Bytes: size}); len(report.Runs) == fsm.MaxRunSizes {
+		d.tell(ctx, report)
+	}
+	_ = backoff.Sleep(ctx, time.Since(begun)) // after an upgrade there are years of runs to measure, and others need the disk, too
+}
+
+func (d *Cleaner) tell(ctx context.Context, report *fsm.ReportSizes) {
+	if len(report.Runs) == 0 {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, diskRetry)
+	defer cancel()
+	_, err := d.Member.Commit(limited, fsm.Entry{By: d.Member.ID(), At: time.Now().UTC(), Command: report})
+	if err != nil {
+		for _, r := range report.Runs {
+			if a := d.Member.State().View().Attempt(r.Token); a != nil {
+				d.again[a.Experiment] = true
+			}
+		}
+		d.Logger.DebugContext(ctx, "the sizes of runs were not taken", "error", err)
+	}
+	report.Runs = nil
+}

@@ -1,0 +1,66 @@
+package runfiles
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Expirer has files deleted whose keep time is over, while this machine leads.
+type Expirer struct {
+	Member interface {
+		ID() string
+		State() *fsm.State
+		Now() time.Time
+		Lead(ctx context.Context, fn func(ctx context.Context, term uint64) error) error
+		Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
+	}
+	Logger *slog.Logger
+}
+
+const (
+	// clocksSettle is how long a new leader waits. A machine that was just switched on may believe that it is years later, until it has asked for the time.
+	clocksSettle = 10 * time.Minute
+	// expireEvery is how often the leader looks.
+	expireEvery = 10 * time.Minute
+	// expiredAtOnce is how many runs one entry of the log names.
+	expiredAtOnce = 1000
+)
+
+// Run blocks until ctx ends.
+func (k *Expirer) Run(ctx context.Context) error {
+	return k.Member.Lead(ctx, func(ctx context.Context, _ uint64) error {
+		for wait := clocksSettle; ; wait = expireEvery {
+			if err := backoff.Sleep(ctx, wait); err != nil {
+				if errors.Is(err, context.Canceled) {
+					return nil
+				}
+				return err
+			}
+			k.expire(ctx)
+		}
+	})
+}
+
+func (k *Expirer) expire(ctx context.Context) {
+	for ctx.Err() == nil {
+		v := k.Member.State().View()
+		if v.Version() < fsm.VersionOfFiles {
+			return
+		}
+		gone := v.Expiries().Expired(k.Member.Now(), expiredAtOnce)
+		if len(gone) == 0 {
+			return
+		}
+		res, err := k.Member.Commit(ctx, fsm.Entry{By: k.Member.ID(), At: time.Now().UTC(), Command: &fsm.DeleteFiles{Experiments: gone, Expired: v.Index()}})
+		if err != nil || res.Refused() {
+			k.Logger.InfoContext(ctx, "files whose keep time is over stay a little longer", "experiments", len(gone), "error", err, "why", res.Message)
+			return
+		}
+		k.Logger.InfoContext(ctx, "files were deleted because their keep time is over", "experiments", res.Experiments)
+	}
+}

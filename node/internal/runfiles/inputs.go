@@ -1,0 +1,113 @@
+package runfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+// mostOfARun is how much is copied when nobody has named what is needed of a run.
+const mostOfARun = 20 << 30
+
+// Inputs copies files of earlier runs into a new run, as that run's owner may read them.
+type Inputs struct{ Gate *runaccess.Gate }
+
+// Bring implements worker.Earlier.
+func (j Inputs) Bring(ctx context.Context, user string, of *fsm.Attempt, from string, root *os.Root, name string) error {
+	return earlierFiles{j.Gate.ForJob(user)}.Bring(ctx, of, from, root, name)
+}
+
+// earlierFiles brings files that earlier runs have written to runs of this machine.
+type earlierFiles struct{ runs runaccess.Source }
+
+// Bring copies a file, or the files below a directory that the source does not deny.
+func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, root *os.Root, name string) error {
+	run, err := runs.Of(of), fs.ErrNotExist
+	if from != "." { // all of them
+		err = e.copy(ctx, run, from, root, name)
+	}
+	if err == nil || errors.Is(err, archive.ErrWrite) || errors.Is(err, runaccess.ErrDenied) || ctx.Err() != nil {
+		return err
+	}
+	found, room := false, int64(mostOfARun) // it may be a directory
+	for after, more := "", true; more; more = after != "" {
+		page, lerr := e.runs.List(ctx, run, after, 1000)
+		if lerr != nil {
+			return lerr
+		}
+		after = page.Next
+		for _, x := range page.Files {
+			rest, below := strings.CutPrefix(x.Path, from+"/")
+			if from == "." {
+				rest, below = x.Path, !strings.HasPrefix(x.Path, runs.Records)
+			}
+			if !below {
+				continue
+			}
+			if room -= x.Size; from == "." && room < 0 {
+				return fmt.Errorf("bring the files of an attempt: they have more than %d GiB", mostOfARun>>30)
+			}
+			found = true
+			if err := e.copy(ctx, run, x.Path, root, path.Join(name, rest)); err != nil && !errors.Is(err, runaccess.ErrDenied) {
+				return err
+			}
+		}
+	}
+	switch {
+	case found:
+		return nil
+	case errors.Is(err, runs.ErrNotRegular):
+		return fmt.Errorf("bring %s: %w", from, fs.ErrNotExist)
+	}
+	return err
+}
+
+// copy copies one file beside its place, and renames it there if the original is still what it was.
+func (e earlierFiles) copy(ctx context.Context, run runs.Ref, from string, root *os.Root, name string) error {
+	file, err := e.runs.Open(ctx, run, from)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return fmt.Errorf("%w: %w", archive.ErrWrite, err)
+	}
+	part := name + ".part"
+	to, err := root.Create(part)
+	if err != nil {
+		return fmt.Errorf("%w: %w", archive.ErrWrite, err)
+	}
+	n, err := io.Copy(io.MultiWriter(to, archive.ProgressWriter{Ctx: ctx}), file)
+	if err = errors.Join(err, to.Close()); err == nil {
+		err = e.unchanged(ctx, run, file, n)
+	}
+	if err == nil {
+		err = errors.Join(root.Chtimes(part, fsm.CodeTime(), fsm.CodeTime()), root.Rename(part, name))
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("copy %s: %w", from, err), root.Remove(part))
+	}
+	return nil
+}
+
+// unchanged says whether a file of which n bytes were copied is the one that was opened.
+func (e earlierFiles) unchanged(ctx context.Context, run runs.Ref, file *runs.Reader, n int64) error {
+	now, err := e.runs.Open(ctx, run, file.Path)
+	if err != nil {
+		return err
+	}
+	if n != file.Size || now.Size != file.Size || now.Version != file.Version || !now.Modified.Equal(file.Modified) {
+		return errors.Join(runs.ErrChanged, now.Close())
+	}
+	return now.Close()
+}

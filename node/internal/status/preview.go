@@ -1,0 +1,96 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// previewRequest asks the leader what would become of a submission.
+type previewRequest struct {
+	User  string   `json:"user"`
+	Spec  fsm.Spec `json:"spec"`
+	Count int      `json:"count"`
+}
+
+// Fits implements api.Machines.
+func (m *Machines) Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error) {
+	id, known := m.Member.Leader()
+	if !known {
+		return api.Fits{}, fmt.Errorf("say what fits: %w", &message.Error{Message: noLeader()})
+	}
+	if id == m.Member.ID() {
+		return m.localPreview(user, spec, count), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, peer.LeaderTimeout)
+	defer cancel()
+	var f api.Fits
+	if err := m.Peers.PostJSON(ctx, id, "/fits", previewRequest{User: user, Spec: *spec, Count: count}, &f); err != nil {
+		m.Logger.DebugContext(ctx, "the leader did not say what fits; answering from here", "error", err)
+		return m.localPreview(user, spec, count), nil
+	}
+	return f, nil
+}
+
+func (m *Machines) localPreview(user string, spec *fsm.Spec, count int) api.Fits {
+	return present.Fits(m.input(), user, spec, count)
+}
+
+func (m *Machines) preview(w http.ResponseWriter, r *http.Request) {
+	var q previewRequest
+	if !peer.ReadRequest(w, r, &q) {
+		return
+	}
+	if q.Count < 1 || q.Count > fsm.MaxBatch {
+		http.Error(w, "say what fits: want a count", http.StatusBadRequest)
+		return
+	}
+	peer.Respond(w, m.localPreview(q.User, &q.Spec, q.Count))
+}
+
+// estimate says about when a waiting experiment starts, from how long those still need that hold what it waits for; nil when
+// that says nothing. Each of those ahead of it is taken to get one of the places that become free first.
+func estimate(x sched.Explanation, far map[uint64]api.Progress) *api.Estimate {
+	if x.Lack != 1 {
+		return nil
+	}
+	type end struct {
+		id   uint64
+		left float64
+		by   message.Message
+	}
+	var ends []end
+	for _, id := range x.Blocking {
+		if p, known := far[id]; known && p.Left != nil {
+			ends = append(ends, end{id, *p.Left, basisOf(p)})
+		}
+	}
+	if x.Ahead >= len(ends) {
+		return nil
+	}
+	slices.SortFunc(ends, func(a, b end) int { return int(a.left - b.left) })
+	e := ends[x.Ahead]
+	basis := message.New("plan.estimate", "experiment", e.id, "left", time.Duration(e.left)*time.Second, "basis", e.by)
+	if x.Ahead > 0 {
+		basis = message.New("plan.estimate_behind", "estimate", basis, "ahead", x.Ahead)
+	}
+	out := api.Estimate{Seconds: e.left}
+	out.Basis = out.Codes.Say("basis", basis)
+	return &out
+}
+
+func basisOf(p api.Progress) message.Message {
+	if m, coded := p.Codes["basis"]; coded {
+		return m
+	}
+	return message.Plain(p.Basis)
+}

@@ -1,0 +1,66 @@
+package status
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
+)
+
+// planCache keeps what costs a plan, for all the pages and nodes that ask each second.
+type planCache[T any] struct {
+	mu    sync.Mutex
+	value T
+	index uint64
+	at    time.Time
+	took  time.Duration
+}
+
+const (
+	// planLife is how long a value is good while the state stays the same; time and the machines' health go on meanwhile.
+	planLife = time.Second
+	// planRest is how many times as long as it took a value is good whatever changes, which bounds the load on a busy leader.
+	planRest = 5
+)
+
+func (c *planCache[T]) get(index uint64, plan func() T) T {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if age := time.Since(c.at); age >= planRest*c.took && (index != c.index || age >= planLife) {
+		began := time.Now()
+		c.value = plan()
+		c.index, c.at, c.took = index, time.Now(), time.Since(began)
+	}
+	return c.value
+}
+
+// keptGPUs gives, by UUID, the GPUs that are withheld for somebody.
+func (m *Machines) keptGPUs(v fsm.View) map[string]sched.Kept {
+	if !present.AnyPending(v) && len(present.OpenReservations(v, m.Member.Now())) == 0 {
+		return nil
+	}
+	return m.kept.get(m.Member.State().Index(), func() map[string]sched.Kept { return sched.KeptGPUs(m.input()) })
+}
+
+// Timeline implements api.Machines.
+func (m *Machines) Timeline(ctx context.Context) map[string][]api.Span {
+	var spans map[string][]api.Span
+	if m.Peers.AskLeader(ctx, m.Member, "/timeline", nil, &spans) {
+		return spans
+	}
+	return m.localTimeline()
+}
+
+func (m *Machines) localTimeline() map[string][]api.Span {
+	return m.spans.get(m.Member.State().Index(), func() map[string][]api.Span { return present.Spans(m.input()) })
+}
+
+func (m *Machines) timeline(w http.ResponseWriter, _ *http.Request) {
+	peer.Respond(w, m.localTimeline())
+}

@@ -1,0 +1,190 @@
+// Package vault encrypts secrets for each machine of the cluster, and decrypts them on this one.
+package vault
+
+import (
+	"context"
+	"crypto/hpke"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/channel"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Vault seals secrets for the machines of the cluster, and opens those that were sealed for this one. The state has nothing but what it sealed, and
+// its key follows from the node's identity, which never leaves the machine.
+type Vault struct {
+	Key    hpke.PrivateKey
+	Self   string
+	State  *fsm.State
+	Commit func(ctx context.Context, e fsm.Entry) (fsm.Result, error)
+	// Announce tells the cluster what this machine is, its public key included.
+	Announce func(ctx context.Context) error
+	Logger   *slog.Logger
+}
+
+// SealKey derives the private key for secrets from the identity of a node.
+func SealKey(id *mesh.Identity) (hpke.PrivateKey, error) {
+	seed, err := id.Derive("cvlab secrets")
+	if err != nil {
+		return nil, err
+	}
+	key, err := hpke.MLKEM768X25519().DeriveKeyPair(seed)
+	if err != nil {
+		return nil, fmt.Errorf("make the key for secrets: %w", err)
+	}
+	return key, nil
+}
+
+// about binds a ciphertext to its secret, so that it is nothing under another name.
+func about(n fsm.SecretName) []byte {
+	return fmt.Appendf(nil, "cvlab secret\x00%s\x00%s\x00%s", n.User, n.Project, n.Name)
+}
+
+// Seal encrypts a value for every machine that says how, or for some of them.
+func (v *Vault) Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error) {
+	var copies []fsm.SealedCopy
+	for n := range v.State.View().Nodes() {
+		if n.Removed || len(n.SealKey) == 0 || len(only) > 0 && !slices.Contains(only, n.ID) {
+			continue
+		}
+		public, err := hpke.MLKEM768X25519().NewPublicKey(n.SealKey)
+		if err != nil {
+			return nil, fmt.Errorf("seal the secret %s for %s: %w", name.Name, n.Name, err)
+		}
+		data, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), about(name), []byte(value))
+		if err != nil {
+			return nil, fmt.Errorf("seal the secret %s for %s: %w", name.Name, n.Name, err)
+		}
+		copies = append(copies, fsm.SealedCopy{Node: n.ID, Data: data})
+	}
+	return copies, nil
+}
+
+// errSealed means that this machine has no copy of a secret that it can open.
+var errSealed = errors.New("this machine cannot open it")
+
+// Open decrypts this machine's copy of a secret.
+func (v *Vault) Open(s *fsm.Secret) (string, error) {
+	for _, c := range s.Copies {
+		if c.Node != v.Self {
+			continue
+		}
+		value, err := hpke.Open(v.Key, hpke.HKDFSHA256(), hpke.AES256GCM(), about(s.SecretName), c.Data)
+		if err == nil {
+			return string(value), nil
+		}
+	}
+	return "", errSealed
+}
+
+// Value gives one secret, "" if there is none.
+func (v *Vault) Value(name fsm.SecretName) (string, error) {
+	s := v.State.View().Secret(name)
+	if s == nil {
+		return "", nil
+	}
+	return v.Open(s)
+}
+
+// Values gives the secrets of a run of a person in a project, as variables. A person's own is stronger than the project's. The error names one that
+// this machine cannot open; the others are there all the same.
+func (v *Vault) Values(user, project string) (map[string]string, error) {
+	values := map[string]string{}
+	var failed error
+	for s := range v.State.View().Secrets() { // those of projects come first
+		if s.Project == "" && s.User == "" { // the cluster's own
+			continue
+		}
+		if s.Project != "" && s.Project != project || s.User != "" && s.User != user {
+			continue
+		}
+		value, err := v.Open(s)
+		if err != nil {
+			failed = message.Err("job.secret_not_here", "secret", s.Name)
+			continue
+		}
+		values[s.Name] = value
+	}
+	return values, failed
+}
+
+// Run shares secrets with machines that have no copy, such as new ones, and seals what older versions have stored, until ctx ends. Every machine that
+// can does so: the second finds nothing left to do.
+func (v *Vault) Run(ctx context.Context) error {
+	for {
+		changed := v.State.Changed()
+		if err := errors.Join(v.share(ctx), v.sealMailPassword(ctx)); err != nil && ctx.Err() == nil {
+			v.Logger.DebugContext(ctx, "secrets were not shared; trying again", "error", err)
+			if err := backoff.Sleep(ctx, 5*time.Second); err != nil {
+				return err
+			}
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil { // many entries are one look
+			return err
+		}
+	}
+}
+
+func (v *Vault) share(ctx context.Context) error {
+	view := v.State.View()
+	if self := view.Node(v.Self); self != nil && len(self.SealKey) == 0 && fsm.FitNode(fsm.Node{SealKey: []byte{0}}, view.Version()).SealKey != nil {
+		if err := v.Announce(ctx); err != nil { // it joined before it knew that the cluster keeps secrets
+			return err
+		}
+	}
+	for s := range view.Secrets() {
+		var lacking []string
+		for n := range view.Nodes() {
+			if !n.Removed && len(n.SealKey) > 0 && !s.SealedFor(n.ID) {
+				lacking = append(lacking, n.ID)
+			}
+		}
+		if len(lacking) == 0 {
+			continue
+		}
+		value, err := v.Open(s)
+		if errors.Is(err, errSealed) {
+			continue // another machine can, or nobody
+		}
+		copies, err := v.Seal(s.SecretName, value, lacking...)
+		if err != nil {
+			return err
+		}
+		if _, err := v.Commit(ctx, fsm.Entry{By: v.Self, Command: &fsm.ShareSecret{Secret: s.SecretName, Index: s.Index, Copies: copies}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sealMailPassword seals a password that the state has in clear text.
+func (v *Vault) sealMailPassword(ctx context.Context) error {
+	view := v.State.View()
+	d := view.Delivery()
+	server, password := channel.CutPassword(d.MailServer)
+	if password == "" || view.Version() < fsm.VersionOfSealedMail {
+		return nil
+	}
+	if self := view.Node(v.Self); self == nil || len(self.SealKey) == 0 {
+		return nil // just after a restore, only machines that are gone would get a copy
+	}
+	copies, err := v.Seal(fsm.MailPassword(), password)
+	if err != nil {
+		return err
+	}
+	_, err = v.Commit(ctx, fsm.Entry{By: v.Self, Command: &fsm.SealMailPassword{Index: d.MailIndex, Server: server, Copies: copies}})
+	return err
+}

@@ -1,0 +1,84 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/procinfo"
+)
+
+// Unit is the name of the systemd unit that keeps a node running.
+const Unit = "cvlab.service"
+
+// service is the unit that keeps this node running: the system's, or a user's own.
+type service struct {
+	User bool `json:"user"`
+	// Name is "" for Unit.
+	Name string `json:"name,omitempty"`
+}
+
+// systemctlTime bounds one question to systemd.
+const systemctlTime = 10 * time.Second
+
+func (s service) systemctl(ctx context.Context, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, systemctlTime)
+	defer cancel()
+	if s.User {
+		args = append([]string{"--user"}, args...)
+	}
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("systemctl %s: %w %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+	}
+	return string(out), nil
+}
+
+// restart has systemd end the node and start it again, and does not wait for that.
+func (s service) restart(ctx context.Context) error {
+	_, err := s.systemctl(ctx, "restart", "--no-block", cmp.Or(s.Name, Unit))
+	return err
+}
+
+// findService finds the unit whose main process is this one. Without it the message says why this node's program is not replaced by
+// itself. Only systemd can tell: what it sets in the environment is handed on to whatever is started from there.
+func findService() (*service, message.Message) {
+	byHand := message.New("upgrade.by_hand")
+	if os.Getenv("INVOCATION_ID") == "" {
+		return nil, byHand
+	}
+	name := ""
+	if self := procinfo.Read(os.Getpid()); self != nil {
+		name = self.Unit
+	}
+	for _, s := range []service{{Name: name}, {User: true, Name: name}} {
+		out, err := s.systemctl(context.Background(), "show", "--property=MainPID,KillMode", cmp.Or(name, Unit))
+		if err != nil {
+			continue
+		}
+		told := map[string]string{}
+		for line := range strings.Lines(out) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+			told[name] = value
+		}
+		if told["MainPID"] != strconv.Itoa(os.Getpid()) {
+			continue
+		}
+		if mode := told["KillMode"]; mode != "process" && mode != "none" {
+			return nil, message.New("upgrade.unit_kills", "mode", mode)
+		}
+		return &s, message.Message{}
+	}
+	return nil, byHand
+}
+
+// mayWrite says whether files of a directory can be replaced.
+func mayWrite(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }

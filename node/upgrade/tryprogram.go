@@ -1,0 +1,104 @@
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"debug/elf"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// What a program that is tried may take.
+const (
+	tryTime   = 20 * time.Second
+	tryOutput = 64 << 10 // bytes
+)
+
+// tryProgram asks a file what it is, by "version --json". Only a cvlab that runs on this machine can tell.
+func tryProgram(ctx context.Context, file string) (api.Program, error) {
+	if built := builtFor(file); built != "" && built != platform() {
+		return api.Program{}, message.Err("upgrade.other_platform", "platform", built, "here", platform())
+	}
+	out, err := askVersion(ctx, file)
+	if err != nil {
+		return api.Program{}, message.Err("upgrade.not_cvlab", "why", strings.ReplaceAll(err.Error(), file+": ", ""))
+	}
+	var p api.Program
+	if err := json.Unmarshal(out, &p); err != nil || p.Version == "" || p.Platform == "" {
+		return api.Program{}, message.Err("upgrade.not_cvlab", "why", fmt.Sprintf("it says %.100q", out))
+	}
+	if p.Platform != platform() {
+		return api.Program{}, message.Err("upgrade.other_platform", "platform", p.Platform, "here", platform())
+	}
+	if p.Newest == 0 { // from before there were versions
+		p.Oldest, p.Newest = fsm.Oldest, fsm.Oldest
+	}
+	return p, nil
+}
+
+func askVersion(ctx context.Context, file string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, tryTime)
+	defer cancel()
+	for {
+		var out capped
+		cmd := exec.CommandContext(ctx, file, "version", "--json")
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/nonexistent"}
+		cmd.Dir, cmd.Stdout, cmd.WaitDelay = "/", &out, time.Second
+		err := cmd.Run()
+		if errors.Is(err, unix.ETXTBSY) && ctx.Err() == nil {
+			// Another child of this process has just been forked and holds the file open until it is a program of its own.
+			_ = backoff.Sleep(ctx, 10*time.Millisecond)
+			continue
+		}
+		if ctx.Err() != nil {
+			err = fmt.Errorf("it does not say its version within %s", tryTime)
+		}
+		return out.Bytes(), err
+	}
+}
+
+// capped keeps the beginning of an output, and fails after that.
+type capped struct{ bytes.Buffer }
+
+// Write implements io.Writer.
+func (c *capped) Write(b []byte) (int, error) {
+	if c.Len()+len(b) > tryOutput {
+		return 0, errors.New("it says too much")
+	}
+	return c.Buffer.Write(b)
+}
+
+// builtFor reads from the beginning of the file for which machines it was built; "" if it does not tell.
+func builtFor(file string) string {
+	f, err := os.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	var head [20]byte // up to e_machine, which stands at the same place for 32 and 64 bits
+	if _, err := io.ReadFull(f, head[:]); err != nil || string(head[:4]) != elf.ELFMAG || elf.Data(head[elf.EI_DATA]) != elf.ELFDATA2LSB {
+		return ""
+	}
+	switch m := elf.Machine(binary.LittleEndian.Uint16(head[18:])); m {
+	case elf.EM_X86_64:
+		return "linux/amd64"
+	case elf.EM_AARCH64:
+		return "linux/arm64"
+	default:
+		return m.String()
+	}
+}
