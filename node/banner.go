@@ -56,7 +56,7 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 	w.Invitation = &Invitation{Login: n.api.LoginLink()}
 	token, _, err := n.member.CreateJoinToken(ctx, n.o.Name, machines, time.Hour)
 	if err != nil {
-		n.o.Logger.WarnContext(ctx, "no join token could be made now; make one with: cvlab token create --join", "error", err)
+		n.o.Logger.WarnContext(ctx, "could not create a join token; create one with: cvlab token create --join", "error", err)
 		return w, ctx.Err()
 	}
 	w.JoinToken = token.String()
@@ -92,7 +92,7 @@ func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) err
 func (n *Node) cards() string {
 	r := n.monitor.Reading()
 	if awaited(r) {
-		return "not known yet: their driver has not answered"
+		return "unknown: the driver has not responded yet"
 	}
 	if len(r.GPUs) == 0 {
 		return fmt.Sprintf("none; experiments run on %d CPU slots", n.o.CPUSlots)

@@ -31,7 +31,7 @@ func (a *announcer) Run(ctx context.Context) error {
 		changed := a.changed()
 		var again <-chan time.Time
 		if err := a.announce(ctx); err != nil && ctx.Err() == nil {
-			a.logger.DebugContext(ctx, "the inventory was not announced; trying again", "error", err)
+			a.logger.DebugContext(ctx, "could not announce the inventory; retrying", "error", err)
 			again = time.After(time.Second)
 		}
 		select {

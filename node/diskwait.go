@@ -58,13 +58,13 @@ func (o *Opener) Open(ctx context.Context) (*Node, error) {
 			return n, err
 		}
 		if late {
-			o.say(fmt.Sprintf("the node waits for this machine to get its address: %v", err))
+			o.say(fmt.Sprintf("waiting for this machine to get its network address: %v", err))
 			if err := backoff.Sleep(ctx, roomPause); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		o.say(fmt.Sprintf("the node cannot start on its disk: %v; trying again", err))
+		o.say(fmt.Sprintf("cannot start because of a disk error: %v; retrying", err))
 		if err := backoff.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (o *Opener) awaitRoom(ctx context.Context) error {
 		if ctx.Err() != nil || !waits {
 			return err
 		}
-		o.say(fmt.Sprintf("the node waits for its disk: %v", err))
+		o.say(fmt.Sprintf("waiting for the disk: %v", err))
 		if err := backoff.Sleep(ctx, roomPause); err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (o *Opener) look(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(10 * roomPause):
-			o.say(fmt.Sprintf("the node waits for its disk: %s does not answer", o.Options.DataDir))
+			o.say(fmt.Sprintf("waiting for the disk: %s is not responding", o.Options.DataDir))
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (o *Opener) say(sentence string) {
 // tryDisk says what a node would find: whether there is room for it, and whether a small file can be made durable.
 func tryDisk(dir string, limits raftlog.DiskLimits) error {
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
+		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)
 	}
 	if err := raftlog.RoomToStart(dir, limits); err != nil {
 		return err

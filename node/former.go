@@ -27,7 +27,7 @@ type former struct {
 func (f *former) Run(ctx context.Context) error {
 	id, err := datadir.ReadFormer(f.dataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		f.logger.WarnContext(ctx, "who this machine was before cannot be read; remove that node with: cvlab remove NODE --it-is-off", "error", err)
+		f.logger.WarnContext(ctx, "cannot read this machine's former identity; remove that node with: cvlab remove NODE --it-is-off", "error", err)
 	}
 	// Its own name is there when giving up the identity was cut short.
 	for err == nil && id != f.member.ID() {
@@ -45,7 +45,7 @@ func (f *former) Run(ctx context.Context) error {
 		}
 	}
 	if err := os.Remove(datadir.FormerPath(f.dataDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		f.logger.WarnContext(ctx, "forget the former identity", "error", err)
+		f.logger.WarnContext(ctx, "could not delete the record of the former identity", "error", err)
 	}
 	<-ctx.Done()
 	return ctx.Err()

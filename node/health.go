@@ -32,7 +32,7 @@ func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.No
 func (n *Node) word() []byte {
 	payload, err := health.NewReport(n.monitor.Reading(), n.holds).WithDisk(n.member).Encode()
 	if err != nil {
-		n.o.Logger.Error("this node has nothing to say of itself", "error", err)
+		n.o.Logger.Error("could not encode the health report", "error", err)
 	}
 	return payload
 }

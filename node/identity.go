@@ -21,7 +21,7 @@ func (n *Node) openIdentity() error {
 	}
 	founded, err := cluster.Founded(dir)
 	if err != nil {
-		return fmt.Errorf("look for a cluster: %w", err)
+		return fmt.Errorf("check for an existing cluster: %w", err)
 	}
 	path := filepath.Join(dir, datadir.KeyFile)
 	if founded {
@@ -31,7 +31,7 @@ func (n *Node) openIdentity() error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return cluster.Damaged(dir, datadir.KeyFile, errors.New("it is gone"))
+		return cluster.Damaged(dir, datadir.KeyFile, errors.New("the file is missing"))
 	case founded && errors.Is(err, mesh.ErrDamagedKey):
 		return cluster.Damaged(dir, datadir.KeyFile, err)
 	case err != nil:
@@ -44,11 +44,11 @@ func (n *Node) openIdentity() error {
 	n.marks = marks.Digests()
 	known, err := mesh.BindMachine(filepath.Join(dir, datadir.MachineFile), marks)
 	if errors.Is(err, mesh.ErrCopied) {
-		return fmt.Errorf("%w. Two machines must not share one identity: here run cvlab reset-identity, which makes a new key and "+
-			"forgets the cluster, and then join it; or, if this is the same machine with new hardware, cvlab reset-identity --keep", err)
+		return fmt.Errorf("%w. Two machines must not share an identity: run cvlab reset-identity on this one to create a new key and "+
+			"forget the cluster, then join again. If this is the same machine with new hardware, run cvlab reset-identity --keep", err)
 	}
 	if err == nil && !known && founded {
-		n.o.Logger.Warn("the marks of this node's machine were missing or damaged; it is bound to this machine now", "file", datadir.MachineFile)
+		n.o.Logger.Warn("the machine fingerprint was missing or damaged; the node is now bound to this machine", "file", datadir.MachineFile)
 	}
 	return err
 }

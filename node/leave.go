@@ -39,7 +39,7 @@ func (n *Node) Leave(ctx context.Context, by string) error {
 		open++
 	}
 	if open > 0 {
-		return fmt.Errorf("%w: %d experiments still run here; wait for their end, or give them to other machines with: cvlab leave --now", ErrStays, open)
+		return fmt.Errorf("%w: %d experiments are still running on it; wait for them to finish, or requeue them with: cvlab leave --now", ErrStays, open)
 	}
 	if err := datadir.NoteLeaving(n.o.DataDir, n.member.ClusterID()); err != nil {
 		return err
@@ -68,8 +68,8 @@ func (n *Node) mayLeave() error {
 		experiments++
 	}
 	if members < 2 {
-		return fmt.Errorf("%w: it is the only machine, so there is nothing to leave, and the queue with its %d experiments would be lost; "+
-			"to have it forgotten nevertheless, stop the node and delete %s", ErrStays, experiments, n.o.DataDir)
+		return fmt.Errorf("%w: it is the only machine, and the queue with its %d experiments would be lost; "+
+			"to discard the cluster anyway, stop the node and delete %s", ErrStays, experiments, n.o.DataDir)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (n *Node) removed(why error) error {
 	revokeAll(n.runner, n.o)
 	if _, leaving := datadir.ReadLeaving(n.o.DataDir); !leaving {
 		if err := datadir.MarkRemoved(n.o.DataDir, n.id.ID()); err != nil {
-			n.o.Logger.Warn("note that this node was removed", "error", err)
+			n.o.Logger.Warn("could not record that this node was removed", "error", err)
 		}
 		return why
 	}
@@ -102,7 +102,7 @@ func (n *Node) removed(why error) error {
 	if err != nil {
 		return err
 	}
-	n.o.Logger.Info("this node has left its cluster; a new start founds one of its own", "data", n.o.DataDir, "kept", kept)
+	n.o.Logger.Info("this node has left its cluster; the next start creates a new one", "data", n.o.DataDir, "kept", kept)
 	return ErrLeft
 }
 
@@ -112,14 +112,14 @@ func revokeAll(r *executor.Runner, o Options) {
 	if len(running) == 0 {
 		return
 	}
-	o.Logger.Warn("this machine was removed from its cluster; what runs here is ended", "attempts", strings.Join(running, " "))
+	o.Logger.Warn("this machine was removed from its cluster; stopping its attempts", "attempts", strings.Join(running, " "))
 	ctx, cancel := context.WithTimeout(context.Background(), revokeLimit)
 	defer cancel()
 	if err := repair.EndRunning(ctx, r, "its machine was removed from the cluster"); err != nil {
-		o.Logger.Error("not everything that runs here could be ended", "error", err)
+		o.Logger.Error("could not stop all attempts on this machine", "error", err)
 		return
 	}
-	o.Logger.Info("what ran here has ended", "attempts", len(running))
+	o.Logger.Info("stopped all attempts on this machine", "attempts", len(running))
 }
 
 // refuseRemoved keeps a node that was removed from coming near its old cluster again.

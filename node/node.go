@@ -107,7 +107,7 @@ type Node struct {
 func New(ctx context.Context, o Options) (*Node, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
-		return nil, fmt.Errorf("find the host name: %w; give one with --name", err)
+		return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 	}
 	if o, err = o.withDefaults(hostname, runtime.NumCPU()); err != nil {
 		return nil, optionError{err}
@@ -130,7 +130,7 @@ func (n *Node) openData(context.Context) error {
 	}
 	n.o.DataDir = dir
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
+		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)
 	}
 	if err := datadir.CheckFilesystem(dir, n.o.AnyFilesystem, n.o.Logger); err != nil {
 		return err
@@ -158,11 +158,11 @@ func (n *Node) openData(context.Context) error {
 func (n *Node) openPorts(context.Context) error {
 	own, err := n.id.CertificateFor(n.names()...)
 	if err != nil {
-		return fmt.Errorf("make the certificate of the HTTP port: %w", err)
+		return fmt.Errorf("create the certificate of the HTTP port: %w", err)
 	}
 	n.certs = &tlscert.Store{Own: own, CertFile: n.o.TLSCert, KeyFile: n.o.TLSKey, Logger: n.o.Logger.With("component", "http")}
 	if n.http, err = net.Listen("tcp", n.o.HTTP); err != nil {
-		return fmt.Errorf("listen for HTTP: %w; is another node running here, or Triton, which takes 8000 to 8002? choose another port with --http", err)
+		return fmt.Errorf("listen for HTTP: %w; another node or Triton (ports 8000 to 8002) may be running here; choose another port with --http", err)
 	}
 	n.closers.add("HTTP port", func() error {
 		if err := n.http.Close(); !errors.Is(err, net.ErrClosed) {
@@ -172,7 +172,7 @@ func (n *Node) openPorts(context.Context) error {
 	})
 	n.mesh, err = mesh.Listen(mesh.Options{Addr: n.o.Mesh, Identity: n.id, Logger: n.o.Logger, Membership: n.peerList})
 	if err != nil {
-		return fmt.Errorf("listen for other nodes: %w; is another node running here, or Triton, which takes 8000 to 8002? choose another port with --mesh", err)
+		return fmt.Errorf("listen for other nodes: %w; another node or Triton (ports 8000 to 8002) may be running here; choose another port with --mesh", err)
 	}
 	n.closers.add("mesh", n.mesh.Close)
 	return nil
@@ -185,7 +185,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 		DataDir: n.o.DataDir, Logger: n.o.Logger,
 	})
 	if err != nil {
-		return fmt.Errorf("look for GPUs: %w", err)
+		return fmt.Errorf("detect GPUs: %w", err)
 	}
 	n.closers.add("GPU monitor", n.monitor.Close)
 	if !n.o.Kit.UV {
@@ -381,7 +381,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.peers.Close()
 	if errors.Is(err, raftlog.ErrDisk) {
 		if left := n.closers.closeHung(); left != nil {
-			n.o.Logger.Warn("the node ends with what waits for the disk", "left", left)
+			n.o.Logger.Warn("exiting while operations are still blocked on the disk", "left", left)
 		}
 		return err
 	}
@@ -413,16 +413,16 @@ func (n *Node) Close() error { return n.closers.closeAll() }
 func (n *Node) alive(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL()+"/healthz", nil)
 	if err != nil {
-		return fmt.Errorf("ask myself: %w", err)
+		return fmt.Errorf("local health check: %w", err)
 	}
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
 	resp, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask myself: %w", err)
+		return fmt.Errorf("local health check: %w", err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask myself: %s", resp.Status)
+		return fmt.Errorf("local health check: %s", resp.Status)
 	}
 	return nil
 }
@@ -472,7 +472,7 @@ func (n *Node) shareData(ctx context.Context) error {
 		return nil
 	}
 	if err := datadir.Share(n.o.DataDir); err != nil {
-		n.o.Logger.WarnContext(ctx, "other accounts of this machine cannot read the data sets that runs download", "error", err)
+		n.o.Logger.WarnContext(ctx, "other accounts on this machine cannot read the datasets that runs download", "error", err)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ type Options struct {
 type LeaseTimes struct{ Length, Margin time.Duration }
 
 // ErrOption marks an option that cannot be meant; the error names it.
-var ErrOption = errors.New("wrong option")
+var ErrOption = errors.New("invalid option")
 
 // optionError keeps the sentence as it is.
 type optionError struct{ error }
@@ -114,7 +114,7 @@ func (e optionError) Unwrap() error { return e.error }
 // withDefaults fills what was left out and says what is wrong, naming the option.
 func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 	if o.DataDir == "" {
-		return o, errors.New("data directory: none given; use --data DIR or CVLAB_DATA_DIR")
+		return o, errors.New("no data directory specified; use --data DIR or CVLAB_DATA_DIR")
 	}
 	if o.Name == "" {
 		o.Name = hostname
@@ -128,7 +128,7 @@ func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 			*a.addr = a.normal
 		}
 		if _, _, err := net.SplitHostPort(*a.addr); err != nil {
-			return o, fmt.Errorf("--%s: %w; write HOST:PORT, such as %s", a.option, err, a.normal)
+			return o, fmt.Errorf("--%s: %w; use HOST:PORT, such as %s", a.option, err, a.normal)
 		}
 	}
 	if o.Join != "" {
@@ -138,7 +138,7 @@ func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 		}
 	}
 	if o.NoExec && o.NoUI {
-		return o, errors.New("--server-only and --client-only exclude each other")
+		return o, errors.New("--server-only and --client-only are mutually exclusive")
 	}
 	if o.ClusterName == "" {
 		o.ClusterName = o.Name
@@ -148,13 +148,13 @@ func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 		o.Accounts = fsm.AccountOfPerson
 	case fsm.AccountOfPerson, fsm.AccountOfNode:
 	default:
-		return o, errors.New("--accounts: want person or node")
+		return o, errors.New("--accounts must be person or node")
 	}
 	if o.CPUSlots == 0 {
 		o.CPUSlots = max(1, cores/4)
 	}
 	if o.CPUSlots < 0 || o.SimulatedGPUs < 0 || o.SimulatedGPUs > 64 {
-		return o, errors.New("--cpu-slots and --sim-gpus: want 0 or more, and at most 64 simulated GPUs")
+		return o, errors.New("--cpu-slots must be 0 or more, and --sim-gpus between 0 and 64")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -27,7 +27,7 @@ func TestOptions(t *testing.T) {
 		{"a peer's port", Options{DataDir: "d", Join: "gpu2:99"}, "", func(o Options) bool { return o.Join == "gpu2:99" }},
 		{"a peer's IPv6", Options{DataDir: "d", Join: "fd00::1"}, "", func(o Options) bool { return o.Join == "[fd00::1]:8001" }},
 		{"a peer's IPv6 in brackets", Options{DataDir: "d", Join: "[fd00::1]"}, "", func(o Options) bool { return o.Join == "[fd00::1]:8001" }},
-		{"neither runs nor serves", Options{DataDir: "d", NoExec: true, NoUI: true}, "exclude each other", nil},
+		{"neither runs nor serves", Options{DataDir: "d", NoExec: true, NoUI: true}, "mutually exclusive", nil},
 		{"negative slots", Options{DataDir: "d", CPUSlots: -1}, "--cpu-slots", nil},
 		{"too many pretended GPUs", Options{DataDir: "d", SimulatedGPUs: 65}, "--sim-gpus", nil},
 	} {

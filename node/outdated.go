@@ -27,7 +27,7 @@ func (n *Node) freezeUnleased() {
 			continue
 		}
 		if err := n.runner.Freeze(ctx, name, why); err != nil {
-			n.o.Logger.Error("an experiment without a lease could not be frozen", "attempt", name, "error", err)
+			n.o.Logger.Error("could not freeze an experiment that has no lease", "attempt", name, "error", err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type Rejoin struct {
 }
 
 // Error says what the node ends for.
-func (r *Rejoin) Error() string { return "the node leaves its cluster of one to join " + r.Peer }
+func (r *Rejoin) Error() string { return "the node is leaving its single-node cluster to join " + r.Peer }
 
 // ErrNotEmpty refuses to leave a cluster that somebody would miss.
 var ErrNotEmpty = errors.New("this node cannot join another cluster")
@@ -46,10 +46,10 @@ func (n *Node) JoinOther(ctx context.Context, peer, token string) error {
 		members++
 	}
 	for range v.Experiments() {
-		return fmt.Errorf("%w: its own has experiments, which would be lost; use another data directory, or leave first", ErrNotEmpty)
+		return fmt.Errorf("%w: its current cluster has experiments, which would be lost; use another data directory, or leave first", ErrNotEmpty)
 	}
 	if members > 1 {
-		return fmt.Errorf("%w: its own has %d members; leave it first", ErrNotEmpty, members)
+		return fmt.Errorf("%w: its current cluster has %d members; leave it first", ErrNotEmpty, members)
 	}
 	// Whoever asks looks for the note next, and must not find that of an earlier try.
 	if err := datadir.NoteJoin(n.o.DataDir, nil); err != nil {
@@ -59,7 +59,7 @@ func (n *Node) JoinOther(ctx context.Context, peer, token string) error {
 	case n.rejoin <- &Rejoin{Peer: peer, Token: token}:
 		return nil
 	default:
-		return fmt.Errorf("%w: it is doing so already", ErrNotEmpty)
+		return fmt.Errorf("%w: a join is already in progress", ErrNotEmpty)
 	}
 }
 
@@ -86,7 +86,7 @@ func (n *Node) replaceCluster(ctx context.Context, o cluster.Options) (*cluster.
 		return nil, errors.Join(err, old.Restore(), datadir.NoteJoin(n.o.DataDir, err))
 	}
 	if err := old.Drop(); err != nil {
-		n.o.Logger.WarnContext(ctx, "the old cluster's files are still there", "error", err)
+		n.o.Logger.WarnContext(ctx, "could not remove the old cluster's files", "error", err)
 	}
 	return member, datadir.NoteJoin(n.o.DataDir, nil)
 }

@@ -69,7 +69,7 @@ func unlessHung(failing context.Context, f func() error) error {
 	}
 }
 
-var errLeftBehind = errors.New("it did not end and is left behind")
+var errLeftBehind = errors.New("timed out and was abandoned")
 
 // bounded runs f and waits for it, but not beyond a limit. What has not ended by then is left to the end of the process.
 func bounded(limit time.Duration, f func() error) error {
@@ -91,7 +91,7 @@ func (l loop) until(ctx context.Context) error {
 	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
 		return nil
 	case err == nil:
-		return fmt.Errorf("%s: ended by itself", l.name)
+		return fmt.Errorf("%s: exited unexpectedly", l.name)
 	}
 	return fmt.Errorf("%s: %w", l.name, err)
 }

@@ -65,7 +65,7 @@ func TestFailureEndsAllInOrder(t *testing.T) {
 		{"the lowest fails", 0, func(context.Context) error { return boom }, "failing: boom"},
 		{"a middle one fails", 1, func(context.Context) error { return boom }, "failing: boom"},
 		{"the highest fails", 2, func(context.Context) error { return boom }, "failing: boom"},
-		{"one ends by itself", 1, func(context.Context) error { return nil }, "failing: ended by itself"},
+		{"one ends by itself", 1, func(context.Context) error { return nil }, "failing: exited unexpectedly"},
 		{"one gives up by itself", 1, func(context.Context) error { return context.Canceled }, "failing: context canceled"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

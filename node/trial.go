@@ -16,7 +16,7 @@ func (n *Node) tryProcesses(ctx context.Context, program []string) {
 	means, err := supervisor.Try(ctx, program)
 	if err != nil {
 		n.unable = message.New("plan.node_cannot_end", "problem", message.Of(err))
-		n.o.Logger.ErrorContext(ctx, "this machine runs no experiments", "problem", err)
+		n.o.Logger.ErrorContext(ctx, "this machine cannot run experiments", "problem", err)
 		return
 	}
 	n.o.Logger.DebugContext(ctx, "experiments can be stopped and frozen", "how", means)

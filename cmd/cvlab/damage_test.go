@@ -90,7 +90,7 @@ func TestDamageStory(t *testing.T) {
 		t.Fatal("the job did not survive the refusal")
 	}
 	said, code = m3.runs([]string{"CVLAB_JOIN_TOKEN=" + l.joinToken(1, time.Hour)}, "join", m1.mesh, "--as-new")
-	refusedWith(t, said, code, "experiments run here", "--yes")
+	refusedWith(t, said, code, "experiments are still running", "--yes")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job was stopped without a yes")
 	}

@@ -30,10 +30,10 @@ func ReadRunning(dataDir string) (Running, error) {
 	var r Running
 	data, err := os.ReadFile(filepath.Join(dataDir, "node.json"))
 	if err != nil {
-		return r, fmt.Errorf("read where the node is: %w", err)
+		return r, fmt.Errorf("read the node's address file: %w", err)
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return r, fmt.Errorf("read where the node is: %w", err)
+		return r, fmt.Errorf("read the node's address file: %w", err)
 	}
 	return r, nil
 }
@@ -56,9 +56,9 @@ func Lock(dataDir string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if r, rerr := ReadRunning(dataDir); rerr == nil {
-			return nil, fmt.Errorf("lock %s: another node (process %d, %s) uses it; stop it first, or choose another directory with --data", dataDir, r.PID, r.HTTP)
+			return nil, fmt.Errorf("lock %s: in use by another node (process %d, %s); stop it first, or choose another directory with --data", dataDir, r.PID, r.HTTP)
 		}
-		return nil, fmt.Errorf("lock %s: another node uses it: %w", dataDir, err)
+		return nil, fmt.Errorf("lock %s: in use by another node: %w", dataDir, err)
 	}
 	return f, nil
 }
@@ -66,7 +66,7 @@ func Lock(dataDir string) (*os.File, error) {
 func marshalRunning(r Running) ([]byte, error) {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("write where the node is: %w", err)
+		return nil, fmt.Errorf("write the node's address file: %w", err)
 	}
 	return append(data, '\n'), nil
 }

@@ -12,7 +12,7 @@ import (
 func CheckFilesystem(dir string, allowAny bool, logger *slog.Logger) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return fmt.Errorf("look at the file system of %s: %w", dir, err)
+		return fmt.Errorf("inspect the file system of %s: %w", dir, err)
 	}
 	return takeFilesystem(dir, int64(st.Type), allowAny, logger)
 }
@@ -22,11 +22,11 @@ func takeFilesystem(dir string, magic int64, allowAny bool, logger *slog.Logger)
 	switch {
 	case kind == "":
 	case fault != "" && !allowAny:
-		return fmt.Errorf("data directory %s is on %s: %s; choose a directory on a local disk with --data (or insist with --any-filesystem)", dir, kind, fault)
+		return fmt.Errorf("data directory %s is on %s: %s; choose a directory on a local disk with --data (or override with --any-filesystem)", dir, kind, fault)
 	case fault != "":
-		logger.Warn("the data directory is on a file system that cannot be relied on", "dir", dir, "kind", kind, "why", fault)
+		logger.Warn("the data directory is on an unreliable file system", "dir", dir, "kind", kind, "why", fault)
 	default:
-		logger.Warn("the data directory is in memory: after a restart of this machine it must join again", "dir", dir, "kind", kind)
+		logger.Warn("the data directory is in memory; this machine must join again after a reboot", "dir", dir, "kind", kind)
 	}
 	return nil
 }
@@ -40,7 +40,7 @@ const (
 
 // JudgeFilesystem names a file system that deserves a word, and what is wrong with it when it is no place for a node.
 func JudgeFilesystem(magic int64) (kind, fault string) {
-	const shared = "locks and durable writes over the network cannot be relied on, and the node would stop with the file server"
+	const shared = "locks and durable writes are unreliable over the network, and the node would stop when the file server does"
 	switch uint32(magic) { // some architectures sign-extend it
 	case unix.NFS_SUPER_MAGIC:
 		return "NFS", shared
@@ -55,7 +55,7 @@ func JudgeFilesystem(magic int64) (kind, fault string) {
 	case unix.AFS_SUPER_MAGIC:
 		return "AFS", shared
 	case glusterOnFUSE:
-		return "FUSE", "what keeps the files is a process that may die or lie about durable writes"
+		return "FUSE", "the file system is a user-space process that may crash or ignore syncs"
 	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
 		return "tmpfs", ""
 	}

@@ -31,7 +31,7 @@ const gone = "gone "
 // NoteLeaving records that the node has asked to leave the cluster.
 func NoteLeaving(dataDir, clusterID string) error {
 	if err := atomicfile.Write(noteFile(dataDir), []byte(clusterID+"\n"), 0o600); err != nil {
-		return fmt.Errorf("note that this node leaves: %w", err)
+		return fmt.Errorf("record that this node is leaving: %w", err)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func ReadLeaving(dataDir string) (text string, there bool) {
 // DropLeaving removes DATA/leaving.
 func DropLeaving(dataDir string) error {
 	if err := os.Remove(noteFile(dataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget that this node leaves: %w", err)
+		return fmt.Errorf("remove the leave marker: %w", err)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func NoteJoin(dataDir string, why error) error {
 	path := filepath.Join(dataDir, "join.error")
 	if why == nil {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("note the join: %w", err)
+			return fmt.Errorf("record the join result: %w", err)
 		}
 		return nil
 	}
@@ -119,7 +119,7 @@ type formerNode struct {
 func WriteFormer(dataDir, id string) error {
 	data, err := json.Marshal(formerNode{Node: id})
 	if err != nil {
-		return fmt.Errorf("note the former identity: %w", err)
+		return fmt.Errorf("record the former identity: %w", err)
 	}
 	return atomicfile.Write(FormerPath(dataDir), mesh.Seal(append(data, '\n')), 0o600)
 }

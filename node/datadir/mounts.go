@@ -38,7 +38,7 @@ func Missing(dataDir, mount, fstab string) (message.Message, error) {
 	}
 	table, err := os.ReadFile(cmp.Or(fstab, "/etc/fstab"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-		return message.Message{}, fmt.Errorf("look for the disk of the data directory: %w", err)
+		return message.Message{}, fmt.Errorf("find the mount point of the data directory: %w", err)
 	}
 	if at := above(dir, listed(string(table))); at != "" && !mounted[at] {
 		return message.New("start.disk_listed", "dir", dir, "mount", at), nil
@@ -99,7 +99,7 @@ func above(path string, dirs map[string]bool) string {
 func mountPoints() (map[string]bool, error) {
 	table, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return nil, fmt.Errorf("look for the disk of the data directory: %w", err)
+		return nil, fmt.Errorf("find the mount point of the data directory: %w", err)
 	}
 	points := map[string]bool{"/": true} // of which a changed root does not tell
 	for line := range strings.Lines(string(table)) {
@@ -129,14 +129,14 @@ func unescapeMount(path string) string {
 // Begin makes a data directory for an account, in which a service may found a cluster.
 func Begin(dataDir string, uid, gid int) error {
 	if err := atomicfile.MkdirAll(dataDir, 0o700); err != nil {
-		return fmt.Errorf("make the data directory: %w; choose another one with --data", err)
+		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dataDir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("make the data directory: %w", err)
+		return fmt.Errorf("create the data directory: %w", err)
 	}
 	if err := errors.Join(f.Chown(uid, gid), f.Close(), os.Chown(dataDir, uid, gid)); err != nil {
-		return fmt.Errorf("give the data directory to its account: %w", err)
+		return fmt.Errorf("change the owner of the data directory: %w", err)
 	}
 	return nil
 }

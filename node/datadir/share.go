@@ -33,7 +33,7 @@ func openMode(entry string) fs.FileMode {
 func Share(dataDir string) error {
 	info, err := os.Stat(dataDir)
 	if err != nil {
-		return fmt.Errorf("share the data sets: %w", err)
+		return fmt.Errorf("share datasets: %w", err)
 	}
 	var others fs.FileMode // the bits of those whom the directory has kept out
 	for _, class := range []fs.FileMode{0o070, 0o007} {
@@ -43,14 +43,14 @@ func Share(dataDir string) error {
 	}
 	// The first run would make this one for everybody.
 	if err := os.Mkdir(filepath.Join(dataDir, "runs"), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("share the data sets: %w", err)
+		return fmt.Errorf("share datasets: %w", err)
 	}
 	if err := makeShared(filepath.Join(dataDir, sharedDir)); err != nil {
-		return fmt.Errorf("share the data sets: %w", err)
+		return fmt.Errorf("share datasets: %w", err)
 	}
 	entries, err := os.ReadDir(dataDir)
 	if err != nil {
-		return fmt.Errorf("share the data sets: %w", err)
+		return fmt.Errorf("share datasets: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() == sharedDir || e.Type()&fs.ModeSymlink != 0 { // a link opens nothing: where it leads has a way of its own
@@ -61,12 +61,12 @@ func Share(dataDir string) error {
 			err = os.Chmod(filepath.Join(dataDir, e.Name()), about.Mode()&^others)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("share the data sets: %w", err)
+			return fmt.Errorf("share datasets: %w", err)
 		}
 	}
 	if through := info.Mode() | others&0o111; through != info.Mode() {
 		if err := os.Chmod(dataDir, through); err != nil {
-			return fmt.Errorf("share the data sets: %w", err)
+			return fmt.Errorf("share datasets: %w", err)
 		}
 	}
 	return nil

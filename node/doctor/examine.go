@@ -52,7 +52,7 @@ func examineRoom(dataDir string) Finding {
 		return f
 	}
 	if f.OK = free >= littleRoom; !f.OK {
-		f.Fix = "make room, or choose another disk with --data"
+		f.Fix = "free up disk space, or choose another disk with --data"
 	}
 	return f
 }
@@ -64,7 +64,7 @@ func examineSync(dataDir string) Finding {
 	f := Finding{Check: "disk speed"}
 	dir, err := os.MkdirTemp(datadir.Nearest(dataDir), ".cvlab-doctor-")
 	if err != nil {
-		f.Detail, f.Fix = err.Error(), "run it as the user who runs the node, or choose another directory with --data"
+		f.Detail, f.Fix = err.Error(), "run this command as the user that runs the node, or choose another directory with --data"
 		return f
 	}
 	defer os.RemoveAll(dir)
@@ -72,14 +72,14 @@ func examineSync(dataDir string) Finding {
 	for range 15 {
 		began := time.Now()
 		if err := atomicfile.Write(filepath.Join(dir, "probe"), make([]byte, 4096), 0o600); err != nil {
-			f.Detail, f.Fix = err.Error(), "look after the disk, or choose another one with --data"
+			f.Detail, f.Fix = err.Error(), "check the disk for errors, or choose another one with --data"
 			return f
 		}
 		took = append(took, time.Since(began))
 	}
 	slices.Sort(took)
 	median := took[len(took)/2]
-	f.OK, f.Detail = median < slowSync, fmt.Sprintf("a small write is durable in %.1f ms", float64(median.Microseconds())/1000)
+	f.OK, f.Detail = median < slowSync, fmt.Sprintf("a small synced write takes %.1f ms", float64(median.Microseconds())/1000)
 	if !f.OK {
 		f.Fix = "put the data directory on an SSD with --data"
 	}
@@ -90,7 +90,7 @@ func examineGPUs(ctx context.Context) Finding {
 	f := Finding{Check: "GPUs"}
 	m, err := gpu.Open(ctx, gpu.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
-		f.Detail, f.Fix = err.Error(), "see what nvidia-smi says"
+		f.Detail, f.Fix = err.Error(), "check the output of nvidia-smi"
 		return f
 	}
 	defer m.Close()
@@ -113,22 +113,22 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 	for _, g := range r.GPUs {
 		if g.State != gpu.OK && g.Trouble.IsZero() {
 			bad = append(bad, fmt.Sprintf("GPU %d is %s", g.Index, g.State))
-			fixes = append(fixes, "see what nvidia-smi -q and sudo dmesg say; restarting the machine often helps")
+			fixes = append(fixes, "check the output of nvidia-smi -q and sudo dmesg; a reboot often helps")
 		}
 	}
 	switch {
 	case len(bad) > 0:
 		f.OK, f.Detail, f.Fix = false, strings.Join(bad, "; "), strings.Join(slices.Compact(fixes), "; ")
 	case len(r.GPUs) == 0 && cards > 0:
-		f.OK, f.Detail = false, fmt.Sprintf("%d NVIDIA cards are there, and no driver answers", cards)
+		f.OK, f.Detail = false, fmt.Sprintf("found %d NVIDIA GPUs, but no driver responds", cards)
 		f.Fix = "sudo ubuntu-drivers install && sudo reboot (elsewhere: install NVIDIA's driver)"
 	case len(r.GPUs) == 0:
-		f.Detail = "no card of NVIDIA or AMD; experiments run on CPU slots"
+		f.Detail = "no NVIDIA or AMD GPU; experiments run on CPU slots"
 	default:
-		f.Detail = fmt.Sprintf("%s, told by %s", gpu.Summary(r.GPUs), r.Source)
+		f.Detail = fmt.Sprintf("%s, reported by %s", gpu.Summary(r.GPUs), r.Source)
 		if took >= slowGPUs && r.Source != "simulated" {
-			f.Detail += fmt.Sprintf(" after %.1f s: the driver starts them anew for each program", took.Seconds())
-			f.Fix = "keep them on: sudo systemctl enable --now nvidia-persistenced (or, until the next restart, sudo nvidia-smi -pm 1)"
+			f.Detail += fmt.Sprintf(" after %.1f s: the driver reinitializes them for each process", took.Seconds())
+			f.Fix = "enable persistence mode: sudo systemctl enable --now nvidia-persistenced (or, until the next reboot, sudo nvidia-smi -pm 1)"
 		}
 	}
 	return f
@@ -139,9 +139,9 @@ func examineProcesses(ctx context.Context, program []string) Finding {
 	means, err := supervisor.Try(ctx, program)
 	if err != nil {
 		f.Detail = "experiments cannot run here: " + err.Error()
-		f.Fix = "run the node outside of the container or sandbox that forbids it, on Linux 4.18 or newer"
+		f.Fix = "run the node on Linux 4.18 or newer, outside the container or sandbox that blocks process control"
 		return f
 	}
-	f.OK, f.Detail = true, "an experiment ends with all its processes, "+means
+	f.OK, f.Detail = true, "all processes of an experiment can be stopped, "+means
 	return f
 }

@@ -60,7 +60,7 @@ func TestImportedRunsAreLikeOthers(t *testing.T) {
 	if got := d.Metrics["loss"]; got.Last != 0.25 || got.Max != 0.5 {
 		t.Errorf("lists show %+v", d.Metrics)
 	}
-	if d = other.WaitStatus(short, fsm.Failed); d.Message != "it ended after epoch 1 of 9" {
+	if d = other.WaitStatus(short, fsm.Failed); d.Message != "stopped after epoch 1 of 9" {
 		t.Errorf("a run that broke off: %+v", d)
 	}
 	if got, err := other.Client().Metrics(t.Context(), good, 0, 100); err != nil || len(got.Series) != 1 || got.Series[0].Last != 0.25 {

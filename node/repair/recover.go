@@ -41,7 +41,7 @@ type Recovered struct {
 // What runs here runs on, unless the node's key was lost: then it must be stopped, since nobody could report its end.
 func Recover(ctx context.Context, o RecoverOptions) (_ *Recovered, err error) {
 	if founded, err := cluster.Founded(o.DataDir); err != nil || !founded {
-		return nil, errors.Join(err, fmt.Errorf("%s holds no cluster to recover; name another directory with --data", o.DataDir))
+		return nil, errors.Join(err, fmt.Errorf("%s contains no cluster to recover; specify another directory with --data", o.DataDir))
 	}
 	lockFile, err := datadir.Lock(o.DataDir)
 	if err != nil {
@@ -50,7 +50,7 @@ func Recover(ctx context.Context, o RecoverOptions) (_ *Recovered, err error) {
 	defer func() { err = errors.Join(err, lockFile.Close()) }()
 	if o.Name == "" {
 		if o.Name, err = os.Hostname(); err != nil {
-			return nil, fmt.Errorf("find the host name: %w; give one with --name", err)
+			return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 		}
 	}
 	path := filepath.Join(o.DataDir, datadir.KeyFile)
@@ -92,15 +92,15 @@ func recoverWithNewKey(ctx context.Context, o RecoverOptions, path string) (*Rec
 	former := cluster.Owner(o.DataDir)
 	for _, p := range r.Peers {
 		if p.ID != former && former != "" || former == "" && len(r.Peers) > 1 {
-			r.Against = append(r.Against, "this node's key is lost, so the other members cannot be asked what they have; "+
-				"if one of them is left, recover it there, and join here as a new node with: cvlab join PEER --as-new")
+			r.Against = append(r.Against, "this node's key is lost, so it cannot query the other members; "+
+				"if one of them survives, recover the cluster there, then join this machine as a new node with: cvlab join PEER --as-new")
 			break
 		}
 	}
 	if former == "" && len(r.Peers) == 1 {
 		former = r.Peers[0].ID // the only member of a cluster of one
 	}
-	r.Lost = append(r.Lost, "the node's key; it goes on as a new node")
+	r.Lost = append(r.Lost, "the node's key; it continues as a new node")
 	if !o.Carry || len(r.Against) > 0 {
 		if len(r.Against) > 0 && o.Carry {
 			return r, fmt.Errorf("%w: %s", cluster.ErrRecoveryRefused, r.Against[0])

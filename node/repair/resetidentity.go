@@ -30,7 +30,7 @@ type ResetOptions struct {
 }
 
 // ErrStillRuns refuses to give up an identity while experiments run under it.
-var ErrStillRuns = errors.New("experiments run here under the node's present identity")
+var ErrStillRuns = errors.New("experiments are still running under the node's current identity")
 
 // ResetIdentity makes a stopped node forget who it is, so that it may join as a new one. What it had is kept in a directory
 // of its own, which is given. A directory without a cluster is left as it is.
@@ -86,20 +86,20 @@ func endAll(ctx context.Context, dataDir string, stop bool, logger *slog.Logger)
 	running := r.Running()
 	for _, f := range found {
 		if f.Alive {
-			return fmt.Errorf("%w: one whose records are damaged, in %s; end its process by hand first", ErrStillRuns, filepath.Join(dataDir, "attempts", f.Token))
+			return fmt.Errorf("%w: one has damaged records in %s; stop its process manually first", ErrStillRuns, filepath.Join(dataDir, "attempts", f.Token))
 		}
 	}
 	if len(running) > 0 && !stop {
-		return fmt.Errorf("%w: %d of them; they must end first, and are run again by the cluster: repeat with --yes to stop them", ErrStillRuns, len(running))
+		return fmt.Errorf("%w (%d); repeat with --yes to stop them, and the cluster will run them again", ErrStillRuns, len(running))
 	}
 	ctx, cancel := context.WithTimeout(ctx, endTime)
 	defer cancel()
-	if err := EndRunning(ctx, r, "this node gives up its identity"); err != nil {
-		return fmt.Errorf("stop what runs here: %w", err)
+	if err := EndRunning(ctx, r, "this node's identity was reset"); err != nil {
+		return fmt.Errorf("stop running attempts: %w", err)
 	}
 	for _, token := range running {
 		if r.Occupied(token) {
-			return fmt.Errorf("%w: attempt %s does not end", ErrStillRuns, token)
+			return fmt.Errorf("%w: attempt %s did not stop", ErrStillRuns, token)
 		}
 	}
 	return nil

@@ -28,11 +28,11 @@ type RestoreOptions struct {
 func Restore(o RestoreOptions, backup io.Reader) (_ *cluster.Recovery, err error) {
 	if o.Name == "" {
 		if o.Name, err = os.Hostname(); err != nil {
-			return nil, fmt.Errorf("find the host name: %w; give one with --name", err)
+			return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 		}
 	}
 	if err := atomicfile.MkdirAll(o.DataDir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the data directory: %w", err)
+		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
 	lockFile, err := datadir.Lock(o.DataDir)
 	if err != nil {

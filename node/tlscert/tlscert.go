@@ -41,17 +41,17 @@ const (
 // Read reads a certificate and its key, and says what keeps them from being used.
 func Read(certFile, keyFile string) (*tls.Certificate, error) {
 	if certFile == "" || keyFile == "" {
-		return nil, errors.New("--tls-cert and --tls-key belong together: give both")
+		return nil, errors.New("--tls-cert and --tls-key must be used together; specify both")
 	}
 	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are no certificate with its key: %w", certFile, keyFile, err)
+		return nil, fmt.Errorf("cannot load certificate %s with key %s: %w", certFile, keyFile, err)
 	}
 	switch now := time.Now(); {
 	case now.After(cert.Leaf.NotAfter):
-		return nil, fmt.Errorf("the certificate in %s has expired on %s: renew it", certFile, cert.Leaf.NotAfter.Local().Format(time.DateTime))
+		return nil, fmt.Errorf("the certificate in %s expired on %s; renew it", certFile, cert.Leaf.NotAfter.Local().Format(time.DateTime))
 	case now.Before(cert.Leaf.NotBefore):
-		return nil, fmt.Errorf("the certificate in %s begins only on %s: is this machine's clock right?", certFile, cert.Leaf.NotBefore.Local().Format(time.DateTime))
+		return nil, fmt.Errorf("the certificate in %s is not valid until %s; check this machine's clock", certFile, cert.Leaf.NotBefore.Local().Format(time.DateTime))
 	}
 	return &cert, nil
 }
@@ -85,11 +85,11 @@ func (c *Store) current() *tls.Certificate {
 	c.read = state
 	cert, err := Read(c.CertFile, c.KeyFile)
 	if err != nil {
-		c.Logger.Warn("the certificate is not used", "error", err)
+		c.Logger.Warn("cannot use the TLS certificate", "error", err)
 		c.problem = message.New("cluster.certificate_unusable", "reason", err.Error())
 		return c.given
 	}
-	c.Logger.Info("read the certificate", "file", c.CertFile, "names", cert.Leaf.DNSNames, "ends", cert.Leaf.NotAfter)
+	c.Logger.Info("loaded the TLS certificate", "file", c.CertFile, "names", cert.Leaf.DNSNames, "ends", cert.Leaf.NotAfter)
 	c.given, c.problem = cert, message.Message{}
 	return c.given
 }

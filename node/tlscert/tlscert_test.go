@@ -85,8 +85,8 @@ func TestCertificatesThatCannotBeMeant(t *testing.T) {
 	expired, expiredKey := a.write(t.TempDir(), -2*time.Hour, -time.Hour)
 	early, earlyKey := a.write(t.TempDir(), time.Hour, 2*time.Hour)
 	for name, x := range map[string]struct{ cert, key, want string }{
-		"another key": {cert, otherKey, "does not match"}, "expired": {expired, expiredKey, "has expired"}, "not yet": {early, earlyKey, "clock"},
-		"no key": {cert, "", "give both"}, "no certificate": {"", key, "give both"}, "no file": {cert + "x", key, "no such file"}, "swapped": {key, cert, "tls.key"},
+		"another key": {cert, otherKey, "does not match"}, "expired": {expired, expiredKey, "expired on"}, "not yet": {early, earlyKey, "clock"},
+		"no key": {cert, "", "specify both"}, "no certificate": {"", key, "specify both"}, "no file": {cert + "x", key, "no such file"}, "swapped": {key, cert, "tls.key"},
 	} {
 		if _, err := Read(x.cert, x.key); err == nil || !strings.Contains(err.Error(), x.want) {
 			t.Errorf("%s: %v, want %q", name, err, x.want)

@@ -43,14 +43,14 @@ func guardUpgrade(ctx context.Context, dataDir, before string, patience time.Dur
 		return err
 	}
 	if r == nil || r.State != api.UpgradeBegun {
-		return errors.New("no upgrade was begun here; a node starts this command by itself: cvlab upgrade FILE")
+		return errors.New("no upgrade is in progress; only the node runs this command. To upgrade, run: cvlab upgrade FILE")
 	}
 	g := guard{replacement: *r, dataDir: dataDir, before: before, patience: patience, logger: logger}
 	g.State, g.Reason = g.run(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err() // the machine goes down; what was noted stands for that
 	}
-	logger.Info("the upgrade has ended", "state", g.State, "reason", g.Reason.String())
+	logger.Info("upgrade finished", "state", g.State, "reason", g.Reason.String())
 	return g.write(dataDir)
 }
 
@@ -66,7 +66,7 @@ func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 	} else {
 		why = message.New("upgrade.no_restart", "why", err)
 	}
-	g.logger.Error("the new program does not run; the old one is put back", "reason", why.String())
+	g.logger.Error("the new binary did not start; rolling back", "reason", why.String())
 	stuck, _ := datadir.ReadRunning(g.dataDir) // without a file no process is meant
 	if err := g.putBack(); err != nil {
 		return api.UpgradeFailed, message.All([]message.Message{why, message.New("upgrade.failed", "why", err)})
@@ -116,7 +116,7 @@ func (g *guard) keepOld() error {
 		return nil
 	}
 	if err := os.Remove(g.old()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("keep the old program: %w", err)
+		return fmt.Errorf("back up the old binary: %w", err)
 	}
 	if same && os.Link(g.File, g.old()) == nil {
 		return nil
@@ -136,23 +136,23 @@ func (g *guard) putBack() error {
 func copyProgram(from, to, like string) error {
 	in, err := os.Open(from)
 	if err != nil {
-		return fmt.Errorf("copy a program: %w", err)
+		return fmt.Errorf("copy binary: %w", err)
 	}
 	defer in.Close()
 	info, err := os.Stat(like)
 	if err != nil {
-		return fmt.Errorf("copy a program: %w", err)
+		return fmt.Errorf("copy binary: %w", err)
 	}
 	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("copy a program: %w", err) // one that was left behind may be running
+		return fmt.Errorf("copy binary: %w", err) // one that was left behind may be running
 	}
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
 	if err != nil {
-		return fmt.Errorf("copy a program: %w", err)
+		return fmt.Errorf("copy binary: %w", err)
 	}
 	_, err = io.Copy(out, in)
 	if err = errors.Join(err, out.Chmod(info.Mode().Perm()), out.Sync(), out.Close()); err != nil {
-		return errors.Join(fmt.Errorf("copy a program: %w", err), os.Remove(to))
+		return errors.Join(fmt.Errorf("copy binary: %w", err), os.Remove(to))
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func copyProgram(from, to, like string) error {
 // swap puts a file in the place of another one, also for a machine that loses its power.
 func swap(from, to string) error {
 	if err := atomicfile.Rename(from, to); err != nil {
-		return fmt.Errorf("replace the program: %w", err)
+		return fmt.Errorf("replace binary: %w", err)
 	}
 	return nil
 }

@@ -71,17 +71,17 @@ func (p *Programs) Take(ctx context.Context, content io.Reader, keep bool) (api.
 func (p *Programs) take(ctx context.Context, content io.Reader, want string, keep bool) (api.Program, error) {
 	dir := filepath.Join(p.dataDir, "programs")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return api.Program{}, fmt.Errorf("take a program: %w", err)
+		return api.Program{}, fmt.Errorf("receive binary: %w", err)
 	}
 	file, err := os.CreateTemp(dir, ".new-*")
 	if err != nil {
-		return api.Program{}, fmt.Errorf("take a program: %w", err)
+		return api.Program{}, fmt.Errorf("receive binary: %w", err)
 	}
 	defer os.Remove(file.Name())
 	hash := sha256.New()
 	_, err = io.Copy(io.MultiWriter(file, hash), content)
 	if err = errors.Join(err, file.Chmod(0o700), file.Sync(), file.Close()); err != nil {
-		return api.Program{}, fmt.Errorf("take a program: %w", err)
+		return api.Program{}, fmt.Errorf("receive binary: %w", err)
 	}
 	sum := hex.EncodeToString(hash.Sum(nil))
 	if want != "" && sum != want {
@@ -92,7 +92,7 @@ func (p *Programs) take(ctx context.Context, content io.Reader, want string, kee
 		return got, err
 	}
 	if err := os.Rename(file.Name(), p.file(sum)); err != nil {
-		return got, fmt.Errorf("keep a program: %w", err)
+		return got, fmt.Errorf("store binary: %w", err)
 	}
 	p.tidy(ctx, dir, sum)
 	return got, nil
@@ -107,7 +107,7 @@ func (p *Programs) tidy(ctx context.Context, dir, but string) {
 		}
 	}
 	if err != nil {
-		p.logger.WarnContext(ctx, "programs of earlier upgrades could not be deleted", "error", err)
+		p.logger.WarnContext(ctx, "could not delete binaries of earlier upgrades", "error", err)
 	}
 }
 
@@ -216,7 +216,7 @@ func (p *Programs) here() (api.ProgramOf, error) {
 	}
 	file, err := os.Executable()
 	if err != nil {
-		return api.ProgramOf{}, fmt.Errorf("find this program: %w", err)
+		return api.ProgramOf{}, fmt.Errorf("locate the running binary: %w", err)
 	}
 	of := api.ProgramOf{Node: p.member.ID(), SHA256: sum, Version: p.version, Platform: platform(), File: file}
 	_, led := p.member.Leader()
@@ -244,7 +244,7 @@ func (p *Programs) serveProgram(w http.ResponseWriter, r *http.Request) {
 	var q programOrder
 	// Not strict: a newer program may say more of itself.
 	if err := json.NewDecoder(io.LimitReader(r.Body, 2*fsm.MaxEntry)).Decode(&q); err != nil {
-		http.Error(w, "replace a program: "+err.Error(), http.StatusBadRequest)
+		http.Error(w, "replace binary: "+err.Error(), http.StatusBadRequest)
 		return
 	}
 	w.WriteHeader(http.StatusOK)
@@ -253,7 +253,7 @@ func (p *Programs) serveProgram(w http.ResponseWriter, r *http.Request) {
 	}
 	of, err := p.do(r.Context(), q)
 	if err != nil {
-		p.logger.WarnContext(r.Context(), "an order to replace the program was refused", "error", err)
+		p.logger.WarnContext(r.Context(), "rejected a request to replace the binary", "error", err)
 	}
 	peer.Respond(w, programReply{Of: of, Refused: message.Of(err)})
 }
@@ -262,12 +262,12 @@ func (p *Programs) serveProgram(w http.ResponseWriter, r *http.Request) {
 func (p *Programs) sendProgram(w http.ResponseWriter, r *http.Request) {
 	sum := r.URL.Query().Get("sha256")
 	if raw, err := hex.DecodeString(sum); err != nil || len(raw) != sha256.Size {
-		http.Error(w, "sha256: want a checksum", http.StatusBadRequest)
+		http.Error(w, "sha256 must be a SHA-256 checksum", http.StatusBadRequest)
 		return
 	}
 	f, err := os.Open(p.file(sum))
 	if errors.Is(err, fs.ErrNotExist) {
-		http.Error(w, "it is not here", http.StatusNotFound)
+		http.Error(w, "binary not found", http.StatusNotFound)
 		return
 	}
 	if err != nil {
@@ -281,12 +281,12 @@ func (p *Programs) sendProgram(w http.ResponseWriter, r *http.Request) {
 func programSum(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return "", fmt.Errorf("sum a program: %w", err)
+		return "", fmt.Errorf("compute the checksum of a binary: %w", err)
 	}
 	defer f.Close()
 	hash := sha256.New()
 	if _, err := io.Copy(hash, f); err != nil {
-		return "", fmt.Errorf("sum a program: %w", err)
+		return "", fmt.Errorf("compute the checksum of a binary: %w", err)
 	}
 	return hex.EncodeToString(hash.Sum(nil)), nil
 }

@@ -33,7 +33,7 @@ func replacementFile(dataDir string) string { return filepath.Join(dataDir, "upg
 func (r replacement) write(dataDir string) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return fmt.Errorf("note the upgrade: %w", err)
+		return fmt.Errorf("record the upgrade: %w", err)
 	}
 	return atomicfile.Write(replacementFile(dataDir), append(data, '\n'), 0o600)
 }
@@ -48,7 +48,7 @@ func readReplacement(dataDir string) (*replacement, error) {
 		err = json.Unmarshal(data, &r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read what became of the last upgrade: %w", err)
+		return nil, fmt.Errorf("read the status of the last upgrade: %w", err)
 	}
 	return &r, nil
 }
@@ -126,7 +126,7 @@ func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf
 		r.State, r.Reason = api.UpgradeFailed, message.New("upgrade.failed", "why", err)
 		return of, errors.Join(err, r.write(p.dataDir))
 	}
-	p.logger.Info("this node's program is replaced; systemd starts it again", "version", program.Version, "sha256", program.SHA256)
+	p.logger.Info("replacing this node's binary; systemd will restart the node", "version", program.Version, "sha256", program.SHA256)
 	of.Upgrade = &api.Upgraded{SHA256: r.SHA256, State: r.State}
 	return of, nil
 }
@@ -135,12 +135,12 @@ func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf
 func startGuard(dataDir string, held *os.File) error {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
-		return fmt.Errorf("start the guard of the upgrade: %w", err)
+		return fmt.Errorf("start the upgrade guard: %w", err)
 	}
 	defer null.Close()
 	log, err := os.OpenFile(filepath.Join(dataDir, "upgrade.log"), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("start the guard of the upgrade: %w", err)
+		return fmt.Errorf("start the upgrade guard: %w", err)
 	}
 	defer log.Close()
 	var env []string
@@ -153,7 +153,7 @@ func startGuard(dataDir string, held *os.File) error {
 		Dir: "/", Env: env, Files: []*os.File{null, log, log, held}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
-		return fmt.Errorf("start the guard of the upgrade: %w", err)
+		return fmt.Errorf("start the upgrade guard: %w", err)
 	}
 	return guard.Release() // it outlives this process
 }

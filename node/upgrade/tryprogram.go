@@ -39,7 +39,7 @@ func tryProgram(ctx context.Context, file string) (api.Program, error) {
 	}
 	var p api.Program
 	if err := json.Unmarshal(out, &p); err != nil || p.Version == "" || p.Platform == "" {
-		return api.Program{}, message.Err("upgrade.not_cvlab", "why", fmt.Sprintf("it says %.100q", out))
+		return api.Program{}, message.Err("upgrade.not_cvlab", "why", fmt.Sprintf("unexpected output %.100q", out))
 	}
 	if p.Platform != platform() {
 		return api.Program{}, message.Err("upgrade.other_platform", "platform", p.Platform, "here", platform())
@@ -65,7 +65,7 @@ func askVersion(ctx context.Context, file string) ([]byte, error) {
 			continue
 		}
 		if ctx.Err() != nil {
-			err = fmt.Errorf("it does not say its version within %s", tryTime)
+			err = fmt.Errorf("it did not print its version within %s", tryTime)
 		}
 		return out.Bytes(), err
 	}
@@ -77,7 +77,7 @@ type capped struct{ bytes.Buffer }
 // Write implements io.Writer.
 func (c *capped) Write(b []byte) (int, error) {
 	if c.Len()+len(b) > tryOutput {
-		return 0, errors.New("it says too much")
+		return 0, errors.New("output is too long")
 	}
 	return c.Buffer.Write(b)
 }

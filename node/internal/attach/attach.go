@@ -99,7 +99,7 @@ func (a *Proxy) Mount(mux *http.ServeMux) {
 			}
 			refusal, is := errors.AsType[*api.Error](err)
 			if !is {
-				a.Logger.WarnContext(r.Context(), "lead somebody to an experiment", "path", path, "error", err)
+				a.Logger.WarnContext(r.Context(), "connection to an experiment failed", "path", path, "error", err)
 				refusal = api.NewError(http.StatusBadGateway, message.Of(err))
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -138,7 +138,7 @@ func refusedBy(resp *http.Response) error {
 	refusal := &api.Error{}
 	switch {
 	case err != nil:
-		return fmt.Errorf("read why it refuses: %w", err)
+		return fmt.Errorf("read error response: %w", err)
 	case json.Unmarshal(text, refusal) == nil && refusal.Title != "":
 		refusal.Status = resp.StatusCode
 		return refusal
@@ -174,7 +174,7 @@ func (a *Proxy) terminal(w http.ResponseWriter, r *http.Request) error {
 		err = handOn(w, r, to, &url.URL{Scheme: "http", Host: "supervisor", Path: "/", RawQuery: r.URL.RawQuery})
 	}
 	if err != nil { // it has ended, or is about to
-		a.Logger.InfoContext(r.Context(), "nobody can be led to a terminal", "error", err)
+		a.Logger.InfoContext(r.Context(), "cannot attach to the terminal", "error", err)
 		return api.NewError(http.StatusConflict, message.New("api.attach_not_running"))
 	}
 	return nil
@@ -197,7 +197,7 @@ func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
 	})
 	switch {
 	case err != nil:
-		a.Logger.InfoContext(r.Context(), "nobody can be led to a port", "error", err)
+		a.Logger.InfoContext(r.Context(), "cannot forward the port", "error", err)
 		return api.NewError(http.StatusConflict, message.New("api.attach_not_running"))
 	case !listens:
 		return api.NewError(http.StatusConflict, message.New("api.port_closed", "port", port), message.New("api.port_own_only"))
@@ -218,7 +218,7 @@ func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
 		return conn.Close() // it has answered
 	}
 	if err := terminal.Join(r.Context(), ws, conn, a.using(r.Context(), token)); err != nil {
-		a.Logger.DebugContext(r.Context(), "a connection to an experiment broke", "port", port, "error", err)
+		a.Logger.DebugContext(r.Context(), "connection to an experiment was interrupted", "port", port, "error", err)
 	}
 	return nil
 }
@@ -239,7 +239,7 @@ func (a *Proxy) using(ctx context.Context, token string) func() {
 
 func (a *Proxy) use(ctx context.Context, token string) {
 	if err := a.Runner.Use(ctx, token); err != nil {
-		a.Logger.DebugContext(ctx, "tell an experiment that it is in use", "error", err)
+		a.Logger.DebugContext(ctx, "could not mark an experiment as in use", "error", err)
 	}
 }
 

@@ -57,7 +57,7 @@ const (
 // Lacks implements api.Code.
 func (c *Store) Lacks(_ context.Context, s api.CodeSnapshot) ([]api.CodeGap, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make room for uploads: %w", err)
+		return nil, fmt.Errorf("create the upload directory: %w", err)
 	}
 	var gaps []api.CodeGap
 	now, asked := time.Now(), map[string]bool{}
@@ -91,7 +91,7 @@ func (c *Store) Take(ctx context.Context, sum string, from int64, content io.Rea
 	name := filepath.Join(c.Dir, sum)
 	part, err := os.OpenFile(name+partial, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("take code: %w", err)
+		return fmt.Errorf("receive code: %w", err)
 	}
 	defer part.Close()
 	info, err := part.Stat()
@@ -107,16 +107,16 @@ func (c *Store) Take(ctx context.Context, sum string, from int64, content io.Rea
 		_, err = io.Copy(hash, part)
 	}
 	if err != nil {
-		return fmt.Errorf("take code: %w", err)
+		return fmt.Errorf("receive code: %w", err)
 	}
 	if _, err := io.Copy(io.MultiWriter(part, hash), content); err != nil {
-		return fmt.Errorf("take code: %w", err) // what has come is where the next try begins
+		return fmt.Errorf("receive code: %w", err) // what has come is where the next try begins
 	}
 	if hex.EncodeToString(hash.Sum(nil)) != sum {
-		return errors.Join(fmt.Errorf("take code: %w", runs.ErrChanged), os.Remove(part.Name()))
+		return errors.Join(fmt.Errorf("receive code: %w", runs.ErrChanged), os.Remove(part.Name()))
 	}
 	if err := os.Rename(part.Name(), name); err != nil {
-		return fmt.Errorf("take code: %w", err)
+		return fmt.Errorf("receive code: %w", err)
 	}
 	return ctx.Err()
 }
@@ -144,18 +144,18 @@ func (c *Store) end(sum string) {
 func (c *Store) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {
 	list, err := json.Marshal(s)
 	if err != nil {
-		return "", fmt.Errorf("keep code: %w", err)
+		return "", fmt.Errorf("store code: %w", err)
 	}
 	digest, err := c.Trees.Save(ctx, c.tree(s, list))
 	if err != nil {
-		return "", fmt.Errorf("keep code: %w", err)
+		return "", fmt.Errorf("store code: %w", err)
 	}
 	// Whoever has heard that it is kept may submit with it, and this machine may die.
 	if err := c.Trees.Spread(ctx, digest); err != nil {
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("keep code: %w", err)
+			return "", fmt.Errorf("store code: %w", err)
 		}
-		c.Logger.WarnContext(ctx, "code lies on this machine only", "digest", digest, "error", err)
+		c.Logger.WarnContext(ctx, "code snapshot is stored only on this machine", "digest", digest, "error", err)
 	}
 	c.tidy(ctx)
 	return digest.String(), nil
@@ -182,7 +182,7 @@ func (c *Store) yield(s api.CodeSnapshot, f api.CodeFile, yield func(archive.Tre
 	}
 	content, err := os.Open(filepath.Join(c.Dir, f.SHA256))
 	if err != nil {
-		return yield(archive.TreeFile{}, fmt.Errorf("read what was uploaded: %w", err))
+		return yield(archive.TreeFile{}, fmt.Errorf("read uploaded file: %w", err))
 	}
 	defer content.Close()
 	mode := fs.FileMode(0o644)
@@ -229,7 +229,7 @@ func (c *Store) tidy(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		c.Logger.WarnContext(ctx, "uploaded code could not be tidied up", "error", err)
+		c.Logger.WarnContext(ctx, "could not clean up uploaded code", "error", err)
 	}
 }
 
@@ -242,7 +242,7 @@ func (c *Store) Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot,
 	defer list.Close()
 	var s api.CodeSnapshot
 	if err := json.NewDecoder(list).Decode(&s); err != nil {
-		return nil, fmt.Errorf("read the list of code %s: %w", digest, err)
+		return nil, fmt.Errorf("read the file list of code snapshot %s: %w", digest, err)
 	}
 	return &s, nil
 }

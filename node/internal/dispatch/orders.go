@@ -113,7 +113,7 @@ func (s *Orders) Follow(ctx context.Context, orders chan<- worker.Order) error {
 			continue
 		}
 		err := s.readOrders(ctx, id, changed, orders)
-		s.Logger.DebugContext(ctx, "the leader's stream of orders ended", "leader", id, "error", err)
+		s.Logger.DebugContext(ctx, "the order stream from the leader closed", "leader", id, "error", err)
 		select {
 		case <-ctx.Done():
 		case <-changed:
@@ -135,7 +135,7 @@ func (s *Orders) readOrders(ctx context.Context, leader string, changed <-chan s
 		case <-changed:
 			return errors.New("the leader may have changed")
 		case <-silence.C:
-			return errors.New("the leader's stream is silent")
+			return errors.New("the order stream from the leader timed out")
 		}
 	})
 	g.Go(func() error {

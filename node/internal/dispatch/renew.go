@@ -113,7 +113,7 @@ func (r *Renewals) serve(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	if q.Relay && q.For != peer.From(req) {
-		http.Error(w, "renew: only a node itself may ask for a relay", http.StatusForbidden)
+		http.Error(w, "renew: a node may request a relay only for itself", http.StatusForbidden)
 		return
 	}
 	v, err := r.relay(req.Context(), q)

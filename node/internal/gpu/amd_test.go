@@ -87,7 +87,7 @@ func TestGPUsOfAMDBesideThoseOfNVIDIA(t *testing.T) {
 	files := radeons(t)
 	files["bus/pci/devices/0000:01:00.0/vendor"], files["bus/pci/devices/0000:01:00.0/class"] = "0x10de", "0x030000"
 	var log logbook
-	if s := pickAMD(sysfs(t, files), "n", log.logger()); s != nil || log.count("left out") != 1 {
+	if s := pickAMD(sysfs(t, files), "n", log.logger()); s != nil || log.count("ignoring AMD GPUs") != 1 {
 		t.Errorf("got %v", s)
 	}
 }

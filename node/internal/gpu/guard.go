@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	errSilent = errors.New("no answer within the deadline")
+	errSilent = errors.New("no response within the deadline")
 	errClosed = errors.New("gpu monitor is closed")
 )
 
@@ -122,7 +122,7 @@ func (g *guard) close() error {
 	if c != nil {
 		c.cancel()
 		if !within(c.done, g.deadline) {
-			return fmt.Errorf("close gpu source %s: a call hangs in the driver and is left behind; it holds no job", g.source.Name())
+			return fmt.Errorf("close gpu source %s: abandoned a call that hangs in the driver; no job is affected", g.source.Name())
 		}
 	}
 	var err error
@@ -132,7 +132,7 @@ func (g *guard) close() error {
 		err = g.source.Close()
 	})
 	if !within(done, g.deadline) {
-		return fmt.Errorf("close gpu source %s: the driver does not answer and is left behind; it holds no job", g.source.Name())
+		return fmt.Errorf("close gpu source %s: abandoned the unresponsive driver; no job is affected", g.source.Name())
 	}
 	g.wg.Wait()
 	if err != nil {

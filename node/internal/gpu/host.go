@@ -42,7 +42,7 @@ func (h *host) measureCPU(ctx context.Context) error {
 		return fmt.Errorf("measure cpu: %w", err)
 	}
 	if len(times) == 0 {
-		return errors.New("measure cpu: the kernel tells no times")
+		return errors.New("measure cpu: the kernel reports no CPU times")
 	}
 	busy, total := cpuSeconds(times[0])
 	if h.total > 0 {

@@ -129,7 +129,7 @@ func (m *Monitor) Close() error { return m.guard.close() }
 func (m *Monitor) measureHost(ctx context.Context) {
 	h, err := m.host.measure(ctx)
 	if err != nil {
-		m.log.Debug("cannot measure all of this machine", "err", err)
+		m.log.Debug("could not read some host metrics", "err", err)
 	}
 	m.mu.Lock()
 	m.reading.Host = h
@@ -178,10 +178,10 @@ func (m *Monitor) note(err error) {
 	}
 	m.lastErr = text
 	if err == nil {
-		m.log.Info("gpu source answers again")
+		m.log.Info("gpu source has recovered")
 		return
 	}
-	m.log.Warn("gpu source does not answer well; GPUs that are suspect get no new work until it does", "err", err)
+	m.log.Warn("gpu source is failing; suspect GPUs get no new work until it recovers", "err", err)
 }
 
 func (m *Monitor) logStates(before, after []GPU) {
@@ -195,9 +195,9 @@ func (m *Monitor) logStates(before, after []GPU) {
 		case !known:
 			m.log.Info("gpu found", "gpu", g.UUID, "index", g.Index, "name", g.Name, "state", g.State)
 		case old != g.State && g.State == OK:
-			m.log.Info("gpu is well again", "gpu", g.UUID, "index", g.Index, "was", old)
+			m.log.Info("gpu has recovered", "gpu", g.UUID, "index", g.Index, "was", old)
 		case old != g.State:
-			m.log.Warn("gpu changed its state", "gpu", g.UUID, "index", g.Index, "state", g.State, "was", old, "why", g.Trouble)
+			m.log.Warn("gpu state changed", "gpu", g.UUID, "index", g.Index, "state", g.State, "was", old, "why", g.Trouble)
 		}
 	}
 }

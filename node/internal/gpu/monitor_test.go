@@ -74,7 +74,7 @@ func TestAHangingDriverMakesItsGPUsSuspectAndIsNotAskedAgain(t *testing.T) {
 		if n := s.calls.Load(); n != 2 {
 			t.Errorf("got %d calls while one hangs, want 2", n)
 		}
-		if n := log.count("does not answer"); n != 1 {
+		if n := log.count("is failing"); n != 1 {
 			t.Errorf("the silence was logged %d times, want once", n)
 		}
 		before := time.Now()
@@ -114,7 +114,7 @@ func TestCloseDoesNotWaitForEverForAHangingDriver(t *testing.T) {
 			t.Errorf("run went on for %s after its context had ended", d)
 		}
 		err := m.Close()
-		if err == nil || !strings.Contains(err.Error(), "left behind") {
+		if err == nil || !strings.Contains(err.Error(), "abandoned") {
 			t.Errorf("close: got %v, want a word about the call left behind", err)
 		}
 		if d := time.Since(before); d > deadline {

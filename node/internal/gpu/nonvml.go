@@ -5,5 +5,5 @@ package gpu
 import "errors"
 
 func openNVML() (Source, error) {
-	return nil, errors.New("not compiled in, since this program was built without cgo")
+	return nil, errors.New("not available because this binary was built without cgo")
 }

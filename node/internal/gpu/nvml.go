@@ -100,7 +100,7 @@ func (s *nvmlSource) Probe(context.Context) ([]GPU, error) {
 	count, ret := s.lib.DeviceGetCount()
 	if ret != nvml.SUCCESS {
 		s.open = ret != nvml.ERROR_UNINITIALIZED
-		return nil, nvmlError("count cards", ret)
+		return nil, nvmlError("count GPUs", ret)
 	}
 	if count != s.counted || (s.anyFailed() || s.mayMove) && s.probes%nvmlRetry == 0 {
 		s.find(count)
@@ -128,7 +128,7 @@ func (s *nvmlSource) init() error {
 	}
 	s.tried = s.probes
 	if ret := s.lib.Init(); ret != nvml.SUCCESS {
-		s.openErr = fmt.Errorf("%w; see whether nvidia-smi works", nvmlError("open the driver", ret))
+		s.openErr = fmt.Errorf("%w; check that nvidia-smi works", nvmlError("open the driver", ret))
 		return s.openErr
 	}
 	s.open, s.openErr = true, nil

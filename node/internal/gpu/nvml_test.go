@@ -204,7 +204,7 @@ func TestADriverThatIsLoadedLateIsFound(t *testing.T) {
 			t.Fatalf("no driver: got %+v", r)
 		}
 	}
-	if n := log.count("does not answer"); n != 1 || len(server.InitCalls()) != 1 {
+	if n := log.count("is failing"); n != 1 || len(server.InitCalls()) != 1 {
 		t.Errorf("got %d log lines and %d tries, want 1 and 1", n, len(server.InitCalls()))
 	}
 	ready = true

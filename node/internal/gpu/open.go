@@ -73,7 +73,7 @@ func pick(o Options, log *slog.Logger, nvml func() (Source, error)) (Source, err
 		log.Info("GPUs are measured by nvidia-smi", "path", path, "nvml", why)
 		return newSMI(path), nil
 	}
-	log.Info("no GPU on this machine: neither NVML nor nvidia-smi is here, nor a GPU of AMD; it runs experiments without one", "nvml", why)
+	log.Info("no GPU detected (no NVML, nvidia-smi or AMD GPU); this machine runs CPU experiments only", "nvml", why)
 	return none{}, nil
 }
 
@@ -89,10 +89,10 @@ func pickAMD(sys, nodeID string, log *slog.Logger) Source {
 		vendor, _ := os.ReadFile(path)
 		class, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "class"))
 		if strings.TrimSpace(string(vendor)) == "0x10de" && strings.HasPrefix(string(class), "0x03") {
-			log.Warn("the GPUs of AMD are left out, since this machine has some of NVIDIA")
+			log.Warn("ignoring AMD GPUs because this machine also has NVIDIA GPUs")
 			return nil
 		}
 	}
-	log.Info("GPUs are measured by the files of AMD's driver")
+	log.Info("GPUs are measured through the AMD driver's files")
 	return a
 }

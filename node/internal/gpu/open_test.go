@@ -65,7 +65,7 @@ func TestAMachineWithoutGPUSaysSoOnce(t *testing.T) {
 			t.Errorf("got %+v", r)
 		}
 	}
-	if n := log.count("level="); n != 1 || log.count("no GPU on this machine") != 1 || changed() {
+	if n := log.count("level="); n != 1 || log.count("no GPU detected") != 1 || changed() {
 		t.Errorf("got %d log lines, want one that says it plainly", n)
 	}
 	if err := m.Close(); err != nil {

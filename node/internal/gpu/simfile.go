@@ -64,10 +64,10 @@ func decodeSimFile(data []byte) (simFile, error) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&d); err != nil {
-		return simFile{}, fmt.Errorf("not the JSON that is wanted: %w", err)
+		return simFile{}, fmt.Errorf("invalid JSON: %w", err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return simFile{}, errors.New("something follows the JSON object; keep one object in the file")
+		return simFile{}, errors.New("unexpected data after the JSON object; the file must contain one object")
 	}
 	if err := d.check(); err != nil {
 		return simFile{}, err
@@ -77,12 +77,12 @@ func decodeSimFile(data []byte) (simFile, error) {
 
 func (d simFile) check() error {
 	if d.Count != nil && (*d.Count < 0 || *d.Count > MaxSimulated) {
-		return fmt.Errorf("count is %d; write 0 to %d", *d.Count, MaxSimulated)
+		return fmt.Errorf("count is %d; use 0 to %d", *d.Count, MaxSimulated)
 	}
 	indexes, uuids := map[int]bool{}, map[string]bool{}
 	for _, g := range d.GPUs {
 		if g.Index < 0 || g.Index >= MaxSimulated {
-			return fmt.Errorf("index is %d; write 0 to %d", g.Index, MaxSimulated-1)
+			return fmt.Errorf("index is %d; use 0 to %d", g.Index, MaxSimulated-1)
 		}
 		if indexes[g.Index] {
 			return fmt.Errorf("index %d is described twice; describe each GPU once", g.Index)
@@ -103,13 +103,13 @@ func (g simGPU) check() error {
 	switch g.State {
 	case "", OK, Suspect, Bad, Lost:
 	default:
-		return fmt.Errorf("state is %q; write ok, suspect, bad or lost", string(g.State))
+		return fmt.Errorf("state is %q; use ok, suspect, bad or lost", string(g.State))
 	}
 	if g.UUID != "" && !strings.HasPrefix(g.UUID, "GPU-") {
-		return fmt.Errorf("uuid is %q; it begins with GPU-", g.UUID)
+		return fmt.Errorf("uuid is %q; it must start with GPU-", g.UUID)
 	}
 	if g.Utilization != nil && (*g.Utilization < 0 || *g.Utilization > 100) {
-		return fmt.Errorf("utilization is %d; write 0 to 100", *g.Utilization)
+		return fmt.Errorf("utilization is %d; use 0 to 100", *g.Utilization)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ type simulated struct {
 
 func newSimulated(o Options) (*simulated, error) {
 	if o.Simulated < 0 || o.Simulated > MaxSimulated {
-		return nil, fmt.Errorf("%d simulated GPUs asked for; ask for 0 to %d", o.Simulated, MaxSimulated)
+		return nil, fmt.Errorf("%d simulated GPUs requested; use 0 to %d", o.Simulated, MaxSimulated)
 	}
 	s := &simulated{
 		count: o.Simulated, file: o.SimulatedFile, nodeID: o.NodeID, held: o.Held, jobs: o.Pretended,
@@ -46,7 +46,7 @@ func newSimulated(o Options) (*simulated, error) {
 		return s, nil
 	}
 	if _, err := os.Stat(s.file); s.count == 0 && errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("the description of simulated GPUs %s is not there; write it or give their number", s.file)
+		return nil, fmt.Errorf("the description of simulated GPUs %s does not exist; create it or specify a GPU count", s.file)
 	}
 	if _, err := s.describe(); err != nil {
 		return nil, err

@@ -160,9 +160,9 @@ func TestOpenRefusesPretendedGPUsThatMakeNoSense(t *testing.T) {
 		o    Options
 		want string
 	}{
-		{"too many", Options{Simulated: 65}, "ask for 0 to 64"},
-		{"negative", Options{Simulated: -1}, "ask for 0 to 64"},
-		{"no file and no number", Options{SimulatedFile: filepath.Join(dir, "none.json")}, "is not there"},
+		{"too many", Options{Simulated: 65}, "use 0 to 64"},
+		{"negative", Options{Simulated: -1}, "use 0 to 64"},
+		{"no file and no number", Options{SimulatedFile: filepath.Join(dir, "none.json")}, "does not exist"},
 		{"misspelt word", Options{Simulated: 1, SimulatedFile: broken}, `unknown field "stat"`},
 		{"a directory", Options{Simulated: 1, SimulatedFile: dir}, "is a directory"},
 	}
@@ -191,16 +191,16 @@ func TestAFileWithCountZeroMeansNoGPUOnAnyMachine(t *testing.T) {
 
 func TestDescriptionsThatAreRefused(t *testing.T) {
 	tests := []struct{ name, text, want string }{
-		{"empty", ``, "not the JSON"},
-		{"two objects", `{} {}`, "something follows"},
+		{"empty", ``, "invalid JSON"},
+		{"two objects", `{} {}`, "unexpected data"},
 		{"count", `{"count": 65}`, "0 to 64"},
 		{"index", `{"gpus": [{"index": 64}]}`, "0 to 63"},
 		{"same index", `{"gpus": [{"index": 1}, {"index": 1}]}`, "twice"},
 		{"same uuid", `{"gpus": [{"index": 1, "uuid": "GPU-1"}, {"index": 2, "uuid": "GPU-1"}]}`, "its own"},
-		{"uuid", `{"gpus": [{"uuid": "MIG-1"}]}`, "begins with GPU-"},
+		{"uuid", `{"gpus": [{"uuid": "MIG-1"}]}`, "start with GPU-"},
 		{"state", `{"gpus": [{"state": "broken"}]}`, "ok, suspect, bad or lost"},
 		{"use", `{"gpus": [{"utilization": 101}]}`, "0 to 100"},
-		{"negative memory", `{"gpus": [{"memory_used": -1}]}`, "not the JSON"},
+		{"negative memory", `{"gpus": [{"memory_used": -1}]}`, "invalid JSON"},
 		{"huge", strings.Repeat(" ", maxSimFile+1), "larger"},
 	}
 	for _, tt := range tests {

@@ -200,7 +200,7 @@ func (s *smi) run(ctx context.Context, args ...string) ([]byte, error) {
 		return nil, fmt.Errorf("run nvidia-smi: %w", errSilent)
 	case err != nil:
 		said := strings.TrimSpace(complaint.String())
-		return out.Bytes(), fmt.Errorf("run nvidia-smi: %w: %.200s; run it by hand to see what is wrong", err, said)
+		return out.Bytes(), fmt.Errorf("run nvidia-smi: %w: %.200s; run it manually to diagnose the problem", err, said)
 	}
 	return out.Bytes(), nil
 }

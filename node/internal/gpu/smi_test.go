@@ -228,7 +228,7 @@ func TestAnNvidiaSMIThatFailsHidesNoCardItToldAbout(t *testing.T) {
 func TestAnNvidiaSMIWithoutADriverIsSilence(t *testing.T) {
 	fakeSMI(t, `echo "NVIDIA-SMI has failed because it couldn't communicate with the NVIDIA driver."; exit 9`)
 	gpus, err := openSMI(t).Probe(t.Context())
-	if gpus != nil || err == nil || !strings.Contains(err.Error(), "run it by hand") {
+	if gpus != nil || err == nil || !strings.Contains(err.Error(), "run it manually") {
 		t.Errorf("got %v, %v; want silence and what to do", gpus, err)
 	}
 }

@@ -50,7 +50,7 @@ func parseSMILine(line string) (GPU, error) {
 	// A name may hold commas; all other fields do not.
 	name, tail := strings.Join(f[2:len(f)-5], ", "), f[len(f)-5:]
 	if !isUUID(f[0]) {
-		return GPU{}, fmt.Errorf("read nvidia-smi: a card without a UUID: %.120q", line)
+		return GPU{}, fmt.Errorf("read nvidia-smi: a GPU without a UUID: %.120q", line)
 	}
 	index, err := strconv.Atoi(f[1])
 	if err != nil || index < 0 {
@@ -101,7 +101,7 @@ func parseSMIApps(out []byte) ([]smiApp, error) {
 		}
 		pid, err := strconv.Atoi(f[1])
 		if err != nil || pid <= 0 {
-			errs = append(errs, fmt.Errorf("read nvidia-smi: a process without a number: %.120q", line))
+			errs = append(errs, fmt.Errorf("read nvidia-smi: a process without a PID: %.120q", line))
 			continue
 		}
 		memory, _ := smiNumber(f[2])

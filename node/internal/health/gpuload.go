@@ -117,6 +117,6 @@ func (l *GPULoads) tell(ctx context.Context) {
 	defer cancel()
 	// What is not taken now is told again, or with the end.
 	if r, err := l.Commit(ctx, fsm.Entry{By: l.Self, At: time.Now().UTC(), Command: c}); err != nil || r.Refused() {
-		l.Logger.DebugContext(ctx, "the load of GPUs was not taken", "error", err, "why", r.Message)
+		l.Logger.DebugContext(ctx, "could not commit GPU load", "error", err, "why", r.Message)
 	}
 }

@@ -85,7 +85,7 @@ func (m *GPUMemory) enforce(ctx context.Context, u GPUUse, holders []*fsm.Attemp
 	staying := slices.DeleteFunc(holders, func(a *fsm.Attempt) bool { return slices.Contains(m.killed, a.Token) })
 	for _, a := range u.outgrown(staying) {
 		if err := m.Kill(ctx, a.Token.String(), worker.Outgrown(u.bytes[a.Token], a.Share).Encode()); err != nil {
-			m.Logger.WarnContext(ctx, "an attempt uses more than its share of a GPU and could not be stopped", "token", a.Token.String(), "error", err)
+			m.Logger.WarnContext(ctx, "could not stop an attempt that exceeds its share of a GPU", "token", a.Token.String(), "error", err)
 			continue
 		}
 		m.killed = append(m.killed, a.Token)

@@ -65,7 +65,7 @@ func (b *Reporter) Run(ctx context.Context) error {
 		said = word.NodeAlerts
 		payload, err := word.Encode()
 		if err != nil {
-			b.Logger.ErrorContext(ctx, "no health report was sent", "error", err)
+			b.Logger.ErrorContext(ctx, "could not encode the health report", "error", err)
 		} else {
 			b.Member.SendHealth(payload)
 			// Every now and then also to all, so that a page served while there is no leader shows figures of this minute.

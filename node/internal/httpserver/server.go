@@ -118,7 +118,7 @@ func (f *Server) accept(ctx context.Context, sorted *handoff) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			f.logger.Warn("accept on the HTTP port", "error", err)
+			f.logger.Warn("could not accept a connection on the HTTP port", "error", err)
 			_ = backoff.Sleep(ctx, 50*time.Millisecond) // out of file descriptors: let some end
 			continue
 		}

@@ -62,7 +62,7 @@ func (k *Inventory) elsewhere(ctx context.Context) *spec.Inventory {
 		defer cancel()
 		var i *spec.Inventory
 		if err := k.Peers.GetJSON(ctx, n.ID, "/kit", nil, &i); err != nil {
-			k.Logger.DebugContext(ctx, "a machine does not tell what its kit has", "node", n.Name, "error", err)
+			k.Logger.DebugContext(ctx, "could not fetch another machine's kit inventory", "node", n.Name, "error", err)
 		}
 		return i
 	}

@@ -63,7 +63,7 @@ const (
 	sharedSize = 1 << 20
 	// maxKitConfig is the size of a config that is stored as a fact.
 	maxKitConfig = 1 << 20
-	notFollowed  = "it is no file; links, pipes and devices are not followed"
+	notFollowed  = "not a regular file; links, pipes and devices are skipped"
 	// maxKitFiles bounds the files of one run.
 	maxKitFiles = 20_000
 )
@@ -73,7 +73,7 @@ func ReadTree(root *os.Root, now time.Time) (*Tree, error) {
 	t := &Tree{Root: root}
 	entries, err := fs.ReadDir(root.FS(), ".")
 	if err != nil {
-		return nil, fmt.Errorf("read the tree: %w", err)
+		return nil, fmt.Errorf("read the import directory: %w", err)
 	}
 	top := t.project(".", "", now)
 	for _, e := range entries {
@@ -90,7 +90,7 @@ func (t *Tree) problem(name, why string) { t.Problems = append(t.Problems, name+
 func (t *Tree) project(dir, project string, now time.Time) map[string]*Run {
 	entries, err := fs.ReadDir(t.Root.FS(), dir)
 	if err != nil {
-		t.problem(dir, "it cannot be read: "+err.Error())
+		t.problem(dir, "cannot be read: "+err.Error())
 		return nil
 	}
 	files, stems := map[string]bool{}, map[string]*Run{}
@@ -137,7 +137,7 @@ func (t *Tree) read(r *Run, files map[string]bool, now time.Time) error {
 	curves := path.Join(r.dir, r.Stem+".csv")
 	info, err := t.Root.Lstat(curves)
 	if err != nil {
-		return fmt.Errorf("it cannot be read: %w", err)
+		return fmt.Errorf("cannot be read: %w", err)
 	}
 	r.StartedAt, r.EndedAt = info.ModTime(), info.ModTime()
 	if r.last, err = t.lastStep(curves); err != nil {
@@ -158,11 +158,11 @@ func (t *Tree) read(r *Run, files map[string]bool, now time.Time) error {
 		r.Project = "default"
 	}
 	if !isName(r.Project) || !isName(r.Stem) {
-		return fmt.Errorf("%q in project %q cannot be a name here; rename it", r.Stem, r.Project)
+		return fmt.Errorf("%q in project %q is not a valid name; rename it", r.Stem, r.Project)
 	}
 	r.judge(status)
 	if r.Class != fsm.ClassCompleted && status == "" && now.Sub(r.EndedAt) < stillWritten {
-		return fmt.Errorf("it was written to %s ago and is at step %d of %d; import it again when it has ended", now.Sub(r.EndedAt).Round(time.Second), r.last, r.Epochs)
+		return fmt.Errorf("modified %s ago and at step %d of %d; import it again when the run has finished", now.Sub(r.EndedAt).Round(time.Second), r.last, r.Epochs)
 	}
 	return nil
 }
@@ -177,14 +177,14 @@ func (r *Run) judge(status string) {
 	r.Class = fsm.ClassCompleted
 	switch {
 	case status == "failed" || status == "crashed":
-		r.Class, r.Message = fsm.ClassUserError, "its config says that it failed"
+		r.Class, r.Message = fsm.ClassUserError, "marked as failed in its config"
 	case status == "cancelled" || status == "terminated":
-		r.Class, r.Message = fsm.ClassCancelled, "its config says that it was stopped"
+		r.Class, r.Message = fsm.ClassCancelled, "marked as stopped in its config"
 	case status == "completed":
 	case r.last == 0:
-		r.Class, r.Message = fsm.ClassUserError, "it ended before it had measured anything"
+		r.Class, r.Message = fsm.ClassUserError, "stopped before logging any metrics"
 	case r.last < r.Epochs:
-		r.Class, r.Message = fsm.ClassUserError, fmt.Sprintf("it ended after epoch %d of %d", r.last, r.Epochs)
+		r.Class, r.Message = fsm.ClassUserError, fmt.Sprintf("stopped after epoch %d of %d", r.last, r.Epochs)
 	}
 }
 
@@ -192,18 +192,18 @@ func (r *Run) judge(status string) {
 func (t *Tree) readConfig(r *Run, name string) (status string, err error) {
 	info, err := t.Root.Lstat(name)
 	if err != nil {
-		return "", fmt.Errorf("it cannot be read: %w", err)
+		return "", fmt.Errorf("cannot be read: %w", err)
 	}
 	if info.Size() > maxKitConfig {
-		return "", errors.New("it is larger than 1 MiB; the run is imported without it")
+		return "", errors.New("larger than 1 MiB; the run is imported without it")
 	}
 	text, err := t.Root.ReadFile(name)
 	if err != nil {
-		return "", fmt.Errorf("it cannot be read: %w", err)
+		return "", fmt.Errorf("cannot be read: %w", err)
 	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		return "", errors.New("it is no YAML map; the run is imported without it")
+		return "", errors.New("not a YAML mapping; the run is imported without it")
 	}
 	r.Config = string(text)
 	if info.ModTime().Before(r.StartedAt) {
@@ -232,7 +232,7 @@ func (t *Tree) readConfig(r *Run, name string) (status string, err error) {
 func (t *Tree) lastStep(name string) (int, error) {
 	f, err := t.Root.Open(name)
 	if err != nil {
-		return 0, fmt.Errorf("it cannot be read: %w", err)
+		return 0, fmt.Errorf("cannot be read: %w", err)
 	}
 	defer f.Close()
 	head := make([]byte, 4096)
@@ -241,18 +241,18 @@ func (t *Tree) lastStep(name string) (int, error) {
 		return 0, nil // cvlab-kit had nothing to write yet
 	}
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return 0, fmt.Errorf("it cannot be read: %w", err)
+		return 0, fmt.Errorf("cannot be read: %w", err)
 	}
 	if !bytes.HasPrefix(head[:n], []byte("step,")) {
-		return 0, errors.New("it is no table of metrics: its header does not begin with step")
+		return 0, errors.New("not a metrics table: the header does not start with step")
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
-		return 0, fmt.Errorf("it cannot be read: %w", err)
+		return 0, fmt.Errorf("cannot be read: %w", err)
 	}
 	tail := make([]byte, min(size, 64<<10))
 	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("it cannot be read: %w", err)
+		return 0, fmt.Errorf("cannot be read: %w", err)
 	}
 	lines := bytes.Split(bytes.TrimSpace(tail), []byte("\n"))
 	first, _, _ := strings.Cut(string(lines[len(lines)-1]), ",")
@@ -291,14 +291,14 @@ func (t *Tree) share(dir string, e fs.DirEntry, runs []*Run) {
 	case e.IsDir() && dir == ".", strings.HasSuffix(e.Name(), ".csv"):
 		return // a project, or told already
 	case e.IsDir() && len(runs) != 1:
-		t.problem(name, "it belongs to none of the runs beside it")
+		t.problem(name, "does not belong to any run in its directory")
 		return
 	case len(runs) == 0:
-		t.problem(name, "there is no CSV of a run that it belongs to")
+		t.problem(name, "no run CSV found in its directory")
 		return
 	case len(runs) > 1:
 		if info, err := e.Info(); err != nil || info.Size() > sharedSize {
-			t.problem(name, "nobody can know to which of the runs beside it it belongs")
+			t.problem(name, "cannot determine which run in its directory it belongs to")
 			return
 		}
 	}
@@ -312,7 +312,7 @@ func (t *Tree) take(r *Run, name string, e fs.DirEntry) {
 	if e.IsDir() {
 		entries, err := fs.ReadDir(t.Root.FS(), name)
 		if err != nil {
-			t.problem(name, "it cannot be read: "+err.Error())
+			t.problem(name, "cannot be read: "+err.Error())
 			return
 		}
 		for _, below := range entries {
@@ -323,11 +323,11 @@ func (t *Tree) take(r *Run, name string, e fs.DirEntry) {
 	info, err := t.Root.Lstat(name)
 	switch {
 	case err != nil:
-		t.problem(name, "it cannot be read: "+err.Error())
+		t.problem(name, "cannot be read: "+err.Error())
 	case !info.Mode().IsRegular():
 		t.problem(name, notFollowed)
 	case len(r.Files) == maxKitFiles:
-		t.problem(name, fmt.Sprintf("%s has more than %d files; it and what follows are left out", r.Name(), maxKitFiles))
+		t.problem(name, fmt.Sprintf("%s has more than %d files; this file and the remaining ones are skipped", r.Name(), maxKitFiles))
 	case len(r.Files) < maxKitFiles:
 		r.Files = append(r.Files, name)
 		r.Size += info.Size()

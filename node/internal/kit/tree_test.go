@@ -78,21 +78,21 @@ func TestKitTree(t *testing.T) {
 	want := []string{
 		"birds/top completed 11:00 to 11:00: top.csv top_config.yaml ",
 		"cats/broken completed 11:00 to 11:00: cats/broken.csv cats/broken_config.yaml cats/cifar10_labeled_indices_40.json ",
-		"cats/empty user error 11:00 to 11:00: cats/cifar10_labeled_indices_40.json cats/empty.csv it ended before it had measured anything",
+		"cats/empty user error 11:00 to 11:00: cats/cifar10_labeled_indices_40.json cats/empty.csv stopped before logging any metrics",
 		"cats/good completed 07:00 to 08:00: cats/cifar10_labeled_indices_40.json cats/good.csv cats/good/best.pth cats/good_checkpoint.pt cats/good_config.yaml ",
-		"cats/short user error 09:00 to 09:00: cats/cifar10_labeled_indices_40.json cats/short.csv cats/short_config.yaml it ended after epoch 2 of 10",
+		"cats/short user error 09:00 to 09:00: cats/cifar10_labeled_indices_40.json cats/short.csv cats/short_config.yaml stopped after epoch 2 of 10",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("runs (-want +got):\n%s", diff)
 	}
 	told := strings.Join(tree.Problems, "\n")
 	for _, sentence := range []string{
-		"cats/broken_config.yaml: it is no YAML map; the run is imported without it",
-		"cats/notes.csv: it is no table of metrics",
-		"cats/now.csv: it was written to 1m0s ago and is at step 2 of 10; import it again when it has ended",
-		"cats/good/secret: it is no file; links, pipes and devices are not followed",
+		"cats/broken_config.yaml: not a YAML mapping; the run is imported without it",
+		"cats/notes.csv: not a metrics table",
+		"cats/now.csv: modified 1m0s ago and at step 2 of 10; import it again when the run has finished",
+		"cats/good/secret: not a regular file; links, pipes and devices are skipped",
 		"cats/pipe.csv: ",
-		"dogs/old: it belongs to none of the runs beside it",
+		"dogs/old: does not belong to any run in its directory",
 	} {
 		if !strings.Contains(told, sentence) {
 			t.Errorf("nobody is told: %s", sentence)

@@ -71,7 +71,7 @@ func (l *Leader) Run(ctx context.Context) error {
 
 func (l *Leader) term(ctx context.Context, term uint64) error {
 	l.o.Logger.Info("leading", "term", term)
-	defer l.o.Logger.Info("leading no more", "term", term)
+	defer l.o.Logger.Info("no longer leading", "term", term)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return l.plan(ctx) })
 	g.Go(func() error { return l.rule(ctx) })

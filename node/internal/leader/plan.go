@@ -159,10 +159,10 @@ func (l *Leader) propose(ctx context.Context, c fsm.Command) bool {
 	case errors.Is(err, context.Canceled):
 		return false
 	case err != nil:
-		l.o.Logger.Warn("a decision could not be committed; planning again", "command", c.Kind(), "error", err)
+		l.o.Logger.Warn("could not commit a decision; planning again", "command", c.Kind(), "error", err)
 		return false
 	case r.Refused():
-		l.o.Logger.Debug("a decision came too late; planning again", "command", c.Kind(), "why", r.Message)
+		l.o.Logger.Debug("a decision was out of date; planning again", "command", c.Kind(), "why", r.Message)
 		return false
 	}
 	return true

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNotLeading is returned by Renew on a machine that does not rule over leases now.
-var ErrNotLeading = errors.New("this machine does not lead, or has only just begun to")
+var ErrNotLeading = errors.New("this machine is not the leader, or has only just been elected")
 
 // Verdict is the answer to a node that asked about its attempts. What is in none of the lists is not decided.
 type Verdict struct {
@@ -59,7 +59,7 @@ func (l *Leader) oneEpoch(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil || res.Refused() {
-		l.o.Logger.Warn("the leader epoch over leases could not begin; trying again", "error", err, "why", res.Message)
+		l.o.Logger.Warn("could not start the leader epoch for leases; retrying", "error", err, "why", res.Message)
 		return nil
 	}
 	r := newLeaderEpoch(res.Index, l.o.Lease, time.Now())
@@ -69,7 +69,7 @@ func (l *Leader) oneEpoch(ctx context.Context) error {
 		changed := l.o.Cluster.State().Changed()
 		v := l.o.Cluster.State().View()
 		if v.LeaderEpoch() > r.index {
-			l.o.Logger.Warn("another leader epoch over leases has begun", "own", r.index, "newest", v.LeaderEpoch())
+			l.o.Logger.Warn("a newer leader epoch for leases has started", "own", r.index, "newest", v.LeaderEpoch())
 			return nil
 		}
 		var open []*fsm.Attempt
@@ -91,7 +91,7 @@ func (l *Leader) expire(ctx context.Context, v fsm.View, due []*fsm.Expire) {
 	for _, c := range due {
 		g.Go(func() error {
 			a := v.Attempt(c.Token)
-			l.o.Logger.Warn("a lease has run out", "token", c.Token, "experiment", a.Experiment, "node", cmp.Or(c.Node, a.Node), "silent", time.Duration(c.Silent))
+			l.o.Logger.Warn("a lease has expired", "token", c.Token, "experiment", a.Experiment, "node", cmp.Or(c.Node, a.Node), "silent", time.Duration(c.Silent))
 			l.propose(ctx, c)
 			return nil
 		})

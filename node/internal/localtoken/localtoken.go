@@ -43,7 +43,7 @@ func Load(dataDir string, logger *slog.Logger) (string, error) {
 	}
 	if err == nil && token != "" {
 		// Nobody could sign in with it, and it is worth nothing but to the programs of this machine.
-		logger.Warn("the token of this machine's own programs is damaged; it is made anew", "path", filepath.Join(dataDir, "token"))
+		logger.Warn("the local access token is damaged; creating a new one", "path", filepath.Join(dataDir, "token"))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
@@ -83,7 +83,7 @@ func (c *Granter) grant(ctx context.Context) error {
 	}
 	if old != nil {
 		if _, err := c.Member.Propose(ctx, c.entry(&fsm.Revoke{ID: c.Own.ID})); err != nil {
-			return fmt.Errorf("replace the token of this machine's programs: %w", err)
+			return fmt.Errorf("replace the local access token: %w", err)
 		}
 	}
 	r, err := c.Member.Propose(ctx, c.entry(&fsm.Grant{Access: c.Own}))
@@ -91,7 +91,7 @@ func (c *Granter) grant(ctx context.Context) error {
 		err = errors.New(r.Message.String())
 	}
 	if err != nil {
-		return fmt.Errorf("grant the token of this machine's programs: %w", err)
+		return fmt.Errorf("grant the local access token: %w", err)
 	}
 	return nil
 }

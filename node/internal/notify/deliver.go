@@ -77,14 +77,14 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	if err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the response: %w", err)
 	}
 	if resp.StatusCode/100 != 2 {
 		said := ""
 		if kind == channel.Slack || kind == channel.Discord || kind == channel.Telegram { // others may stand in the lab's network, and tell what is secret
 			said = ": " + message.Clip(string(answer), 200)
 		}
-		return fmt.Errorf("the answer is %s%s", resp.Status, said)
+		return fmt.Errorf("the server responded with %s%s", resp.Status, said)
 	}
 	// Slack's apps are answered 200 also when nothing was posted.
 	app := struct {
@@ -92,7 +92,7 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 		Error string
 	}{}
 	if kind == channel.Slack && json.Unmarshal(answer, &app) == nil && app.OK != nil && !*app.OK {
-		return fmt.Errorf("slack says: %s", message.Clip(app.Error, 200))
+		return fmt.Errorf("error from Slack: %s", message.Clip(app.Error, 200))
 	}
 	return nil
 }

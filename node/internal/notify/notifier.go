@@ -144,7 +144,7 @@ func (n *Notifier) try(ctx context.Context, x *fsm.Notification) {
 	problem := ""
 	if err != nil {
 		problem = message.Clip(err.Error(), 500)
-		n.o.Logger.WarnContext(ctx, "a notification was not delivered", "id", x.ID(), "user", x.User, "try", x.Tries+1, "error", err)
+		n.o.Logger.WarnContext(ctx, "could not deliver a notification", "id", x.ID(), "user", x.User, "try", x.Tries+1, "error", err)
 	}
 	n.commit(ctx, &fsm.EndNotification{Number: x.Number, Problem: problem})
 }
@@ -194,7 +194,7 @@ func (n *Notifier) commit(ctx context.Context, c fsm.Command) bool {
 	r, err := n.o.Cluster.Propose(ctx, fsm.Entry{By: n.o.Self, Command: c})
 	switch {
 	case err != nil && ctx.Err() == nil:
-		n.o.Logger.WarnContext(ctx, "the state of a notification was not stored", "command", c.Kind(), "error", err)
+		n.o.Logger.WarnContext(ctx, "could not store the state of a notification", "command", c.Kind(), "error", err)
 	case err == nil && r.Refused():
 		n.o.Logger.DebugContext(ctx, "refused", "command", c.Kind(), "why", r.Message)
 	}

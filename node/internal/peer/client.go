@@ -54,16 +54,16 @@ func (p *Client) do(ctx context.Context, method, node, path string, query url.Va
 	u := url.URL{Scheme: "http", Host: node, Path: path, RawQuery: query.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", node, err)
+		return nil, fmt.Errorf("request to node %s: %w", node, err)
 	}
 	resp, err := p.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", node, err)
+		return nil, fmt.Errorf("request to node %s: %w", node, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 		resp.Body.Close()
-		return nil, fmt.Errorf("ask node %s: %w", node, &StatusError{resp.StatusCode, string(bytes.TrimSpace(text))})
+		return nil, fmt.Errorf("request to node %s: %w", node, &StatusError{resp.StatusCode, string(bytes.TrimSpace(text))})
 	}
 	return resp, nil
 }
@@ -92,7 +92,7 @@ func (p *Client) GetJSON(ctx context.Context, node, path string, query url.Value
 func (p *Client) PostJSON(ctx context.Context, node, path string, v, answer any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("ask node %s: %w", node, err)
+		return fmt.Errorf("request to node %s: %w", node, err)
 	}
 	resp, err := p.do(ctx, http.MethodPost, node, path, nil, bytes.NewReader(body))
 	if err != nil {
@@ -108,7 +108,7 @@ func readAnswer(resp *http.Response, node, path string, v any) error {
 		err = json.Unmarshal(data, v)
 	}
 	if err != nil {
-		return fmt.Errorf("ask node %s for %s: %w", node, path, err)
+		return fmt.Errorf("request to node %s for %s: %w", node, path, err)
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (p *Client) AskLeader(ctx context.Context, member Leadership, path string, 
 	ctx, cancel := context.WithTimeout(ctx, LeaderTimeout)
 	defer cancel()
 	if err := p.GetJSON(ctx, id, path, query, v); err != nil {
-		p.logger.DebugContext(ctx, "the leader did not answer; answering from here", "path", path, "error", err)
+		p.logger.DebugContext(ctx, "the leader did not respond; using local data", "path", path, "error", err)
 		return false
 	}
 	return true

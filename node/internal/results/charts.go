@@ -119,7 +119,7 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		if now := time.Now(); systemDue(a, o.noted, now) {
 			o.noted = now
 			if err := noteSystem(c.RunsDir, a, c.Reading(a), now); err != nil {
-				c.Logger.DebugContext(ctx, "system figures of a run", "token", a.Token.String(), "error", err)
+				c.Logger.DebugContext(ctx, "could not record system metrics of a run", "token", a.Token.String(), "error", err)
 			}
 		}
 		if p := c.progressNow(ctx, v, a, o); p.Epoch > 0 || p.Fraction > 0 {
@@ -183,7 +183,7 @@ func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 	}
 	list, cerr := c.local(ctx, q)
 	if cerr != nil {
-		return curves.Curves{}, fmt.Errorf("ask node %s for metrics: %w", node, err)
+		return curves.Curves{}, fmt.Errorf("request metrics from node %s: %w", node, err)
 	}
 	c.tidy(c.columns(q.Attempt))
 	return list, nil
@@ -196,7 +196,7 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	if q.Before != nil {
 		cut, err := json.Marshal(q.Before)
 		if err != nil {
-			return curves.Curves{}, fmt.Errorf("ask for metrics: %w", err)
+			return curves.Curves{}, fmt.Errorf("request metrics: %w", err)
 		}
 		query.Set("before", string(cut))
 	}
@@ -212,16 +212,16 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	body := bufio.NewReader(resp.Body)
 	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node gives only the series, and all of them
 		if q.Before != nil {
-			return got, fmt.Errorf("ask node %s for metrics: it cannot cut them: %w", q.Attempt.Node, errors.ErrUnsupported)
+			return got, fmt.Errorf("request metrics from node %s: its version cannot truncate series: %w", q.Attempt.Node, errors.ErrUnsupported)
 		}
 		err = json.NewDecoder(body).Decode(&got.Series)
 		if err != nil {
-			return got, fmt.Errorf("ask node %s for metrics: %w", q.Attempt.Node, err)
+			return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
 		}
 		return got, nil
 	}
 	if err := json.NewDecoder(body).Decode(&got); err != nil {
-		return got, fmt.Errorf("ask node %s for metrics: %w", q.Attempt.Node, err)
+		return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
 	}
 	return got, nil
 }
@@ -273,7 +273,7 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 	a := c.Member.State().View().Attempt(token)
 	if a == nil {
-		http.Error(w, "attempt "+token.String()+" is not known here yet", http.StatusServiceUnavailable)
+		http.Error(w, "attempt "+token.String()+" is not in this node's replica yet", http.StatusServiceUnavailable)
 		return
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
@@ -297,4 +297,4 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 }
 
 // errAway is why a machine was not asked.
-var errAway = errors.New("it does not answer")
+var errAway = errors.New("node is unreachable")

@@ -70,7 +70,7 @@ type arrival struct {
 func (m *Importer) Import(ctx context.Context, q api.ImportRequest, by string, tell func(api.Imported)) error {
 	root, err := os.OpenRoot(q.Dir)
 	if err != nil {
-		return fmt.Errorf("open the tree: %w", err)
+		return fmt.Errorf("open the import directory: %w", err)
 	}
 	defer root.Close()
 	m.mu.Lock()
@@ -108,18 +108,18 @@ func (m *Importer) Import(ctx context.Context, q api.ImportRequest, by string, t
 // newStage makes the directory of one import, and removes what one has left that was broken off.
 func (m *Importer) newStage() (string, error) {
 	if err := os.MkdirAll(m.RunsDir, 0o755); err != nil {
-		return "", fmt.Errorf("make the directory of runs: %w", err)
+		return "", fmt.Errorf("create the runs directory: %w", err)
 	}
 	left, err := filepath.Glob(filepath.Join(m.RunsDir, importStage+"*"))
 	for _, dir := range left {
 		err = errors.Join(err, os.RemoveAll(dir))
 	}
 	if err != nil {
-		return "", fmt.Errorf("remove what an import has left: %w", err)
+		return "", fmt.Errorf("remove files of an interrupted import: %w", err)
 	}
 	stage, err := os.MkdirTemp(m.RunsDir, importStage)
 	if err != nil {
-		return "", fmt.Errorf("make a directory: %w", err)
+		return "", fmt.Errorf("create the staging directory: %w", err)
 	}
 	return stage, nil
 }
@@ -176,7 +176,7 @@ func (m *importing) take(ctx context.Context, batch []*arrival) error {
 		switch {
 		case a.line.State != api.ImportNew:
 		case a.Size > free:
-			a.err = fmt.Errorf("its files need %d MiB and the disk has %d MiB left for them; make room, or start the node with another --data", a.Size>>20, max(free, 0)>>20)
+			a.err = fmt.Errorf("its files need %d MiB, but only %d MiB are available; free up disk space, or start the node with another --data", a.Size>>20, max(free, 0)>>20)
 		default:
 			free -= a.Size
 			a.files = filepath.Join(m.stage, strconv.Itoa(i))
@@ -221,10 +221,10 @@ func (m *importing) settle(ctx context.Context, a *arrival) error {
 	}
 	home := m.home(a.line.Experiment)
 	if err := os.MkdirAll(filepath.Dir(home), worker.ModeOfRuns(m.RunsDir)); err != nil {
-		return fmt.Errorf("make the run directory: %w", err)
+		return fmt.Errorf("create the run directory: %w", err)
 	}
 	if err := os.Rename(a.files, home); err != nil && !m.has(a.line.Experiment) { // the tree may have the same run twice
-		return fmt.Errorf("put the files in place: %w", err)
+		return fmt.Errorf("move the files into place: %w", err)
 	}
 	return nil
 }
@@ -241,7 +241,7 @@ func (a *arrival) told() api.Imported {
 func (m *importing) results(ctx context.Context, a *arrival) *fsm.Results {
 	series, err := metrics.Sum(ctx, metrics.Dir(a.files))
 	if err != nil {
-		m.Logger.InfoContext(ctx, "the curves of an imported run were not summed up", "run", a.Name(), "error", err)
+		m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", a.Name(), "error", err)
 	}
 	return summary(summed(series).Series, reached(series, a.Epochs), m.Member.State().View().Version(), "")
 }
@@ -252,7 +252,7 @@ func (m *Importer) propose(ctx context.Context, r *kit.Run, by string, results *
 	}})
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("it was not stored; run the import again: %w", err)
+		return 0, fmt.Errorf("could not store the run; repeat the import: %w", err)
 	case res.Refused():
 		return 0, errors.New(res.Message.String())
 	}
@@ -280,7 +280,7 @@ func (m *importing) copy(ctx context.Context, a *arrival) error {
 func (m *Importer) room() (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(m.RunsDir, &s); err != nil {
-		return 0, fmt.Errorf("ask for room on the disk: %w", err)
+		return 0, fmt.Errorf("check free disk space: %w", err)
 	}
 	return int64(s.Bavail)*s.Bsize - roomLeft, nil
 }
@@ -309,7 +309,7 @@ func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
 	defer from.Close()
 	info, err := from.Stat()
 	if err != nil || !info.Mode().IsRegular() {
-		return errors.Join(fmt.Errorf("%s is no file any more", name), err)
+		return errors.Join(fmt.Errorf("%s is no longer a regular file", name), err)
 	}
 	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

@@ -130,7 +130,7 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 		return nil, err
 	}
 	if _, err := o.run.Update(ctx, time.Now(), true); err != nil && ctx.Err() == nil {
-		c.Logger.WarnContext(ctx, "some metrics of a run cannot be read", "token", a.Token.String(), "error", err)
+		c.Logger.WarnContext(ctx, "could not read some metrics of a run", "token", a.Token.String(), "error", err)
 	}
 	found.Runs++
 	found.Series += len(o.run.Series())
@@ -145,9 +145,9 @@ func (c *Charts) tell(ctx context.Context, m *fsm.Measure) error {
 	m.Runs = nil
 	switch {
 	case err != nil:
-		return fmt.Errorf("tell what the runs have reached: %w", err)
+		return fmt.Errorf("commit run results: %w", err)
 	case r.Refused() && r.Code != fsm.Conflict: // some were started again meanwhile
-		return errors.New("what the runs have reached was refused: " + r.Message.String())
+		return errors.New("run results were rejected: " + r.Message.String())
 	}
 	return nil
 }

@@ -203,6 +203,6 @@ func (r *Reporter) report(ctx context.Context) {
 	defer cancel()
 	// What is not taken now is told again, or with the end.
 	if res, err := r.Charts.Commit(ctx, fsm.Entry{By: r.Charts.Self, At: time.Now().UTC(), Command: c}); err != nil || res.Refused() {
-		r.Logger.DebugContext(ctx, "results were not taken", "error", err, "why", res.Message)
+		r.Logger.DebugContext(ctx, "could not commit results", "error", err, "why", res.Message)
 	}
 }

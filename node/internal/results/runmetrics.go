@@ -105,7 +105,7 @@ func (c *Charts) tidy(keep string) {
 		}
 		total -= sizeBelow(dir)
 		if err := os.RemoveAll(dir); err != nil {
-			c.Logger.Warn("metrics of other machines take more room than they should", "error", err)
+			c.Logger.Warn("could not trim the cache of other machines' metrics", "error", err)
 		}
 		c.mu.Lock()
 		maps.DeleteFunc(c.open, func(_ fsm.Token, o *opened) bool { return o.files.dir == "" })

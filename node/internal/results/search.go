@@ -85,14 +85,14 @@ func (w *TrialWatcher) look(ctx context.Context, token fsm.Token) bool {
 	defer cancel()
 	report, err := w.score(ctx, v, a)
 	if err != nil {
-		w.Logger.DebugContext(ctx, "a trial was not scored", "token", token.String(), "error", err)
+		w.Logger.DebugContext(ctx, "could not score a trial", "token", token.String(), "error", err)
 	}
 	if report == nil {
 		return a.Open()
 	}
 	res, err := w.Charts.Commit(ctx, fsm.Entry{By: w.Charts.Self, At: time.Now().UTC(), Command: report})
 	if err != nil || res.Refused() { // refused when another machine was first to pick the metric or the first check
-		w.Logger.DebugContext(ctx, "the score of a trial was not taken", "token", token.String(), "error", err, "why", res.Message)
+		w.Logger.DebugContext(ctx, "could not commit the score of a trial", "token", token.String(), "error", err, "why", res.Message)
 		return true
 	}
 	return a.Open()

@@ -40,27 +40,27 @@ func noteSystem(runs string, a *fsm.Attempt, r gpu.Reading, now time.Time) error
 	}
 	data, err := json.Marshal(line)
 	if err != nil {
-		return fmt.Errorf("note system figures: %w", err)
+		return fmt.Errorf("record system metrics: %w", err)
 	}
 	// The directory is the job's: whatever lies there under this name is followed nowhere and waited for never.
 	// The job may also have replaced the directory itself, so it is opened from the one above.
 	root, err := os.OpenRoot(filepath.Join(runs, strconv.FormatUint(a.Experiment, 10)))
 	if err != nil {
-		return fmt.Errorf("note system figures: %w", err)
+		return fmt.Errorf("record system metrics: %w", err)
 	}
 	defer root.Close()
 	own, err := root.OpenRoot(strconv.Itoa(a.Number))
 	if err != nil {
-		return fmt.Errorf("note system figures: %w", err)
+		return fmt.Errorf("record system metrics: %w", err)
 	}
 	defer own.Close()
 	f, err := own.OpenFile(curves.SystemFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
 	if err != nil {
-		return fmt.Errorf("note system figures: %w", err)
+		return fmt.Errorf("record system metrics: %w", err)
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is no regular file", curves.SystemFile)
+		err = fmt.Errorf("%s is not a regular file", curves.SystemFile)
 	}
 	if err == nil {
 		_, err = f.Write(append(data, '\n'))

@@ -69,7 +69,7 @@ const keepEvery = 10 * time.Minute
 func NewTelemetry(reading func() gpu.Reading, path string, logger *slog.Logger) *Telemetry {
 	t := &Telemetry{reading: reading, path: path, logger: logger, rings: newRings()}
 	if err := t.load(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		logger.Warn("what this machine measured before is lost", "error", err)
+		logger.Warn("could not load this machine's telemetry history", "error", err)
 	}
 	return t
 }
@@ -88,7 +88,7 @@ func (t *Telemetry) Run(ctx context.Context) error {
 			if now.Sub(kept) >= keepEvery {
 				kept = now
 				if err := t.keep(); err != nil {
-					t.logger.DebugContext(ctx, "the history was not written", "error", err)
+					t.logger.DebugContext(ctx, "could not save the telemetry history", "error", err)
 				}
 			}
 		}
@@ -185,7 +185,7 @@ func (t *Telemetry) keep() error {
 	t.mu.Unlock()
 	var b bytes.Buffer
 	if err := gob.NewEncoder(&b).Encode(minutes); err != nil {
-		return fmt.Errorf("keep the history: %w", err)
+		return fmt.Errorf("save telemetry history: %w", err)
 	}
 	return atomicfile.Write(t.path, b.Bytes(), 0o600)
 }
@@ -272,7 +272,7 @@ func (c *Charts) History(ctx context.Context, node string, hours int) (api.Histo
 func (c *Charts) serveHistory(w http.ResponseWriter, r *http.Request) {
 	hours, err := strconv.Atoi(r.URL.Query().Get("hours"))
 	if err != nil {
-		http.Error(w, "hours: want a number", http.StatusBadRequest)
+		http.Error(w, "hours must be a number", http.StatusBadRequest)
 		return
 	}
 	peer.Respond(w, c.Telemetry.history(hours))

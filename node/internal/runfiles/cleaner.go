@@ -104,7 +104,7 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	if deleted || time.Since(d.swept) > diskRetry {
 		d.swept = time.Now()
 		if n, err := d.Archive.DeleteCopies(ctx); err != nil && ctx.Err() == nil {
-			d.Logger.WarnContext(ctx, "some copies of deleted runs are still here; trying again in a minute", "error", err)
+			d.Logger.WarnContext(ctx, "could not remove some copies of deleted runs; retrying in a minute", "error", err)
 		} else if n > 0 {
 			d.Logger.InfoContext(ctx, "copies of deleted runs were removed", "runs", n)
 		}
@@ -126,7 +126,7 @@ func (d *Cleaner) delete(a *fsm.Attempt, running []string) {
 	}
 	if err != nil {
 		d.again[a.Experiment] = true
-		d.Logger.Warn("the files of a deleted run are not all gone yet; trying again in a minute", "experiment", a.Experiment, "error", err)
+		d.Logger.Warn("could not remove all files of a deleted run; retrying in a minute", "experiment", a.Experiment, "error", err)
 	}
 }
 
@@ -145,7 +145,7 @@ func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string,
 	size, err := d.Archive.Size(ctx, runs.OfRank(a, a.Rank(d.Member.ID())))
 	if err != nil {
 		if ctx.Err() == nil {
-			d.Logger.InfoContext(ctx, "nobody knows how much a run has written", "experiment", a.Experiment, "error", err)
+			d.Logger.InfoContext(ctx, "could not measure the disk usage of a run", "experiment", a.Experiment, "error", err)
 		}
 		return
 	}
@@ -168,7 +168,7 @@ func (d *Cleaner) tell(ctx context.Context, report *fsm.ReportSizes) {
 				d.again[a.Experiment] = true
 			}
 		}
-		d.Logger.DebugContext(ctx, "the sizes of runs were not taken", "error", err)
+		d.Logger.DebugContext(ctx, "could not commit run sizes", "error", err)
 	}
 	report.Runs = nil
 }

@@ -58,9 +58,9 @@ func (k *Expirer) expire(ctx context.Context) {
 		}
 		res, err := k.Member.Commit(ctx, fsm.Entry{By: k.Member.ID(), At: time.Now().UTC(), Command: &fsm.DeleteFiles{Experiments: gone, Expired: v.Index()}})
 		if err != nil || res.Refused() {
-			k.Logger.InfoContext(ctx, "files whose keep time is over stay a little longer", "experiments", len(gone), "error", err, "why", res.Message)
+			k.Logger.InfoContext(ctx, "could not delete expired run files; will retry", "experiments", len(gone), "error", err, "why", res.Message)
 			return
 		}
-		k.Logger.InfoContext(ctx, "files were deleted because their keep time is over", "experiments", res.Experiments)
+		k.Logger.InfoContext(ctx, "deleted expired run files", "experiments", res.Experiments)
 	}
 }

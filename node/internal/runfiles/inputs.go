@@ -55,7 +55,7 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 				continue
 			}
 			if room -= x.Size; from == "." && room < 0 {
-				return fmt.Errorf("bring the files of an attempt: they have more than %d GiB", mostOfARun>>30)
+				return fmt.Errorf("copy the files of an attempt: they exceed %d GiB", mostOfARun>>30)
 			}
 			found = true
 			if err := e.copy(ctx, run, x.Path, root, path.Join(name, rest)); err != nil && !errors.Is(err, runaccess.ErrDenied) {
@@ -67,7 +67,7 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 	case found:
 		return nil
 	case errors.Is(err, runs.ErrNotRegular):
-		return fmt.Errorf("bring %s: %w", from, fs.ErrNotExist)
+		return fmt.Errorf("copy %s: %w", from, fs.ErrNotExist)
 	}
 	return err
 }

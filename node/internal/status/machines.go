@@ -177,7 +177,7 @@ func (m *Machines) reasons(w http.ResponseWriter, r *http.Request) {
 	for _, text := range r.URL.Query()["id"] {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			http.Error(w, "id: want a number", http.StatusBadRequest)
+			http.Error(w, "id must be a number", http.StatusBadRequest)
 			return
 		}
 		ids = append(ids, id)
@@ -188,7 +188,7 @@ func (m *Machines) reasons(w http.ResponseWriter, r *http.Request) {
 func (m *Machines) why(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.ParseUint(r.URL.Query().Get("id"), 10, 64)
 	if err != nil {
-		http.Error(w, "id: want a number", http.StatusBadRequest)
+		http.Error(w, "id must be a number", http.StatusBadRequest)
 		return
 	}
 	peer.Respond(w, m.localWhy(id))

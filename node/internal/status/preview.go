@@ -26,7 +26,7 @@ type previewRequest struct {
 func (m *Machines) Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error) {
 	id, known := m.Member.Leader()
 	if !known {
-		return api.Fits{}, fmt.Errorf("say what fits: %w", &message.Error{Message: noLeader()})
+		return api.Fits{}, fmt.Errorf("preview submission: %w", &message.Error{Message: noLeader()})
 	}
 	if id == m.Member.ID() {
 		return m.localPreview(user, spec, count), nil
@@ -35,7 +35,7 @@ func (m *Machines) Fits(ctx context.Context, user string, spec *fsm.Spec, count 
 	defer cancel()
 	var f api.Fits
 	if err := m.Peers.PostJSON(ctx, id, "/fits", previewRequest{User: user, Spec: *spec, Count: count}, &f); err != nil {
-		m.Logger.DebugContext(ctx, "the leader did not say what fits; answering from here", "error", err)
+		m.Logger.DebugContext(ctx, "the leader did not return a preview; using local data", "error", err)
 		return m.localPreview(user, spec, count), nil
 	}
 	return f, nil
@@ -51,7 +51,7 @@ func (m *Machines) preview(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if q.Count < 1 || q.Count > fsm.MaxBatch {
-		http.Error(w, "say what fits: want a count", http.StatusBadRequest)
+		http.Error(w, "preview submission: invalid count", http.StatusBadRequest)
 		return
 	}
 	peer.Respond(w, m.localPreview(q.User, &q.Spec, q.Count))

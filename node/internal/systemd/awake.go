@@ -29,7 +29,7 @@ func (a *Awake) Run(ctx context.Context) error {
 	release := func() {
 		if held != nil {
 			if err := held.Close(); err != nil {
-				a.Logger.Warn("let the machine sleep again", "error", err)
+				a.Logger.Warn("could not release the sleep inhibitor", "error", err)
 			}
 			held = nil
 		}
@@ -44,7 +44,7 @@ func (a *Awake) Run(ctx context.Context) error {
 			asked = true
 			var err error
 			if held, err = a.Hold(); err != nil {
-				a.Logger.InfoContext(ctx, "if this machine goes to sleep by itself, experiments stop with it; switch that off in its power settings", "reason", err)
+				a.Logger.InfoContext(ctx, "cannot prevent automatic suspend, which would pause experiments; disable it in this machine's power settings", "reason", err)
 			}
 		}
 		if err := backoff.Sleep(ctx, a.Every); err != nil {
@@ -70,16 +70,16 @@ func (i *inhibitor) Close() error {
 func HoldAwake() (io.Closer, error) {
 	bus, err := login1.New()
 	if err != nil {
-		return nil, fmt.Errorf("ask systemd-logind to stay awake: %w", err)
+		return nil, fmt.Errorf("inhibit sleep with systemd-logind: %w", err)
 	}
 	var all error
 	for _, what := range []string{"sleep:idle", "idle"} {
-		file, err := bus.Inhibit(what, "cvlab", "experiments run here", "block")
+		file, err := bus.Inhibit(what, "cvlab", "experiments are running", "block")
 		if err == nil {
 			return &inhibitor{file: file, bus: bus}, nil
 		}
 		all = errors.Join(all, err)
 	}
 	bus.Close()
-	return nil, fmt.Errorf("ask systemd-logind to stay awake: %w", all)
+	return nil, fmt.Errorf("inhibit sleep with systemd-logind: %w", all)
 }

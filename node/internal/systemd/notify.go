@@ -35,7 +35,7 @@ func (n *Notifier) Run(ctx context.Context) error {
 	case <-n.Ready:
 	}
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
-		n.Logger.Warn("systemd was not told that the node is ready", "error", err)
+		n.Logger.Warn("could not notify systemd that the node is ready", "error", err)
 	}
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -83,7 +83,7 @@ func (n *Notifier) watchdog(ctx context.Context, every time.Duration) {
 	for ctx.Err() == nil {
 		check, cancel := context.WithTimeout(ctx, every)
 		if err := n.Alive(check); err != nil && ctx.Err() == nil {
-			n.Logger.Error("the node is stuck; systemd is not told that it lives", "error", err)
+			n.Logger.Error("the node is unresponsive; skipping the systemd watchdog ping", "error", err)
 		} else {
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyWatchdog)
 		}

@@ -37,7 +37,7 @@ func SealKey(id *mesh.Identity) (hpke.PrivateKey, error) {
 	}
 	key, err := hpke.MLKEM768X25519().DeriveKeyPair(seed)
 	if err != nil {
-		return nil, fmt.Errorf("make the key for secrets: %w", err)
+		return nil, fmt.Errorf("derive the key for secrets: %w", err)
 	}
 	return key, nil
 }
@@ -68,7 +68,7 @@ func (v *Vault) Seal(name fsm.SecretName, value string, only ...string) ([]fsm.S
 }
 
 // errSealed means that this machine has no copy of a secret that it can open.
-var errSealed = errors.New("this machine cannot open it")
+var errSealed = errors.New("this machine cannot decrypt the secret")
 
 // Open decrypts this machine's copy of a secret.
 func (v *Vault) Open(s *fsm.Secret) (string, error) {
@@ -121,7 +121,7 @@ func (v *Vault) Run(ctx context.Context) error {
 	for {
 		changed := v.State.Changed()
 		if err := errors.Join(v.share(ctx), v.sealMailPassword(ctx)); err != nil && ctx.Err() == nil {
-			v.Logger.DebugContext(ctx, "secrets were not shared; trying again", "error", err)
+			v.Logger.DebugContext(ctx, "could not share secrets; retrying", "error", err)
 			if err := backoff.Sleep(ctx, 5*time.Second); err != nil {
 				return err
 			}
