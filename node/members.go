@@ -2,9 +2,12 @@ package node
 
 import "github.com/deveronica/cvlab/cluster"
 
+// roster provides the views of the membership list that components need.
+type roster struct{ member *cluster.Member }
+
 // away says whether a member is known not to answer.
-func (n *Node) away(node string) bool {
-	for _, m := range n.member.Members() {
+func (r roster) away(node string) bool {
+	for _, m := range r.member.Members() {
 		if m.ID == node && m.Registered {
 			return m.Alive == cluster.Dead
 		}
@@ -13,11 +16,11 @@ func (n *Node) away(node string) bool {
 }
 
 // members gives the other members of the cluster, those that are alive first.
-func (n *Node) members() []string {
+func (r roster) members() []string {
 	var alive, silent []string
-	for _, m := range n.member.Members() {
+	for _, m := range r.member.Members() {
 		switch {
-		case m.ID == n.member.ID() || !m.Registered:
+		case m.ID == r.member.ID() || !m.Registered:
 		case m.Alive == cluster.Alive:
 			alive = append(alive, m.ID)
 		default:
@@ -28,9 +31,9 @@ func (n *Node) members() []string {
 }
 
 // voters says how many machines vote.
-func (n *Node) voters() int {
+func (r roster) voters() int {
 	count := 0
-	for _, m := range n.member.Members() {
+	for _, m := range r.member.Members() {
 		if m.Role == cluster.RoleVoter {
 			count++
 		}

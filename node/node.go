@@ -268,7 +268,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.memory = &health.GPUMemory{State: n.member.State(), Monitor: n.monitor, Owners: n.owners, Kill: n.runner.Revoke, Logger: logger.With("component", "GPU memory")}
 	n.charts = &results.Charts{
 		Self: n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
-		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: n.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
+		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: roster{n.member}.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
 		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
@@ -306,12 +306,12 @@ func (n *Node) Run(ctx context.Context) error {
 	orders := make(chan worker.Order, 64)
 	l := leader.New(leader.Options{
 		Cluster: n.member, Health: &leaderHealth{machines: n.machines, member: n.member}, Logger: n.o.Logger.With("component", "leader"),
-		Self: n.member.ID(), Voters: n.voters, Lease: leader.LeaseTimes(n.o.Lease),
+		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease),
 	})
-	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: n.members}
+	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: roster{n.member}.members}
 	w := worker.New(worker.Options{
 		Checkpoints: n.archive,
-		Renewals: renew, Fences: n.runner, At: n.o.At,
+		Renewals:    renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		Jobs: worker.JobConfig{
@@ -337,7 +337,7 @@ func (n *Node) Run(ctx context.Context) error {
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
 	announce := &announcer{announce: n.member.Announce, changed: n.monitor.Changed, kit: n.kit.Changed, logger: n.o.Logger}
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
-	watchdog := &systemd.Notifier{Ready: n.ready, Alive: n.alive, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
+	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
 	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
@@ -408,24 +408,6 @@ func (n *Node) Member() *cluster.Member { return n.member }
 
 // Close frees what New has opened, for a node that is not run.
 func (n *Node) Close() error { return n.closers.closeAll() }
-
-// alive asks the node over its own port, as a user would.
-func (n *Node) alive(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL()+"/healthz", nil)
-	if err != nil {
-		return fmt.Errorf("local health check: %w", err)
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
-	resp, err := client.Do(req)
-	if err != nil {
-		return fmt.Errorf("local health check: %w", err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("local health check: %s", resp.Status)
-	}
-	return nil
-}
 
 func (n *Node) self() fsm.Node {
 	r := n.monitor.Reading()

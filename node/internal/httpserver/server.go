@@ -202,3 +202,21 @@ func (h *handoff) Close() error {
 
 // Addr implements net.Listener.
 func (h *handoff) Addr() net.Addr { return h.addr }
+
+// Probe asks the node over its own port, as a user would.
+func Probe(ctx context.Context, url string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/healthz", nil)
+	if err != nil {
+		return fmt.Errorf("local health check: %w", err)
+	}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
+	resp, err := client.Do(req)
+	if err != nil {
+		return fmt.Errorf("local health check: %w", err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("local health check: %s", resp.Status)
+	}
+	return nil
+}
