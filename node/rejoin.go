@@ -18,7 +18,9 @@ type Rejoin struct {
 }
 
 // Error says what the node ends for.
-func (r *Rejoin) Error() string { return "the node is leaving its single-node cluster to join " + r.Peer }
+func (r *Rejoin) Error() string {
+	return "the node is leaving its single-node cluster to join " + r.Peer
+}
 
 // ErrNotEmpty refuses to leave a cluster that somebody would miss.
 var ErrNotEmpty = errors.New("this node cannot join another cluster")
