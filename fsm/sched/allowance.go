@@ -52,8 +52,8 @@ func (s *survey) newAllowances() allowances {
 }
 
 // allowancesOf gives those that count for the experiments which a person has in a project.
-func (p *pass) allowancesOf(user, project string) []*allowance {
-	s := &p.allowances
+func (d *demand) allowancesOf(user, project string) []*allowance {
+	s := &d.allowances
 	if s.used == nil || s.user == user && s.project == project {
 		return s.last
 	}
@@ -61,7 +61,7 @@ func (p *pass) allowancesOf(user, project string) []*allowance {
 	for _, subject := range []fsm.Subject{{User: user}, {Project: project}} {
 		a, known := s.of[subject]
 		if !known {
-			if bound := p.view.LimitsOf(subject).GPUs; bound.Most != fsm.Unlimited {
+			if bound := d.s.view.LimitsOf(subject).GPUs; bound.Most != fsm.Unlimited {
 				a = &allowance{Subject: subject, Bound: bound, used: s.used[subject]}
 			}
 			s.of[subject] = a
@@ -126,11 +126,11 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 }
 
 // possible says whether enough machines that are not reserved could serve a need, busy or not.
-func (p *pass) possible(n *need) bool {
+func (s *survey) possible(n *need) bool {
 	if !n.judged {
 		fit := 0
-		for i := 0; i < len(p.machines) && fit < n.nodes; i++ {
-			if m := p.machines[i]; n.barredBy(m.reservations) == nil && p.judge(n, m).fits() {
+		for i := 0; i < len(s.machines) && fit < n.nodes; i++ {
+			if m := s.machines[i]; n.barredBy(m.reservations) == nil && s.judge(n, m).fits() {
 				fit++
 			}
 		}
@@ -156,12 +156,12 @@ func (a *allowance) atLimit(n *need) message.Message {
 }
 
 // missingAllowance says which experiments' ends would give an experiment room within a limit, and how many GPUs they must free.
-func (p *pass) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message, lack int) {
+func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message, lack int) {
 	gpus := n.gpusAtOnce()
 	if !a.Allows(gpus) {
 		return nil, message.New("plan.raise_limit"), 0
 	}
-	blocking, lack = p.holders(a), int(max(1, a.used+gpus-a.Most))
+	blocking, lack = ex.holders(a), int(max(1, a.used+gpus-a.Most))
 	if a.Allows(a.used + gpus) {
 		blocking, lack = distinct(append(blocking, a.reservedFor)), int(a.used+a.reserved+gpus-a.Most)
 	}
@@ -169,9 +169,9 @@ func (p *pass) missingAllowance(a *allowance, n *need) (blocking []uint64, start
 }
 
 // holders are the experiments whose ends give an allowance room, those that start now included.
-func (p *pass) holders(of *allowance) []uint64 {
+func (ex *explainer) holders(of *allowance) []uint64 {
 	var ids []uint64
-	for _, r := range p.runs {
+	for _, r := range ex.s.runs {
 		if r.gpus > 0 && (of.User != "" && r.batch.User == of.User || of.Project != "" && r.batch.Spec.ProjectName() == of.Project) {
 			ids = append(ids, r.experiment)
 		}

@@ -7,6 +7,36 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
+// demand turns pending experiments into batches and needs, and caches both for one pass.
+type demand struct {
+	s        *survey
+	plan     *Plan     // receives the time to plan again
+	reserver *reserver // its claims so far are part of each need
+
+	batches map[uint64]*batch
+	needs   map[needKey]*need
+	// lastBatch and lastNeed were seen last: neighbours in the queue mostly share them.
+	lastBatch *batch
+	lastNeed  *need
+	// siblings are the experiments that run, of each batch with max_parallel.
+	siblings map[uint64][]uint64
+	// allowances are the limits of all whose experiments were seen.
+	allowances allowances
+}
+
+func newDemand(s *survey, plan *Plan, rs *reserver) demand {
+	d := demand{
+		s: s, plan: plan, reserver: rs, allowances: s.newAllowances(),
+		batches: map[uint64]*batch{}, needs: map[needKey]*need{}, siblings: map[uint64][]uint64{},
+	}
+	for _, r := range s.runs {
+		if r.batch.Spec.MaxParallel > 0 {
+			d.siblings[r.batch.ID] = append(d.siblings[r.batch.ID], r.experiment)
+		}
+	}
+	return d
+}
+
 // batch is one submission as a pass sees it; its experiments share all of it.
 type batch struct {
 	id      uint64
@@ -24,51 +54,51 @@ type batch struct {
 
 func (b *batch) full() bool { return b.spec.MaxParallel > 0 && len(b.running) >= b.spec.MaxParallel }
 
-func (p *pass) needOf(b *batch, q *fsm.Queued) *need {
-	e, entries := q.Experiment, p.entriesOf(q)
+func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
+	e, entries := q.Experiment, d.reserver.entriesOf(q)
 	if (q.Ordinary || e.Attempts == 0) && b.need != nil && b.need.entries == entries {
 		return b.need
 	}
-	k := p.keyOf(b.spec)
-	k.entries, k.share, k.leastMemory = entries, p.shareOf(q, &k), e.LeastMemory
+	k := d.s.keyOf(b.spec)
+	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
 	if e.Attempts == 0 {
-		b.need = p.intern(k, b, nil)
+		b.need = d.intern(k, b, nil)
 		return b.need
 	}
 	if e.AvoidNode != "" {
-		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(p.limits.AvoidFor).After(p.now)
+		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}
-	lacks := p.lacksOf(e)
+	lacks := d.lacksOf(e)
 	for _, id := range sortedKeys(lacks) {
 		k.lackText += id + lacks[id].Reason.Encode()
 	}
-	return p.intern(k, b, lacks)
+	return d.intern(k, b, lacks)
 }
 
 // lacksOf gives the machines that lacked something lately. Later they are tried again: somebody may have brought it there.
-func (p *pass) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
+func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 	lacks := map[string]fsm.Lack{}
 	for _, l := range e.Lacks {
-		if again := l.At.Add(p.limits.AvoidFor); again.After(p.now) {
+		if again := l.At.Add(d.s.limits.AvoidFor); again.After(d.s.now) {
 			lacks[l.Node] = l
-			p.wake(again)
+			d.plan.wake(d.s.now, again)
 		}
 	}
 	return lacks
 }
 
-func (p *pass) intern(k needKey, b *batch, lacks map[string]fsm.Lack) *need {
+func (d *demand) intern(k needKey, b *batch, lacks map[string]fsm.Lack) *need {
 	k.faultText = faultText(b.faults)
-	if p.lastNeed != nil && p.lastNeed.needKey == k {
-		return p.lastNeed
+	if d.lastNeed != nil && d.lastNeed.needKey == k {
+		return d.lastNeed
 	}
-	n := p.needs[k]
+	n := d.needs[k]
 	if n == nil {
-		n = newNeed(p.view, k, b.spec)
+		n = newNeed(d.s.view, k, b.spec)
 		n.faults, n.lacks = b.faults, lacks
-		p.needs[k] = n
+		d.needs[k] = n
 	}
-	p.lastNeed = n
+	d.lastNeed = n
 	return n
 }
 
@@ -86,32 +116,32 @@ func newNeed(v fsm.View, k needKey, spec *fsm.Spec) *need {
 	return n
 }
 
-func (p *pass) batchOf(stored *fsm.Batch) *batch {
-	if p.lastBatch != nil && p.lastBatch.id == stored.ID {
-		return p.lastBatch
+func (d *demand) batchOf(stored *fsm.Batch) *batch {
+	if d.lastBatch != nil && d.lastBatch.id == stored.ID {
+		return d.lastBatch
 	}
-	b := p.batches[stored.ID]
+	b := d.batches[stored.ID]
 	if b == nil {
-		b = p.newBatch(stored)
+		b = d.newBatch(stored)
 	}
-	p.lastBatch = b
+	d.lastBatch = b
 	return b
 }
 
-func (p *pass) newBatch(stored *fsm.Batch) *batch {
+func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	id, spec := stored.ID, &stored.Spec
-	b := &batch{id: id, spec: spec, allowances: p.allowancesOf(stored.User, spec.ProjectName()), running: p.siblings[id], faults: p.faultsWith(id, spec)}
-	b.parents, b.lost = p.view.Waits(spec)
-	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return p.ended[id] && !slices.Contains(spec.AfterFailure, id) })
+	b := &batch{id: id, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
+	b.parents, b.lost = d.s.view.Waits(spec)
+	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
 	if stored.Count > 1 { // else nobody asks for it again
-		p.batches[id] = b
+		d.batches[id] = b
 	}
 	return b
 }
 
 // lostParent says why a batch can never start.
-func (p *pass) lostParent(b *batch) message.Message {
-	switch e := p.view.Experiment(b.lost); {
+func (s *survey) lostParent(b *batch) message.Message {
+	switch e := s.view.Experiment(b.lost); {
 	case e == nil:
 		return message.New("plan.dependency_not_found", "experiment", b.lost)
 	case e.Status == fsm.Failed:

@@ -24,7 +24,7 @@ type CardReason struct {
 }
 
 // cardReasons says of every card of the cluster how it stands to an experiment; nothing for an experiment that needs none.
-func (p *pass) cardReasons(n *need, verdicts []verdict, id uint64) []CardReason {
+func (ex *explainer) cardReasons(n *need, verdicts []verdict, id uint64) []CardReason {
 	if n.gpus == 0 {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (p *pass) cardReasons(n *need, verdicts []verdict, id uint64) []CardReason 
 				r.Code, r.Sentence = "free", message.New("plan.gpu_assigned")
 			case out.IsZero():
 				if r.Code, r.Experiment, r.Sentence = n.cardWords(c, v); r.Code == "kept" {
-					r.Kept = p.keptBy(n.withholds(c))
+					r.Kept = ex.s.keptBy(n.withholds(c))
 				}
 			default:
 				r.Sentence = message.New("plan.node_state", "node", v.Name, "state", out)

@@ -7,6 +7,27 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
+// reserver withholds slots during one pass, for reservations and for pending experiments that would
+// otherwise starve. It decides what may backfill those slots, what is preempted, and which
+// experiment gets the promise.
+type reserver struct {
+	s    *survey
+	plan *Plan // receives preemptions, the promise and the time to plan again
+
+	// claims begin with those of so many reservations. keeping is set once a waiting experiment keeps slots.
+	claims       []*claim
+	reservations int
+	keeping      bool
+	scratch      []entry
+	lastEntries  string
+	// promised has the promise and promisedSeats; first and oldest could get the next one.
+	promised      *fsm.Queued
+	promisedSeats []seat
+	first, oldest waiter
+	// victims are the experiments that are preempted for each one that waits.
+	victims map[uint64][]uint64
+}
+
 // claim keeps slots for a waiting experiment or for a reservation. Other work gets them only if it will not be in the way.
 type claim struct {
 	// index is its place in need.entries; closed for one that lets nobody in.
@@ -52,44 +73,44 @@ func backfillOf(e entry) fsm.Backfill {
 const unknownClearance = 24 * time.Hour
 
 // entryOf says how a waiting experiment stands to a claim.
-func (p *pass) entryOf(c *claim, q *fsm.Queued) entry {
+func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 	spec, f := &q.Submission.Spec, q.Forecast
 	switch {
 	case c.reservation != nil && c.reservation.IsFor(q.User):
-		if c.start > p.at {
+		if c.start > rs.s.at {
 			return unrestricted
 		}
 		return asOwner
-	case c.experiment != nil && q == p.promised && c.experiment.Priority == q.Priority:
+	case c.experiment != nil && q == rs.promised && c.experiment.Priority == q.Priority:
 		return unrestricted
-	case spec.TimeLimit > 0 && time.Duration(spec.TimeLimit) <= c.limitBy-p.at:
+	case spec.TimeLimit > 0 && time.Duration(spec.TimeLimit) <= c.limitBy-rs.s.at:
 		return byLimit
-	case p.view.Stoppable(q.Experiment, spec):
+	case rs.s.view.Stoppable(q.Experiment, spec):
 		// What was preempted a moment ago must not take back the slots that it was stopped for.
-		if c.stoppable && (q.Class != fsm.ClassPreempted || c.reservation != nil || p.now.Sub(q.QueuedAt) >= settleTime) {
+		if c.stoppable && (q.Class != fsm.ClassPreempted || c.reservation != nil || rs.s.now.Sub(q.QueuedAt) >= settleTime) {
 			return byStopping
 		}
-	case f.Basis != fsm.BasisNone && f.High < c.forecastBy-p.at,
-		f.Basis == fsm.BasisNone && c.reservation != nil && unknownClearance < c.forecastBy-p.at:
+	case f.Basis != fsm.BasisNone && f.High < c.forecastBy-rs.s.at,
+		f.Basis == fsm.BasisNone && c.reservation != nil && unknownClearance < c.forecastBy-rs.s.at:
 		return byForecast
 	}
 	return barred
 }
 
 // entriesOf gives an experiment's entry to each claim so far. It is part of its need, so equal needs still get equal answers.
-func (p *pass) entriesOf(q *fsm.Queued) string {
-	p.scratch = p.scratch[:0]
-	for _, c := range p.claims {
-		p.scratch = append(p.scratch, p.entryOf(c, q))
+func (rs *reserver) entriesOf(q *fsm.Queued) string {
+	rs.scratch = rs.scratch[:0]
+	for _, c := range rs.claims {
+		rs.scratch = append(rs.scratch, rs.entryOf(c, q))
 	}
-	if p.lastEntries != string(p.scratch) {
-		p.lastEntries = string(p.scratch)
+	if rs.lastEntries != string(rs.scratch) {
+		rs.lastEntries = string(rs.scratch)
 	}
-	return p.lastEntries
+	return rs.lastEntries
 }
 
-func (p *pass) open(c *claim) *claim {
-	c.index, p.claims = len(p.claims), append(p.claims, c)
+func (rs *reserver) open(c *claim) *claim {
+	c.index, rs.claims = len(rs.claims), append(rs.claims, c)
 	return c
 }
 
@@ -129,31 +150,32 @@ func (n *need) owns(m *machine) bool {
 
 // claimReservations puts the reservations on their machines, and preempts what is in the way of those that are due. That begins StopTime
 // early, so that the machines are free in time.
-func (p *pass) claimReservations() {
-	for r := range p.view.Reservations() {
-		if !r.To.After(p.now) {
+func (rs *reserver) claimReservations() {
+	for r := range rs.s.view.Reservations() {
+		if !r.To.After(rs.s.now) {
 			continue
 		}
-		from := r.From.Sub(p.began)
+		from := r.From.Sub(rs.s.began)
 		due := from - StopTime
-		c := p.open(&claim{reservation: r, start: from, known: true, limitBy: from, forecastBy: due, stoppable: p.at < due})
-		p.wake(r.From.Add(-StopTime))
-		p.wake(r.To)
+		c := rs.open(&claim{reservation: r, start: from, known: true, limitBy: from, forecastBy: due, stoppable: rs.s.at < due})
+		rs.plan.wake(rs.s.now, r.From.Add(-StopTime))
+		rs.plan.wake(rs.s.now, r.To)
 		for _, id := range r.Nodes {
-			m := p.byID[id]
+			m := rs.s.byID[id]
 			if m == nil {
 				continue
 			}
 			m.reservations = append(m.reservations, c)
-			if p.at >= due {
-				p.evict(m, c)
+			if rs.s.at >= due {
+				rs.evict(m, c)
 			}
 		}
 	}
+	rs.reservations = len(rs.claims)
 }
 
-func (p *pass) evict(m *machine, c *claim) {
-	runs := slices.Clone(p.load(m).onCPU)
+func (rs *reserver) evict(m *machine, c *claim) {
+	runs := slices.Clone(rs.s.load(m).onCPU)
 	for _, card := range m.cards {
 		runs = append(runs, card.runs...)
 	}
@@ -162,8 +184,8 @@ func (p *pass) evict(m *machine, c *claim) {
 		if a == nil { // a look ahead has started it, so it is newer than the reservation
 			a = &fsm.Attempt{Experiment: r.experiment, Node: m.ID, Token: fsm.Token{RecoveryEpoch: c.reservation.Made.RecoveryEpoch + 1}}
 		}
-		if p.timed(r).limit > c.start && p.view.Evicts(c.reservation, a) {
-			p.preempt(r, fsm.Preempt{Reservation: c.reservation.ID})
+		if rs.s.timed(r).limit > c.start && rs.s.view.Evicts(c.reservation, a) {
+			rs.preempt(r, fsm.Preempt{Reservation: c.reservation.ID})
 		}
 	}
 }

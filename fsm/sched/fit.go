@@ -33,7 +33,7 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 		p.watch[stored.ID+i] = true
 	}
 	p.walk(in.View.QueueWith(stored))
-	b := p.batchOf(stored)
+	ex, b := p.explainer(), p.demand.batchOf(stored)
 	f := Fit{On: []FitOn{}}
 	switch {
 	case b.lost != 0:
@@ -53,15 +53,15 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 		f.Now++
 		f.Backfilled = f.Backfilled || a.Backfill != ""
 		for _, s := range append([]fsm.Slot{{Node: a.Node, GPUs: a.GPUs}}, a.Others...) {
-			p.note(&f, s)
+			ex.note(&f, s)
 		}
 	}
 	next := stored.ID + uint64(f.Now)
 	over, n := p.outcomes[next].over, p.outcomes[next].need
 	switch rest := count - f.Now; {
 	case rest == 0:
-	case len(p.victims[next]) > 0:
-		f.Waiting = message.New("plan.preempts", "experiments", numbered(p.victims[next]))
+	case len(p.reserver.victims[next]) > 0:
+		f.Waiting = message.New("plan.preempts", "experiments", numbered(p.reserver.victims[next]))
 	case b.full():
 		f.Waiting = message.New("plan.others_wait_for_max_parallel", "others", rest, "max_parallel", spec.MaxParallel)
 	case over != nil && f.Now == 0:
@@ -69,21 +69,21 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 	case over != nil:
 		f.Waiting = message.New("plan.others_wait_for_limit", "others", rest, "reason", over.atLimit(n))
 	case f.Now == 0:
-		f.Waiting = p.noSlot(n).reason
+		f.Waiting = ex.noSlot(n).reason
 	default:
 		f.Waiting = message.New("plan.others_wait_for_slots", "others", rest)
 	}
 	return f
 }
 
-func (p *pass) note(f *Fit, s fsm.Slot) {
+func (ex *explainer) note(f *Fit, s fsm.Slot) {
 	i := slices.IndexFunc(f.On, func(on FitOn) bool { return on.Node == s.Node })
 	if i < 0 {
 		i = len(f.On)
-		f.On = append(f.On, FitOn{Node: s.Node, Name: p.nameOf(s.Node), GPUs: []int{}})
+		f.On = append(f.On, FitOn{Node: s.Node, Name: ex.s.nameOf(s.Node), GPUs: []int{}})
 	}
 	f.On[i].Count++
-	for _, g := range p.view.Node(s.Node).GPUs {
+	for _, g := range ex.s.view.Node(s.Node).GPUs {
 		if slices.Contains(s.GPUs, g.UUID) {
 			f.On[i].GPUs = append(f.On[i].GPUs, g.Index)
 		}

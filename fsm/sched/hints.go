@@ -9,8 +9,8 @@ import (
 )
 
 // hints says with which other options an experiment that has found no slot would start now. Each is tried in a pass of its own.
-func (p *pass) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.Message) {
-	if p.freeCards == 0 && o.need.gpus > 0 {
+func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.Message) {
+	if ex.freeCards == 0 && o.need.gpus > 0 {
 		return nil
 	}
 	startsWith := func(change func(*fsm.Spec)) bool {
@@ -25,7 +25,7 @@ func (p *pass) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.
 		return trial.outcomes[q.ID].cause == starts
 	}
 	var limits []time.Duration
-	for _, c := range p.claims {
+	for _, c := range ex.reserver.claims {
 		if limit := c.limitBy / 10 * 9; o.need.entry(c) == barred && limit >= 10*time.Second { // with time to submit it again
 			limits = append(limits, limit)
 		}
@@ -37,7 +37,7 @@ func (p *pass) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.
 			break
 		}
 	}
-	if len(p.claims) > 0 && startsWith(func(s *fsm.Spec) { s.Preemptible = true }) {
+	if len(ex.reserver.claims) > 0 && startsWith(func(s *fsm.Spec) { s.Preemptible = true }) {
 		hints = append(hints, message.New("plan.hint_preemptible"))
 	}
 	for gpus := o.need.gpus / 2; gpus > 0; gpus /= 2 {

@@ -20,15 +20,15 @@ type seat struct {
 }
 
 // seatsOf appends those of a machine, leaving out what is kept for others.
-func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
+func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 	if !v.fits() || n.barredBy(v.reservations) != nil {
 		return seats
 	}
 	add := func(c *card, runs []*run) {
-		s := seat{machine: v.machine, card: c, runs: runs, free: p.at, limit: p.at}
+		s := seat{machine: v.machine, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
 		for _, r := range runs {
-			if !p.makesWay(r, q, v.machine) {
-				s.free, s.limit = max(s.free, p.timed(r).end), max(s.limit, p.timed(r).limit)
+			if !rs.makesWay(r, q, v.machine) {
+				s.free, s.limit = max(s.free, rs.s.timed(r).end), max(s.limit, rs.s.timed(r).limit)
 				s.guessed = s.guessed || r.basis == fsm.BasisNone
 			}
 		}
@@ -52,33 +52,33 @@ func (p *pass) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 			add(c, c.runs)
 		case next != nil && next.index == closed && next.experiment != q:
 			f := next.experiment.Forecast
-			seats = append(seats, seat{machine: v.machine, card: c, free: p.at + f.Expected, limit: never, guessed: f.Basis == fsm.BasisNone, taken: true})
+			seats = append(seats, seat{machine: v.machine, card: c, free: rs.s.at + f.Expected, limit: never, guessed: f.Basis == fsm.BasisNone, taken: true})
 		}
 	}
 	return seats
 }
 
 // makesWay says whether a run was let onto kept slots on the condition that it is preempted for an experiment such as this.
-func (p *pass) makesWay(r *run, q *fsm.Queued, on *machine) bool {
+func (rs *reserver) makesWay(r *run, q *fsm.Queued, on *machine) bool {
 	if r.backfill != fsm.BackfillStoppable {
 		return false
 	}
 	// A run on promised machines may stand first in its priority. If it were preempted for anything but the promise, it would be let in again at once.
-	forPromise := q == p.promised && slices.Contains(p.promise.Nodes, on.ID)
-	if p.promised != nil && !forPromise && q.Priority <= p.promised.Priority && slices.ContainsFunc(p.promisedSeats, func(s seat) bool { return s.hosts(r) }) {
+	forPromise := q == rs.promised && slices.Contains(rs.s.promise.Nodes, on.ID)
+	if rs.promised != nil && !forPromise && q.Priority <= rs.promised.Priority && slices.ContainsFunc(rs.promisedSeats, func(s seat) bool { return s.hosts(r) }) {
 		return false
 	}
-	return p.yields(r, q)
+	return rs.yields(r, q)
 }
 
 // soonest gives the seats that a need is expected to have first, on as many of the machines as it needs; nil if they have too few. Seats whose
 // time limits end by a promised time come before all others.
-func (p *pass) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time.Duration) []seat {
+func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time.Duration) []seat {
 	want := max(1, n.gpus)
 	var options []option
 	var seats []seat
 	for _, v := range verdicts {
-		if seats = p.seatsOf(seats[:0], q, n, v); len(seats) < want {
+		if seats = rs.seatsOf(seats[:0], q, n, v); len(seats) < want {
 			continue
 		}
 		slices.SortStableFunc(seats, func(a, b seat) int {
@@ -86,7 +86,7 @@ func (p *pass) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time
 		})
 		// The run that ends last may free more cards than are missing. Then as many of the earlier ones are left to others.
 		last := want - 1
-		for last+1 < len(seats) && seats[last].free > p.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
+		for last+1 < len(seats) && seats[last].free > rs.s.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
 			last++
 		}
 		options = cheapest(options, n.nodes, option{seats[last+1-want : last+1], seats[last].free, want - v.has(n)})
@@ -122,30 +122,30 @@ func seatsIn(options []option, machines int) (seats []seat) {
 }
 
 // keep claims seats for an experiment. Work is let in that ends before the last of them is expected to be free, or before a promised time.
-func (p *pass) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
-	c := p.open(&claim{experiment: q, start: p.at, known: true, limitBy: promised, forecastBy: promised})
+func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
+	c := rs.open(&claim{experiment: q, start: rs.s.at, known: true, limitBy: promised, forecastBy: promised})
 	for _, s := range seats {
 		c.start, c.known = max(c.start, s.free), c.known && !s.guessed
 		for _, r := range s.runs {
-			if r.stopping || p.makesWay(r, q, s.machine) {
+			if r.stopping || rs.makesWay(r, q, s.machine) {
 				continue
 			}
 			c.stoppable = true
 			// A run that was let in and overruns must not let in the next one that may overrun, or there would be no end.
 			if r.backfill != fsm.BackfillForecast {
-				c.forecastBy = max(c.forecastBy, p.timed(r).end)
+				c.forecastBy = max(c.forecastBy, rs.s.timed(r).end)
 			}
 		}
 	}
 	c.limitBy = max(c.limitBy, c.start)
-	if p.limits.NoBackfill {
+	if rs.s.limits.NoBackfill {
 		c.limitBy, c.forecastBy, c.stoppable = 0, 0, false
 	}
-	p.put(c, seats)
+	rs.put(c, seats)
 	return c
 }
 
-func (p *pass) put(c *claim, seats []seat) {
+func (rs *reserver) put(c *claim, seats []seat) {
 	for _, s := range seats {
 		s.changes++
 		if s.card != nil {
@@ -157,37 +157,37 @@ func (p *pass) put(c *claim, seats []seat) {
 }
 
 // clear preempts what was let onto an experiment's seats, once nothing else is in its way there.
-func (p *pass) clear(q *fsm.Queued, seats []seat) bool {
+func (rs *reserver) clear(q *fsm.Queued, seats []seat) bool {
 	held := false
 	for _, s := range seats {
-		if s.taken || slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.makesWay(r, q, s.machine) }) {
+		if s.taken || slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.makesWay(r, q, s.machine) }) {
 			return false
 		}
 		held = held || len(s.runs) > 0
 	}
 	if held {
-		p.vacate(q, seats)
+		rs.vacate(q, seats)
 	}
 	return held
 }
 
 // starves says whether later experiments could take, piece by piece and for ever, what a need waits for.
-func (p *pass) starves(n *need) bool { return n.large() || n.gpus > 0 && p.packed }
+func (rs *reserver) starves(n *need) bool { return n.large() || n.gpus > 0 && rs.s.packed }
 
 // keepFor keeps slots for the first waiting experiment that would else starve. One keeps, not all: ten large ones would stop every small one.
-func (p *pass) keepFor(q *fsm.Queued, n *need) {
-	if q == p.promised && p.clear(q, p.promisedSeats) || !p.starves(n) || p.keeping || n.sought {
+func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
+	if q == rs.promised && rs.clear(q, rs.promisedSeats) || !rs.starves(n) || rs.keeping || n.sought {
 		return
 	}
 	n.sought = true
-	seats := p.soonestOfAll(q, n)
-	if q == p.promised {
-		seats = p.reconsider(seats)
+	seats := rs.soonestOfAll(q, n)
+	if q == rs.promised {
+		seats = rs.reconsider(seats)
 	}
 	if seats != nil {
-		p.keeping = true
-		if !p.clear(q, seats) {
-			p.keep(q, seats, 0)
+		rs.keeping = true
+		if !rs.clear(q, seats) {
+			rs.keep(q, seats, 0)
 		}
 	}
 }
@@ -196,17 +196,17 @@ func (p *pass) keepFor(q *fsm.Queued, n *need) {
 // all that runs would take longer than the rest of the plan.
 const keepAmong = 64
 
-func (p *pass) soonestOfAll(q *fsm.Queued, n *need) []seat {
-	if n.avoids() || len(p.machines) <= keepAmong {
-		return p.soonest(q, n, p.judgeAll(n), never)
+func (rs *reserver) soonestOfAll(q *fsm.Queued, n *need) []seat {
+	if n.avoids() || len(rs.s.machines) <= keepAmong {
+		return rs.soonest(q, n, rs.s.judgeAll(n), never)
 	}
 	var verdicts []verdict
-	for _, m := range slices.SortedStableFunc(slices.Values(p.machines), func(a, b *machine) int { return cmp.Compare(b.room, a.room) }) {
-		if v := p.judge(n, m); v.fits() && n.barredBy(m.reservations) == nil {
+	for _, m := range slices.SortedStableFunc(slices.Values(rs.s.machines), func(a, b *machine) int { return cmp.Compare(b.room, a.room) }) {
+		if v := rs.s.judge(n, m); v.fits() && n.barredBy(m.reservations) == nil {
 			if verdicts = append(verdicts, v); len(verdicts) == n.nodes+keepAmong {
 				break
 			}
 		}
 	}
-	return p.soonest(q, n, verdicts, never)
+	return rs.soonest(q, n, verdicts, never)
 }

@@ -9,6 +9,43 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
+// placer chooses the machines and GPUs for an experiment that can start now, and books them.
+type placer struct {
+	s *survey
+	// freeCards and freeSlots bound what is left to give, and withRoom has the machines of those cards, so a full cluster costs little to plan.
+	freeCards, freeSlots int
+	withRoom             []*machine
+}
+
+func newPlacer(s *survey) placer {
+	pl := placer{s: s}
+	for _, m := range s.machines {
+		if !m.out.IsZero() {
+			continue
+		}
+		pl.freeSlots += m.freeSlots()
+		m.room = 0
+		for _, c := range m.cards {
+			if (len(c.runs) == 0 || c.runs[0].share > 0) && c.state == StateOK {
+				m.room++
+			}
+		}
+		if pl.freeCards += m.room; m.room > 0 {
+			pl.withRoom = append(pl.withRoom, m)
+		}
+	}
+	return pl
+}
+
+func (pl *placer) find(q *fsm.Queued, n *need) []verdict {
+	if n.full = n.full || n.gpus*n.nodes > pl.freeCards || n.gpus == 0 && n.nodes > pl.freeSlots; n.full {
+		return nil
+	}
+	on := pl.pick(q, n)
+	n.full = on == nil
+	return on
+}
+
 // score packs criteria into one number, the weightiest first; a smaller score is better. A plan for a large cluster compares machines a
 // hundred thousand times, and one number is far cheaper to compare than the cards behind it.
 type score uint64
@@ -116,8 +153,8 @@ func (n *need) offerOf(v verdict) offer {
 }
 
 // pick gives the machines that take an experiment now, in the order of their names; nil if not as many can as it needs.
-func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
-	offers := p.bestOffers(n, n.nodes+shortlist)
+func (pl *placer) pick(q *fsm.Queued, n *need) []verdict {
+	offers := pl.bestOffers(n, n.nodes+shortlist)
 	if len(offers) < n.nodes {
 		return nil
 	}
@@ -125,7 +162,7 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 		if a.score != b.score {
 			return cmp.Compare(a.score, b.score)
 		}
-		if x, y := p.misfit(q, n, a), p.misfit(q, n, b); x != y {
+		if x, y := pl.misfit(q, n, a), pl.misfit(q, n, b); x != y {
 			return cmp.Compare(x, y)
 		}
 		if a.surplus != b.surplus {
@@ -146,9 +183,9 @@ func (p *pass) pick(q *fsm.Queued, n *need) []verdict {
 
 // bestOffers gives at most so many of the best machines that can take a need now. All are judged once, and then only those again that have
 // changed: within a pass a machine can only get worse.
-func (p *pass) bestOffers(n *need, most int) []*offer {
+func (pl *placer) bestOffers(n *need, most int) []*offer {
 	if n.offers == nil || n.avoids() {
-		n.offers = p.offers(n)
+		n.offers = pl.offers(n)
 	}
 	for i := 0; i < min(most, len(n.offers)); {
 		o := n.offers[i]
@@ -156,7 +193,7 @@ func (p *pass) bestOffers(n *need, most int) []*offer {
 			i++
 			continue
 		}
-		v := p.judge(n, o.machine)
+		v := pl.s.judge(n, o.machine)
 		if !v.enough(n) {
 			copy(n.offers[1:], n.offers[:i])
 			n.offers = n.offers[1:]
@@ -170,7 +207,7 @@ func (p *pass) bestOffers(n *need, most int) []*offer {
 	return n.offers[:min(most, len(n.offers))]
 }
 
-func (p *pass) offers(n *need) []*offer {
+func (pl *placer) offers(n *need) []*offer {
 	var all []offer
 	add := func(v verdict) {
 		if v.enough(n) {
@@ -178,15 +215,15 @@ func (p *pass) offers(n *need) []*offer {
 		}
 	}
 	if n.avoids() || n.gpus == 0 {
-		for _, v := range p.judgeAll(n) {
+		for _, v := range pl.s.judgeAll(n) {
 			add(v)
 		}
 	} else {
-		p.withRoom = slices.DeleteFunc(p.withRoom, func(m *machine) bool { return m.room == 0 })
-		all = make([]offer, 0, len(p.withRoom))
-		for _, m := range p.withRoom {
+		pl.withRoom = slices.DeleteFunc(pl.withRoom, func(m *machine) bool { return m.room == 0 })
+		all = make([]offer, 0, len(pl.withRoom))
+		for _, m := range pl.withRoom {
 			if m.room >= n.gpus {
-				add(p.judge(n, m))
+				add(pl.s.judge(n, m))
 			}
 		}
 	}
@@ -202,14 +239,14 @@ func byName(a, b *machine) int { return cmp.Compare(a.place, b.place) }
 
 // misfit says how badly an experiment's end fits that of the work on a machine. Runs that end together leave a whole machine free for a
 // large one, while one long run on each machine blocks them all. Best is to end just before the others, and next to end soon after them.
-func (p *pass) misfit(q *fsm.Queued, n *need, o *offer) time.Duration {
-	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || p.limits.NoGrouping {
+func (pl *placer) misfit(q *fsm.Queued, n *need, o *offer) time.Duration {
+	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || pl.s.limits.NoGrouping {
 		return 0
 	}
 	if !o.timed {
-		o.busyUntil, o.timed = p.busyUntil(o.machine), true
+		o.busyUntil, o.timed = pl.s.busyUntil(o.machine), true
 	}
-	longer := p.at + q.Forecast.Expected - o.busyUntil
+	longer := pl.s.at + q.Forecast.Expected - o.busyUntil
 	if longer > 0 {
 		return never + longer
 	}
@@ -227,10 +264,10 @@ func compareBool(a, b bool) int {
 }
 
 // take books the slots of an experiment in the survey.
-func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
-	r := p.newRun()
-	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), p.at
-	p.setEnd(r, p.at, q.Forecast)
+func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
+	r := pl.s.newRun()
+	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), pl.s.at
+	pl.s.setEnd(r, pl.s.at, q.Forecast)
 	slots, entered := make([]fsm.Slot, len(on)), unrestricted
 	for i, v := range on {
 		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil
@@ -243,7 +280,7 @@ func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 				}
 			}
 			v.onCPU = append(v.onCPU, r)
-			p.freeSlots--
+			pl.freeSlots--
 		}
 		for _, c := range v.asked {
 			if !slices.Contains(v.give[:n.gpus], c) {
@@ -251,15 +288,15 @@ func (p *pass) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 			}
 			c.runs, slots[i].GPUs, entered = append(c.runs, r), append(slots[i].GPUs, c.UUID), max(entered, n.entryTo(c.claims))
 			if r.share = n.shareOn(c); r.share == 0 {
-				p.freeCards--
+				pl.freeCards--
 				v.room--
 			}
 		}
 	}
-	if p.view.Version() >= fsm.VersionOfScheduling {
+	if pl.s.view.Version() >= fsm.VersionOfScheduling {
 		r.backfill = backfillOf(entered)
 	}
-	p.packed = p.packed || r.share > 0
+	pl.s.packed = pl.s.packed || r.share > 0
 	a := Assignment{Experiment: q.ID, Node: slots[0].Node, GPUs: slots[0].GPUs, Backfill: r.backfill, Share: r.share}
 	a.Others = append(a.Others, slots[1:]...)
 	return a

@@ -12,39 +12,39 @@ import (
 const settleTime = 30 * time.Second
 
 // yields says whether a run may be preempted for a waiting experiment.
-func (p *pass) yields(r *run, q *fsm.Queued) bool {
-	e := p.view.Experiment(r.experiment)
-	return e != nil && p.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority)
+func (rs *reserver) yields(r *run, q *fsm.Queued) bool {
+	e := rs.s.view.Experiment(r.experiment)
+	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority)
 }
 
 // makeRoom preempts what an urgent experiment needs gone, where least work is lost. It stops nothing unless that is enough, and says whether it is.
-func (p *pass) makeRoom(q *fsm.Queued, n *need) bool {
+func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	if q.Priority != fsm.Urgent || n.noRoom {
 		return false
 	}
 	want := max(1, n.gpus)
 	var options []option
 	var seats []seat
-	for _, v := range p.judgeAll(n) {
-		seats = slices.DeleteFunc(p.seatsOf(seats[:0], q, n, v), func(s seat) bool {
+	for _, v := range rs.s.judgeAll(n) {
+		seats = slices.DeleteFunc(rs.seatsOf(seats[:0], q, n, v), func(s seat) bool {
 			if s.taken {
 				return true
 			}
 			if s.card != nil && n.standing(s.card) == short {
-				return p.now.Sub(p.view.PreemptedAt()) > settleTime
+				return rs.s.now.Sub(rs.s.view.PreemptedAt()) > settleTime
 			}
-			return slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !p.yields(r, q) })
+			return slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.yields(r, q) })
 		})
 		if len(seats) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, func(a, b seat) int { return cmp.Compare(p.loss(a), p.loss(b)) })
+		slices.SortStableFunc(seats, func(a, b seat) int { return cmp.Compare(rs.loss(a), rs.loss(b)) })
 		chosen := fewestRuns(seats, want)
-		options = cheapest(options, n.nodes, option{chosen, p.loss(chosen...), want - v.has(n)})
+		options = cheapest(options, n.nodes, option{chosen, rs.loss(chosen...), want - v.has(n)})
 	}
 	seats = seatsIn(options, n.nodes)
 	if n.noRoom = seats == nil; !n.noRoom {
-		p.vacate(q, seats)
+		rs.vacate(q, seats)
 	}
 	return !n.noRoom
 }
@@ -58,7 +58,7 @@ func fewestRuns(seats []seat, want int) []seat {
 }
 
 // loss is the GPU time since their last checkpoints that the runs on some seats would lose. A run that did not ask to be preemptible goes last.
-func (p *pass) loss(seats ...seat) (lost time.Duration) {
+func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 	const lastChoice = never / 100
 	var counted []*run
 	for _, s := range seats {
@@ -67,13 +67,13 @@ func (p *pass) loss(seats ...seat) (lost time.Duration) {
 				continue
 			}
 			counted = append(counted, r)
-			since := p.at - p.timed(r).start
-			if saved := p.view.Checkpoints(r.experiment); len(saved) > 0 {
-				since = min(since, max(0, p.now.Sub(saved[0].At)))
+			since := rs.s.at - rs.s.timed(r).start
+			if saved := rs.s.view.Checkpoints(r.experiment); len(saved) > 0 {
+				since = min(since, max(0, rs.s.now.Sub(saved[0].At)))
 			}
 			gpus := time.Duration(max(1, r.gpus))
 			lost = min(never, lost+min(lastChoice/gpus, since+StopTime)*gpus)
-			if !p.view.Stoppable(p.view.Experiment(r.experiment), &r.batch.Spec) {
+			if !rs.s.view.Stoppable(rs.s.view.Experiment(r.experiment), &r.batch.Spec) {
 				lost += lastChoice
 			}
 		}
@@ -82,27 +82,27 @@ func (p *pass) loss(seats ...seat) (lost time.Duration) {
 }
 
 // vacate preempts the runs on some seats, and keeps the seats from everybody else meanwhile.
-func (p *pass) vacate(q *fsm.Queued, seats []seat) {
+func (rs *reserver) vacate(q *fsm.Queued, seats []seat) {
 	for _, s := range seats {
 		for _, r := range s.runs {
 			r.awaited = true
-			p.preempt(r, fsm.Preempt{Experiment: q.ID})
-			p.victims[q.ID] = append(p.victims[q.ID], r.experiment)
+			rs.preempt(r, fsm.Preempt{Experiment: q.ID})
+			rs.victims[q.ID] = append(rs.victims[q.ID], r.experiment)
 		}
 	}
-	p.put(&claim{index: closed, experiment: q, start: p.at, known: true}, seats)
+	rs.put(&claim{index: closed, experiment: q, start: rs.s.at, known: true}, seats)
 }
 
-func (p *pass) preempt(r *run, c fsm.Preempt) {
+func (rs *reserver) preempt(r *run, c fsm.Preempt) {
 	if r.stopping {
 		return
 	}
-	p.stop(r)
+	rs.s.stop(r)
 	if r.attempt == nil {
 		return
 	}
-	if _, stops := p.view.Experiment(r.experiment).Stop(r.attempt); stops == "" { // else it was cancelled, or its gang has failed
+	if _, stops := rs.s.view.Experiment(r.experiment).Stop(r.attempt); stops == "" { // else it was cancelled, or its gang has failed
 		c.Token = r.attempt.Token
-		p.plan.Preemptions = append(p.plan.Preemptions, c)
+		rs.plan.Preemptions = append(rs.plan.Preemptions, c)
 	}
 }

@@ -7,6 +7,20 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
+// explainer turns the outcomes of a finished pass into messages.
+type explainer struct {
+	s         *survey
+	demand    *demand
+	reserver  *reserver
+	outcomes  map[uint64]outcome
+	freeCards int // after the pass
+}
+
+// explainer must be called after walk.
+func (p *pass) explainer() *explainer {
+	return &explainer{p.survey, &p.demand, &p.reserver, p.outcomes, p.placer.freeCards}
+}
+
 // Reason says why an experiment waits, naming machines and numbers. Of one that does not wait it says what it does instead.
 func Reason(in Input, id uint64) message.Message { return Reasons(in, []uint64{id})[id] }
 
@@ -20,9 +34,9 @@ func Reasons(in Input, ids []uint64) map[uint64]message.Message {
 	}
 	p.walk(in.View.Queue())
 	reasons := make(map[uint64]message.Message, len(ids))
-	ofNeed := map[*need]said{}
+	ex, ofNeed := p.explainer(), map[*need]said{}
 	for _, id := range ids {
-		reasons[id] = p.reason(id, ofNeed)
+		reasons[id] = ex.reason(id, ofNeed)
 	}
 	return reasons
 }
@@ -34,27 +48,27 @@ type said struct {
 }
 
 // reason is that of one watched experiment; ofNeed remembers what was said of the same need before.
-func (p *pass) reason(id uint64, ofNeed map[*need]said) message.Message {
-	e := p.view.Experiment(id)
+func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
+	e := ex.s.view.Experiment(id)
 	if e == nil {
 		return message.New("plan.experiment_not_found", "experiment", id)
 	}
 	if e.Status != fsm.Pending {
-		return p.notWaiting(e)
+		return ex.notWaiting(e)
 	}
-	if victims := p.victims[id]; len(victims) > 0 {
+	if victims := ex.reserver.victims[id]; len(victims) > 0 {
 		return message.New("plan.preempts", "experiments", numbered(victims))
 	}
-	o := p.outcomes[id]
+	o := ex.outcomes[id]
 	switch o.cause {
 	case starts:
 		return message.New("plan.starts", "nodes", few(namesOf(o.on)))
 	case neverStarts:
-		return message.New("plan.will_be_cancelled", "reason", p.lostParent(o.batch))
+		return message.New("plan.will_be_cancelled", "reason", ex.s.lostParent(o.batch))
 	case afterParents:
 		return waitsFor(o.spec, o.parents)
 	case notYet:
-		return p.backoff(e)
+		return ex.backoff(e)
 	case enoughSiblings:
 		return message.New("plan.max_parallel_reached",
 			"running", len(o.running), "experiments", numbered(o.running), "max_parallel", o.spec.MaxParallel)
@@ -64,7 +78,7 @@ func (p *pass) reason(id uint64, ofNeed map[*need]said) message.Message {
 	case o.cause == atLimit:
 		s = said{o.over.atLimit(o.need), !o.over.Allows(o.need.gpusAtOnce())}
 	case !known:
-		s = p.noSlot(o.need)
+		s = ex.noSlot(o.need)
 		ofNeed[o.need] = s
 	}
 	if o.ahead > 0 && !s.never {
@@ -89,21 +103,21 @@ func all(of, list []uint64) bool {
 	return !slices.ContainsFunc(of, func(id uint64) bool { return !slices.Contains(list, id) })
 }
 
-func (p *pass) notWaiting(e *fsm.Experiment) message.Message {
+func (ex *explainer) notWaiting(e *fsm.Experiment) message.Message {
 	switch e.Status {
 	case fsm.Held:
 		return message.New("plan.waits_for_release", "reason", e.Message)
 	case fsm.Running:
-		if a := p.view.Attempt(e.Token); a != nil {
-			if m := p.stalledBy(a); m != nil && !p.substitute(a) {
-				return message.New("plan.stalled", "node", m.Name, "duration", seconds(p.now.Sub(a.AssignedAt)))
+		if a := ex.s.view.Attempt(e.Token); a != nil {
+			if m := ex.s.stalledBy(a); m != nil && !ex.demand.substitute(a) {
+				return message.New("plan.stalled", "node", m.Name, "duration", seconds(ex.s.now.Sub(a.AssignedAt)))
 			}
 			if !a.Preempting.IsZero() {
 				return message.New("plan.being_stopped", "reason", a.Preempting)
 			}
 			var names []string
 			for _, part := range a.Parts() {
-				names = append(names, p.nameOf(part.Node))
+				names = append(names, ex.s.nameOf(part.Node))
 			}
 			return message.New("plan.runs", "nodes", few(names), "attempt", a.Number)
 		}
@@ -119,15 +133,15 @@ func namesOf(verdicts []verdict) []string {
 	return names
 }
 
-func (p *pass) nameOf(id string) string {
-	if n := p.view.Node(id); n != nil {
+func (s *survey) nameOf(id string) string {
+	if n := s.view.Node(id); n != nil {
 		return n.Name
 	}
 	return id
 }
 
-func (p *pass) backoff(e *fsm.Experiment) message.Message {
-	delay, attempt := seconds(e.NotBefore.Sub(p.now)), e.Attempts+1
+func (ex *explainer) backoff(e *fsm.Experiment) message.Message {
+	delay, attempt := seconds(e.NotBefore.Sub(ex.s.now)), e.Attempts+1
 	if e.Class == "" {
 		return message.New("plan.backoff", "delay", delay, "attempt", attempt)
 	}
@@ -135,10 +149,10 @@ func (p *pass) backoff(e *fsm.Experiment) message.Message {
 }
 
 // noSlot says what a need asks for and how near the cluster is to giving it.
-func (p *pass) noSlot(n *need) said {
-	verdicts := p.judgeAll(n)
+func (ex *explainer) noSlot(n *need) said {
+	verdicts := ex.s.judgeAll(n)
 	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
-	request := n.request(p)
+	request := n.request(ex.s)
 	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.avoided }); i >= 0 {
 		request = message.New("plan.avoiding_node", "request", request, "node", verdicts[i].Name)
 	}
@@ -149,7 +163,7 @@ func (p *pass) noSlot(n *need) said {
 		return said{message.New("plan.insufficient_resources", "request", request, "status", status), never}
 	}
 	switch {
-	case len(p.machines) == 0:
+	case len(ex.s.machines) == 0:
 		return because(message.New("plan.cluster_empty"), true)
 	case n.node != "" && n.nodeID == "":
 		return because(message.New("plan.node_not_found", "node", n.node), true)

@@ -3,8 +3,8 @@ package sched
 import "github.com/deveronica/cvlab/fsm/message"
 
 // request says what a need asks for, such as "2 GPUs of one node with 20 GiB free each, where zone=b".
-func (n *need) request(p *pass) message.Message {
-	request := n.requestOfNode(p)
+func (n *need) request(s *survey) message.Message {
+	request := n.requestOfNode(s)
 	if n.nodes > 1 {
 		request = n.requestOfGang()
 	}
@@ -17,7 +17,7 @@ func (n *need) request(p *pass) message.Message {
 	return request
 }
 
-func (n *need) requestOfNode(p *pass) message.Message {
+func (n *need) requestOfNode(s *survey) message.Message {
 	request := message.New("plan.cpu_slot")
 	switch {
 	case n.indexText != "":
@@ -27,7 +27,7 @@ func (n *need) requestOfNode(p *pass) message.Message {
 	}
 	switch {
 	case n.nodeID != "":
-		request = message.New("plan.on_node", "slots", request, "node", p.nameOf(n.nodeID))
+		request = message.New("plan.on_node", "slots", request, "node", s.nameOf(n.nodeID))
 	case n.node != "":
 		request = message.New("plan.on_node", "slots", request, "node", n.node)
 	case n.gpus > 1:

@@ -150,6 +150,13 @@ func (p *Plan) Empty() bool {
 	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions) == 0 && p.Promise == nil
 }
 
+// wake makes sure that the next plan is made no later than at, unless that is not after now.
+func (p *Plan) wake(now, at time.Time) {
+	if d := at.Sub(now); d > 0 && (p.Wake == 0 || d < p.Wake) {
+		p.Wake = d
+	}
+}
+
 // MostAssignments is how many a plan has at most. Carrying them out takes far longer than the next plan, which goes on from there.
 const MostAssignments = 500
 

@@ -41,7 +41,7 @@ func (p *pass) withdraw() {
 // that it needs, when another machine could take it. Nothing of it runs, and a start that comes later is refused.
 func (p *pass) withdrawStalled(a *fsm.Attempt) {
 	m := p.stalledBy(a)
-	if m == nil || !p.substitute(a) {
+	if m == nil || !p.demand.substitute(a) {
 		return
 	}
 	w := Withdrawal{Token: a.Token, Reason: message.New("plan.not_started", "node", m.Name), Stalled: true}
@@ -52,15 +52,15 @@ func (p *pass) withdrawStalled(a *fsm.Attempt) {
 }
 
 // stalledBy gives the machine that keeps an attempt from starting, nil if there is none or it is too early to tell.
-func (p *pass) stalledBy(a *fsm.Attempt) *machine {
-	if p.view.Version() < fsm.VersionOfStalls {
+func (s *survey) stalledBy(a *fsm.Attempt) *machine {
+	if s.view.Version() < fsm.VersionOfStalls {
 		return nil // a machine with an older program does not say how it gets on
 	}
-	if p.now.Sub(a.AssignedAt) < p.limits.Stalled {
+	if s.now.Sub(a.AssignedAt) < s.limits.Stalled {
 		return nil
 	}
 	for _, part := range a.Parts() {
-		if m := p.byID[part.Node]; m != nil && part.State() == fsm.AttemptAssigned && m.begins != nil && p.idle(a, m) >= p.limits.Stalled {
+		if m := s.byID[part.Node]; m != nil && part.State() == fsm.AttemptAssigned && m.begins != nil && s.idle(a, m) >= s.limits.Stalled {
 			return m
 		}
 	}
@@ -68,31 +68,31 @@ func (p *pass) stalledBy(a *fsm.Attempt) *machine {
 }
 
 // idle says for how long a machine has not got on with an attempt.
-func (p *pass) idle(a *fsm.Attempt, m *machine) time.Duration {
+func (s *survey) idle(a *fsm.Attempt, m *machine) time.Duration {
 	idle, inHand := m.begins[a.Token]
 	switch first := a.Parts()[0]; {
 	case !inHand:
-		return p.now.Sub(a.AssignedAt)
+		return s.now.Sub(a.AssignedAt)
 	case idle >= 0:
 		return idle
 	case first.State() == fsm.AttemptAssigned:
 		return 0 // all wait for rank 0
 	default:
-		return p.now.Sub(first.StartedAt)
+		return s.now.Sub(first.StartedAt)
 	}
 }
 
 // substitute says whether other machines than those that have an attempt could take it, busy or not.
-func (p *pass) substitute(a *fsm.Attempt) bool {
-	e := p.view.Experiment(a.Experiment)
+func (d *demand) substitute(a *fsm.Attempt) bool {
+	e := d.s.view.Experiment(a.Experiment)
 	if e == nil {
 		return false
 	}
-	q := p.view.Queued(e)
-	n := p.needOf(p.batchOf(q.Submission), q)
-	stalled, others := p.stalledBy(a), 0
-	for _, m := range p.machines {
-		if m != stalled && p.judge(n, m).fits() {
+	q := d.s.view.Queued(e)
+	n := d.needOf(d.batchOf(q.Submission), q)
+	stalled, others := d.s.stalledBy(a), 0
+	for _, m := range d.s.machines {
+		if m != stalled && d.s.judge(n, m).fits() {
 			others++
 		}
 	}

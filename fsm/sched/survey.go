@@ -116,6 +116,8 @@ type survey struct {
 	spareRuns []run // one allocation for many
 	hasGPU    bool  // see View.HasGPUs
 	packing   bool
+	// packed says that some run has a share of a card.
+	packed    bool
 	faults    []*Fault
 	forecasts *fsm.Forecaster
 	promise   *fsm.Promise

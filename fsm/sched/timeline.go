@@ -16,13 +16,13 @@ type Kept struct {
 	From, Until time.Time
 }
 
-func (p *pass) keptBy(c *claim) *Kept {
+func (s *survey) keptBy(c *claim) *Kept {
 	if r := c.reservation; r != nil {
 		return &Kept{Reservation: r.ID, User: r.For, From: r.From, Until: r.To}
 	}
 	k := &Kept{Experiment: c.experiment.ID, User: c.experiment.User}
 	if c.known {
-		k.Until = p.began.Add(c.start)
+		k.Until = s.began.Add(c.start)
 	}
 	return k
 }

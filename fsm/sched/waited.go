@@ -11,8 +11,8 @@ import (
 
 // waited says why an experiment has waited as long as it did for its newest attempt. It is worked out from what other attempts held
 // meanwhile, so it costs the state nothing. Machines and limits are taken as they are today.
-func (p *pass) waited(e *fsm.Experiment) []message.Message {
-	a := p.view.Attempt(e.Token)
+func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
+	a := ex.s.view.Attempt(e.Token)
 	if a == nil || a.StartedAt.IsZero() || e.Origin != "" && a.Number == 1 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (p *pass) waited(e *fsm.Experiment) []message.Message {
 		said = append(said, message.New("plan.waited_not"))
 	} else {
 		said = append(said, message.New("plan.waited", "duration", rounded(to.Sub(from))))
-		said = append(said, p.newPast(e, a).explain(from, to)...)
+		said = append(said, ex.newPast(e, a).explain(from, to)...)
 	}
 	if setup := a.StartedAt.Sub(to); setup >= 2*time.Second {
 		said = append(said, message.New("plan.waited_setup", "duration", rounded(setup)))
@@ -43,7 +43,7 @@ func (p *pass) waited(e *fsm.Experiment) []message.Message {
 
 // past replays what others held while one experiment waited.
 type past struct {
-	*pass
+	*survey
 	experiment *fsm.Experiment
 	batch      *batch
 	need       *need
@@ -62,15 +62,15 @@ type change struct {
 	apply func(by int)
 }
 
-func (p *pass) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
-	b := p.batchOf(p.view.Batch(e.Batch))
-	k := p.keyOf(b.spec)
+func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
+	b := ex.demand.batchOf(ex.s.view.Batch(e.Batch))
+	k := ex.s.keyOf(b.spec)
 	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
 	h := &past{
-		pass: p, experiment: e, batch: b, need: newNeed(p.view, k, b.spec),
+		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
 		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
 	}
-	for _, m := range p.machines {
+	for _, m := range ex.s.machines {
 		if a.On(m.ID) == nil && !h.need.unfit(m).IsZero() {
 			continue
 		}

@@ -51,7 +51,8 @@ func Why(in Input, id uint64) Explanation {
 	p, queue := newSurvey(in).newPass(), in.View.Queue()
 	p.watch = map[uint64]bool{id: true}
 	p.walk(queue)
-	x := Explanation{Experiment: id, Sentence: p.reason(id, map[*need]said{})}
+	ex := p.explainer()
+	x := Explanation{Experiment: id, Sentence: ex.reason(id, map[*need]said{})}
 	e := in.View.Experiment(id)
 	if e == nil {
 		return x
@@ -61,13 +62,13 @@ func Why(in Input, id uint64) Explanation {
 	case e.Status == fsm.Held:
 		x.Start = message.New("plan.release")
 	case e.Status == fsm.Pending:
-		p.explain(e, o, &x)
-		x.Estimate, x.StartsBy = estimate(in, queue, id), p.startsBy(id)
-		if o.cause == noSlot && len(p.victims[id]) == 0 {
-			x.Hints = p.hints(in, queue, o)
+		ex.explain(e, o, &x)
+		x.Estimate, x.StartsBy = estimate(in, queue, id), p.reserver.startsBy(id)
+		if o.cause == noSlot && len(p.reserver.victims[id]) == 0 {
+			x.Hints = ex.hints(in, queue, o)
 		}
 	default:
-		x.Waited = p.waited(e)
+		x.Waited = ex.waited(e)
 		if a := in.View.Attempt(e.Token); e.Status == fsm.Running {
 			if left := p.forecasts.Running(a, in.View.Batch(e.Batch), p.now); left.Basis != fsm.BasisNone {
 				x.Left = &left
@@ -77,12 +78,12 @@ func Why(in Input, id uint64) Explanation {
 	return x
 }
 
-func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
+func (ex *explainer) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 	n := o.need
 	if n == nil {
-		n = p.needOf(o.batch, o.queued)
+		n = ex.demand.needOf(o.batch, o.queued)
 	}
-	verdicts := p.judgeAll(n)
+	verdicts := ex.s.judgeAll(n)
 	for _, v := range verdicts {
 		line := NodeReason{Node: v.ID, Name: v.Name, Sentence: n.line(v)}
 		if o.cause == starts && slices.ContainsFunc(o.on, func(on verdict) bool { return on.machine == v.machine }) {
@@ -90,8 +91,8 @@ func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 		}
 		x.Nodes = append(x.Nodes, line)
 	}
-	x.Cards = p.cardReasons(n, verdicts, e.ID)
-	if victims := p.victims[e.ID]; len(victims) > 0 {
+	x.Cards = ex.cardReasons(n, verdicts, e.ID)
+	if victims := ex.reserver.victims[e.ID]; len(victims) > 0 {
 		x.Blocking, x.Start = distinct(victims), message.New("plan.dependencies_end", "experiments", numbered(victims))
 		return
 	}
@@ -102,14 +103,14 @@ func (p *pass) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 			x.Start = message.New("plan.dependencies_end", "experiments", numbered(o.parents))
 		}
 	case notYet:
-		x.Start = message.New("plan.backoff_ends", "delay", seconds(e.NotBefore.Sub(p.now)))
+		x.Start = message.New("plan.backoff_ends", "delay", seconds(e.NotBefore.Sub(ex.s.now)))
 	case enoughSiblings:
 		x.Blocking, x.Start = distinct(o.running), message.New("plan.one_ends", "experiments", numbered(o.running))
 	case atLimit:
-		x.Blocking, x.Start, x.Lack = p.missingAllowance(o.over, n)
+		x.Blocking, x.Start, x.Lack = ex.missingAllowance(o.over, n)
 		x.Ahead, x.Line = o.ahead, o.ahead+1
 	case noSlot:
-		x.Blocking, x.Start = p.missing(n, verdicts)
+		x.Blocking, x.Start = ex.missing(n, verdicts)
 		if x.Summary = n.summary(verdicts); !x.Summary.IsZero() {
 			x.Line = o.ahead + 1
 		}
@@ -150,7 +151,7 @@ func (n *need) line(v verdict) message.Message {
 }
 
 // missing says which experiments' ends would give a need its slot.
-func (p *pass) missing(n *need, verdicts []verdict) ([]uint64, message.Message) {
+func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Message) {
 	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
 	isReserved := func(v verdict) bool { return n.barredBy(v.reservations) != nil }
 	first := slices.IndexFunc(fit, isReserved)
@@ -159,7 +160,7 @@ func (p *pass) missing(n *need, verdicts []verdict) ([]uint64, message.Message) 
 	}
 	switch {
 	case len(fit) == 0 && n.nodes == 1:
-		return nil, message.New("plan.add_node", "request", n.request(p))
+		return nil, message.New("plan.add_node", "request", n.request(ex.s))
 	case len(fit) < n.nodes:
 		return nil, message.New("plan.add_nodes", "nodes", n.nodes-len(fit))
 	case first >= 0:
