@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -58,7 +59,7 @@ func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err erro
 		}
 		b.running, b.lines = append(b.running, p), append(b.lines, line)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, lab.StartTimeout)
 	defer cancel()
 	try, turn := b.writer(), 0
 	return b, processes.Until(ctx, "a leader", func() (bool, error) {
@@ -165,6 +166,8 @@ func serveBareRaft(server *raft.Raft, address string) error {
 // noState is a raft.FSM that forgets every entry.
 type noState struct{}
 
-func (noState) Apply(*raft.Log) any                 { return nil }
+func (noState) Apply(*raft.Log) any { return nil }
+
 func (noState) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
-func (noState) Restore(io.ReadCloser) error         { return errors.ErrUnsupported }
+
+func (noState) Restore(io.ReadCloser) error { return errors.ErrUnsupported }

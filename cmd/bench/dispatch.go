@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/ui/api"
@@ -26,13 +27,13 @@ type dispatchPart struct {
 
 func (b *bench) dispatchCommand() *cobra.Command {
 	p := dispatchPart{b: b}
-	c := b.part("dispatch", "Submission to acknowledgement, and to the start of the process, on an idle cluster of three",
+	c := b.part("dispatch", "Measure the time from submission to acknowledgement and to process start, on three idle nodes",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.n, "n", 50, "submissions in each way: leader, follower, command line")
-	c.Flags().BoolVar(&p.slow, "slow", false, "let some pauses be longer than 4 s, so that connections and caches have gone cold")
-	c.Flags().StringVar(&p.on, "on", onAny, "where the jobs are to run: any (the planner decides), leader, follower")
-	needPositive(c, "n", &p.n)
-	needWord(c, "on", &p.on, onAny, onLeader, onFollower)
+	c.Flags().IntVar(&p.n, "n", 50, "submissions per path (leader, follower, command line)")
+	c.Flags().BoolVar(&p.slow, "slow", false, "pause for over 4 s at times, so that connections and caches are cold")
+	c.Flags().StringVar(&p.on, "on", onAny, "where jobs run: any (the planner decides), leader or follower")
+	lab.RequirePositive(c, "n", &p.n)
+	lab.RequireOneOf(c, "on", &p.on, onAny, onLeader, onFollower)
 	return c
 }
 
@@ -53,9 +54,9 @@ func (p dispatchPart) measure(ctx context.Context) error {
 	if err := p.calibrate(ctx); err != nil {
 		return err
 	}
-	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
-		leads, others := l.leader(ctx)
-		device := map[string]string{onAny: "", onLeader: leads.name, onFollower: others[len(others)-1].name}[p.on]
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) {
+		leads, others := l.Leader(ctx)
+		device := map[string]string{onAny: "", onLeader: leads.Name, onFollower: others[len(others)-1].Name}[p.on]
 		ways := p.ways(l, device, leads, others[0])
 		for _, w := range ways {
 			p.b.r.figure(row{Part: "dispatch", Name: w.name + ": to acknowledgement", Unit: "ms"})
@@ -63,18 +64,18 @@ func (p dispatchPart) measure(ctx context.Context) error {
 		}
 		for i := range p.n {
 			for k := range ways {
-				l.must(p.one(ctx, fmt.Sprintf("%d-%d", i, k), ways[(i+k)%len(ways)], leads.name)) // in turns, and none always first
+				l.Must(p.one(ctx, fmt.Sprintf("%d-%d", i, k), ways[(i+k)%len(ways)], leads.Name)) // in turns, and none always first
 				rest := between(100*time.Millisecond, time.Second)
 				if p.slow && (i*len(ways)+k)%10 == 9 {
 					rest = between(4*time.Second, 6*time.Second)
 				}
-				l.must(backoff.Sleep(ctx, rest))
+				l.Must(backoff.Sleep(ctx, rest))
 			}
 		}
 	})
 }
 
-func (p dispatchPart) ways(l *lab, device string, leads, follows *member) []way {
+func (p dispatchPart) ways(l *lab.Cluster, device string, leads, follows *lab.Node) []way {
 	add := func(c *client.Client) func(context.Context, []string) error {
 		return func(ctx context.Context, argv []string) error {
 			_, err := c.Add(ctx, api.AddRequest{Command: argv, Device: device})
@@ -82,15 +83,15 @@ func (p dispatchPart) ways(l *lab, device string, leads, follows *member) []way 
 		}
 	}
 	return []way{
-		{"API, leader", add(l.client(leads))},
-		{"API, follower", add(l.client(follows))},
+		{"API, leader", add(l.Client(leads))},
+		{"API, follower", add(l.Client(follows))},
 		{"cvlab run on a follower", func(ctx context.Context, argv []string) error {
 			args := []string{"run"}
 			if device != "" {
 				args = append(args, "--device", device)
 			}
-			c := exec.CommandContext(ctx, p.b.program, append(append(args, "--"), argv...)...)
-			c.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+follows.dir)
+			c := exec.CommandContext(ctx, p.b.Program, append(append(args, "--"), argv...)...)
+			c.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+follows.Dir)
 			if out, err := c.CombinedOutput(); err != nil {
 				return fmt.Errorf("cvlab run: %w: %s", err, strings.TrimSpace(string(out)))
 			}
@@ -100,9 +101,9 @@ func (p dispatchPart) ways(l *lab, device string, leads, follows *member) []way 
 }
 
 func (p dispatchPart) one(ctx context.Context, name string, w way, leads string) error {
-	file := filepath.Join(p.b.dir, "dispatch-"+name)
+	file := filepath.Join(p.b.Dir, "dispatch-"+name)
 	began := time.Now()
-	if err := w.submit(ctx, []string{p.b.self, "stamp", file}); err != nil {
+	if err := w.submit(ctx, []string{p.b.Self, "stamp", file}); err != nil {
 		return fmt.Errorf("submit (%s): %w", w.name, err)
 	}
 	acknowledged := time.Since(began)
@@ -115,10 +116,10 @@ func (p dispatchPart) one(ctx context.Context, name string, w way, leads string)
 	if m.Node == leads {
 		where = onLeader
 	}
-	p.b.r.add("dispatch", w.name+": to acknowledgement", ms(acknowledged))
-	p.b.r.add("dispatch", w.name+": to process start", ms(started))
-	p.b.r.add("dispatch", "of these, run by the "+where, ms(started))
-	p.b.r.line("dispatch %-6s %-24s acknowledged %6.1f ms, process started %6.1f ms, on the %s", name, w.name, ms(acknowledged), ms(started), where)
+	p.b.r.add("dispatch", w.name+": to acknowledgement", lab.Millis(acknowledged))
+	p.b.r.add("dispatch", w.name+": to process start", lab.Millis(started))
+	p.b.r.add("dispatch", "process start, jobs on the "+where, lab.Millis(started))
+	p.b.Logf("dispatch %-6s %-24s acknowledged %6.1f ms, process started %6.1f ms, on the %s", name, w.name, lab.Millis(acknowledged), lab.Millis(started), where)
 	return nil
 }
 
@@ -135,19 +136,19 @@ func waitMark(ctx context.Context, file string) (m mark, err error) {
 
 // calibrate measures what the job's own start costs: it is part of every "process start" above, and of every gap.
 func (p dispatchPart) calibrate(ctx context.Context) error {
-	const name = "(the job's program, started by hand)"
+	const name = "(baseline: starting the job without cvlab)"
 	p.b.r.figure(row{Part: "dispatch", Name: name, Unit: "ms"})
 	for i := range 20 {
-		file := filepath.Join(p.b.dir, fmt.Sprintf("calibrate-%d", i))
+		file := filepath.Join(p.b.Dir, fmt.Sprintf("calibrate-%d", i))
 		began := time.Now()
-		if err := exec.CommandContext(ctx, p.b.self, "stamp", file).Run(); err != nil {
+		if err := exec.CommandContext(ctx, p.b.Self, "stamp", file).Run(); err != nil {
 			return fmt.Errorf("start the job's program: %w", err)
 		}
 		m, err := waitMark(ctx, file)
 		if err != nil {
 			return err
 		}
-		p.b.r.add("dispatch", name, ms(time.Duration(m.Start-began.UnixNano())))
+		p.b.r.add("dispatch", name, lab.Millis(time.Duration(m.Start-began.UnixNano())))
 	}
 	return nil
 }

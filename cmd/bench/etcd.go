@@ -18,6 +18,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -57,13 +58,13 @@ func startEtcd(ctx context.Context, program, dir string) (_ *etcd, err error) {
 		}
 		e.running = append(e.running, p)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, lab.StartTimeout)
 	defer cancel()
 	for i, url := range e.urls {
 		put := e.putter(url)
-		err := processes.Until(ctx, "etcd to take a put", func() (bool, error) {
+		err := processes.Until(ctx, "etcd to accept a put", func() (bool, error) {
 			if e.running[i].HasEnded() {
-				return false, errors.New("it has ended by itself; --keep keeps its log")
+				return false, errors.New("etcd exited unexpectedly; use --keep to read its log")
 			}
 			return put(ctx) == nil, nil
 		})
@@ -88,18 +89,18 @@ func (e *etcd) member(ctx context.Context, leads bool) (string, error) {
 	for _, url := range e.urls {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/metrics", nil)
 		if err != nil {
-			return "", fmt.Errorf("ask etcd who leads: %w", err)
+			return "", fmt.Errorf("find the etcd leader: %w", err)
 		}
 		req.Close = true
 		text, _, err := fetch(http.DefaultClient, req)
 		if err != nil {
-			return "", fmt.Errorf("ask etcd who leads: %w", err)
+			return "", fmt.Errorf("find the etcd leader: %w", err)
 		}
 		if bytes.Contains(text, []byte("\netcd_server_is_leader 1\n")) == leads {
 			return url, nil
 		}
 	}
-	return "", errors.New("no member of etcd leads")
+	return "", errors.New("etcd has no leader")
 }
 
 func fetch(c *http.Client, req *http.Request) ([]byte, *http.Response, error) {

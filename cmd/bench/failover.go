@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -28,15 +30,15 @@ type failoverPart struct {
 
 func (b *bench) failoverCommand() *cobra.Command {
 	p := failoverPart{b: b}
-	c := b.part("failover", "Death of the leader to the next acknowledged submission, and to the next start of a process",
+	c := b.part("failover", "Measure the time from leader failure to the next acknowledged submission and process start",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.n, "n", 20, "times the leader dies")
-	c.Flags().BoolVar(&p.cut, "cut", false, "cut the leader's host off the network instead of killing the process (root only)")
-	c.Flags().IntVar(&p.load, "load", 0, "clients that submit to the leader without a pause until it dies")
-	needPositive(c, "n", &p.n)
-	before(c, func() error {
-		if p.cut {
-			return mayMakeHosts()
+	c.Flags().IntVar(&p.n, "n", 20, "number of failovers")
+	c.Flags().BoolVar(&p.cut, "cut", false, "disconnect the leader's host instead of killing its process (requires root)")
+	c.Flags().IntVar(&p.load, "load", 0, "clients that submit continuously to the leader until it fails")
+	lab.RequirePositive(c, "n", &p.n)
+	lab.Validate(c, func() error {
+		if err := lab.CanCreateNetwork(); p.cut && err != nil {
+			return lab.Usagef("--cut: %v", err)
 		}
 		return nil
 	})
@@ -45,11 +47,11 @@ func (b *bench) failoverCommand() *cobra.Command {
 
 // The figures of this part.
 const (
-	floodName    = "any survivor, asked every 5 ms"
-	survivorName = "client with retry, was on a survivor"
-	leaderName   = "client with retry, was on the leader"
-	gaveUpName   = "client with retry, was on the leader: gave up"
-	startName    = "next process started, submitted at the death"
+	floodName    = "any survivor, one request every 5 ms"
+	survivorName = "retrying client, connected to a survivor"
+	leaderName   = "retrying client, connected to the leader"
+	gaveUpName   = "retrying client, connected to the leader: gave up"
+	startName    = "process start of a job submitted at the failure"
 )
 
 func (p failoverPart) name() string {
@@ -68,14 +70,14 @@ func (p failoverPart) measure(ctx context.Context) (err error) {
 		p.b.r.figure(row{Part: p.name(), Name: name, Unit: "ms", Bars: bars})
 	}
 	p.b.r.figure(row{Part: p.name(), Name: startName, Unit: "ms"})
-	var h *hosts
+	var h *lab.Network
 	if p.cut {
-		if h, err = newHosts(ctx, 0, 3); err != nil {
+		if h, err = lab.NewNetwork(ctx, 0, 3); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, h.remove()) }()
+		defer func() { err = errors.Join(err, h.Remove()) }()
 	}
-	return p.b.withLab(ctx, 3, h, func(ctx context.Context, l *lab) {
+	return p.b.withLab(ctx, 3, h, func(ctx context.Context, l *lab.Cluster) {
 		for i := range p.n {
 			p.once(ctx, l, i+1)
 		}
@@ -86,52 +88,52 @@ func (p failoverPart) measure(ctx context.Context) (err error) {
 const loadLimit = 2 * time.Second
 
 // once lets the leader die once, measures, and makes the cluster whole again.
-func (p failoverPart) once(ctx context.Context, l *lab, number int) {
-	l.must(backoff.Sleep(ctx, between(time.Second, 3*time.Second)))
-	leads, others := l.leader(ctx)
+func (p failoverPart) once(ctx context.Context, l *lab.Cluster, number int) {
+	l.Must(backoff.Sleep(ctx, between(time.Second, 3*time.Second)))
+	leads, others := l.Leader(ctx)
 	a := p.askers(ctx, l, leads, others)
 	if p.load > 0 {
 		var load sync.WaitGroup
 		defer load.Wait()
-		clients := l.crowd(leads, p.load, heldRecord())
+		clients := newWriters(l, leads, p.load, heldRecord())
 		load.Go(func() { _, _, _ = saturate(ctx, clients, loadLimit) }) // the leader's death ends it with an error
-		l.must(backoff.Sleep(ctx, between(loadLimit/10, loadLimit/5)))
+		l.Must(backoff.Sleep(ctx, between(loadLimit/10, loadLimit/5)))
 	}
-	a.stamp, a.mark = p.b.self, filepath.Join(p.b.dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(p.name(), " ", ""), number))
+	a.stamp, a.mark = p.b.Self, filepath.Join(p.b.Dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(p.name(), " ", ""), number))
 	began := time.Now()
 	if p.cut {
-		l.mustf(leads.host.cut(ctx), "let %s die", leads.name)
+		l.Mustf(leads.Host.Cut(ctx), "stop %s", leads.Name)
 	} else {
-		l.mustf(leads.started.Load().Process.Kill(), "let %s die", leads.name)
+		l.Mustf(leads.Daemon().Process.Kill(), "stop %s", leads.Name)
 	}
 	got, err := a.ask(ctx, began)
-	l.mustf(err, "failover %d", number)
-	p.b.r.add(p.name(), floodName, ms(got.flood))
-	p.b.r.add(p.name(), survivorName, ms(got.survivor))
-	p.b.r.add(p.name(), startName, ms(got.start))
+	l.Mustf(err, "failover %d", number)
+	p.b.r.add(p.name(), floodName, lab.Millis(got.flood))
+	p.b.r.add(p.name(), survivorName, lab.Millis(got.survivor))
+	p.b.r.add(p.name(), startName, lab.Millis(got.start))
 	verdict := "acknowledged after"
 	if got.gaveUp != nil {
 		verdict = "gave up after"
-		p.b.r.add(p.name(), gaveUpName, ms(got.leader))
+		p.b.r.add(p.name(), gaveUpName, lab.Millis(got.leader))
 	} else {
-		p.b.r.add(p.name(), leaderName, ms(got.leader))
+		p.b.r.add(p.name(), leaderName, lab.Millis(got.leader))
 	}
-	p.b.r.line("%s %2d of %s: any survivor %7.1f ms (%d asked); client with retry on a survivor %7.1f ms, on the leader %s %7.1f ms; next process started after %7.1f ms",
-		p.name(), number, leads.name, ms(got.flood), got.asked, ms(got.survivor), verdict, ms(got.leader), ms(got.start))
+	p.b.Logf("%s %2d of %s: any survivor %7.1f ms (%d requests); retrying client on a survivor %7.1f ms, on the leader %s %7.1f ms; next process started after %7.1f ms",
+		p.name(), number, leads.Name, lab.Millis(got.flood), got.asked, lab.Millis(got.survivor), verdict, lab.Millis(got.leader), lab.Millis(got.start))
 	p.mend(ctx, l, leads)
 }
 
 // mend brings the dead one back, waits until the cluster is whole, and clears the queue.
-func (p failoverPart) mend(ctx context.Context, l *lab, dead *member) {
+func (p failoverPart) mend(ctx context.Context, l *lab.Cluster, dead *lab.Node) {
 	if p.cut {
-		l.must(dead.host.heal(ctx))
+		l.Must(dead.Host.Heal(ctx))
 	} else {
-		<-dead.started.Load().Ended
-		l.launch(dead, "up")
+		<-dead.Daemon().Ended
+		l.Launch(dead, "up")
 	}
-	l.waitWhole(ctx)
-	_, err := l.client(l.nodes[0]).Bulk(ctx, api.BulkRequest{Action: "cancel", Select: &api.BulkSelect{Status: []fsm.Status{fsm.Held}}})
-	l.mustf(err, "clear the queue")
+	l.WaitHealthy(ctx)
+	_, err := l.Client(l.Nodes[0]).Bulk(ctx, api.BulkRequest{Action: "cancel", Select: &api.BulkSelect{Status: []fsm.Status{fsm.Held}}})
+	l.Mustf(err, "clear the queue")
 }
 
 // askers are those who submit at the moment of death. All their connections are warm.
@@ -142,20 +144,20 @@ type askers struct {
 	stamp, mark          string           // the program it submits, and the file into which that writes when it began
 }
 
-func (p failoverPart) askers(ctx context.Context, l *lab, leads *member, others []*member) askers {
+func (p failoverPart) askers(ctx context.Context, l *lab.Cluster, leads *lab.Node, others []*lab.Node) askers {
 	a := askers{
-		survivors:  []*client.Client{l.once(others[0]), l.once(others[1])},
-		onSurvivor: l.client(others[0], leads, others[1]), onLeader: l.client(leads, others...), starter: l.client(others[1], leads, others[0]),
+		survivors:  []*client.Client{l.ClientNoRetry(others[0]), l.ClientNoRetry(others[1])},
+		onSurvivor: l.Client(others[0], leads, others[1]), onLeader: l.Client(leads, others...), starter: l.Client(others[1], leads, others[0]),
 	}
 	for _, c := range append([]*client.Client{a.onSurvivor, a.onLeader, a.starter}, a.survivors...) {
-		l.mustf(submitHeld(ctx, c), "warm up")
+		l.Mustf(submitHeld(ctx, c), "warm up")
 	}
 	return a
 }
 
 // submitHeld submits something that is not started: only the acknowledgement is of interest.
 func submitHeld(ctx context.Context, c *client.Client) error {
-	_, err := c.Add(ctx, held())
+	_, err := c.Add(ctx, workload.Held())
 	return err
 }
 
@@ -179,13 +181,13 @@ func (a askers) ask(ctx context.Context, began time.Time) (answers, error) {
 		err := submitHeld(ctx, a.onSurvivor)
 		got.survivor = time.Since(began)
 		if err != nil {
-			return fmt.Errorf("client with retry on a survivor: %w", err)
+			return fmt.Errorf("retrying client on a survivor: %w", err)
 		}
 		return nil
 	})
 	g.Go(func() error {
 		if _, err := a.starter.Add(ctx, api.AddRequest{Command: []string{a.stamp, "stamp", a.mark}}); err != nil {
-			return fmt.Errorf("submit what is to be started: %w", err)
+			return fmt.Errorf("submit the job: %w", err)
 		}
 		m, err := waitMark(ctx, a.mark)
 		got.start = time.Duration(m.Start - began.UnixNano())

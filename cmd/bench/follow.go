@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -26,11 +27,11 @@ type followPart struct {
 
 func (b *bench) followCommand() *cobra.Command {
 	p := followPart{b: b}
-	c := b.part("follow", "a printed line to its follower on another node, and a job that prints 100 MB/s", func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.lines, "lines", 200, "how many lines are timed")
+	c := b.part("follow", "Measure log streaming latency across nodes, and a job that prints 100 MB/s", func(ctx context.Context) error { return p.measure(ctx) })
+	c.Flags().IntVar(&p.lines, "lines", 200, "number of lines to time")
 	c.Flags().DurationVar(&p.length, "length", 10*time.Second, "how long the job prints 100 MB/s")
-	needPositive(c, "lines", &p.lines)
-	needLonger(c, "length", &p.length)
+	lab.RequirePositive(c, "lines", &p.lines)
+	lab.RequireDuration(c, "length", &p.length)
 	return c
 }
 
@@ -78,18 +79,18 @@ func pour(args []string, stdout, stderr io.Writer) int {
 }
 
 func (p followPart) measure(ctx context.Context) error {
-	return p.b.withLab(ctx, 2, nil, func(ctx context.Context, l *lab) {
-		file := filepath.Join(p.b.dir, "poured")
-		d, host, other := l.runOne(ctx, []string{p.b.self, "pour", file, strconv.Itoa(p.lines), p.length.String()})
-		l.must(p.watch(ctx, l.client(other), d.ID))
-		l.must(p.poured(ctx, other, file, d.Attempts[0].Token.String()))
-		l.must(p.b.peakMemory("follow", host, other))
+	return p.b.withLab(ctx, 2, nil, func(ctx context.Context, l *lab.Cluster) {
+		file := filepath.Join(p.b.Dir, "poured")
+		d, host, other := runOne(ctx, l, []string{p.b.Self, "pour", file, strconv.Itoa(p.lines), p.length.String()})
+		l.Must(p.watch(ctx, l.Client(other), d.ID))
+		l.Must(p.poured(ctx, other, file, d.Attempts[0].Token.String()))
+		l.Must(p.b.peakMemory("follow", host, other))
 	})
 }
 
 // watch follows the output on the other node, and counts it to the last byte.
 func (p followPart) watch(ctx context.Context, c *client.Client, id uint64) error {
-	const name = "line to its follower on another node"
+	const name = "log line to a reader on another node"
 	p.b.r.figure(row{Part: "follow", Name: name, Unit: "ms"})
 	var rest []byte
 	total, timed := int64(0), 0
@@ -117,27 +118,27 @@ func (p followPart) watch(ctx context.Context, c *client.Client, id uint64) erro
 	if err != nil {
 		return fmt.Errorf("follow the output: %w", err)
 	}
-	p.b.r.line("follow: %d lines were timed, %d bytes arrived", timed, total)
+	p.b.Logf("follow: timed %d lines, received %d bytes", timed, total)
 	return nil
 }
 
 // poured reads what the job said of itself, and waits until the copy of its output is whole.
-func (p followPart) poured(ctx context.Context, other *member, file, token string) error {
+func (p followPart) poured(ctx context.Context, other *lab.Node, file, token string) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return fmt.Errorf("read how the job fared: %w", err)
+		return fmt.Errorf("read the job's statistics: %w", err)
 	}
 	var size, took, most float64
 	if _, err := fmt.Sscan(string(data), &size, &took, &most); err != nil {
-		return fmt.Errorf("read how the job fared: %w", err)
+		return fmt.Errorf("read the job's statistics: %w", err)
 	}
-	p.b.r.figure(row{Part: "follow", Name: "time of a job that prints 100 MB/s", Unit: "% of its plan"})
-	p.b.r.add("follow", "time of a job that prints 100 MB/s", 100*took/float64(p.length.Milliseconds()))
-	p.b.r.line("follow: the job printed %.0f bytes in %.0f ms, its longest write took %.0f ms", size, took, most)
+	p.b.r.figure(row{Part: "follow", Name: "run time of a job that prints 100 MB/s", Unit: "% of expected"})
+	p.b.r.add("follow", "run time of a job that prints 100 MB/s", 100*took/float64(p.length.Milliseconds()))
+	p.b.Logf("follow: the job printed %.0f bytes in %.0f ms; its slowest write took %.0f ms", size, took, most)
 	began := time.Now()
 	m := &mirrored{other: other}
-	err = processes.Until(ctx, "the copy of the output to be whole", func() (bool, error) {
-		records, err := filepath.Glob(filepath.Join(other.dir, "archive", "runs", token+"_*", "record"))
+	err = processes.Until(ctx, "the copy of the output to be complete", func() (bool, error) {
+		records, err := filepath.Glob(filepath.Join(other.Dir, "archive", "runs", token+"_*", "record"))
 		if err != nil || len(records) == 0 {
 			return false, err
 		}
@@ -147,6 +148,6 @@ func (p followPart) poured(ctx context.Context, other *member, file, token strin
 	if err != nil {
 		return err
 	}
-	p.b.r.line("follow: %.1f s later the copy was whole, in %d bytes of chunks", time.Since(began).Seconds(), m.stored())
+	p.b.Logf("follow: the copy was complete %.1f s later, with %d bytes of chunks", time.Since(began).Seconds(), m.stored())
 	return nil
 }

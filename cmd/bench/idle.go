@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
@@ -26,11 +27,11 @@ const (
 
 func (b *bench) idleCommand() *cobra.Command {
 	p := idlePart{b: b, nodes: []int{1, 3}}
-	c := b.part("idle", "CPU and resident memory of one node at rest, and of each of three",
+	c := b.part("idle", "Measure CPU and resident memory of idle nodes, in clusters of one and three",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().DurationVar(&p.length, "length", 20*time.Second, "how long it is watched")
-	c.Flags().DurationVar(&p.settle, "settle", 2*idleSettle, "how long it rests before")
-	needLonger(c, "length", &p.length)
+	c.Flags().DurationVar(&p.length, "length", 20*time.Second, "duration of the measurement")
+	c.Flags().DurationVar(&p.settle, "settle", 2*idleSettle, "idle time before the measurement")
+	lab.RequireDuration(c, "length", &p.length)
 	return c
 }
 
@@ -43,31 +44,31 @@ func (p idlePart) measure(ctx context.Context) error {
 	return nil
 }
 
-func (p idlePart) watch(ctx context.Context, l *lab) {
-	name := "alone"
-	if len(l.nodes) > 1 {
-		name = fmt.Sprintf("each of %d", len(l.nodes))
+func (p idlePart) watch(ctx context.Context, l *lab.Cluster) {
+	name := "single node"
+	if len(l.Nodes) > 1 {
+		name = fmt.Sprintf("each of %d", len(l.Nodes))
 	}
 	p.b.r.figure(row{Part: "idle", Name: name + ": CPU", Unit: "% of a core"})
-	p.b.r.figure(row{Part: "idle", Name: name + ": resident", Unit: "MB"})
-	l.must(backoff.Sleep(ctx, p.settle))
+	p.b.r.figure(row{Part: "idle", Name: name + ": resident memory", Unit: "MB"})
+	l.Must(backoff.Sleep(ctx, p.settle))
 	began := time.Now()
 	before := measureAll(l)
-	l.must(backoff.Sleep(ctx, p.length))
+	l.Must(backoff.Sleep(ctx, p.length))
 	after := measureAll(l)
 	took := time.Since(began)
-	for i, m := range l.nodes {
+	for i, m := range l.Nodes {
 		cpu := 100 * (after[i].cpu - before[i].cpu).Seconds() / took.Seconds()
 		p.b.r.add("idle", name+": CPU", cpu)
-		p.b.r.add("idle", name+": resident", after[i].rss)
-		p.b.r.line("idle: %s, %s: %.2f %% of a core over %v, %.1f MB resident", name, m.name, cpu, took.Round(time.Millisecond), after[i].rss)
+		p.b.r.add("idle", name+": resident memory", after[i].rss)
+		p.b.Logf("idle: %s, %s: %.2f %% of a core over %v, %.1f MB resident", name, m.Name, cpu, took.Round(time.Millisecond), after[i].rss)
 	}
 }
 
-func measureAll(l *lab) (all []usageOf) {
-	for _, m := range l.nodes {
-		u, err := measureFamily(m.started.Load().Process.Pid)
-		l.mustf(err, "%s", m.name)
+func measureAll(l *lab.Cluster) (all []usageOf) {
+	for _, m := range l.Nodes {
+		u, err := measureFamily(m.Daemon().Process.Pid)
+		l.Mustf(err, "%s", m.Name)
 		all = append(all, u)
 	}
 	return all

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -28,43 +29,43 @@ type jobsPart struct {
 
 func (b *bench) jobsCommand() *cobra.Command {
 	p := jobsPart{b: b}
-	c := b.part("jobs", "Jobs of true a second, from their submission to their ends, and the processor time of each; task-spooler and bare raft in turns",
+	c := b.part("jobs", "Measure no-op jobs per second and CPU time per job, compared with task-spooler and bare raft",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.jobs, "jobs", 1000, "jobs of one round")
-	c.Flags().IntVar(&p.rounds, "rounds", 3, "how often they are run")
-	needSweep(c, "jobs", &p.jobs)
-	needPositive(c, "rounds", &p.rounds)
+	c.Flags().IntVar(&p.jobs, "jobs", 1000, "jobs per round")
+	c.Flags().IntVar(&p.rounds, "rounds", 3, "number of rounds")
+	lab.RequireSweepSize(c, "jobs", &p.jobs)
+	lab.RequirePositive(c, "rounds", &p.rounds)
 	return c
 }
 
 func (p jobsPart) measure(ctx context.Context) error {
-	const rate, cost, peer = "jobs of true", "processor time of a job", "task-spooler"
+	const rate, cost, peer = "no-op jobs", "CPU time per job", "task-spooler"
 	p.b.r.figure(row{Part: "jobs", Name: rate, Unit: "1/s"})
 	p.b.r.figure(row{Part: "jobs", Name: cost, Unit: "ms"})
 	spooler := p.b.findPeer("tsp", peer)
-	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
-		bare, err := startBareRaft(ctx, p.b.self, l.o.dir)
-		l.must(err)
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) {
+		bare, err := startBareRaft(ctx, p.b.Self, l.Options.Dir)
+		l.Must(err)
 		defer bare.end()
 		for range p.rounds {
 			before := measureAll(l)
-			took := l.runSweep(ctx, p.jobs, "true")
-			l.waitQuiet(ctx) // copies and sizes of the runs follow their ends, and are part of the cost
+			took := runSweep(ctx, l, p.jobs, "true")
+			waitQuiet(ctx, l) // copies and sizes of the runs follow their ends, and are part of the cost
 			var own, children time.Duration
 			for i, after := range measureAll(l) {
 				own, children = own+after.cpu-before[i].cpu, children+after.children-before[i].children
 			}
 			n := float64(p.jobs)
 			p.b.r.add("jobs", rate, n/took.Seconds())
-			p.b.r.add("jobs", cost, ms(own+children)/n)
-			p.b.r.line("jobs: %d in %v, %.0f a second; each took %.1f ms in the nodes, and %.1f ms in its supervisor and itself",
-				p.jobs, took.Round(time.Millisecond), n/took.Seconds(), ms(own)/n, ms(children)/n)
-			took, err = bare.runJobs(ctx, p.jobs, len(l.nodes)*l.o.gpus)
-			l.must(err)
+			p.b.r.add("jobs", cost, lab.Millis(own+children)/n)
+			p.b.Logf("jobs: %d in %v, %.0f/s; CPU time per job: %.1f ms in the nodes, %.1f ms in the supervisor and the job",
+				p.jobs, took.Round(time.Millisecond), n/took.Seconds(), lab.Millis(own)/n, lab.Millis(children)/n)
+			took, err = bare.runJobs(ctx, p.jobs, len(l.Nodes)*l.Options.GPUs)
+			l.Must(err)
 			p.b.r.compare("jobs", rate, "bare raft", n/took.Seconds())
 			if spooler != "" {
-				took, err := spool(ctx, spooler, l.o.dir, p.jobs, len(l.nodes)*l.o.gpus)
-				l.must(err)
+				took, err := spool(ctx, spooler, l.Options.Dir, p.jobs, len(l.Nodes)*l.Options.GPUs)
+				l.Must(err)
 				p.b.r.compare("jobs", rate, peer, n/took.Seconds())
 			}
 		}
@@ -75,8 +76,8 @@ func (p jobsPart) measure(ctx context.Context) error {
 const sweepLimit = 10 * time.Minute
 
 // runSweep submits a sweep of jobs with one GPU each, and gives the time until all have completed.
-func (l *lab) runSweep(ctx context.Context, jobs int, command ...string) time.Duration {
-	leads, _ := l.leader(ctx)
+func runSweep(ctx context.Context, l *lab.Cluster, jobs int, command ...string) time.Duration {
+	leads, _ := l.Leader(ctx)
 	folds := int(math.Sqrt(float64(jobs))) // a grid of two lists
 	for jobs%folds != 0 {
 		folds--
@@ -85,23 +86,23 @@ func (l *lab) runSweep(ctx context.Context, jobs int, command ...string) time.Du
 	for _, word := range command {
 		words = append(words, strconv.Quote(word))
 	}
-	c, began := l.client(leads), time.Now()
+	c, began := l.Client(leads), time.Now()
 	config := fmt.Sprintf("project: short\nfold: %s\nseed: %s\ncvlab:\n  command: [%s]\n  gpus: 1\n", numbers(folds), numbers(jobs/folds), strings.Join(words, ", "))
 	_, err := c.Add(ctx, api.AddRequest{Config: config})
-	l.mustf(err, "submit a sweep")
-	return l.waitCompleted(ctx, leads, began)
+	l.Mustf(err, "submit a sweep")
+	return waitCompleted(ctx, l, leads, began)
 }
 
 // waitCompleted waits until all experiments have completed, and gives the time since began.
-func (l *lab) waitCompleted(ctx context.Context, leads *member, began time.Time) time.Duration {
+func waitCompleted(ctx context.Context, l *lab.Cluster, leads *lab.Node, began time.Time) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
 	defer cancel()
-	for l.count(ctx, leads, fsm.Pending, fsm.Running) > 0 {
-		l.must(backoff.Sleep(ctx, max(50*time.Millisecond, time.Since(began)/50))) // often enough for 2 %, and no load for the leader
+	for countByStatus(ctx, l, leads, fsm.Pending, fsm.Running) > 0 {
+		l.Must(backoff.Sleep(ctx, max(50*time.Millisecond, time.Since(began)/50))) // often enough for 2 %, and no load for the leader
 	}
 	took := time.Since(began)
-	if n := l.count(ctx, leads, fsm.Failed, fsm.Cancelled); n > 0 {
-		l.must(fmt.Errorf("%d jobs have not completed", n))
+	if n := countByStatus(ctx, l, leads, fsm.Failed, fsm.Cancelled); n > 0 {
+		l.Must(fmt.Errorf("%d jobs failed or were cancelled", n))
 	}
 	return took
 }
@@ -115,11 +116,11 @@ func numbers(n int) string {
 	return "[" + strings.Join(list, ", ") + "]"
 }
 
-// count says how many experiments have one of some states.
-func (l *lab) count(ctx context.Context, m *member, states ...fsm.Status) (n int) {
+// countByStatus says how many experiments have one of some states.
+func countByStatus(ctx context.Context, l *lab.Cluster, m *lab.Node, states ...fsm.Status) (n int) {
 	// The counts are of all states. No experiment is held, so none has to be explained.
-	list, err := l.client(m).Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Held}, Limit: 1})
-	l.mustf(err, "count experiments")
+	list, err := l.Client(m).Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Held}, Limit: 1})
+	l.Mustf(err, "count experiments")
 	for _, s := range states {
 		n += list.Counts[s]
 	}
@@ -127,11 +128,11 @@ func (l *lab) count(ctx context.Context, m *member, states ...fsm.Status) (n int
 }
 
 // waitQuiet waits until each node has used at most a twentieth of a core for some seconds.
-func (l *lab) waitQuiet(ctx context.Context) {
+func waitQuiet(ctx context.Context, l *lab.Cluster) {
 	const span = 3 * time.Second
-	l.until(ctx, sweepLimit, "the nodes to come to rest", func() bool {
+	l.Until(ctx, sweepLimit, "the nodes to become idle", func() bool {
 		before := measureAll(l)
-		l.must(backoff.Sleep(ctx, span))
+		l.Must(backoff.Sleep(ctx, span))
 		for i, after := range measureAll(l) {
 			if after.cpu-before[i].cpu > span/20 {
 				return false

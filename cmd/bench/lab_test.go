@@ -5,70 +5,44 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
+	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// testBench builds cvlab and gives a bench whose lines go to the test's log.
 func testBench(t *testing.T) *bench {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &bench{gpus: 2, stdout: t.Output(), stderr: t.Output(), self: self, dir: t.TempDir(), r: newReport(t.Output())}
-	if err := b.build(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-// processesOf lists the processes whose command line names a directory.
-func processesOf(t *testing.T, dir string) []string {
-	t.Helper()
-	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var found []string
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err == nil && bytes.Contains(text, []byte(dir)) && !strings.HasPrefix(f, "/proc/"+strconv.Itoa(os.Getpid())+"/") {
-			found = append(found, string(bytes.ReplaceAll(text, []byte{0}, []byte{' '})))
-		}
-	}
-	return found
+	return &bench{labtest.Harness(t), newReport()}
 }
 
 // TestNothingIsLeftRunning interrupts a measurement while a long job runs, as Ctrl-C does.
 func TestNothingIsLeftRunning(t *testing.T) {
 	b := testBench(t)
 	ctx, interrupt := context.WithCancel(t.Context())
-	file := filepath.Join(b.dir, "mark")
-	err := b.withLab(ctx, 1, nil, func(ctx context.Context, l *lab) {
-		_, err := l.client(l.nodes[0]).Add(ctx, api.AddRequest{Command: []string{b.self, "stamp", file, "10m"}})
-		l.must(err)
-		l.until(ctx, seenLimit, "the job to run", func() bool { return len(processesOf(t, file)) > 0 })
-		if pids, err := processes.Supervisors(b.dir); err != nil || len(pids) != 1 {
-			l.must(fmt.Errorf("want one supervisor, have %v (%w)", pids, err))
+	file := filepath.Join(b.Dir, "mark")
+	err := b.withLab(ctx, 1, nil, func(ctx context.Context, l *lab.Cluster) {
+		_, err := l.Client(l.Nodes[0]).Add(ctx, api.AddRequest{Command: []string{b.Self, "stamp", file, "10m"}})
+		l.Must(err)
+		l.Until(ctx, workload.StartTimeout, "the job to run", func() bool { return len(labtest.Processes(t, file)) > 0 })
+		if pids, err := processes.Supervisors(b.Dir); err != nil || len(pids) != 1 {
+			l.Must(fmt.Errorf("want one supervisor, have %v (%w)", pids, err))
 		}
 		interrupt()
-		l.must(backoff.Sleep(ctx, time.Minute))
+		l.Must(backoff.Sleep(ctx, time.Minute))
 	})
 	if err == nil || ctx.Err() == nil {
 		t.Fatalf("the measurement was not interrupted: %v", err)
 	}
-	if left := processesOf(t, b.dir); len(left) > 0 {
+	if left := labtest.Processes(t, b.Dir); len(left) > 0 {
 		t.Errorf("left running: %v", left)
 	}
 }
@@ -89,7 +63,7 @@ func TestAKilledLeaderIsMeasuredAndReplaced(t *testing.T) {
 			t.Errorf("%s: %+v", r.Name, r.Summary)
 		}
 	}
-	if left := processesOf(t, b.dir); len(left) > 0 {
+	if left := labtest.Processes(t, b.Dir); len(left) > 0 {
 		t.Errorf("left running: %v", left)
 	}
 }
@@ -108,7 +82,7 @@ func TestOneDispatchIsMeasured(t *testing.T) {
 			acknowledged = r.Summary.Median
 		case "API, leader: to process start":
 			started = r.Summary.Median
-		case "of these, run by the leader":
+		case "process start, jobs on the leader":
 			t.Error("the jobs were sent to a follower")
 		}
 	}
@@ -126,7 +100,7 @@ func TestPeersAreMeasuredInTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`bare raft [0-9.]+ \(`, `etcd [0-9.]+ \(|etcd is skipped`, `task-spooler [0-9.]+ \(|tsp is skipped`, `processor time of a job +ms +1 +[1-9]`, `not held: rate +1/s +1 +[1-9]`} {
+	for _, want := range []string{`bare raft [0-9.]+ \(`, `etcd [0-9.]+ \(|etcd is skipped`, `task-spooler [0-9.]+ \(|tsp is skipped`, `CPU time per job +ms +1 +[1-9]`, `not held: rate +1/s +1 +[1-9]`} {
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("nothing matches %q in\n%s", want, out.String())
 		}

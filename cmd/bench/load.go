@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -37,25 +39,25 @@ const (
 
 func (b *bench) loadCommand() *cobra.Command {
 	p := loadPart{b: b}
-	c := b.part("load", "Full load for minutes: does the leader stay, are processes left alone, how quick are answers",
+	c := b.part("load", "Measure leader stability, job survival and latency under sustained load",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().DurationVar(&p.length, "length", 10*time.Minute, "how long it lasts")
-	needLonger(c, "length", &p.length)
+	c.Flags().DurationVar(&p.length, "length", 10*time.Minute, "duration of the load")
+	lab.RequireDuration(c, "length", &p.length)
 	return c
 }
 
 func (p loadPart) measure(ctx context.Context) error {
-	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
-		w := &working{lab: l, b: p.b, bed: newBed(l, "load", p.b.self, rand.New(rand.NewPCG(1, 1)), p.b.r.line)}
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) {
+		w := &working{lab: l, b: p.b, jobs: p.b.newJobs(l, "load")}
 		w.run(ctx, p.length)
 	})
 }
 
 // working is one cluster under load.
 type working struct {
-	lab *lab
-	b   *bench
-	bed *bed
+	lab  *lab.Cluster
+	b    *bench
+	jobs *workload.Jobs
 
 	mu            sync.Mutex
 	writes, reads []time.Duration
@@ -65,48 +67,48 @@ type working struct {
 func (w *working) run(ctx context.Context, length time.Duration) {
 	var long []uint64 // jobs that run all the time
 	for range loadLong {
-		long = append(long, w.bed.runningJob(ctx, "", 24*3600, 0))
+		long = append(long, w.jobs.Start(ctx, "", 24*3600, 0))
 	}
-	before, err := w.lab.see(ctx, w.lab.nodes[0])
-	w.lab.must(err)
+	before, err := w.lab.Status(ctx, w.lab.Nodes[0])
+	w.lab.Must(err)
 	used, began := measureAll(w.lab), time.Now()
 	w.work(ctx, length)
-	after, err := w.lab.see(ctx, w.lab.nodes[0])
-	w.lab.must(err)
+	after, err := w.lab.Status(ctx, w.lab.Nodes[0])
+	w.lab.Must(err)
 	w.report(float64(after.Term-before.Term), used, measureAll(w.lab), time.Since(began))
 	w.checkLong(ctx, long)
 }
 
 func (w *working) report(changes float64, before, after []usageOf, took time.Duration) {
 	r := w.b.r
-	r.figure(row{Part: "load", Name: "changes of the leader", Unit: "", Bars: []bar{{Of: "max", Less: 1}}})
-	r.add("load", "changes of the leader", changes)
+	r.figure(row{Part: "load", Name: "leader changes", Unit: "", Bars: []bar{{Of: "max", Less: 1}}})
+	r.add("load", "leader changes", changes)
 	r.figure(row{Part: "load", Name: "submission or cancel", Unit: "ms"})
 	r.add("load", "submission or cancel", millis(w.writes)...)
 	r.figure(row{Part: "load", Name: "consistent read", Unit: "ms"})
 	r.add("load", "consistent read", millis(w.reads)...)
 	for i := range after {
-		r.figure(row{Part: "load", Name: "CPU of a node", Unit: "% of a core"})
-		r.add("load", "CPU of a node", 100*(after[i].cpu-before[i].cpu).Seconds()/took.Seconds())
-		r.figure(row{Part: "load", Name: "resident", Unit: "MB"})
-		r.add("load", "resident", after[i].rss)
+		r.figure(row{Part: "load", Name: "CPU per node", Unit: "% of a core"})
+		r.add("load", "CPU per node", 100*(after[i].cpu-before[i].cpu).Seconds()/took.Seconds())
+		r.figure(row{Part: "load", Name: "resident memory", Unit: "MB"})
+		r.add("load", "resident memory", after[i].rss)
 	}
-	r.line("load: %s: %d writes, %d consistent reads, %d short jobs, %d events; the leader changed %.0f times",
+	w.b.Logf("load: %s: %d writes, %d consistent reads, %d short jobs, %d events; the leader changed %.0f times",
 		took.Round(time.Second), len(w.writes), len(w.reads), w.short, w.events, changes)
 }
 
 // checkLong demands that they run on as they began: the same attempt, one process, no testimony missing.
 func (w *working) checkLong(ctx context.Context, ids []uint64) {
-	h := w.bed.history()
-	all := []error{h.checkAttempts()}
+	h := w.jobs.History()
+	all := []error{h.CheckAttempts()}
 	for _, id := range ids {
-		d, err := w.bed.detail(ctx, w.lab.nodes[0], id)
+		d, err := w.lab.Detail(ctx, w.lab.Nodes[0], id)
 		if err == nil && (d.Status != fsm.Running || d.Attempt != 1) {
-			err = fmt.Errorf("experiment %d is %s in attempt %d, nothing was to touch it:%s", id, d.Status, d.Attempt, story(d))
+			err = fmt.Errorf("experiment %d is %s in attempt %d, but should have run undisturbed:%s", id, d.Status, d.Attempt, lab.DescribeAttempts(d))
 		}
 		all = append(all, err)
 	}
-	w.lab.must(errors.Join(all...))
+	w.lab.Must(errors.Join(all...))
 }
 
 // work does everything at once until during ends. Calls go on a little longer than that, so that none is cut off.
@@ -115,18 +117,18 @@ func (w *working) work(ctx context.Context, length time.Duration) {
 	defer stop()
 	var g sync.WaitGroup
 	for i := range loadSubmitters {
-		g.Go(func() { w.lab.must(w.submit(ctx, during, w.client(i), rand.New(rand.NewPCG(uint64(i), 2)))) })
+		g.Go(func() { w.lab.Must(w.submit(ctx, during, w.client(i), rand.New(rand.NewPCG(uint64(i), 2)))) })
 	}
 	for i := range loadWatchers {
-		g.Go(func() { w.lab.must(w.watch(during, w.client(i))) })
+		g.Go(func() { w.lab.Must(w.watch(during, w.client(i))) })
 	}
-	g.Go(func() { w.lab.must(w.feed(ctx, during, w.client(0))) })
-	w.lab.wait(&g)
-	w.lab.must(context.Cause(ctx))
+	g.Go(func() { w.lab.Must(w.feed(ctx, during, w.client(0))) })
+	w.lab.Wait(&g)
+	w.lab.Must(context.Cause(ctx))
 }
 
 func (w *working) client(i int) *client.Client {
-	return w.lab.client(w.lab.nodes[i%len(w.lab.nodes)], w.lab.nodes[(i+1)%len(w.lab.nodes)])
+	return w.lab.Client(w.lab.Nodes[i%len(w.lab.Nodes)], w.lab.Nodes[(i+1)%len(w.lab.Nodes)])
 }
 
 // submit is one person's script: held submissions at a steady pace, some taken back, some looked at.
@@ -136,7 +138,7 @@ func (w *working) submit(ctx, during context.Context, c *client.Client, rnd *ran
 			return nil
 		}
 		began := time.Now()
-		added, err := c.Add(ctx, held())
+		added, err := c.Add(ctx, workload.Held())
 		if err != nil {
 			return fmt.Errorf("submit under load: %w", err)
 		}
@@ -151,7 +153,7 @@ func (w *working) submit(ctx, during context.Context, c *client.Client, rnd *ran
 		if rnd.Float64() < loadReads {
 			began := time.Now()
 			path := fmt.Sprintf("/api/queue/%d?consistent=1", added.Experiments[0].ID)
-			status, text, err := w.bed.get(ctx, w.lab.nodes[rnd.IntN(len(w.lab.nodes))], path)
+			status, text, err := w.lab.Get(ctx, w.lab.Nodes[rnd.IntN(len(w.lab.Nodes))], path)
 			if err != nil || status != http.StatusOK {
 				return fmt.Errorf("read under load: %w", errors.Join(err, fmt.Errorf("status %d: %s", status, text)))
 			}

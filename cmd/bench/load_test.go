@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
@@ -18,10 +19,10 @@ func TestAClusterUnderLoadStaysCalm(t *testing.T) {
 	for _, f := range b.r.finish() {
 		figures[f.Name] = f.Summary.N
 	}
-	if figures["changes of the leader"] != 1 || figures["submission or cancel"] < 50 || figures["consistent read"] == 0 || figures["resident"] != 3 {
+	if figures["leader changes"] != 1 || figures["submission or cancel"] < 50 || figures["consistent read"] == 0 || figures["resident memory"] != 3 {
 		t.Errorf("figures %v", figures)
 	}
-	if left := processesOf(t, b.dir); len(left) > 0 {
+	if left := labtest.Processes(t, b.Dir); len(left) > 0 {
 		t.Errorf("left running: %v", left)
 	}
 }

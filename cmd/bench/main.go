@@ -1,36 +1,33 @@
-// Command bench measures cvlab from outside, as a lab would feel it: it builds the program once, starts real node
-// processes with fresh data directories on this computer, is their client, and reads the clock.
+// Command bench measures cvlab from the outside. It builds the binary once, starts real node
+// processes with empty data directories on this machine, and times its requests to them.
 //
-//	go run ./cmd/bench dispatch     submission to the start of the process, on an idle cluster
-//	go run ./cmd/bench refill       end of one job to the start of the next on the same GPU
-//	go run ./cmd/bench failover     kill -9 of the leader (or --cut of its cable) to the next acknowledged submission
-//	go run ./cmd/bench submit       submissions a second, with 1, 8 and 64 clients, and etcd's puts in turns
-//	go run ./cmd/bench jobs         jobs of true a second, and the processor time of each
-//	go run ./cmd/bench nodes        clusters of 3 to 50 nodes: joining, cost at rest, a sweep
-//	go run ./cmd/bench memory       what an experiment that has run costs each node
-//	go run ./cmd/bench idle         memory and CPU of a node at rest
-//	go run ./cmd/bench load         full load for minutes: the leader stays, processes are left alone
-//	go run ./cmd/bench mirror       a checkpoint to another node, and rsync with the same file in turns
-//	go run ./cmd/bench follow       a printed line to its follower on another node; a job that prints 100 MB/s
-//	go run ./cmd/bench scale        100,000 experiments and 10,000 that wait: memory, lists, restarts
-//	go run ./cmd/bench search       best accuracy and GPU time of a search over the built-in example, beside a grid's
-//	go run ./cmd/bench faults       kill, pause, wipe, fill and cut off nodes; check that every promise holds
-//	go run ./cmd/bench all          all of them in short form
-//	go run ./cmd/bench sim          waiting times under the real planner, in virtual time and without processes
+//	go run ./cmd/bench dispatch     submission to process start, on an idle cluster
+//	go run ./cmd/bench refill       the gap between two jobs on the same GPU
+//	go run ./cmd/bench failover     leader failure to the next acknowledged submission
+//	go run ./cmd/bench submit       submissions per second, compared with etcd and bare raft
+//	go run ./cmd/bench jobs         no-op jobs per second, and the CPU time of each
+//	go run ./cmd/bench nodes        clusters of 3 to 50 nodes: join time, idle cost, a sweep
+//	go run ./cmd/bench memory       memory per finished experiment
+//	go run ./cmd/bench idle         memory and CPU of an idle node
+//	go run ./cmd/bench load         stability and latency under sustained load
+//	go run ./cmd/bench mirror       copying a checkpoint to another node, compared with rsync
+//	go run ./cmd/bench follow       log streaming latency; a job that prints 100 MB/s
+//	go run ./cmd/bench scale        100,000 finished and 10,000 pending experiments
+//	go run ./cmd/bench search       accuracy and GPU time of a search, compared with a grid
+//	go run ./cmd/bench all          the short forms of the main benchmarks
+//	go run ./cmd/bench sim          wait times under the real planner, in virtual time
+//	go run ./cmd/bench faults       the same as go run ./cmd/faulttest
 //
-// One thing is measured at a time; each repeat prints a line, and a table closes with min, median, p99 and max. What each
-// figure means, and what it does not, is in DESIGN.md of this directory.
+// Benchmarks run one at a time. Each repetition prints a line, and a final table shows min, median,
+// p99 and max. DESIGN.md in this directory defines each measurement.
 package main
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 
+	"github.com/deveronica/cvlab/cmd/internal/history"
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
@@ -50,30 +47,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return pour(args[1:], stdout, stderr)
 	}
 	if len(args) > 0 && args[0] == "witness" {
-		return witness(args[1:], stdout, stderr)
+		return history.Witness(args[1:], stdout, stderr)
 	}
 	if len(args) > 0 && args[0] == "bare-raft" {
 		return bareRaftServer(args[1:], stderr)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	root := newRoot(stdout, stderr)
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
-	if err == nil {
-		return 0
-	}
-	fmt.Fprintf(stderr, "bench: %v\n", err)
-	if _, wrong := errors.AsType[*usageError](err); wrong {
-		return 2
-	}
-	return 1
+	return lab.Execute(newRoot(stdout, stderr), args, stdout, stderr)
 }
-
-// usageError is a wish that cannot be fulfilled as it was stated; it ends the program with code 2.
-type usageError struct{ text string }
-
-// Error gives the text.
-func (e *usageError) Error() string { return e.text }
-
-func usage(format string, args ...any) error { return &usageError{fmt.Sprintf(format, args...)} }

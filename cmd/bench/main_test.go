@@ -13,20 +13,17 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/cmd/internal/history"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
 // TestMain lets the test binary be the job that nodes run, as the real program is.
 func TestMain(m *testing.M) {
-	if powerloss.Serve() {
-		return
-	}
 	if len(os.Args) > 1 && os.Args[1] == "stamp" {
 		os.Exit(stamp(os.Args[2:], os.Stderr))
 	}
 	if len(os.Args) > 1 && os.Args[1] == "witness" {
-		os.Exit(witness(os.Args[2:], os.Stdout, os.Stderr))
+		os.Exit(history.Witness(os.Args[2:], os.Stdout, os.Stderr))
 	}
 	if len(os.Args) > 1 && os.Args[1] == "bare-raft" {
 		os.Exit(bareRaftServer(os.Args[2:], os.Stderr))
@@ -39,10 +36,10 @@ func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {
 		args string
 		want string
 	}{
-		{"sprint", `there is no part "sprint"`},
+		{"sprint", `unknown benchmark "sprint"`},
 		{"dispatch now", "takes no argument"},
-		{"dispatch --n 0", "--n 0: it must be at least 1"},
-		{"dispatch --on moon", "--on moon: it must be one of any, leader, follower"},
+		{"dispatch --n 0", "--n 0: must be at least 1"},
+		{"dispatch --on moon", "--on moon: must be one of any, leader, follower"},
 		{"refill --jobs -1", "--jobs -1"},
 		{"refill --length 0s", "--length 0s"},
 		{"failover --n 0 --cut", "--n 0"},
@@ -58,7 +55,7 @@ func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {
 		{"scale --imported 5 --experiments 4", "--imported 5"},
 		{"scale --rounds 0", "--rounds 0"},
 		{"faults --minutes -1", "--minutes -1"},
-		{"faults --only F01,F99", "--only F99: there are F01"},
+		{"faults --only F01,F99", "--only F99: unknown scenario; choose from F01"},
 		{"idle --fast", "unknown flag: --fast"},
 		{"idle --program /nonexistent/cvlab", "--program /nonexistent/cvlab"},
 	} {
@@ -136,5 +133,15 @@ func TestWaitingEndsWithTheReason(t *testing.T) {
 	broken := errors.New("broken")
 	if err := processes.Until(t.Context(), "it", func() (bool, error) { return false, broken }); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestCutRequiresRoot(t *testing.T) {
+	if os.Geteuid() == 0 {
+		t.Skip("the test requires a user other than root")
+	}
+	var out, errs bytes.Buffer
+	if code := run([]string{"failover", "--cut"}, &out, &errs); code != 2 || !strings.Contains(errs.String(), "root") {
+		t.Errorf("code %d, %q", code, errs.String())
 	}
 }

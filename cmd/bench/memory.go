@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -24,29 +25,29 @@ echo $$ >"$CVLAB_CKPT_DIR/.last" && mv "$CVLAB_CKPT_DIR/.last" "$CVLAB_CKPT_DIR/
 
 func (b *bench) memoryCommand() *cobra.Command {
 	p := memoryPart{b: b}
-	c := b.part("memory", "Growth of three nodes for each experiment that has run with a curve and a checkpoint",
+	c := b.part("memory", "Measure memory growth per finished experiment with metrics and a checkpoint, on three nodes",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.jobs, "jobs", 2000, "jobs of one round")
-	c.Flags().IntVar(&p.rounds, "rounds", 3, "rounds that are measured, after one that fills the caches")
-	c.Flags().BoolVar(&p.alone, "alone", false, "submit each job by itself, and not all as one sweep")
-	needSweep(c, "jobs", &p.jobs)
-	needPositive(c, "rounds", &p.rounds)
+	c.Flags().IntVar(&p.jobs, "jobs", 2000, "jobs per round")
+	c.Flags().IntVar(&p.rounds, "rounds", 3, "number of measured rounds, after one warm-up round")
+	c.Flags().BoolVar(&p.alone, "alone", false, "submit jobs individually instead of as one sweep")
+	lab.RequireSweepSize(c, "jobs", &p.jobs)
+	lab.RequirePositive(c, "rounds", &p.rounds)
 	return c
 }
 
 func (p memoryPart) measure(ctx context.Context) error {
-	const own, all = "own memory of a node for each run", "the same with mapped files"
+	const own, all = "anonymous memory per node and run", "resident memory per node and run"
 	p.b.r.figure(row{Part: "memory", Name: own, Unit: "KiB"})
 	p.b.r.figure(row{Part: "memory", Name: all, Unit: "KiB"})
-	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) {
 		var first, last []usageOf
 		for round := range 1 + p.rounds {
 			p.run(ctx, l)
-			l.waitQuiet(ctx)
-			if last = l.leastMemory(ctx); round == 0 {
+			waitQuiet(ctx, l)
+			if last = leastMemory(ctx, l); round == 0 {
 				first = last
 			}
-			p.b.r.line("memory: after %d runs the nodes have %.1f, %.1f and %.1f MB of their own", (round+1)*p.jobs, last[0].own, last[1].own, last[2].own)
+			p.b.Logf("memory: after %d runs the nodes have %.1f, %.1f and %.1f MB of anonymous memory", (round+1)*p.jobs, last[0].own, last[1].own, last[2].own)
 		}
 		toKiB := 1e6 / 1024 / float64(p.rounds*p.jobs)
 		for i := range last {
@@ -56,27 +57,27 @@ func (p memoryPart) measure(ctx context.Context) error {
 	})
 }
 
-func (p memoryPart) run(ctx context.Context, l *lab) {
+func (p memoryPart) run(ctx context.Context, l *lab.Cluster) {
 	if !p.alone {
-		l.runSweep(ctx, p.jobs, "sh", "-c", shortTraining)
+		runSweep(ctx, l, p.jobs, "sh", "-c", shortTraining)
 		return
 	}
-	leads, _ := l.leader(ctx)
-	c, began := l.client(leads), time.Now()
+	leads, _ := l.Leader(ctx)
+	c, began := l.Client(leads), time.Now()
 	for i := range p.jobs {
 		_, err := c.Add(ctx, api.AddRequest{Command: []string{"sh", "-c", shortTraining, strconv.Itoa(i)}})
-		l.mustf(err, "submit a job")
+		l.Mustf(err, "submit a job")
 	}
-	l.waitCompleted(ctx, leads, began)
+	waitCompleted(ctx, l, leads, began)
 }
 
 // leastMemory gives each node's least own memory during some seconds of rest. A node gives garbage back only some time after its last work, and a
 // first reading from before that would hide its growth. For mapped files it takes the median, because a release lowers them only for a moment.
-func (l *lab) leastMemory(ctx context.Context) []usageOf {
+func leastMemory(ctx context.Context, l *lab.Cluster) []usageOf {
 	const readings = 15 // a second apart; the archive's last work comes 10 s after a run
-	least, mapped := measureAll(l), make([][]float64, len(l.nodes))
+	least, mapped := measureAll(l), make([][]float64, len(l.Nodes))
 	for range readings {
-		l.must(backoff.Sleep(ctx, time.Second))
+		l.Must(backoff.Sleep(ctx, time.Second))
 		for i, now := range measureAll(l) {
 			least[i].own, mapped[i] = min(least[i].own, now.own), append(mapped[i], now.rss-now.own)
 		}

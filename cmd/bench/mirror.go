@@ -16,6 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -29,44 +31,44 @@ type mirrorPart struct {
 
 func (b *bench) mirrorCommand() *cobra.Command {
 	p := mirrorPart{b: b}
-	c := b.part("mirror", "a checkpoint that cannot be compressed to another node, and rsync with the same file in turns (needs rsync; with sshd also over ssh)",
+	c := b.part("mirror", "Measure copying an incompressible checkpoint to another node, compared with rsync (required) and rsync over ssh",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.rounds, "rounds", 5, "how often each is measured")
-	c.Flags().IntVar(&p.size, "size", 1024, "size of the file in MiB")
-	needPositive(c, "rounds", &p.rounds)
-	needPositive(c, "size", &p.size)
+	c.Flags().IntVar(&p.rounds, "rounds", 5, "number of rounds")
+	c.Flags().IntVar(&p.size, "size", 1024, "file size in MiB")
+	lab.RequirePositive(c, "rounds", &p.rounds)
+	lab.RequirePositive(c, "size", &p.size)
 	return c
 }
 
 func (p mirrorPart) measure(ctx context.Context) error {
 	if _, err := exec.LookPath("rsync"); err != nil {
-		return usage("mirror: there is no rsync to compare with; install it")
+		return lab.Usagef("mirror requires rsync for its comparison; install it")
 	}
-	return p.b.withLab(ctx, 2, nil, func(ctx context.Context, l *lab) {
+	return p.b.withLab(ctx, 2, nil, func(ctx context.Context, l *lab.Cluster) {
 		m := &mirrored{mirrorPart: p}
 		var d api.Detail
-		d, m.host, m.other = l.runOne(ctx, []string{"sleep", "3600"})
-		m.run = filepath.Join(m.host.dir, "runs", strconv.FormatUint(d.ID, 10), "1")
-		l.until(ctx, seenLimit, "the directory of the run", func() bool {
+		d, m.host, m.other = runOne(ctx, l, []string{"sleep", "3600"})
+		m.run = filepath.Join(m.host.Dir, "runs", strconv.FormatUint(d.ID, 10), "1")
+		l.Until(ctx, workload.StartTimeout, "the run directory", func() bool {
 			_, err := os.Stat(m.run)
 			return err == nil
 		})
-		l.must(m.turns(ctx))
+		l.Must(m.turns(ctx))
 	})
 }
 
 // runOne starts an experiment on a cluster of two, waits until it runs, and says where it does and where not.
-func (l *lab) runOne(ctx context.Context, argv []string) (d api.Detail, host, other *member) {
-	c := l.client(l.nodes[0])
+func runOne(ctx context.Context, l *lab.Cluster, argv []string) (d api.Detail, host, other *lab.Node) {
+	c := l.Client(l.Nodes[0])
 	added, err := c.Add(ctx, api.AddRequest{Command: argv})
-	l.mustf(err, "start a run")
-	l.until(ctx, seenLimit, "the run to begin", func() bool {
+	l.Mustf(err, "start a run")
+	l.Until(ctx, workload.StartTimeout, "the run to start", func() bool {
 		d, err = c.Get(ctx, added.Experiments[0].ID)
-		l.must(err)
+		l.Must(err)
 		return d.Status == fsm.Running
 	})
-	host, other = l.nodes[0], l.nodes[1]
-	if d.Node != host.name {
+	host, other = l.Nodes[0], l.Nodes[1]
+	if d.Node != host.Name {
 		host, other = other, host
 	}
 	return d, host, other
@@ -75,21 +77,21 @@ func (l *lab) runOne(ctx context.Context, argv []string) (d api.Detail, host, ot
 // mirrored is a run whose files are copied from host to other.
 type mirrored struct {
 	mirrorPart
-	host, other *member
+	host, other *lab.Node
 	run         string  // its directory
 	spent       float64 // seconds of processor time of both for all first versions
 }
 
 func (m *mirrored) turns(ctx context.Context) error {
-	servers, err := startRsync(ctx, filepath.Join(m.b.dir, "rsync"))
+	servers, err := startRsync(ctx, filepath.Join(m.b.Dir, "rsync"))
 	if err != nil {
 		return err
 	}
 	defer servers.end()
-	const ours, ratio = "cvlab: first byte to whole copy", "cvlab / rsync"
+	const ours, ratio = "cvlab: first byte to complete copy", "cvlab / rsync"
 	m.b.r.figure(row{Part: "mirror", Name: ours, Unit: "ms"})
-	m.b.r.figure(row{Part: "mirror", Name: "cvlab: from the file's appearance", Unit: "ms"})
-	file := filepath.Join(m.b.dir, "file")
+	m.b.r.figure(row{Part: "mirror", Name: "cvlab: file creation to complete copy", Unit: "ms"})
+	file := filepath.Join(m.b.Dir, "file")
 	for i := range m.rounds {
 		if err := writeNoise(file, uint64(i), m.size<<20); err != nil {
 			return err
@@ -110,7 +112,7 @@ func (m *mirrored) turns(ctx context.Context) error {
 				return fmt.Errorf("%s: %w", kind, err)
 			}
 			m.b.r.add("mirror", kind, took[kind])
-			m.b.r.line("mirror: %s: %.0f ms, %.0f MB/s", kind, took[kind], float64(m.size<<20)/1e3/took[kind])
+			m.b.Logf("mirror: %s: %.0f ms, %.0f MB/s", kind, took[kind], float64(m.size<<20)/1e3/took[kind])
 		}
 		for _, kind := range servers.kinds {
 			name := "time of " + ratio + " " + kind
@@ -123,19 +125,19 @@ func (m *mirrored) turns(ctx context.Context) error {
 	}
 	gib := float64(m.rounds*m.size) / 1024
 	for kind, s := range servers.spent() {
-		m.b.r.figure(row{Part: "mirror", Name: "processor time of " + kind, Unit: "s/GiB"})
-		m.b.r.add("mirror", "processor time of "+kind, s/gib)
+		m.b.r.figure(row{Part: "mirror", Name: "CPU time of " + kind, Unit: "s/GiB"})
+		m.b.r.add("mirror", "CPU time of "+kind, s/gib)
 	}
-	m.b.r.figure(row{Part: "mirror", Name: "processor time of cvlab", Unit: "s/GiB"})
-	m.b.r.add("mirror", "processor time of cvlab", m.spent/gib)
+	m.b.r.figure(row{Part: "mirror", Name: "CPU time of cvlab", Unit: "s/GiB"})
+	m.b.r.add("mirror", "CPU time of cvlab", m.spent/gib)
 	return m.b.peakMemory("mirror", m.host, m.other)
 }
 
 // processors gives the seconds of processor time that both nodes have used so far.
 func (m *mirrored) processors() float64 {
 	own := 0.0
-	for _, n := range []*member{m.host, m.other} {
-		used, _ := measureProcess(n.started.Load().Process.Pid) // a node that is gone fails the copy
+	for _, n := range []*lab.Node{m.host, m.other} {
+		used, _ := measureProcess(n.Daemon().Process.Pid) // a node that is gone fails the copy
 		own += used.cpu.Seconds()
 	}
 	return own
@@ -143,7 +145,7 @@ func (m *mirrored) processors() float64 {
 
 // copyOnce puts a copy of a file into the run and waits until the other machine has all of it.
 func (m *mirrored) copyOnce(ctx context.Context, file, name string) (ms float64, err error) {
-	ready := filepath.Join(m.host.dir, "ready")
+	ready := filepath.Join(m.host.Dir, "ready")
 	if err := copyFile(file, ready); err != nil {
 		return 0, err
 	}
@@ -161,17 +163,17 @@ func (m *mirrored) copyOnce(ctx context.Context, file, name string) (ms float64,
 			first = time.Now()
 		}
 		if time.Since(began) > 5*time.Minute || ctx.Err() != nil {
-			return 0, errors.Join(errors.New("the copy is not whole after five minutes"), ctx.Err())
+			return 0, errors.Join(errors.New("the copy is incomplete after five minutes"), ctx.Err())
 		}
 		<-time.After(10 * time.Millisecond) // looking costs the copy what it does not cost rsync
 	}
-	m.b.r.add("mirror", "cvlab: from the file's appearance", float64(time.Since(began).Microseconds())/1000)
+	m.b.r.add("mirror", "cvlab: file creation to complete copy", float64(time.Since(began).Microseconds())/1000)
 	return float64(time.Since(first).Microseconds()) / 1000, nil
 }
 
 // stored gives the bytes of chunks that the other machine has.
 func (m *mirrored) stored() (n int64) {
-	packs, _ := filepath.Glob(filepath.Join(m.other.dir, "archive", "packs", "*.pack")) // the pattern is right
+	packs, _ := filepath.Glob(filepath.Join(m.other.Dir, "archive", "packs", "*.pack")) // the pattern is right
 	for _, p := range packs {
 		if info, err := os.Stat(p); err == nil {
 			n += info.Size()
@@ -181,7 +183,7 @@ func (m *mirrored) stored() (n int64) {
 }
 
 func (m *mirrored) has(name string) bool {
-	records, _ := filepath.Glob(filepath.Join(m.other.dir, "archive", "runs", "*", "record")) // the pattern is right
+	records, _ := filepath.Glob(filepath.Join(m.other.Dir, "archive", "runs", "*", "record")) // the pattern is right
 	for _, r := range records {
 		if data, err := os.ReadFile(r); err == nil && bytes.Contains(data, []byte(name)) {
 			return true
@@ -215,19 +217,19 @@ func (m *mirrored) change(ctx context.Context, file string, round int, first flo
 	m.b.r.add("mirror", "second version, 1 % changed: bytes", part)
 	m.b.r.figure(row{Part: "mirror", Name: "second version, 1 % changed: time", Unit: "%"})
 	m.b.r.add("mirror", "second version, 1 % changed: time", 100*took/first)
-	m.b.r.line("mirror: second version: %.1f %% of the bytes, %.0f ms after the first byte (the first version: %.0f)", part, took, first)
+	m.b.Logf("mirror: second version: %.1f %% of the bytes, %.0f ms after the first byte (the first version: %.0f)", part, took, first)
 	return nil
 }
 
 // peakMemory notes the most that some daemons have ever had resident.
-func (b *bench) peakMemory(part string, nodes ...*member) error {
+func (b *bench) peakMemory(part string, nodes ...*lab.Node) error {
 	for _, n := range nodes {
-		_, most, err := measureMemory(n.started.Load().Process.Pid)
+		_, most, err := measureMemory(n.Daemon().Process.Pid)
 		if err != nil {
 			return err
 		}
-		b.r.figure(row{Part: part, Name: "most memory of a daemon", Unit: "MB"})
-		b.r.add(part, "most memory of a daemon", most)
+		b.r.figure(row{Part: part, Name: "peak memory of a daemon", Unit: "MB"})
+		b.r.add(part, "peak memory of a daemon", most)
 	}
 	return nil
 }
@@ -241,11 +243,11 @@ func noise(seed uint64, n int) []byte {
 func writeNoise(path string, seed uint64, n int) error {
 	f, err := os.Create(path)
 	if err != nil {
-		return fmt.Errorf("make a file: %w", err)
+		return fmt.Errorf("create a file: %w", err)
 	}
 	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}), int64(n))
 	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("make a file: %w", err)
+		return fmt.Errorf("create a file: %w", err)
 	}
 	return nil
 }

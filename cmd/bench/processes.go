@@ -70,7 +70,7 @@ func statusSizes(pid int, names ...string) ([]float64, error) {
 	for i, name := range names {
 		_, rest, _ := strings.Cut(string(text), "\n"+name+":")
 		if _, err := fmt.Sscan(rest, &sizes[i]); err != nil {
-			return sizes, fmt.Errorf("measure process: %d does not tell its memory", pid)
+			return sizes, fmt.Errorf("measure process: no memory size for PID %d", pid)
 		}
 		sizes[i] *= 1024 / 1e6
 	}
@@ -83,7 +83,7 @@ func parseStat(text string, pageSize int) (usageOf, error) {
 	_, rest, found := cutLast(text, ")")
 	f := strings.Fields(rest)
 	if !found || len(f) < 22 {
-		return usageOf{}, fmt.Errorf("measure process: %q is no stat line", text)
+		return usageOf{}, fmt.Errorf("measure process: invalid stat line %q", text)
 	}
 	var n [6]uint64
 	for i, at := range []int{11, 12, 13, 14, 21, 1} { // fields 14 to 17, 24 and 4, counted from 1 and from the PID

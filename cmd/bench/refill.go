@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -27,37 +28,37 @@ const refillLength = 500 * time.Millisecond
 
 func (b *bench) refillCommand() *cobra.Command {
 	p := refillPart{b: b, nodes: 3}
-	c := b.part("refill", "End of a job to the start of the next one on the same GPU, and the share of time GPUs are busy",
+	c := b.part("refill", "Measure the gap between two jobs on the same GPU, and the share of time that GPUs are busy",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.jobs, "jobs", 120, "jobs, on all GPUs of three nodes")
-	c.Flags().DurationVar(&p.length, "length", refillLength, "how long a job lasts")
-	needPositive(c, "jobs", &p.jobs)
-	needLonger(c, "length", &p.length)
+	c.Flags().IntVar(&p.jobs, "jobs", 120, "number of jobs, spread over the GPUs of three nodes")
+	c.Flags().DurationVar(&p.length, "length", refillLength, "duration of each job")
+	lab.RequirePositive(c, "jobs", &p.jobs)
+	lab.RequireDuration(c, "length", &p.length)
 	return c
 }
 
 func (p refillPart) measure(ctx context.Context) error {
-	p.b.r.figure(row{Part: "refill", Name: "end to next start", Unit: "ms"})
+	p.b.r.figure(row{Part: "refill", Name: "job exit to next start", Unit: "ms"})
 	p.b.r.figure(row{Part: "refill", Name: "GPUs busy", Unit: "share"})
-	dir := filepath.Join(p.b.dir, fmt.Sprintf("refill%d", p.b.labs.Load()))
+	dir := filepath.Join(p.b.Dir, fmt.Sprintf("refill%d", p.b.Clusters.Load()))
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return fmt.Errorf("make the directory of marks: %w", err)
+		return fmt.Errorf("create the directory for timestamps: %w", err)
 	}
-	return p.b.withLab(ctx, p.nodes, nil, func(ctx context.Context, l *lab) {
-		l.must(p.submit(ctx, l.client(l.nodes[0]), dir))
+	return p.b.withLab(ctx, p.nodes, nil, func(ctx context.Context, l *lab.Cluster) {
+		l.Must(p.submit(ctx, l.Client(l.Nodes[0]), dir))
 		marks, err := p.collect(ctx, dir)
-		l.must(err)
+		l.Must(err)
 		r := refills(marks)
-		if want := p.nodes * p.b.gpus; r.Slots != want && p.jobs >= want {
-			p.b.r.line("refill: only %d of %d GPUs were used", r.Slots, want)
+		if want := p.nodes * p.b.GPUs; r.Slots != want && p.jobs >= want {
+			p.b.Logf("refill: only %d of %d GPUs were used", r.Slots, want)
 		}
 		if r.Overlaps > 0 {
-			l.must(fmt.Errorf("%d jobs began on a GPU before the one there had ended: this is no question of speed", r.Overlaps))
+			l.Must(fmt.Errorf("%d jobs started on a GPU before the previous job had exited; this is a correctness bug", r.Overlaps))
 		}
-		p.b.r.add("refill", "end to next start", millis(r.Gaps)...)
+		p.b.r.add("refill", "job exit to next start", millis(r.Gaps)...)
 		p.b.r.add("refill", "GPUs busy", r.Busy)
 		s := summarize(millis(r.Gaps))
-		p.b.r.line("refill: %d jobs of %v on %d GPUs: gap %.1f ms p50, %.1f ms p99; GPUs busy %.1f %% of the time",
+		p.b.Logf("refill: %d jobs of %v on %d GPUs: gap %.1f ms p50, %.1f ms p99; GPUs busy %.1f %% of the time",
 			len(marks), p.length, r.Slots, s.Median, s.P99, 100*r.Busy)
 	})
 }

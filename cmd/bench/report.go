@@ -7,14 +7,13 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"text/tabwriter"
+
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 )
 
-// report collects what was measured and prints it: every repeat at once, the table at the end.
+// report collects what was measured and prints it as a table or as JSON.
 type report struct {
-	mu      sync.Mutex
-	out     io.Writer // lines of repeats, and the table; lines may come from many at once
 	rows    []row
 	groups  map[string]int // place in rows, by part and name
 	skipped []string
@@ -48,14 +47,7 @@ type bar struct {
 	Met     bool    `json:"met"`
 }
 
-func newReport(out io.Writer) *report { return &report{out: out, groups: map[string]int{}} }
-
-// line prints one repeat.
-func (r *report) line(format string, args ...any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	fmt.Fprintf(r.out, format+"\n", args...)
-}
+func newReport() *report { return &report{groups: map[string]int{}} }
 
 // figure declares a figure; samples are added later under the same part and name. Declared again, it stays as it is.
 func (r *report) figure(f row) {
@@ -121,10 +113,10 @@ func (r *report) finish() []row {
 
 func (r *report) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "part\tmeasure\tunit\tn\tmin\tmedian\tp99\tmax\tpeer's median (ratio)\tbar")
+	fmt.Fprintln(t, "benchmark\tmetric\tunit\tn\tmin\tmedian\tp99\tmax\tpeer's median (ratio)\ttarget")
 	for _, f := range r.finish() {
 		s := f.Summary
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", f.Part, f.Name, f.Unit, s.N, number(s.Min), number(s.Median), number(s.P99), number(s.Max), ratios(f.Peers), words(f.Bars))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", f.Part, f.Name, f.Unit, s.N, lab.FormatNumber(s.Min), lab.FormatNumber(s.Median), lab.FormatNumber(s.P99), lab.FormatNumber(s.Max), ratios(f.Peers), words(f.Bars))
 	}
 	for _, line := range r.skipped {
 		_, _ = fmt.Fprintln(t, line) // Flush has the error
@@ -138,7 +130,7 @@ func (r *report) table(w io.Writer) error {
 func ratios(peers []peer) string {
 	var out []string
 	for _, p := range peers {
-		out = append(out, fmt.Sprintf("%s %s (%.2f)", p.Name, number(p.Summary.Median), p.Ratio))
+		out = append(out, fmt.Sprintf("%s %s (%.2f)", p.Name, lab.FormatNumber(p.Summary.Median), p.Ratio))
 	}
 	return strings.Join(out, ", ")
 }
@@ -150,25 +142,13 @@ func words(bars []bar) string {
 		if b.Met {
 			verdict = "met"
 		}
-		limit := "< " + number(b.Less)
+		limit := "< " + lab.FormatNumber(b.Less)
 		if b.Less == 0 {
-			limit = "≥ " + number(b.AtLeast)
+			limit = "≥ " + lab.FormatNumber(b.AtLeast)
 		}
 		out = append(out, fmt.Sprintf("%s %s: %s", b.Of, limit, verdict))
 	}
 	return strings.Join(out, ", ")
-}
-
-// number prints three significant digits or so, without an exponent.
-func number(v float64) string {
-	switch {
-	case v >= 100 || v == 0:
-		return fmt.Sprintf("%.0f", v)
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
-	default:
-		return fmt.Sprintf("%.2f", v)
-	}
 }
 
 func (r *report) json(w io.Writer) error {

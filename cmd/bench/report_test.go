@@ -8,7 +8,7 @@ import (
 )
 
 func filled() *report {
-	r := newReport(&bytes.Buffer{})
+	r := newReport()
 	r.figure(row{Part: "failover", Name: "client", Unit: "ms", Bars: []bar{{Of: "median", Less: 150}, {Of: "p99", Less: 1200}, {Of: "max", Less: 1000}}})
 	r.figure(row{Part: "failover", Name: "never happened", Unit: "ms"})
 	r.add("failover", "client", 20, 30, 1200)
@@ -20,8 +20,8 @@ func TestTableSaysWhichBarIsMissed(t *testing.T) {
 	if err := filled().table(&out); err != nil {
 		t.Fatal(err)
 	}
-	const want = `part      measure  unit  n  min   median  p99   max   peer's median (ratio)  bar
-failover  client   ms    3  20.0  30.0    1200  1200                         median < 150: met, p99 < 1200: MISSED, max < 1000: MISSED
+	const want = `benchmark  metric  unit  n  min   median  p99   max   peer's median (ratio)  target
+failover   client  ms    3  20.0  30.0    1200  1200                         median < 150: met, p99 < 1200: MISSED, max < 1000: MISSED
 `
 	if got := out.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -29,7 +29,7 @@ failover  client   ms    3  20.0  30.0    1200  1200                         med
 }
 
 func TestABarIsAStrictLimit(t *testing.T) {
-	r := newReport(&bytes.Buffer{})
+	r := newReport()
 	r.figure(row{Part: "p", Name: "n", Bars: []bar{{Of: "median", Less: 50}}})
 	r.add("p", "n", 50)
 	if r.finish()[0].Bars[0].Met {
@@ -64,7 +64,7 @@ func TestJSONHoldsEverySample(t *testing.T) {
 }
 
 func TestRatioStandsBesideAFigure(t *testing.T) {
-	r := newReport(&bytes.Buffer{})
+	r := newReport()
 	r.figure(row{Part: "submit", Name: "rate", Bars: []bar{{Of: "etcd", AtLeast: 1}, {Of: "consul", AtLeast: 1}, {Of: "median", AtLeast: 150}}})
 	r.add("submit", "rate", 100, 150, 200)
 	r.compare("submit", "rate", "etcd", 300)

@@ -65,7 +65,7 @@ func (s *rsyncServers) startSSH(ctx context.Context, sshd string) error {
 	_, s.ssh, _ = net.SplitHostPort(addr) // just made
 	key := filepath.Join(s.dir, "key")
 	if out, err := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
-		return fmt.Errorf("make a key for ssh: %w: %s", err, out)
+		return fmt.Errorf("create an ssh key: %w: %s", err, out)
 	}
 	if os.Getuid() == 0 {
 		if err := os.MkdirAll("/run/sshd", 0o755); err != nil { // it does not start without
@@ -94,7 +94,7 @@ func (s *rsyncServers) start(addr, name string, args ...string) error {
 		}
 		<-time.After(10 * time.Millisecond)
 	}
-	return fmt.Errorf("start %s: it does not answer", name)
+	return fmt.Errorf("start %s: no response", name)
 }
 
 func (s *rsyncServers) end() error {

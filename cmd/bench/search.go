@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/trainer"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
@@ -32,12 +33,12 @@ const (
 
 func (b *bench) searchCommand() *cobra.Command {
 	p := searchPart{b: b}
-	c := b.part("search", "Best accuracy and GPU time of a search over the built-in example, beside those of a grid", func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntVar(&p.seeds, "seeds", 5, "how many seeds, from 1; each is that of the search and of all trainings")
-	c.Flags().DurationVar(&p.epoch, "epoch", 250*time.Millisecond, "how long an epoch takes at least")
-	c.Flags().StringArrayVar(&p.with, "search", nil, "change a setting of the search, such as stop=median; may be repeated")
-	needPositive(c, "seeds", &p.seeds)
-	needLonger(c, "epoch", &p.epoch)
+	c := b.part("search", "Measure best accuracy and GPU time of a search over the built-in example, compared with a grid", func(ctx context.Context) error { return p.measure(ctx) })
+	c.Flags().IntVar(&p.seeds, "seeds", 5, "number of seeds, starting at 1; each seeds the search and all its training runs")
+	c.Flags().DurationVar(&p.epoch, "epoch", 250*time.Millisecond, "minimum duration of an epoch")
+	c.Flags().StringArrayVar(&p.with, "search", nil, "override a search setting, such as stop=median (repeatable)")
+	lab.RequirePositive(c, "seeds", &p.seeds)
+	lab.RequireDuration(c, "epoch", &p.epoch)
 	return c
 }
 
@@ -49,23 +50,23 @@ type cost struct {
 
 func (p searchPart) measure(ctx context.Context) error {
 	p.b.r.figure(row{Part: "search", Name: "accuracy below the grid's", Unit: "points", Bars: []bar{{Of: "median", Less: 1}}})
-	p.b.r.figure(row{Part: "search", Name: "GPU time of the grid's", Unit: "share", Bars: []bar{{Of: "median", Less: 0.4}}})
-	p.b.r.figure(row{Part: "search", Name: "epochs of the grid's", Unit: "share"})
-	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) {
-		c := l.client(l.nodes[0])
+	p.b.r.figure(row{Part: "search", Name: "GPU time relative to the grid", Unit: "share", Bars: []bar{{Of: "median", Less: 0.4}}})
+	p.b.r.figure(row{Part: "search", Name: "epochs relative to the grid", Unit: "share"})
+	return p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) {
+		c := l.Client(l.Nodes[0])
 		for seed := 1; seed <= p.seeds; seed++ {
 			common := []string{
 				"seed=" + strconv.Itoa(seed), fmt.Sprint("epoch_seconds=", p.epoch.Seconds()),
-				"cvlab.command=[" + strconv.Quote(p.b.program) + ", example, --config, config.yaml]",
+				"cvlab.command=[" + strconv.Quote(p.b.Program) + ", example, --config, config.yaml]",
 			}
 			grid, err := p.sweep(ctx, c, api.AddRequest{Set: append([]string{"cvlab.search=null", gridRates, gridWidths}, common...)})
-			l.mustf(err, "the grid of seed %d", seed)
+			l.Mustf(err, "the grid of seed %d", seed)
 			found, err := p.sweep(ctx, c, api.AddRequest{Set: common, Search: append([]string{"seed=" + strconv.Itoa(seed)}, p.with...)})
-			l.mustf(err, "the search of seed %d", seed)
+			l.Mustf(err, "the search of seed %d", seed)
 			p.b.r.add("search", "accuracy below the grid's", 100*(grid.best-found.best))
-			p.b.r.add("search", "GPU time of the grid's", found.seconds/grid.seconds)
-			p.b.r.add("search", "epochs of the grid's", float64(found.epochs)/float64(grid.epochs))
-			p.b.r.line("search: seed %d: grid %.2f %% in %.0f GPU s and %d epochs; search %.2f %% in %.0f GPU s and %d epochs, %d trials stopped early",
+			p.b.r.add("search", "GPU time relative to the grid", found.seconds/grid.seconds)
+			p.b.r.add("search", "epochs relative to the grid", float64(found.epochs)/float64(grid.epochs))
+			p.b.Logf("search: seed %d: grid %.2f %% in %.0f GPU s and %d epochs; search %.2f %% in %.0f GPU s and %d epochs, %d trials stopped early",
 				seed, 100*grid.best, grid.seconds, grid.epochs, 100*found.best, found.seconds, found.epochs, found.stopped)
 		}
 	})
@@ -92,7 +93,7 @@ func (p searchPart) sweep(ctx context.Context, c *client.Client, r api.AddReques
 			return cost{}, fmt.Errorf("read the accuracy of experiment %d: %w", e.ID, err)
 		}
 		if len(curves.Series) != 1 {
-			return cost{}, fmt.Errorf("experiment %d has written no accuracy", e.ID)
+			return cost{}, fmt.Errorf("experiment %d recorded no accuracy", e.ID)
 		}
 		sum.best = max(sum.best, float64(curves.Series[0].Most))
 		sum.seconds += float64(d.GPUSeconds)

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 )
 
 // summary condenses samples of one kind, in one unit. The zero value means that there were none.
@@ -46,12 +48,10 @@ func percentile(sorted []float64, p float64) float64 {
 func millis(ds []time.Duration) []float64 {
 	out := make([]float64, 0, len(ds))
 	for _, d := range ds {
-		out = append(out, ms(d))
+		out = append(out, lab.Millis(d))
 	}
 	return out
 }
-
-func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // refillResult says how well slots were kept busy.
 type refillResult struct {

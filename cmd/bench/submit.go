@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
@@ -36,14 +37,14 @@ const (
 
 func (b *bench) submitCommand() *cobra.Command {
 	p := submitPart{b: b}
-	c := b.part("submit", "Acknowledged submissions a second and their latency, to the leader and to a follower; etcd and bare raft in turns",
+	c := b.part("submit", "Measure submission rate and latency on the leader and a follower, compared with etcd and bare raft",
 		func(ctx context.Context) error { return p.measure(ctx) })
-	c.Flags().IntSliceVar(&p.clients, "clients", []int{1, 8, 64}, "numbers of clients, each with one connection and one submission under way")
-	c.Flags().DurationVar(&p.length, "length", shortLength, "how long each number of clients is measured")
-	needLonger(c, "length", &p.length)
-	c.Flags().IntVar(&p.rounds, "rounds", 3, "how often each is measured, in turns with etcd and the bare library")
-	needPositive(c, "rounds", &p.rounds)
-	needEach(c, "clients", &p.clients, 1, 256)
+	c.Flags().IntSliceVar(&p.clients, "clients", []int{1, 8, 64}, "client counts; each client has one connection and one request in flight")
+	c.Flags().DurationVar(&p.length, "length", shortLength, "duration of each measurement")
+	lab.RequireDuration(c, "length", &p.length)
+	c.Flags().IntVar(&p.rounds, "rounds", 3, "number of rounds, alternating with etcd and bare raft")
+	lab.RequirePositive(c, "rounds", &p.rounds)
+	lab.RequireRange(c, "clients", &p.clients, 1, 256)
 	return c
 }
 
@@ -58,7 +59,7 @@ func (p submitPart) measure(ctx context.Context) error {
 	for _, n := range p.clients {
 		for _, target := range []string{"leader", "follower"} {
 			// Fresh clusters each time: the submissions of one point stay in the queue and must not slow the next.
-			err := p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab) { p.point(ctx, l, n, target, etcdProgram) })
+			err := p.b.withLab(ctx, 3, nil, func(ctx context.Context, l *lab.Cluster) { p.point(ctx, l, n, target, etcdProgram) })
 			if err != nil {
 				return err
 			}
@@ -68,20 +69,20 @@ func (p submitPart) measure(ctx context.Context) error {
 }
 
 // waiting measures submissions that are not held. Each is planned, and is answered with its position in a queue that grows by all of them.
-func (p submitPart) waiting(ctx context.Context, l *lab) {
-	m, _ := l.leader(ctx)
-	first, err := l.client(m).Add(ctx, heldRecord())
-	l.mustf(err, "submit what the others wait for")
+func (p submitPart) waiting(ctx context.Context, l *lab.Cluster) {
+	m, _ := l.Leader(ctx)
+	first, err := l.Client(m).Add(ctx, heldRecord())
+	l.Mustf(err, "submit the held dependency")
 	record := heldRecord()
 	record.Hold, record.After = false, []uint64{first.Experiments[0].ID}
 	n := slices.Max(p.clients)
-	name, clients := fmt.Sprintf("%d clients, leader, not held: rate", n), l.crowd(m, n, record)
+	name, clients := fmt.Sprintf("%d clients, leader, not held: rate", n), newWriters(l, m, n, record)
 	p.b.r.figure(row{Part: "submit", Name: name, Unit: "1/s"})
 	for range p.rounds {
-		took, whole := l.rate(ctx, clients, p.length)
+		took, whole := measureRate(ctx, l, clients, p.length)
 		rate := float64(len(took)) / whole.Seconds()
 		p.b.r.add("submit", name, rate)
-		p.b.r.line("submit: %d clients, not held: %.0f a second, until %d waited", n, rate, l.count(ctx, m, fsm.Pending))
+		p.b.Logf("submit: %d clients, not held: %.0f/s, with %d pending at the end", n, rate, countByStatus(ctx, l, m, fsm.Pending))
 	}
 }
 
@@ -91,18 +92,18 @@ type contender struct {
 	clients []write
 }
 
-func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgram string) {
-	m, others := l.leader(ctx)
+func (p submitPart) point(ctx context.Context, l *lab.Cluster, n int, target, etcdProgram string) {
+	m, others := l.Leader(ctx)
 	if target == "follower" {
 		m = others[0]
 	}
-	all := []contender{{"cvlab", l.crowd(m, n, heldRecord())}}
+	all := []contender{{"cvlab", newWriters(l, m, n, heldRecord())}}
 	if etcdProgram != "" {
-		e, err := startEtcd(ctx, etcdProgram, l.o.dir)
-		l.must(err)
+		e, err := startEtcd(ctx, etcdProgram, l.Options.Dir)
+		l.Must(err)
 		defer e.end()
 		url, err := e.member(ctx, target == "leader")
-		l.must(err)
+		l.Must(err)
 		peer := contender{name: "etcd"}
 		for range n {
 			peer.clients = append(peer.clients, e.putter(url))
@@ -110,8 +111,8 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 		all = append(all, peer)
 	}
 	if target == "leader" { // the library does not forward
-		bare, err := startBareRaft(ctx, p.b.self, l.o.dir)
-		l.must(err)
+		bare, err := startBareRaft(ctx, p.b.Self, l.Options.Dir)
+		l.Must(err)
 		defer bare.end()
 		peer := contender{name: "bare raft"}
 		for range n {
@@ -128,13 +129,13 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 	p.b.r.figure(latencies)
 	for range p.rounds {
 		for i, c := range all {
-			took, whole := l.rate(ctx, c.clients, p.length)
+			took, whole := measureRate(ctx, l, c.clients, p.length)
 			rate, s := float64(len(took))/whole.Seconds(), summarize(millis(took))
-			p.b.r.line("submit: %-22s %-10s %6.0f a second, p50 %.1f ms, p99 %.1f ms", name, c.name, rate, s.Median, s.P99)
+			p.b.Logf("submit: %-22s %-10s %6.0f/s, p50 %.1f ms, p99 %.1f ms", name, c.name, rate, s.Median, s.P99)
 			if i == 0 {
 				p.b.r.add("submit", rates.Name, rate)
 				p.b.r.add("submit", latencies.Name, millis(took)...)
-				l.waitQuiet(ctx) // the nodes tidy up after the load, which must not slow the next contender
+				waitQuiet(ctx, l) // the nodes tidy up after the load, which must not slow the next contender
 			} else {
 				p.b.r.compare("submit", rates.Name, c.name, rate)
 				p.b.r.compare("submit", latencies.Name, c.name, millis(took)...)
@@ -143,16 +144,16 @@ func (p submitPart) point(ctx context.Context, l *lab, n int, target, etcdProgra
 	}
 }
 
-// crowd gives n clients of one node. Like those of the peers, they send prepared bytes and only read the answer. Each submission has a key of its own.
-func (l *lab) crowd(m *member, n int, record api.AddRequest) (clients []write) {
-	token, err := datadir.ReadToken(m.dir)
-	l.must(err)
+// newWriters gives n clients of one node. Like those of the peers, they send prepared bytes and only read the answer. Each submission has a key of its own.
+func newWriters(l *lab.Cluster, m *lab.Node, n int, record api.AddRequest) (clients []write) {
+	token, err := datadir.ReadToken(m.Dir)
+	l.Must(err)
 	body, err := json.Marshal(record)
-	l.must(err)
+	l.Must(err)
 	for range n {
 		c := &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}, Timeout: 10 * time.Second}
 		clients = append(clients, func(ctx context.Context) error {
-			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+m.http+"/api/queue/add", bytes.NewReader(body))
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+m.HTTP+"/api/queue/add", bytes.NewReader(body))
 			if err != nil {
 				return err
 			}
@@ -167,12 +168,12 @@ func (l *lab) crowd(m *member, n int, record api.AddRequest) (clients []write) {
 	return clients
 }
 
-// rate is saturate after a warm-up.
-func (l *lab) rate(ctx context.Context, clients []write, length time.Duration) ([]time.Duration, time.Duration) {
+// measureRate is saturate after a warm-up.
+func measureRate(ctx context.Context, l *lab.Cluster, clients []write, length time.Duration) ([]time.Duration, time.Duration) {
 	_, _, err := saturate(ctx, clients, warmUpLength)
-	l.must(err)
+	l.Must(err)
 	took, whole, err := saturate(ctx, clients, length)
-	l.must(err)
+	l.Must(err)
 	return took, whole
 }
 
@@ -201,7 +202,7 @@ func saturate(ctx context.Context, clients []write, length time.Duration) ([]tim
 		all = append(all, t...)
 	}
 	if err == nil && len(all) == 0 {
-		err = errors.New("submit: nothing was acknowledged in that time")
+		err = errors.New("submit: no submission was acknowledged during the measurement")
 	}
 	return all, whole, err
 }

@@ -30,7 +30,7 @@ func TestEveryFigureCanBeMeasured(t *testing.T) {
 			t.Errorf("%s/figures.md: only %d fault tests", l, len(faults))
 		}
 		for _, f := range faults {
-			if !written(t, "cmd/bench", "faults_*.go", `id: "`+f[1]+`"`) {
+			if !written(t, "cmd/internal/faults", "scenario_*.go", `id: "`+f[1]+`"`) {
 				t.Errorf("%s/figures.md: there is no fault test %s", l, f[1])
 			}
 		}

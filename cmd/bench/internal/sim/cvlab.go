@@ -105,7 +105,7 @@ func (c *cluster) do(by string, command fsm.Command) (r fsm.Result) {
 		r, err = c.state.Apply(c.state.Index()+1, data)
 	}
 	if err == nil && r.Refused() {
-		err = fmt.Errorf("%s was refused at %s: %s", command.Kind(), c.now, r.Message)
+		err = fmt.Errorf("%s was rejected at %s: %s", command.Kind(), c.now, r.Message)
 	}
 	c.err = cmp.Or(c.err, err)
 	return r

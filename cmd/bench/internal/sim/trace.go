@@ -113,7 +113,7 @@ func readHeader(row []string) ([]string, error) {
 	}
 	for name := range strings.SplitSeq(columns, ",") {
 		if !slices.Contains(row, name) {
-			return nil, fmt.Errorf("the column %s is missing: begin the trace with %s", name, columns)
+			return nil, fmt.Errorf("the column %s is missing: start the trace with %s", name, columns)
 		}
 	}
 	return row, nil

@@ -1,0 +1,168 @@
+package faults
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// nodeFaults selects, kills, pauses, wipes and restarts the nodes of a cluster.
+type nodeFaults struct{ l *lab.Cluster }
+
+// reboot kills a node and starts it anew.
+func (nf *nodeFaults) reboot(ctx context.Context, m *lab.Node) {
+	nf.l.Must(m.Kill())
+	nf.l.Restart(m)
+	nf.l.WaitHealthy(ctx)
+}
+
+// repair ends the node if it runs, and gives its files their old content.
+func (nf *nodeFaults) repair(m *lab.Node, before string) error {
+	if !m.Exited() {
+		if err := m.Kill(); err != nil {
+			return err
+		}
+	}
+	return restoreFiles(before, m.Dir)
+}
+
+// care is how somebody looks after nodes that end by themselves, as systemd does.
+type care struct {
+	pause   time.Duration // before the node is started again
+	setting string        // hidden, for the node that is started again
+}
+
+// systemd is what the unit that cvlab installs does.
+func systemd() care { return care{pause: time.Second} }
+
+// supervise looks after the nodes while f runs. It gives how often a node was started again.
+func (nf *nodeFaults) supervise(ctx context.Context, how care, f func()) (restarts int) {
+	var mu sync.Mutex
+	caring, stop := context.WithCancel(ctx)
+	var g sync.WaitGroup
+	for _, m := range nf.l.Nodes {
+		g.Go(func() {
+			for caring.Err() == nil {
+				if m.Exited() {
+					_ = backoff.Sleep(caring, how.pause) // its end ends the loop, after the node was started
+					nf.restartWith(m, how.setting)
+					mu.Lock()
+					restarts++
+					mu.Unlock()
+				}
+				_ = backoff.Sleep(caring, 20*time.Millisecond)
+			}
+		})
+	}
+	g.Go(func() { defer stop(); f() })
+	nf.l.Wait(&g)
+	return restarts
+}
+
+// workers gives n nodes that do not lead, those without a vote first.
+func (nf *nodeFaults) workers(ctx context.Context, n int) []*lab.Node {
+	leads, others := nf.l.Leader(ctx)
+	s, err := nf.l.Status(ctx, leads)
+	nf.l.Mustf(err, "list the voters")
+	votes := map[string]int{}
+	for _, x := range s.Nodes {
+		if x.Role != "learner" {
+			votes[x.Name] = 1
+		}
+	}
+	slices.SortStableFunc(others, func(x, y *lab.Node) int { return cmp.Compare(votes[x.Name], votes[y.Name]) })
+	return others[:n]
+}
+
+// freeze pauses a node's process, and gives what lets it go on.
+func (nf *nodeFaults) freeze(m *lab.Node) (goOn func()) {
+	p := m.Daemon().Process
+	nf.l.Mustf(p.Signal(syscall.SIGSTOP), "pause %s", m.Name)
+	return func() { nf.l.Fail(p.Signal(syscall.SIGCONT)) }
+}
+
+// powerOff kills all processes of some machines, and discards all that they have not synced.
+func (nf *nodeFaults) powerOff(ctx context.Context, nodes ...*lab.Node) {
+	nf.cutPower(ctx, powerloss.AllUnsynced, nodes...)
+}
+
+// cutPower is powerOff with a choice of what is lost.
+func (nf *nodeFaults) cutPower(ctx context.Context, loss powerloss.Loss, nodes ...*lab.Node) {
+	var cut sync.WaitGroup
+	for _, m := range nodes {
+		cut.Go(func() { nf.l.Must(m.Kill()) })
+	}
+	nf.l.Wait(&cut)
+	nf.l.Until(ctx, workload.StartTimeout, "the machines' processes to exit", func() bool {
+		return !slices.ContainsFunc(nodes, func(m *lab.Node) bool {
+			nf.killSupervisors(m) // again each time: one may have been starting
+			left, err := processes.Supervisors(m.Dir)
+			nf.l.Must(err)
+			return len(left) > 0
+		})
+	})
+	for _, m := range nodes {
+		nf.l.Must(nf.l.Options.Disks.Of(m).Power.Cut(loss))
+	}
+}
+
+// powerOn starts machines as after a boot.
+func (nf *nodeFaults) powerOn(nodes ...*lab.Node) {
+	for _, m := range nodes {
+		m.BootID = fmt.Sprintf("00000000-0000-4000-8000-%012x", rand.Uint64N(1<<48))
+		nf.l.Restart(m)
+	}
+}
+
+// restartWith starts a node again with a hidden setting, until the next restart only.
+func (nf *nodeFaults) restartWith(m *lab.Node, setting string) {
+	if !m.Exited() {
+		nf.l.Must(m.Kill())
+	}
+	if setting != "" {
+		m.Env = []string{setting}
+		defer func() { m.Env = nil }()
+	}
+	nf.l.Restart(m)
+}
+
+// killSupervisors kills all supervisors of a node.
+func (nf *nodeFaults) killSupervisors(m *lab.Node) {
+	pids, err := processes.Supervisors(m.Dir)
+	nf.l.Must(err)
+	for _, pid := range pids {
+		nf.l.Must(processes.SignalSupervisor(pid, m.Dir, unix.SIGKILL))
+	}
+}
+
+// wipe takes everything from a dead node.
+func (nf *nodeFaults) wipe(m *lab.Node) {
+	nf.l.Mustf(errors.Join(os.RemoveAll(m.Dir), os.Mkdir(m.Dir, 0o700)), "wipe %s", m.Name)
+}
+
+// idOf gives the ID under which a node is known.
+func (nf *nodeFaults) idOf(ctx context.Context, ask, m *lab.Node) string {
+	s, err := nf.l.Status(ctx, ask)
+	nf.l.Mustf(err, "look up the ID of %s", m.Name)
+	i := slices.IndexFunc(s.Nodes, func(n api.ClusterNode) bool { return n.HTTP == m.HTTP })
+	if i < 0 {
+		nf.l.Must(fmt.Errorf("look up the ID of %s: not a member", m.Name))
+	}
+	return s.Nodes[i].ID
+}

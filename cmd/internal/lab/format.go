@@ -1,0 +1,21 @@
+package lab
+
+import (
+	"fmt"
+	"time"
+)
+
+// FormatNumber prints three significant digits or so, without an exponent.
+func FormatNumber(v float64) string {
+	switch {
+	case v >= 100 || v == 0:
+		return fmt.Sprintf("%.0f", v)
+	case v >= 10:
+		return fmt.Sprintf("%.1f", v)
+	default:
+		return fmt.Sprintf("%.2f", v)
+	}
+}
+
+// Millis returns d in milliseconds.
+func Millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -1,0 +1,122 @@
+package lab
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// FailoverClient makes a client that knows all nodes and repeats; it asks first first.
+func (l *Cluster) FailoverClient(first *Node) *client.Client {
+	return l.Client(first, l.Except(first)...)
+}
+
+// Ready asks one node's /readyz.
+func (l *Cluster) Ready(ctx context.Context, m *Node) bool {
+	status, _, err := l.Get(ctx, m, "/readyz")
+	return err == nil && status == http.StatusOK
+}
+
+// Get makes one plain request to one node.
+func (l *Cluster) Get(ctx context.Context, m *Node, path string) (status int, body string, err error) {
+	return l.Request(ctx, m, http.MethodGet, path, nil)
+}
+
+// Request makes one plain request to one node, with its token, and gives the answer as it came.
+func (l *Cluster) Request(ctx context.Context, m *Node, method, path string, question []byte) (status int, body string, err error) {
+	token, err := datadir.ReadToken(m.Dir)
+	if err != nil {
+		return 0, "", err
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+m.HTTP+path, bytes.NewReader(question))
+	if err != nil {
+		return 0, "", fmt.Errorf("request to %s: %w", m.Name, err)
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := l.HTTPClient().Do(req)
+	if err != nil {
+		return 0, "", fmt.Errorf("request to %s: %w", m.Name, err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, "", fmt.Errorf("request to %s: %w", m.Name, err)
+	}
+	return resp.StatusCode, string(text), nil
+}
+
+// Client makes a client that asks m first and then the others given, with the token of m's own machine.
+func (l *Cluster) Client(m *Node, others ...*Node) *client.Client {
+	c, err := l.clientFor(l.Options.HTTP, 0, m, others...)
+	l.Must(err)
+	return c
+}
+
+// ClientNoRetry makes a client that asks m and does not repeat.
+func (l *Cluster) ClientNoRetry(m *Node) *client.Client {
+	c, err := l.clientFor(l.Options.HTTP, 1, m)
+	l.Must(err)
+	return c
+}
+
+func (l *Cluster) clientFor(via *http.Client, retry time.Duration, m *Node, others ...*Node) (*client.Client, error) {
+	token, err := datadir.ReadToken(m.Dir)
+	if err != nil {
+		return nil, err
+	}
+	o := client.Options{URL: "http://" + m.HTTP, Token: token, RetryFor: retry, HTTP: via}
+	for _, f := range others {
+		o.Fallback = append(o.Fallback, client.Address{URL: "http://" + f.HTTP})
+	}
+	c, err := client.New(o)
+	if err != nil {
+		return nil, fmt.Errorf("create a client for %s: %w", m.Name, err)
+	}
+	return c, nil
+}
+
+// HTTPClient makes plain requests.
+func (l *Cluster) HTTPClient() *http.Client {
+	if l.Options.HTTP != nil {
+		return l.Options.HTTP
+	}
+	return http.DefaultClient
+}
+
+// Status asks one node how it sees the cluster.
+func (l *Cluster) Status(ctx context.Context, m *Node) (api.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	c, err := l.clientFor(l.HTTPClient(), 1, m) // a connection for each look would count as the node's memory
+	if err != nil {
+		return api.ClusterStatus{}, err
+	}
+	return c.Cluster(ctx)
+}
+
+// Detail gives one experiment as a node knows it.
+func (l *Cluster) Detail(ctx context.Context, m *Node, id uint64) (api.Detail, error) {
+	d, err := l.ClientNoRetry(m).Get(ctx, id)
+	if err != nil {
+		return d, fmt.Errorf("get experiment %d on %s: %w", id, m.Name, err)
+	}
+	return d, nil
+}
+
+// DescribeAttempts tells what is recorded of an experiment's attempts.
+func DescribeAttempts(d api.Detail) string {
+	var text strings.Builder
+	for _, a := range d.Attempts {
+		fmt.Fprintf(&text, " attempt %d on %s, token %s, %s: %s;", a.Number, a.Node, a.Token, a.Class, a.Sentence)
+	}
+	return text.String()
+}
