@@ -163,7 +163,7 @@ func TestLoginKnowsAllMachines(t *testing.T) {
 		t.Errorf("another machine than expected: exit code %d, %s", code, errs)
 	}
 	ci = newPerson(t, both, "CVLAB_FINGERPRINT="+ids["m1"])
-	if _, errs, code := ci.cvlab("queue"); code != exitUsage || !strings.Contains(errs, "one for each") {
+	if _, errs, code := ci.cvlab("queue"); code != exitUsage || !strings.Contains(errs, "one fingerprint per server") {
 		t.Errorf("one ID for two machines: exit code %d, %s", code, errs)
 	}
 }

@@ -1,7 +1,10 @@
-// Package api has the types of cvlab's REST API: what requests and answers look like in JSON, how errors are told, and the names of
-// headers and paths that a server and its clients share. The description at /api/openapi.json and the TypeScript types of the pages
-// (ui/src/api.gen.ts) are generated from them.
+// Package api defines cvlab's REST API: the JSON types of requests, responses and errors, and the
+// header names and paths that servers and clients share. The OpenAPI document at /api/openapi.json
+// and the web UI's TypeScript types (ui/src/api.gen.ts) are generated from these types.
 //
-// The packages below it use these types: server answers requests, client makes them, present turns the replicated state into answers,
-// and output reads what runs have written. DESIGN.md tells how they work together, and how to add a route.
+// This package and [github.com/deveronica/cvlab/ui/api/client] are the only stable Go packages of
+// the module: they stay source compatible across releases, as do the types of other packages that
+// they expose. Everything else may change without notice.
+//
+// ui/server/DESIGN.md describes the server and how to add a route.
 package api

@@ -69,7 +69,7 @@ func (x *Explanation) Headline(now time.Time) string {
 	case x.Estimate != nil:
 		parts = append(parts, x.Estimate.Text(now))
 	case x.Line > 0:
-		parts = append(parts, "no estimate of when")
+		parts = append(parts, "start time unknown")
 	}
 	return strings.Join(parts, " · ")
 }
@@ -88,9 +88,9 @@ func (k *Kept) Text(now time.Time) string {
 		if k.Until != nil {
 			until = "about " + ClockText(*k.Until, now)
 		}
-		return fmt.Sprintf("kept for experiment %d of %s until %s", k.Experiment, k.User, until)
+		return fmt.Sprintf("reserved for experiment %d of %s until %s", k.Experiment, k.User, until)
 	}
-	text := "kept for " + cmp.Or(k.User, "maintenance")
+	text := "reserved for " + cmp.Or(k.User, "maintenance")
 	if k.From != nil && k.From.After(now) {
 		text += " from " + ClockText(*k.From, now)
 	}

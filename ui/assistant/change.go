@@ -16,17 +16,17 @@ import (
 
 // submission is what an assistant may ask for. Its fields have the names of the API.
 type submission struct {
-	Like      uint64   `json:"like,omitempty" jsonschema:"the number of an experiment: the same config and code again, changed by set"`
-	Config    string   `json:"config,omitempty" jsonschema:"a YAML config, as cvlab run takes it; a list as a value sweeps"`
+	Like      uint64   `json:"like,omitempty" jsonschema:"ID of an experiment whose config and code to reuse, with the overrides in set"`
+	Config    string   `json:"config,omitempty" jsonschema:"a YAML config, as for cvlab run; a list value creates a sweep"`
 	Command   []string `json:"command,omitempty" jsonschema:"a program with its arguments, instead of a config"`
-	Set       []string `json:"set,omitempty" jsonschema:"keys of the config, such as lr=0.01 or lr=[0.1, 0.01]"`
+	Set       []string `json:"set,omitempty" jsonschema:"config overrides, such as lr=0.01 or lr=[0.1, 0.01]"`
 	Project   string   `json:"project,omitempty"`
 	Name      string   `json:"name,omitempty"`
 	Priority  string   `json:"priority,omitempty" jsonschema:"low, normal, high or urgent"`
 	Device    string   `json:"device,omitempty" jsonschema:"any, cpu, or the name of a machine"`
 	GPUs      *int     `json:"gpus,omitempty"`
 	GPUMemory string   `json:"gpu_memory,omitempty" jsonschema:"free memory that each GPU must have, such as 20GiB"`
-	TimeLimit string   `json:"time_limit,omitempty" jsonschema:"such as 12h"`
+	TimeLimit string   `json:"time_limit,omitempty" jsonschema:"maximum run time, such as 12h"`
 	After     []uint64 `json:"after,omitempty" jsonschema:"start when these experiments have completed"`
 }
 
@@ -40,7 +40,7 @@ func (t tools) request(ctx context.Context, s submission) (api.AddRequest, error
 		}
 	}
 	if given != 1 {
-		return r, errors.New("give one of like, config and command")
+		return r, errors.New("specify exactly one of like, config and command")
 	}
 	like := s.Like
 	s.Like = 0
@@ -97,15 +97,15 @@ func (t tools) preview(ctx context.Context, in submission) (string, error) {
 		}
 	}
 	if p.Fits != nil {
-		l.line("%d of them would start at once.", p.Fits.Now)
-		l.unless(p.Fits.Waiting, "The rest waits: %s")
+		l.line("%d of them would start immediately.", p.Fits.Now)
+		l.unless(p.Fits.Waiting, "The rest would wait: %s")
 	}
-	l.unless(api.SecretsText(p.Secrets), "It receives the secrets %s")
+	l.unless(api.SecretsText(p.Secrets), "Secrets passed to the runs: %s")
 	for _, w := range p.Warnings {
 		l.line("warning: %s %s", clean(w.Message), clean(w.Hint))
 	}
 	if p.Mistake != nil {
-		l.line("It can never start: %s %s", clean(p.Mistake.Message), clean(p.Mistake.Hint))
+		l.line("The submission can never start: %s %s", clean(p.Mistake.Message), clean(p.Mistake.Hint))
 		return l.String(), nil
 	}
 	word, err := confirm(strings.ToLower(rand.Text()[:12]), r)
@@ -118,7 +118,7 @@ func (t tools) preview(ctx context.Context, in submission) (string, error) {
 
 type submitInput struct {
 	submission
-	Confirmation string `json:"confirmation" jsonschema:"as preview gave it for the same submission"`
+	Confirmation string `json:"confirmation" jsonschema:"the confirmation that preview returned for the same submission"`
 }
 
 func (t tools) submit(ctx context.Context, in submitInput) (string, error) {
@@ -128,7 +128,7 @@ func (t tools) submit(ctx context.Context, in submitInput) (string, error) {
 	}
 	nonce, _, _ := strings.Cut(in.Confirmation, "-")
 	if word, err := confirm(nonce, r); err != nil || word != in.Confirmation || len(nonce) < 12 {
-		return "", errors.Join(err, errors.New("this is not what preview has shown: call preview with the same arguments, show the result to the person you work for, and then submit with its confirmation"))
+		return "", errors.Join(err, errors.New("the submission does not match its preview: call preview with the same arguments, show the result to the user, and then submit with its confirmation"))
 	}
 	r.Key = "assistant-" + in.Confirmation // the same call again submits nothing twice
 	added, err := t.client.Add(ctx, r)
@@ -150,8 +150,8 @@ func (t tools) submit(ctx context.Context, in submitInput) (string, error) {
 }
 
 type changeInput struct {
-	IDs    []uint64 `json:"ids" jsonschema:"numbers of at most 100 experiments"`
-	Reason string   `json:"reason,omitempty" jsonschema:"why, for the people who see them"`
+	IDs    []uint64 `json:"ids" jsonschema:"IDs of at most 100 experiments"`
+	Reason string   `json:"reason,omitempty" jsonschema:"reason, shown to users with the experiments"`
 }
 
 func (t tools) cancel(ctx context.Context, in changeInput) (string, error) {
@@ -165,7 +165,7 @@ func (t tools) retry(ctx context.Context, in changeInput) (string, error) {
 // change does something to experiments of the assistant's person. An administrator may change others', and an assistant should not.
 func (t tools) change(ctx context.Context, action string, in changeInput) (string, error) {
 	if len(in.IDs) == 0 || len(in.IDs) > 100 {
-		return "", errors.New("name 1 to 100 experiments")
+		return "", errors.New("specify 1 to 100 experiments")
 	}
 	me, err := t.client.Me(ctx)
 	if err != nil {
@@ -177,7 +177,7 @@ func (t tools) change(ctx context.Context, action string, in changeInput) (strin
 			return "", err
 		}
 		if d.User != me.User {
-			return "", fmt.Errorf("experiment %d is %s's, and you work for %s; nothing was changed", id, clean(d.User), clean(me.User))
+			return "", fmt.Errorf("experiment %d belongs to %s, but the current user is %s; nothing was changed", id, clean(d.User), clean(me.User))
 		}
 	}
 	q := api.BulkRequest{Action: action, IDs: in.IDs}

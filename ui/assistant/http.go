@@ -39,7 +39,7 @@ type inside struct {
 // maxInside bounds an answer that is held in memory.
 const maxInside = 32 << 20
 
-var errLarge = errors.New("the answer is too large: ask for less")
+var errLarge = errors.New("the response is too large: request less data")
 
 // RoundTrip implements http.RoundTripper.
 func (x inside) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -33,7 +33,7 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 	}
 	var l list
 	if cluster.Trouble != "" {
-		l.line("The cluster has trouble: %s", clean(cluster.Trouble))
+		l.line("Cluster problem: %s", clean(cluster.Trouble))
 	}
 	for _, s := range fsm.Statuses() {
 		if n := queue.Counts[s]; n > 0 {
@@ -42,7 +42,7 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 	}
 	for _, d := range devices {
 		l.line("")
-		l.line("machine %s: %s%s", clean(d.Name), d.State, map[bool]string{true: ", takes no new work"}[d.Draining || d.NoExec])
+		l.line("machine %s: %s%s", clean(d.Name), d.State, map[bool]string{true: ", not accepting new work"}[d.Draining || d.NoExec])
 		for _, g := range d.GPUs {
 			holder := "free"
 			switch {
@@ -58,7 +58,7 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 			case g.State != "idle":
 				holder = g.State
 			}
-			l.line("  GPU %d, %s: %s; %.0f of %.0f GiB used, %.0f %% busy", g.Index, clean(g.Name), holder, float64(g.MemoryUsed)/(1<<30), float64(g.MemoryTotal)/(1<<30), g.Utilization)
+			l.line("  GPU %d, %s: %s; %.0f of %.0f GiB used, %.0f%% utilization", g.Index, clean(g.Name), holder, float64(g.MemoryUsed)/(1<<30), float64(g.MemoryTotal)/(1<<30), g.Utilization)
 		}
 		for _, w := range append(slices.Clone(d.Faults), d.Warnings...) {
 			l.line("  warning: %s", clean(w))
@@ -68,12 +68,12 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 }
 
 type findInput struct {
-	Text   string   `json:"text,omitempty" jsonschema:"words that must all match; user:ana, project:vit, tag:best, lr<0.01 and val_acc>=0.9 work too"`
+	Text   string   `json:"text,omitempty" jsonschema:"search terms that must all match; also accepts filters such as user:ana, project:vit, tag:best, lr<0.01 and val_acc>=0.9"`
 	Status []string `json:"status,omitempty" jsonschema:"any of pending, running, held, completed, failed, cancelled"`
-	Sweep  uint64   `json:"sweep,omitempty" jsonschema:"the number of the first experiment of a sweep"`
-	Sort   string   `json:"sort,omitempty" jsonschema:"id, created, started, ended, queue, metrics.NAME (last value), min.NAME, max.NAME or params.KEY; a - before it turns the order round"`
-	Limit  int      `json:"limit,omitempty" jsonschema:"1 to 100, 20 if left out"`
-	Cursor string   `json:"cursor,omitempty" jsonschema:"where the next page begins, as the page before said"`
+	Sweep  uint64   `json:"sweep,omitempty" jsonschema:"ID of the sweep's first experiment"`
+	Sort   string   `json:"sort,omitempty" jsonschema:"id, created, started, ended, queue, metrics.NAME (last value), min.NAME, max.NAME or params.KEY; prefix with - to reverse the order"`
+	Limit  int      `json:"limit,omitempty" jsonschema:"maximum number of results, 1 to 100; defaults to 20"`
+	Cursor string   `json:"cursor,omitempty" jsonschema:"cursor returned by the previous page"`
 }
 
 func (t tools) find(ctx context.Context, in findInput) (string, error) {
@@ -98,19 +98,19 @@ func (t tools) find(ctx context.Context, in findInput) (string, error) {
 	if len(counts) == 0 {
 		return "No experiment matches.\n", nil
 	}
-	l.line("Matching, whatever their status: %s.", strings.Join(counts, ", "))
+	l.line("Matches in all statuses: %s.", strings.Join(counts, ", "))
 	for _, e := range found.Experiments {
 		l.line("%s", summary(e))
 	}
 	if found.Next != "" {
-		l.line("There are more: cursor %q gives the next page. Narrow the search if you need only some.", found.Next)
+		l.line("More results: pass cursor %q for the next page. Narrow the search if you need only some.", found.Next)
 	}
 	return l.String(), nil
 }
 
 // summary is one experiment in a line.
 func summary(e api.Experiment) string {
-	parts := []string{fmt.Sprintf("%d %s %s, project %s, of %s", e.ID, e.Status, phrase(e.Name), phrase(e.Project), clean(e.User))}
+	parts := []string{fmt.Sprintf("%d %s %s, project %s, user %s", e.ID, e.Status, phrase(e.Name), phrase(e.Project), clean(e.User))}
 	for _, p := range e.Params {
 		parts = append(parts, fmt.Sprintf("%s=%s", clean(p.Key), clean(string(p.Value))))
 	}
@@ -119,7 +119,7 @@ func summary(e api.Experiment) string {
 		parts = append(parts, fmt.Sprintf("%s %s (%s to %s)", clean(name), value(v.Last), value(v.Min), value(v.Max)))
 	}
 	if e.Progress != nil && e.Status == fsm.Running {
-		parts = append(parts, fmt.Sprintf("%.0f %% done", 100*e.Progress.Fraction))
+		parts = append(parts, fmt.Sprintf("%.0f%% done", 100*e.Progress.Fraction))
 	}
 	if why := cmp.Or(e.Reason, e.ErrorLine, e.Message); why != "" {
 		parts = append(parts, phrase(why))
@@ -138,7 +138,7 @@ func metricNames(e api.Experiment) []string {
 }
 
 type oneInput struct {
-	ID uint64 `json:"id" jsonschema:"the number of the experiment"`
+	ID uint64 `json:"id" jsonschema:"experiment ID"`
 }
 
 func (t tools) show(ctx context.Context, in oneInput) (string, error) {
@@ -149,9 +149,9 @@ func (t tools) show(ctx context.Context, in oneInput) (string, error) {
 	var l list
 	l.line("%s", summary(d.Experiment))
 	l.line("submitted %s", when(d.CreatedAt))
-	l.unless(d.Message, "how it ended, or why it is held: %s")
+	l.unless(d.Message, "outcome or hold reason: %s")
 	for _, a := range d.Attempts {
-		span := "given to its machine " + when(a.AssignedAt)
+		span := "assigned " + when(a.AssignedAt)
 		if a.StartedAt != nil {
 			span = "started " + when(*a.StartedAt)
 		}
@@ -161,7 +161,7 @@ func (t tools) show(ctx context.Context, in oneInput) (string, error) {
 		l.line("attempt %d on %s, %d GPUs: %s; %s", a.Number, clean(a.Node), len(a.GPUs), span, clean(cmp.Or(a.Sentence, string(a.Class), string(a.State))))
 	}
 	if len(d.Checkpoints) > 0 {
-		l.line("newest checkpoint: %s, of %s", phrase(d.Checkpoints[0].Path), when(d.Checkpoints[0].At))
+		l.line("latest checkpoint: %s, saved %s", phrase(d.Checkpoints[0].Path), when(d.Checkpoints[0].At))
 	}
 	if d.Notes != "" {
 		l.WriteString(quoted("notes", d.Notes))
@@ -194,20 +194,20 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 		l.line("%s", clean(w.Sentence))
 	}
 	if w.StartsBy != nil {
-		l.line("it is promised to start by %s", api.ClockText(*w.StartsBy, now))
+		l.line("promised to start by %s", api.ClockText(*w.StartsBy, now))
 	}
 	if w.Left != nil {
-		l.line("it ends %s, judged by: %s", w.Left.Text(now), clean(w.Left.Basis))
+		l.line("finishes %s, based on: %s", w.Left.Text(now), clean(w.Left.Basis))
 	}
 	for _, text := range slices.Concat(w.Waited, w.Hints) {
 		l.line("%s", clean(text))
 	}
 	l.unless(w.Start, "what would start it: %s")
 	if w.Estimate != nil {
-		l.line("about %.0f minutes from now, judged by: %s", w.Estimate.Seconds/60, clean(w.Estimate.Basis))
+		l.line("about %.0f minutes from now, based on: %s", w.Estimate.Seconds/60, clean(w.Estimate.Basis))
 	}
 	if len(w.Blocking) > 0 {
-		l.line("it waits for the experiments %s", numbers(w.Blocking[:min(len(w.Blocking), 20)]))
+		l.line("waiting for experiments %s", numbers(w.Blocking[:min(len(w.Blocking), 20)]))
 	}
 	for _, n := range w.Nodes {
 		l.line("%s: %s", clean(n.Name), clean(n.Sentence))
@@ -218,7 +218,7 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 		}
 	}
 	if !w.Status.Ended() {
-		l.line("Times are in UTC; now is %s.", when(now))
+		l.line("Times are in UTC; the current time is %s.", when(now))
 	}
 	return l.String(), nil
 }

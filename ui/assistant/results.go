@@ -14,10 +14,10 @@ import (
 )
 
 type outputInput struct {
-	ID      uint64 `json:"id" jsonschema:"the number of the experiment"`
-	Attempt int    `json:"attempt,omitempty" jsonschema:"which attempt, the newest if left out"`
-	Lines   int    `json:"lines,omitempty" jsonschema:"how many of the last lines, 50 if left out, at most 500"`
-	Find    string `json:"find,omitempty" jsonschema:"only lines with this text, of the last 100,000 lines; case does not matter"`
+	ID      uint64 `json:"id" jsonschema:"experiment ID"`
+	Attempt int    `json:"attempt,omitempty" jsonschema:"attempt number; defaults to the latest"`
+	Lines   int    `json:"lines,omitempty" jsonschema:"number of lines from the end, at most 500; defaults to 50"`
+	Find    string `json:"find,omitempty" jsonschema:"return only lines that contain this text, case-insensitive; searches the last 100,000 lines"`
 }
 
 // searched is how many lines are looked through for a text.
@@ -49,7 +49,7 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 		}
 	}
 	if in.Find != "" {
-		what = fmt.Sprintf("%d lines have that text; the last of them", len(kept))
+		what = fmt.Sprintf("%d lines match; the last matches", len(kept))
 	}
 	shown, size := len(kept), 0
 	for shown > 0 && len(kept)-shown < lines && size+len(kept[shown-1]) <= maxText {
@@ -62,15 +62,15 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 	}
 	answer := quoted(what, strings.Join(kept[shown:], ""))
 	if printed.Incomplete {
-		answer += "The end may be missing: the machine that has it does not answer now.\n"
+		answer += "The output may be incomplete: the machine that stores it is unreachable.\n"
 	}
 	return answer, nil
 }
 
 type metricsInput struct {
-	ID     uint64   `json:"id" jsonschema:"the number of the experiment"`
-	Keys   []string `json:"keys,omitempty" jsonschema:"names of metrics, all if left out"`
-	Points int      `json:"points,omitempty" jsonschema:"values of each curve, 10 if left out, at most 100"`
+	ID     uint64   `json:"id" jsonschema:"experiment ID"`
+	Keys   []string `json:"keys,omitempty" jsonschema:"metric names; defaults to all"`
+	Points int      `json:"points,omitempty" jsonschema:"points per curve, at most 100; defaults to 10"`
 }
 
 func (t tools) metrics(ctx context.Context, in metricsInput) (string, error) {
@@ -86,10 +86,10 @@ func (t tools) metrics(ctx context.Context, in metricsInput) (string, error) {
 	l.unless(m.Error, "%s")
 	for _, s := range m.Series {
 		if l.Len() > maxText {
-			l.line("There are more; name the keys that you need.")
+			l.line("More metrics exist; specify the keys that you need.")
 			break
 		}
-		l.line("%s: last %s at step %s, least %s at %s, most %s at %s, %d values", phrase(s.Key), value(s.Last), value(s.LastStep), value(s.Least), value(s.LeastStep), value(s.Most), value(s.MostStep), s.Count)
+		l.line("%s: last %s at step %s, min %s at %s, max %s at %s, %d values", phrase(s.Key), value(s.Last), value(s.LastStep), value(s.Least), value(s.LeastStep), value(s.Most), value(s.MostStep), s.Count)
 		var curve []string
 		for i := range min(len(s.Steps), len(s.Values)) {
 			curve = append(curve, value(s.Steps[i])+":"+value(s.Values[i]))
@@ -100,18 +100,18 @@ func (t tools) metrics(ctx context.Context, in metricsInput) (string, error) {
 		l.line("note: %s", clean(n.Text))
 	}
 	if l.Len() == 0 {
-		return "It has reported no metrics.\n", nil
+		return "The experiment has reported no metrics.\n", nil
 	}
 	return l.String(), nil
 }
 
 type compareInput struct {
-	IDs []uint64 `json:"ids" jsonschema:"numbers of 2 to 20 experiments"`
+	IDs []uint64 `json:"ids" jsonschema:"IDs of 2 to 20 experiments"`
 }
 
 func (t tools) compare(ctx context.Context, in compareInput) (string, error) {
 	if len(in.IDs) < 2 || len(in.IDs) > 20 {
-		return "", errors.New("compare 2 to 20 experiments at once; find_experiments with a sort finds the best ones of many")
+		return "", errors.New("specify 2 to 20 experiments; to find the best of many, call find_experiments with sort")
 	}
 	d, err := t.client.Differences(ctx, in.IDs)
 	if err != nil {
@@ -119,7 +119,7 @@ func (t tools) compare(ctx context.Context, in compareInput) (string, error) {
 	}
 	var l list
 	if len(d.Keys) == 0 {
-		l.line("Their configs do not differ.")
+		l.line("The configs are identical.")
 	}
 	for _, r := range d.Runs {
 		e, err := t.client.Get(ctx, r.Experiment)
@@ -137,8 +137,8 @@ func (t tools) compare(ctx context.Context, in compareInput) (string, error) {
 }
 
 type filesInput struct {
-	ID     uint64 `json:"id" jsonschema:"the number of the experiment"`
-	Cursor string `json:"cursor,omitempty" jsonschema:"where the next page begins, as the page before said"`
+	ID     uint64 `json:"id" jsonschema:"experiment ID"`
+	Cursor string `json:"cursor,omitempty" jsonschema:"cursor returned by the previous page"`
 }
 
 func (t tools) files(ctx context.Context, in filesInput) (string, error) {
@@ -152,15 +152,15 @@ func (t tools) files(ctx context.Context, in filesInput) (string, error) {
 		l.line("%s %d bytes, %s, %s", phrase(f.Path), f.Size, f.Kind, when(f.ModifiedAt))
 	}
 	if page.Next != "" {
-		l.line("There are more: cursor %q gives the next page.", page.Next)
+		l.line("More results: pass cursor %q for the next page.", page.Next)
 	}
 	return l.String(), nil
 }
 
 type fileInput struct {
-	ID   uint64 `json:"id" jsonschema:"the number of the experiment"`
-	Path string `json:"path" jsonschema:"as list_files gives it"`
-	From int64  `json:"from,omitempty" jsonschema:"the first byte, 0 if left out"`
+	ID   uint64 `json:"id" jsonschema:"experiment ID"`
+	Path string `json:"path" jsonschema:"file path as returned by list_files"`
+	From int64  `json:"from,omitempty" jsonschema:"byte offset to start at; defaults to 0"`
 }
 
 func (t tools) file(ctx context.Context, in fileInput) (string, error) {
@@ -178,11 +178,11 @@ func (t tools) file(ctx context.Context, in fileInput) (string, error) {
 		part, end = part[:len(part)-1], end-1
 	}
 	if !utf8.Valid(part) || strings.ContainsRune(string(part), 0) {
-		return "", fmt.Errorf("%s is not a text of UTF-8; it has %d bytes. A person gets it with: cvlab get %d %s", phrase(in.Path), size, in.ID, phrase(in.Path))
+		return "", fmt.Errorf("%s is not UTF-8 text (%d bytes). The user can download it with: cvlab get %d %s", phrase(in.Path), size, in.ID, phrase(in.Path))
 	}
 	answer := quoted(fmt.Sprintf("bytes %d to %d of %d of %s", max(in.From, 0), end, size, phrase(in.Path)), string(part))
 	if end < size {
-		answer += fmt.Sprintf("It goes on: from %d.\n", end)
+		answer += fmt.Sprintf("The file continues: read the rest with from=%d.\n", end)
 	}
 	return answer, nil
 }

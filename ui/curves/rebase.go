@@ -139,7 +139,7 @@ func (p piece) draw(ctx context.Context, charts Charts, q MetricsRequest) ([]api
 		one.Keys, one.From, one.To = keys, q.From-by, q.To-by
 		got, err := charts.Metrics(ctx, one)
 		if err != nil {
-			return nil, fmt.Errorf("draw attempt %d: %w", p.of.Number, err)
+			return nil, fmt.Errorf("read the curves of attempt %d: %w", p.of.Number, err)
 		}
 		all = append(all, got.Series...)
 	}

@@ -224,7 +224,7 @@ func BadCursor() *api.Error {
 	return api.NewError(http.StatusBadRequest, message.New("api.cursor_unknown"), message.New("api.next_cursor"))
 }
 
-var errBadCursor = errors.New("not a cursor")
+var errBadCursor = errors.New("invalid cursor")
 
 func parseCursor(text string) (*cursor, error) {
 	if len(text) > maxCursor {

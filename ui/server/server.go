@@ -115,7 +115,7 @@ type Server struct {
 // New makes a Server. All of Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required.
 func New(o Options) (*Server, error) {
 	if o.Cluster == nil || o.Machines == nil || o.Runs == nil || o.Charts == nil || o.Code == nil || o.Joins == nil || o.Imports == nil || o.Logger == nil {
-		return nil, errors.New("make API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
+		return nil, errors.New("create API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
 	s := &Server{

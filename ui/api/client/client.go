@@ -47,7 +47,7 @@ func (o *Options) Ask(servers []string, fingerprints string) error {
 	ids := make([]string, len(servers))
 	if fingerprints != "" {
 		if ids = strings.Split(fingerprints, ","); len(ids) != len(servers) {
-			return fmt.Errorf("%d servers and %d fingerprints: give one for each server, in the same order", len(servers), len(ids))
+			return fmt.Errorf("got %d servers and %d fingerprints: specify one fingerprint per server, in the same order", len(servers), len(ids))
 		}
 	}
 	o.URL, o.Fingerprint = strings.TrimSpace(servers[0]), strings.TrimSpace(ids[0])
@@ -112,7 +112,7 @@ func newEndpoint(s Address, use *http.Client) (endpoint, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return endpoint{}, fmt.Errorf("server URL %q is not of the form http://host:8000", s.URL)
+		return endpoint{}, fmt.Errorf("invalid server URL %q: use the form http://host:8000", s.URL)
 	}
 	if s.Fingerprint != "" && u.Scheme == "http" && !isLoopback(u.Hostname()) {
 		u.Scheme = "https" // the token must not travel in the clear when there is a way to know the other end
@@ -137,7 +137,7 @@ func isLoopback(host string) bool {
 }
 
 // errWrongKey ends a handshake with a server that is not the node that was asked for.
-var errWrongKey = errors.New("the server's key is not the one that was pinned: it is another machine, or its data directory was replaced; if that was meant, sign in again with cvlab login")
+var errWrongKey = errors.New("the server's key does not match the pinned fingerprint: this is a different machine, or its data directory was replaced; if that is expected, sign in again with cvlab login")
 
 // pinned accepts any certificate with the node's key when a fingerprint is given, and what the system trusts otherwise.
 func pinned(fingerprint string) *tls.Config {

@@ -179,7 +179,7 @@ func (c *Client) Import(ctx context.Context, q api.ImportRequest, tell func(api.
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("read answer of the import: %w; run it again, nothing is taken twice", err)
+			return fmt.Errorf("read import response: %w; run the import again, which skips the runs already imported", err)
 		}
 		tell(line)
 	}

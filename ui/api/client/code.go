@@ -61,7 +61,7 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 			return done, err
 		}
 		if vain > 8 {
-			return done, errors.New("the server does not get the code whole")
+			return done, errors.New("the code upload is still incomplete after several attempts")
 		}
 		if err != nil {
 			c.current.Add(1) // another server may do better
@@ -100,7 +100,7 @@ func packCode(to io.Writer, missing []api.CodeGap, files map[string]api.CodeFile
 	for _, g := range missing {
 		f, known := files[g.SHA256]
 		if !known || g.Have < 0 || g.Have > f.Size {
-			return sent, fmt.Errorf("the server asks for %q, which is not in the snapshot", message.Clip(g.SHA256, 64))
+			return sent, fmt.Errorf("the server requested %q, which is not in the snapshot", message.Clip(g.SHA256, 64))
 		}
 		n, err := packFile(w, f, g.Have, open)
 		if sent += n; err != nil {
@@ -128,7 +128,7 @@ func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile)
 	}
 	n, err := io.CopyN(w, content, f.Size-from)
 	if errors.Is(err, io.EOF) {
-		return n, fmt.Errorf("%w: %s has become shorter", errOwnFile, f.Path)
+		return n, fmt.Errorf("%w: %s was truncated during the upload", errOwnFile, f.Path)
 	}
 	return n, err
 }
@@ -138,7 +138,7 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 	_, e := c.server(0)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url(path, query), body)
 	if err != nil {
-		return fmt.Errorf("make request: %w", err)
+		return fmt.Errorf("create request: %w", err)
 	}
 	c.header(req, call{method: http.MethodPost}, false)
 	req.Header.Set("Content-Type", kind)

@@ -86,7 +86,7 @@ func (c *Client) do(ctx context.Context, q call) error {
 		err = decodeAnswer(resp.Body, q.out)
 	}
 	if err != nil {
-		return fmt.Errorf("read answer of %s: %w", q.path, err)
+		return fmt.Errorf("read response from %s: %w", q.path, err)
 	}
 	return nil
 }
@@ -265,7 +265,7 @@ func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte) (*ht
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
 	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query), bytes.NewReader(body))
 	if err != nil {
-		return nil, false, fmt.Errorf("make request: %w", err)
+		return nil, false, fmt.Errorf("create request: %w", err)
 	}
 	c.header(req, q, len(body) > 0)
 	resp, err := e.Http.Do(req)

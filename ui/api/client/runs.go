@@ -61,7 +61,7 @@ func (c *Client) OpenFile(ctx context.Context, q FilesQuery, file string, from i
 		_, total, _ := strings.Cut(resp.Header.Get("Content-Range"), "/")
 		if size, err = strconv.ParseInt(total, 10, 64); err != nil || resp.StatusCode != http.StatusPartialContent {
 			resp.Body.Close()
-			return nil, 0, fmt.Errorf("read %s from byte %d on: the server answered %s without a range", file, from, resp.Status)
+			return nil, 0, fmt.Errorf("read %s from byte %d: the server returned %s instead of the requested range", file, from, resp.Status)
 		}
 	}
 	return resp.Body, size, nil

@@ -22,7 +22,7 @@ const attemptPurpose = "token of an attempt"
 func NewAttemptToken(node *mesh.Identity, attempt fsm.Token) (string, error) {
 	signature, err := node.Sign(attemptPurpose, attempt.String())
 	if err != nil {
-		return "", fmt.Errorf("make the token of attempt %s: %w", attempt, err)
+		return "", fmt.Errorf("sign the token of attempt %s: %w", attempt, err)
 	}
 	return api.AttemptTokenPrefix + attempt.String() + "_" + base64.RawURLEncoding.EncodeToString(signature), nil
 }
@@ -32,7 +32,7 @@ func readAttemptToken(text string) (p handler.Running, err error) {
 	name, encoded, _ := strings.Cut(strings.TrimPrefix(text, api.AttemptTokenPrefix), "_")
 	signature, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil {
-		return p, fmt.Errorf("token of an attempt: %w", err)
+		return p, fmt.Errorf("decode attempt token: %w", err)
 	}
 	if p.Attempt, err = fsm.ParseToken(name); err != nil {
 		return p, err

@@ -133,13 +133,13 @@ func providerFailed(err error) error {
 	return api.NewError(http.StatusBadGateway, message.New("api.provider_failed", "error", message.Clip(err.Error(), 300)), message.New("api.provider_hint"))
 }
 
-var errPlainIssuer = errors.New("its address has to begin with https://")
+var errPlainIssuer = errors.New("the issuer URL must start with https://")
 
 // contextFor is one in which the provider is asked: only by a secured connection, with the authorities that were set, and for a limited time.
 func contextFor(ctx context.Context, p *fsm.IdentityProvider) (context.Context, error) {
 	u, err := url.Parse(p.Issuer)
 	if err != nil {
-		return nil, fmt.Errorf("read the address of the provider: %w", err)
+		return nil, fmt.Errorf("parse the issuer URL: %w", err)
 	}
 	if ip := net.ParseIP(u.Hostname()); u.Scheme != "https" && (ip == nil || !ip.IsLoopback()) {
 		return nil, errPlainIssuer
@@ -149,7 +149,7 @@ func contextFor(ctx context.Context, p *fsm.IdentityProvider) (context.Context, 
 		known = x509.NewCertPool()
 	}
 	if p.Authorities != "" && !known.AppendCertsFromPEM([]byte(p.Authorities)) {
-		return nil, errors.New("the authorities are no certificates in PEM")
+		return nil, errors.New("the certificate authorities are not valid PEM certificates")
 	}
 	return oidc.ClientContext(ctx, &http.Client{Timeout: 8 * time.Second, Transport: small{&http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: 5 * time.Second,

@@ -38,7 +38,7 @@ func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	out := &handler.PatientWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
 	if err := s.Cluster.State().View().Write(out); err != nil {
-		s.Log.DebugContext(r.Context(), "backup ended early", "error", err) // the reader sees that the checksum is not there
+		s.Log.DebugContext(r.Context(), "backup interrupted", "error", err) // the reader sees that the checksum is not there
 	}
 	return nil
 }

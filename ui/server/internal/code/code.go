@@ -87,7 +87,7 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	s.Log.InfoContext(r.Context(), "code was shipped", "user", handler.CallerOf(r).User, "digest", out.Digest, "files", len(c.Files))
+	s.Log.InfoContext(r.Context(), "code snapshot stored", "user", handler.CallerOf(r).User, "digest", out.Digest, "files", len(c.Files))
 	return handler.Answer(w, http.StatusOK, out)
 }
 

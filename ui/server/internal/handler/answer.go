@@ -29,7 +29,7 @@ func Done(w http.ResponseWriter, m message.Message) error {
 func Answer(w http.ResponseWriter, status int, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
@@ -212,7 +212,7 @@ func (s *Base) NotNow(r *http.Request, err error, detail message.Message) error 
 	if _, ok := errors.AsType[*api.Error](err); ok {
 		return err
 	}
-	s.Log.WarnContext(r.Context(), "another node did not answer", "path", r.URL.Path, "error", err)
+	s.Log.WarnContext(r.Context(), "peer did not respond", "path", r.URL.Path, "error", err)
 	return Unavailable(detail)
 }
 

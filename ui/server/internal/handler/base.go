@@ -174,7 +174,7 @@ func (s *Base) CatchUpWithLeader(ctx context.Context) *api.Error {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	if err := s.Cluster.Barrier(ctx); err != nil {
-		s.Log.DebugContext(ctx, "the leader did not say what is committed", "error", err)
+		s.Log.DebugContext(ctx, "cannot get the commit index from the leader", "error", err)
 		return NotReady(message.New("start.catching_up"))
 	}
 	return nil

@@ -98,7 +98,7 @@ func (e *Stream) KeepAlive() error {
 	if time.Since(e.last) < keepAlive {
 		return nil
 	}
-	return e.Comment("still here")
+	return e.Comment("keep-alive")
 }
 
 func (e *Stream) write(data []byte) error {

@@ -41,7 +41,7 @@ func (s *Handlers) programError(r *http.Request, err error) error {
 		return err
 	}
 	// Whoever waits for a machine asks again and again while it starts.
-	s.Log.DebugContext(r.Context(), "a machine did not answer about its program", "path", r.URL.Path, "error", err)
+	s.Log.DebugContext(r.Context(), "machine did not respond to an upgrade request", "path", r.URL.Path, "error", err)
 	e := api.NewError(http.StatusServiceUnavailable, message.Plain(err.Error()))
 	e.RetryAfter = 1
 	return e

@@ -89,7 +89,7 @@ func (t *Thumbnails) keep(key string, made Thumbnail) {
 func (t *Thumbnails) make(ctx context.Context, file io.ReaderAt, size int64, side int) (Thumbnail, error) {
 	head := make([]byte, min(size, headBytes))
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), head); err != nil {
-		return Thumbnail{}, fmt.Errorf("read an image: %w", err)
+		return Thumbnail{}, fmt.Errorf("read image: %w", err)
 	}
 	rest := io.NewSectionReader(file, int64(len(head)), size-int64(len(head)))
 	config, format, err := image.DecodeConfig(io.MultiReader(bytes.NewReader(head), rest))
@@ -105,12 +105,12 @@ func (t *Thumbnails) make(ctx context.Context, file io.ReaderAt, size int64, sid
 	weight := max(pixels, size, MaxMegapixels*1e6/decoders)
 	weight = min(weight, MaxMegapixels*1e6)
 	if err := t.pixels.Acquire(ctx, weight); err != nil {
-		return Thumbnail{}, fmt.Errorf("wait for a thumbnail: %w", err)
+		return Thumbnail{}, fmt.Errorf("wait for thumbnail: %w", err)
 	}
 	defer t.pixels.Release(weight)
 	data := make([]byte, size) // in one piece, since the file may lie on another machine
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), data); err != nil {
-		return Thumbnail{}, fmt.Errorf("read an image: %w", err)
+		return Thumbnail{}, fmt.Errorf("read image: %w", err)
 	}
 	// The run may have written another image meanwhile, whose size nobody has checked.
 	if again, _, err := image.DecodeConfig(bytes.NewReader(data)); err != nil || again.Width != config.Width || again.Height != config.Height {
@@ -167,7 +167,7 @@ func encode(small *image.RGBA) (Thumbnail, error) {
 		kind, err = "image/png", png.Encode(&b, small)
 	}
 	if err != nil {
-		return Thumbnail{}, fmt.Errorf("write a thumbnail: %w", err)
+		return Thumbnail{}, fmt.Errorf("encode thumbnail: %w", err)
 	}
 	return Thumbnail{Type: kind, Data: b.Bytes()}, nil
 }

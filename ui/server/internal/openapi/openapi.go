@@ -57,15 +57,15 @@ func Document(table []Route, version string) ([]byte, error) {
 	doc := object{
 		"openapi": "3.1.0",
 		"info": object{"title": "cvlab", "version": version,
-			"description": "One queue for the GPUs of a lab. Times are RFC 3339 in UTC, durations seconds, sizes bytes."},
-		"servers":    []object{{"url": "/", "description": "every node"}},
+			"description": "One experiment queue for a lab's GPUs. Times are RFC 3339 in UTC, durations are in seconds, and sizes are in bytes."},
+		"servers":    []object{{"url": "/", "description": "Any node of the cluster"}},
 		"paths":      paths,
 		"components": object{"schemas": d.schemas, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
 		"security":   []object{{"token": []string{}}},
 	}
 	data, err := json.MarshalIndent(doc, "", " ")
 	if err != nil {
-		return nil, fmt.Errorf("describe the API: %w", err)
+		return nil, fmt.Errorf("encode the OpenAPI document: %w", err)
 	}
 	return data, nil
 }
@@ -122,9 +122,9 @@ func (d describer) operation(row Route) object {
 	switch {
 	case row.open():
 	case row.Method == http.MethodGet:
-		params = append(params, object{"name": api.HeaderIndex, "in": "header", "description": "What a change was answered with: the answer has that change, whichever node gives it", "schema": object{"type": "integer"}})
+		params = append(params, object{"name": api.HeaderIndex, "in": "header", "description": "The index that a write returned; the response then includes that write, on any node", "schema": object{"type": "integer"}})
 	default:
-		params = append(params, object{"name": api.HeaderKey, "in": "header", "description": "a word of your own: a request that is repeated with it within a week is never done twice", "schema": object{"type": "string"}})
+		params = append(params, object{"name": api.HeaderKey, "in": "header", "description": "A unique string that you choose; a request repeated with the same key within a week is applied only once", "schema": object{"type": "string"}})
 	}
 	if len(params) > 0 {
 		op["parameters"] = params
@@ -133,10 +133,10 @@ func (d describer) operation(row Route) object {
 }
 
 // eventsHelp says what a stream of events has; x-events beside it has the types.
-const eventsHelp = `hello begins each stream. "resumed": false in it says that the reader has to ask for everything anew.
-experiment has experiments as they are now, after each change and while they run; ended has one end of an attempt and comes once for each.
-queue has the order in which the waiting ones start; device has a machine and cluster the members, when something of them has changed.
-The id of an event is a place in the log of the cluster. Send the last one as Last-Event-ID, to any node, and nothing is missed. Events without an id, such as progress, are told anew.`
+const eventsHelp = `Each stream starts with hello. If it has "resumed": false, the client must reload all its data.
+experiment carries the current state of experiments, after each change and while they run. ended is sent once for each attempt that finishes.
+queue carries the start order of pending experiments. device and cluster are sent when a machine or the membership changes.
+An event's id is an index in the cluster's log. Send the last id as Last-Event-ID to any node to resume without missing events. Events without an id, such as progress, are sent again.`
 
 func describeParameter(p Parameter) object {
 	schema := object{"type": p.Kind}
@@ -175,11 +175,11 @@ func (d describer) responses(row Route) object {
 			status = "201"
 		}
 	}
-	good := object{"description": "done"}
+	good := object{"description": "Success"}
 	if len(content) > 0 {
 		good["content"] = content
 	}
-	return object{status: good, "default": object{"description": "refused", "content": object{
+	return object{status: good, "default": object{"description": "Error", "content": object{
 		"application/problem+json": object{"schema": object{"$ref": "#/components/schemas/Error"}}}}}
 }
 
@@ -189,11 +189,11 @@ func (d describer) schema(t reflect.Type) object {
 	case reflect.TypeFor[time.Time]():
 		return object{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[api.Duration]():
-		return object{"type": []string{"number", "string"}, "description": "seconds, or text such as 12h"}
+		return object{"type": []string{"number", "string"}, "description": "Seconds, or a string such as 12h"}
 	case reflect.TypeFor[api.Params]():
 		return object{"type": "object", "additionalProperties": object{}}
 	case reflect.TypeFor[api.Number]():
-		return object{"type": []string{"number", "null"}, "description": "null for what is no number, such as NaN"}
+		return object{"type": []string{"number", "null"}, "description": "null for a non-finite value, such as NaN"}
 	case reflect.TypeFor[fsm.Priority]():
 		return object{"type": "string", "enum": fsm.Priorities()}
 	case reflect.TypeFor[fsm.Class]():
@@ -207,7 +207,7 @@ func (d describer) schema(t reflect.Type) object {
 			"properties": object{"code": object{"type": "string"}, "args": object{"type": "object"}}}}})
 	case reflect.TypeFor[api.Codes]():
 		return d.named("Codes", object{"type": "object", "additionalProperties": d.schema(t.Elem()),
-			"description": "What the texts beside it say, by their fields: a code of the catalogue with arguments"})
+			"description": "The message code and arguments of each sibling text field, keyed by field name"})
 	case reflect.TypeFor[fsm.Status]():
 		return object{"type": "string", "enum": fsm.Statuses()}
 	}

@@ -90,7 +90,7 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for the list of files: %w", ctx.Err())
+		return nil, fmt.Errorf("wait for file listing: %w", ctx.Err())
 	}
 	if _, done = all.of(run); good(done) {
 		return done, nil

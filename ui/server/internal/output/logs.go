@@ -145,7 +145,7 @@ func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt,
 	for from < size {
 		c, err := s.output(r.Context(), a, runs.Part{From: from, Most: int(min(logPiece, size-from))})
 		if err != nil || len(c.Data) == 0 {
-			s.Log.WarnContext(r.Context(), "output broke off", "experiment", a.Experiment, "attempt", a.Number, "at", from, "error", err)
+			s.Log.WarnContext(r.Context(), "output transfer interrupted", "experiment", a.Experiment, "attempt", a.Number, "at", from, "error", err)
 			return nil // the connection is closed, since the promised length was not written
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime))
@@ -212,7 +212,7 @@ func (s *Logs) readAll(ctx context.Context, a *fsm.Attempt, from, to int64) ([]b
 			return nil, err
 		}
 		if len(c.Data) == 0 {
-			return nil, fmt.Errorf("read output: nothing at %d of %d", at, c.Size)
+			return nil, fmt.Errorf("read output: no data at offset %d of %d", at, c.Size)
 		}
 		b.Write(c.Data)
 		at += int64(len(c.Data))

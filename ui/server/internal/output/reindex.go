@@ -22,7 +22,7 @@ const reindexTime = 30 * time.Minute
 func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 	stream := http.NewResponseController(w)
 	if err := stream.SetWriteDeadline(time.Now().Add(reindexTime)); err != nil {
-		s.Log.DebugContext(r.Context(), "a long answer has the usual deadline", "error", err)
+		s.Log.DebugContext(r.Context(), "cannot extend the write deadline for reindexing", "error", err)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
@@ -42,7 +42,7 @@ func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 					why = message.New("api.reindex_copies_incomplete")
 				}
 				got.Error = got.Codes.Say("error", why)
-				s.Log.WarnContext(r.Context(), "reindex", "node", name, "error", err)
+				s.Log.WarnContext(r.Context(), "reindex failed", "node", name, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()

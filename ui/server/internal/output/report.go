@@ -79,7 +79,7 @@ func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt in
 		return nil, "", refusal
 	}
 	if err != nil {
-		return nil, "", fmt.Errorf("open picture: %w", err)
+		return nil, "", fmt.Errorf("open image: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	if f.Size > embeddedAsItIs {
@@ -93,7 +93,7 @@ func (s ReportSource) Picture(ctx context.Context, e *fsm.Experiment, attempt in
 	}
 	data, err := io.ReadAll(f)
 	if err != nil {
-		return nil, "", fmt.Errorf("read picture: %w", err)
+		return nil, "", fmt.Errorf("read image: %w", err)
 	}
 	return data, media.TypeOf(file), nil
 }

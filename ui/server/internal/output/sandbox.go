@@ -84,7 +84,7 @@ func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
 	_ = f.Close() // it was opened only to see that it can be
 	data, err := json.Marshal(ticket{handler.CallerOf(r).Access.ID, q.e.ID, q.attempt.Number, q.rank, time.Now().Add(ticketLife).Unix()})
 	if err != nil {
-		return fmt.Errorf("write a ticket: %w", err)
+		return fmt.Errorf("encode sandbox ticket: %w", err)
 	}
 	at := url.URL{Path: SandboxPath + s.tickets.sign(r, base64.RawURLEncoding.EncodeToString(data)) + "/" + handler.PathValue(r, "path")}
 	return handler.Answer(w, http.StatusOK, api.Sandbox{URL: at.EscapedPath()})

@@ -43,7 +43,7 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 			defer func() { <-slots }()
 			if err := read(ctx, presenter.View, m, one); err != nil {
 				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", node))
-				s.Log.DebugContext(ctx, "metrics of a comparison", "experiment", m.Experiment, "error", err)
+				s.Log.DebugContext(ctx, "cannot read metrics for a comparison", "experiment", m.Experiment, "error", err)
 			}
 		})
 	}

@@ -37,7 +37,7 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+dir+`.zip"`)
 	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, page); err != nil {
-		s.Log.WarnContext(r.Context(), "an archive of files was broken off", "experiment", q.e.ID, "error", err)
+		s.Log.WarnContext(r.Context(), "ZIP download interrupted", "experiment", q.e.ID, "error", err)
 		_ = control.SetWriteDeadline(time.Unix(1, 0)) // breaks the connection, so that nobody takes a part for the whole
 	}
 	return nil
@@ -48,7 +48,7 @@ func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page
 	// Checkpoints and pictures do not get smaller. Stored entries of unknown length would do, but some unzip programs refuse them.
 	packer, err := flate.NewWriter(nil, flate.NoCompression)
 	if err != nil {
-		return fmt.Errorf("begin an archive: %w", err)
+		return fmt.Errorf("start archive: %w", err)
 	}
 	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
 		packer.Reset(w)

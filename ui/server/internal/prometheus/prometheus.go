@@ -28,7 +28,7 @@ func (s *Exporter) Metrics(w http.ResponseWriter, r *http.Request) error {
 	devices, _ := s.Live.Devices(r.Context())
 	status := s.Live.ClusterStatus(r.Context())
 	var x exposition
-	x.family("cvlab_node_info", "The node that was asked")
+	x.family("cvlab_node_info", "Name and version of the scraped node")
 	x.value(1, "node", s.NodeName, "version", s.Version)
 	x.cluster(status)
 	view := s.View(r)
@@ -75,20 +75,20 @@ func (x *exposition) value(v float64, labels ...string) {
 
 func (x *exposition) cluster(c api.ClusterStatus) {
 	leader := map[bool]float64{true: 1}
-	x.family("cvlab_cluster_healthy", "Whether the cluster has a leader and takes changes")
+	x.family("cvlab_cluster_healthy", "Whether the cluster has a leader and accepts writes")
 	x.value(leader[c.Health == api.Healthy])
-	x.family("cvlab_cluster_term", "Number of the present leader's term; it grows with each change of leader")
+	x.family("cvlab_cluster_term", "Current Raft term, which increases with each leader change")
 	x.value(float64(c.Term))
 	voters, heard, _ := live.CountVoters(c)
-	x.family("cvlab_cluster_voters", "Machines that vote")
+	x.family("cvlab_cluster_voters", "Number of voters")
 	x.value(float64(voters))
-	x.family("cvlab_cluster_voters_heard", "Machines that vote and answer")
+	x.family("cvlab_cluster_voters_heard", "Number of reachable voters")
 	x.value(float64(heard))
-	x.family("cvlab_replica_state", "Result of comparing a machine's copy of the state with the voters'; 1 for the current result")
+	x.family("cvlab_replica_state", "Result of comparing a machine's replica with the voters' replicas; 1 for the current result")
 	for _, n := range c.Nodes {
 		x.value(1, "machine", n.Name, "state", n.Replica)
 	}
-	x.family("cvlab_replica_matched_timestamp_seconds", "When a machine's copy of the state last matched a majority of the voters")
+	x.family("cvlab_replica_matched_timestamp_seconds", "Unix time when a machine's replica last matched a quorum of voters")
 	for _, n := range c.Nodes {
 		if n.ReplicaMatched != nil {
 			x.value(float64(n.ReplicaMatched.Unix()), "machine", n.Name)
@@ -97,7 +97,7 @@ func (x *exposition) cluster(c api.ClusterStatus) {
 }
 
 func (x *exposition) experiments(counts map[fsm.Status]int) {
-	x.family("cvlab_experiments", "Experiments in each status")
+	x.family("cvlab_experiments", "Number of experiments by status")
 	for _, status := range fsm.Statuses() {
 		x.value(float64(counts[status]), "status", string(status))
 	}
@@ -112,13 +112,13 @@ func (x *exposition) machines(devices []api.Device) {
 		value      func(api.Device) float64
 		always     bool // known of a machine that is gone, too
 	}{
-		{"cvlab_machine_active", "Whether a machine is heard and works", func(d api.Device) float64 { return map[bool]float64{true: 1}[d.State == "active"] }, true},
-		{"cvlab_machine_cpu_ratio", "Use of a machine's processors, from 0 to 1", func(d api.Device) float64 { return d.CPU.Utilization / 100 }, false},
-		{"cvlab_machine_memory_used_bytes", "Memory in use", func(d api.Device) float64 { return float64(d.Memory.Used) }, false},
-		{"cvlab_machine_memory_bytes", "Memory of a machine", func(d api.Device) float64 { return float64(d.Memory.Total) }, false},
-		{"cvlab_machine_disk_used_bytes", "Room in use on the disk of a machine's data directory", func(d api.Device) float64 { return float64(d.Disk.Used) }, false},
-		{"cvlab_machine_disk_bytes", "Size of that disk", func(d api.Device) float64 { return float64(d.Disk.Total) }, false},
-		{"cvlab_machine_experiments", "Experiments that a machine has", func(d api.Device) float64 { return float64(len(d.Running)) }, true},
+		{"cvlab_machine_active", "Whether a machine is online and healthy", func(d api.Device) float64 { return map[bool]float64{true: 1}[d.State == "active"] }, true},
+		{"cvlab_machine_cpu_ratio", "CPU utilization of a machine, from 0 to 1", func(d api.Device) float64 { return d.CPU.Utilization / 100 }, false},
+		{"cvlab_machine_memory_used_bytes", "Used memory of a machine in bytes", func(d api.Device) float64 { return float64(d.Memory.Used) }, false},
+		{"cvlab_machine_memory_bytes", "Total memory of a machine in bytes", func(d api.Device) float64 { return float64(d.Memory.Total) }, false},
+		{"cvlab_machine_disk_used_bytes", "Used space on the disk of a machine's data directory in bytes", func(d api.Device) float64 { return float64(d.Disk.Used) }, false},
+		{"cvlab_machine_disk_bytes", "Size of the disk of a machine's data directory in bytes", func(d api.Device) float64 { return float64(d.Disk.Total) }, false},
+		{"cvlab_machine_experiments", "Number of experiments assigned to a machine", func(d api.Device) float64 { return float64(len(d.Running)) }, true},
 	} {
 		x.family(f.name, f.help)
 		for _, d := range devices {
@@ -135,13 +135,13 @@ func (x *exposition) cards(devices []api.Device) {
 		value      func(api.GPU) float64
 		always     bool
 	}{
-		{"cvlab_gpu_held", "Whether an experiment has a GPU", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, true},
-		{"cvlab_gpu_kept", "Whether a GPU that no experiment has is kept for a waiting one or a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, true},
-		{"cvlab_gpu_utilization_ratio", "Use of a GPU, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, false},
-		{"cvlab_gpu_memory_used_bytes", "Memory of a GPU in use", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, false},
-		{"cvlab_gpu_memory_bytes", "Memory of a GPU", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, true},
-		{"cvlab_gpu_temperature_celsius", "Temperature of a GPU", func(g api.GPU) float64 { return g.Temperature }, false},
-		{"cvlab_gpu_power_watts", "Power that a GPU draws", func(g api.GPU) float64 { return g.Power }, false},
+		{"cvlab_gpu_held", "Whether a GPU is allocated to an experiment", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, true},
+		{"cvlab_gpu_kept", "Whether an unallocated GPU is reserved for a pending experiment or by a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, true},
+		{"cvlab_gpu_utilization_ratio", "GPU utilization, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, false},
+		{"cvlab_gpu_memory_used_bytes", "Used GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, false},
+		{"cvlab_gpu_memory_bytes", "Total GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, true},
+		{"cvlab_gpu_temperature_celsius", "GPU temperature in degrees Celsius", func(g api.GPU) float64 { return g.Temperature }, false},
+		{"cvlab_gpu_power_watts", "GPU power draw in watts", func(g api.GPU) float64 { return g.Power }, false},
 	} {
 		x.family(f.name, f.help)
 		for _, d := range devices {

@@ -32,18 +32,18 @@ func (x *exposition) usage(s *Exporter, v fsm.View) {
 		name, help string
 		value      func(fsm.Used) float64
 	}{
-		{"gpu_seconds", "Seconds for which people's attempts held GPUs of this node, each GPU counted", func(u fsm.Used) float64 { return u.GPUTime.Seconds() }},
-		{"gpu_measured_seconds", "The part of them of which the driver told the load", func(u fsm.Used) float64 { return u.Measured.Seconds() }},
-		{"gpu_idle_seconds", "The part of the measured ones in which the GPUs did nothing", func(u fsm.Used) float64 { return u.Idle.Seconds() }},
-		{"waited_seconds", "Seconds that attempts which started on this node had waited in the queue", func(u fsm.Used) float64 { return u.Waited.Seconds() }},
-		{"starts", "Attempts that started on this node", func(u fsm.Used) float64 { return float64(u.Starts) }},
+		{"gpu_seconds", "GPU-seconds allocated to attempts on this node", func(u fsm.Used) float64 { return u.GPUTime.Seconds() }},
+		{"gpu_measured_seconds", "Allocated GPU-seconds for which the driver reported utilization", func(u fsm.Used) float64 { return u.Measured.Seconds() }},
+		{"gpu_idle_seconds", "Measured GPU-seconds during which the GPU was idle", func(u fsm.Used) float64 { return u.Idle.Seconds() }},
+		{"waited_seconds", "Queue wait time in seconds of the attempts that started on this node", func(u fsm.Used) float64 { return u.Waited.Seconds() }},
+		{"starts", "Number of attempts started on this node", func(u fsm.Used) float64 { return float64(u.Starts) }},
 	} {
 		x.counters("cvlab_usage_"+f.name+"_total", f.help)
 		for _, k := range all {
 			counter(f.value(used[k]), "machine", machine, "user", k.user, "project", k.project)
 		}
 	}
-	x.counters("cvlab_usage_ended_total", "Attempts that ended on this node, by how they ended")
+	x.counters("cvlab_usage_ended_total", "Number of attempts finished on this node, by outcome class")
 	for _, k := range all {
 		for _, class := range fsm.Classes() {
 			// A counter that begins with 1 has not risen for Prometheus, so who has something running begins with 0.
@@ -56,7 +56,7 @@ func (x *exposition) usage(s *Exporter, v fsm.View) {
 
 // queue tells who waits. Only the leader does, so that the sum over all nodes is right.
 func (x *exposition) queue(s *Exporter, c api.ClusterStatus, v fsm.View) {
-	x.family("cvlab_queue_experiments", "Experiments of people and projects that have not ended; only the leader tells them")
+	x.family("cvlab_queue_experiments", "Number of unfinished experiments by user and project; only the leader reports it")
 	if c.Leader == nil || c.Leader.ID != s.NodeID {
 		return
 	}

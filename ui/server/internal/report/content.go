@@ -69,7 +69,7 @@ func (r Reader) Content(ctx context.Context, text, author string) (api.ReportCon
 	}
 	body, err := json.Marshal(api.NonNil(p.body))
 	if err != nil {
-		return api.ReportContent{}, fmt.Errorf("write the elements of a report: %w", err)
+		return api.ReportContent{}, fmt.Errorf("encode report elements: %w", err)
 	}
 	return api.ReportContent{
 		Body: body, Blocks: api.NonNil(p.blocks), Problems: api.NonNil(p.problems), PrivateProjects: api.NonNil(slices.Sorted(maps.Keys(p.private))),
@@ -88,7 +88,7 @@ func (r Reader) read(ctx context.Context, text, author string) (*page, error) {
 		return p, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read a report: %w", err)
+		return nil, fmt.Errorf("parse report: %w", err)
 	}
 	p.body = p.checked(doc.Body)
 	for i, source := range doc.Blocks {

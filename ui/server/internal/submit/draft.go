@@ -71,7 +71,7 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	if old.Code != "" {
 		// The config is worth having without its code, so this is no reason to refuse.
 		if snapshot, _, err := s.Code.Readable(r, old.Code); err != nil {
-			s.Log.DebugContext(r.Context(), "a draft does not describe its code", "error", err)
+			s.Log.DebugContext(r.Context(), "cannot describe the code of a draft", "error", err)
 		} else {
 			out.CodeSummary = out.Codes.Say("code_summary", snapshot.Message())
 		}

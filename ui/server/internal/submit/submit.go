@@ -160,7 +160,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 		out.Experiments = append(out.Experiments, item)
 	}
 	if fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
-		s.Log.DebugContext(r.Context(), "a preview does not say what fits", "error", err)
+		s.Log.DebugContext(r.Context(), "cannot check capacity for a preview", "error", err)
 	} else {
 		present.RedactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
 		out.Fits = &fits
