@@ -101,6 +101,8 @@ func TestEventsOfSomeTopics(t *testing.T) {
 		l.finish(l.start(l.submit(x.user, fsm.Spec{Project: x.project})), fsm.ClassCompleted, 0)
 	}
 	within(t, "the ends", func() bool { return len(ended.ends(t)) == 3 && len(cats.ends(t)) == 1 && len(mine.ends(t)) == 1 })
+	// An experiment event follows the ended event of the same change.
+	within(t, "the experiments", func() bool { return cats.has(api.TopicExperiment) && mine.has(api.TopicExperiment) })
 	if k, _ := ended.last(); len(k) > 0 || ended.has(api.TopicDevice) || ended.has(api.TopicQueue) {
 		t.Error("who asks for ends hears of something else")
 	}
