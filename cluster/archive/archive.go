@@ -5,21 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"iter"
 	"log/slog"
 	"net"
-	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // Options say what an archive needs.
@@ -52,21 +50,20 @@ type Options struct {
 
 // Archive is the archive of one machine. All methods are safe for concurrent use.
 type Archive struct {
-	o        Options
-	store    *store.Store
-	presence *presence
-	peers    *peers
-	limit    *limiter
-	full     atomic.Bool // nothing more is taken for now
-	asides   []string
-	// recalled returns once revs and tailed are filled. With years of runs that takes seconds, for which the start of a node does not wait.
-	recalled func()
+	o      Options
+	store  *store.Store
+	asides []string
 
-	mu     sync.Mutex
-	revs   revTable
-	taken  map[string]bool // runs whose copy somebody changes
-	own    map[string]*ownRun
-	tailed map[string]bool // directories that may have tails
+	// Each component uses only those listed above it.
+	files      *runFiles
+	topo       *topology
+	catalog    *catalog
+	trees      *treeStore
+	reader     *reader
+	server     *server
+	replicator *replicator
+	repairer   *repairer
+	evictor    *evictor
 }
 
 // New opens the archive of a machine, which is made if it is not there. One that is too damaged to be opened is put aside, and a new one
@@ -90,7 +87,7 @@ func New(o Options) (*Archive, error) {
 // Warnings says in sentences what people should know of this machine's archive: what was put aside and lay there when it was opened, and
 // whether it is full.
 func (a *Archive) Warnings() []string {
-	if !a.full.Load() {
+	if !a.catalog.full.Load() {
 		return a.asides
 	}
 	return append(slices.Clone(a.asides), "the archive is full: what other machines make is not copied here until there is room; give it more with --archive-size, or free some disk")
@@ -104,16 +101,12 @@ func open(o Options) (*Archive, error) {
 	if o.Patience == 0 {
 		o.Patience = 30 * time.Minute
 	}
-	a := &Archive{o: o, store: s, limit: &limiter{rate: o.Rate}, revs: revTable{}, taken: map[string]bool{}, own: map[string]*ownRun{}, tailed: map[string]bool{}}
-	if o.Cluster != nil {
-		a.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
-		a.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
-	}
-	err = a.makeDirs()
+	a := assemble(o, s)
+	err = a.catalog.makeDirs()
 	if err == nil {
 		var list []runs.Ref
-		list, err = a.allRuns()
-		a.recalled = sync.OnceFunc(func() { a.recall(list) })
+		list, err = a.catalog.allRuns()
+		a.catalog.recalled = sync.OnceFunc(func() { a.catalog.recall(list) })
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())
@@ -121,99 +114,118 @@ func open(o Options) (*Archive, error) {
 	return a, nil
 }
 
-func (a *Archive) makeDirs() error {
-	for _, dir := range []string{a.treesDir(), a.runsDir()} {
-		if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-			return err
-		}
+// assemble connects the components of an archive. It does not access the disk.
+func assemble(o Options, s *store.Store) *Archive {
+	a := &Archive{o: o, store: s, topo: &topology{self: o.Self, copies: o.Copies, cluster: o.Cluster}}
+	if o.Cluster != nil {
+		a.topo.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
+		a.topo.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
 	}
-	return nil
+	a.files = &runFiles{runsDir: o.RunsDir, records: o.Records, self: o.Self, logger: o.Logger}
+	a.catalog = &catalog{dir: o.Dir, self: o.Self, store: s, logger: o.Logger, revs: revTable{}, taken: map[string]bool{}, tailed: map[string]bool{}}
+	out := &transport{peers: a.topo.peers, limit: &limiter{rate: o.Rate}, store: s}
+	local := &localReader{store: s, files: a.files, topo: a.topo, catalog: a.catalog}
+	a.trees = &treeStore{dir: o.Dir, code: o.Code, store: s, topo: a.topo, transport: out, logger: o.Logger}
+	a.reader = &reader{store: s, topo: a.topo, catalog: a.catalog, local: local}
+	a.server = &server{who: o.Who, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, logger: o.Logger}
+	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, logger: o.Logger, own: map[string]*ownRun{}}
+	a.repairer = &repairer{patience: o.Patience, store: s, topo: a.topo, catalog: a.catalog, transport: out, trees: a.trees, reader: a.reader, replicator: a.replicator, logger: o.Logger}
+	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}
+	return a
 }
 
 // Close makes everything durable and frees what New has opened.
 func (a *Archive) Close() error { return a.store.Close() }
 
-// isRecord says which of the files about an attempt are kept with its own.
-func isRecord(name string) bool {
-	return name == path.Base(runs.Output) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, keptMark)
+// Run answers other machines on l, copies what this one makes, and repairs copies, until ctx ends.
+func (a *Archive) Run(ctx context.Context, l net.Listener) error {
+	if a.o.Cluster == nil {
+		<-ctx.Done()
+		return nil
+	}
+	defer a.topo.peers.close()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return a.server.serve(ctx, l) })
+	g.Go(func() error { return a.replicator.mirror(ctx) })
+	g.Go(func() error { return a.replicator.feed(ctx) })
+	g.Go(func() error { return a.repairer.repair(ctx) })
+	g.Go(func() error { return a.catalog.flushing(ctx) })
+	g.Go(func() error { return a.evictor.keepSpace(ctx) })
+	g.Go(func() error { return a.catalog.scrub(ctx) })
+	g.Go(func() error { return every(ctx, 2*idleFor, a.topo.peers.closeUnused) })
+	return g.Wait()
 }
 
-func fileOf(path string, id Stamp) runs.File {
-	return runs.File{Path: path, Size: id.size, Modified: time.Unix(id.mtime.Unix()).UTC()}
+// Delete removes what a run of this machine has written, and what cvlab has kept beside it. It can be called again after an error or a crash, and
+// does nothing where nothing is left.
+func (a *Archive) Delete(run runs.Ref) error { return a.files.Delete(run) }
+
+// Size adds up what a run of this machine has written, in bytes. A file with several names counts once.
+func (a *Archive) Size(ctx context.Context, run runs.Ref) (uint64, error) {
+	return a.files.Size(ctx, run)
 }
 
-// findOwn walks over the records and the run directory of an attempt of this machine.
-func (a *Archive) findOwn(ctx context.Context, run runs.Ref) (*tree, error) {
-	all := &tree{}
-	missing, gone := 0, false
-	for _, place := range []struct {
-		dir, below string
-		records    bool
-	}{{a.o.Records(run.Token.String()), "", true}, {a.o.RunsDir, dirOf(run), false}} {
-		d, err := openDir(place.dir, place.below)
-		if errors.Is(err, fs.ErrNotExist) {
-			missing++
-			gone = !place.records
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		t, err := walk(ctx, d, maxFiles)
-		if err = errors.Join(err, d.Close()); err != nil {
-			return nil, err
-		}
-		for _, f := range t.files {
-			if place.records {
-				if !isRecord(f.path) {
-					continue
-				}
-				f.path = path.Join(runs.Records, f.path)
-			}
-			all.files = append(all.files, f)
-		}
-		if !place.records {
-			all.omitted = t.omitted
-		}
-	}
-	if missing == 2 {
-		return nil, fs.ErrNotExist
-	}
-	all.partly = gone
-	sortFound(all.files)
-	return all, nil
+// Save keeps a tree under its digest; the files may come in any order. When it returns, the tree is durable on this machine, and copies go to others
+// by themselves. The same tree again costs only the reading. What is no tree (a path twice, one that leads out) wraps fs.ErrInvalid, one
+// beyond MaxTree ErrTooLarge.
+func (a *Archive) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (Digest, error) {
+	return a.trees.Save(ctx, tree)
 }
 
-// openOwn opens a file of a run of this machine where it lies.
-func (a *Archive) openOwn(run runs.Ref, name string) (*runs.Reader, error) {
-	dir, below, file := a.o.RunsDir, dirOf(run), name
-	if record, ok := strings.CutPrefix(name, runs.Records+"/"); ok {
-		if !isRecord(record) {
-			return nil, fmt.Errorf("open %s: %w", name, fs.ErrNotExist)
-		}
-		dir, below, file = a.o.Records(run.Token.String()), "", record
-	}
-	d, err := openDir(dir, below)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	f, info, err := d.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	if info.IsDir() {
-		return nil, errors.Join(fmt.Errorf("open %s: %w: it is a directory", name, runs.ErrNotRegular), f.Close())
-	}
-	id := StampOf(info)
-	return &runs.Reader{File: fileOf(name, id), Version: id.version(), Content: section{io.NewSectionReader(f, 0, id.size), f}}, nil
+// OpenTree opens one file of a tree. If nobody has it, the error wraps fs.ErrNotExist.
+func (a *Archive) OpenTree(ctx context.Context, d Digest, name string) (*runs.Reader, error) {
+	return a.trees.OpenTree(ctx, d, name)
 }
 
-// section is as much of an open file as there was when it was opened.
-type section struct {
-	*io.SectionReader
-	file *os.File
+// Unpack writes a tree into a new directory. dir appears when all of it is there and every byte was checked, and not before; if it exists
+// already, the error wraps fs.ErrExist. Nothing is synced: what a power cut leaves behind is not to be trusted.
+func (a *Archive) Unpack(ctx context.Context, d Digest, dir string) error {
+	return a.trees.Unpack(ctx, d, dir)
 }
 
-// Close implements io.Closer.
-func (s section) Close() error { return s.file.Close() }
+// Spread brings a tree of this machine to another one and returns when that has it durably: for what must outlive this machine from now
+// on. The first of those that should have it and answer is asked first. In a cluster of one there is nothing to do.
+func (a *Archive) Spread(ctx context.Context, d Digest) error { return a.trees.Spread(ctx, d) }
+
+// Fetch copies a published checkpoint into a directory that it makes, and returns when every byte of the copy is what was published. The copy shares
+// no file with anything. It comes from the machine that wrote it or else from one with a copy, and is given up within seconds on a machine that says
+// nothing. After an error nothing is left, unless that wraps ErrWrite; others wrap ErrDamaged, or are of the way there.
+func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
+	return a.reader.Fetch(ctx, k, into)
+}
+
+// List gives up to limit files of a run, from where the page before has named as Next; "" begins. They are those of its own machine, or of the
+// newest copy.
+func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
+	return a.reader.List(ctx, run, after, limit)
+}
+
+// SumContent gives the form of version 2. A copy of the same content for another machine needs no further sum.
+func (a *Archive) SumContent(ctx context.Context, from io.Reader) (ManifestFile, error) {
+	return a.reader.SumContent(ctx, from)
+}
+
+// Copies counts the machines besides its own that have a copy of a run, the whole of it once it has ended. Only those are asked that should.
+func (a *Archive) Copies(ctx context.Context, run runs.Ref) (int, error) {
+	return a.reader.Copies(ctx, run)
+}
+
+// Open opens a file of a run by the path that List gives: on its own machine, or the longest copy. Its bytes may come from there until ctx ends or it
+// is closed.
+func (a *Archive) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
+	return a.reader.Open(ctx, run, path)
+}
+
+// Follow gives a part of a file that may still grow, from its own machine or a copy. Offsets are the same everywhere, so a follower goes on where it was.
+func (a *Archive) Follow(ctx context.Context, run runs.Ref, path string, part runs.Part) (runs.Chunk, error) {
+	return a.reader.Follow(ctx, run, path, part)
+}
+
+// Sum gives the SHA-256 of a part of a file, which is read where it lies. A file that ends before gives runs.ErrChanged.
+func (a *Archive) Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error) {
+	return a.reader.Sum(ctx, run, path, part)
+}
+
+// DeleteCopies removes what is kept here of runs whose files were deleted, frees the room, and says of how many runs there was something. One whose
+// copy somebody changes just now is left for the next time.
+func (a *Archive) DeleteCopies(ctx context.Context) (int, error) { return a.evictor.DeleteCopies(ctx) }

@@ -39,24 +39,24 @@ func mends(err error) bool {
 
 // remake makes the archive's directories again when somebody has removed them, mostly to free some disk. What was in them is forgotten, so that
 // the other machines bring it again.
-func (a *Archive) remake() error {
-	_, err := os.Stat(a.runsDir())
-	if err == nil && !a.store.Gone() {
+func (c *catalog) remake() error {
+	_, err := os.Stat(c.runsDir())
+	if err == nil && !c.store.Gone() {
 		return nil
 	}
-	a.o.Logger.Warn("somebody has removed the archive of copies; a new one begins, and other machines fill it again", "directory", a.o.Dir)
-	if err := a.makeDirs(); err != nil {
+	c.logger.Warn("somebody has removed the archive of copies; a new one begins, and other machines fill it again", "directory", c.dir)
+	if err := c.makeDirs(); err != nil {
 		return fmt.Errorf("make the archive again: %w", err)
 	}
-	a.recalled()
-	a.mu.Lock()
-	for r := range a.revs.all() {
-		if _, err := os.Stat(a.runDir(r.Run)); err != nil {
-			a.revs.remove(r.Run)
+	c.recalled()
+	c.mu.Lock()
+	for r := range c.revs.all() {
+		if _, err := os.Stat(c.runDir(r.Run)); err != nil {
+			c.revs.remove(r.Run)
 		}
 	}
-	a.mu.Unlock()
-	return a.store.Renew()
+	c.mu.Unlock()
+	return c.store.Renew()
 }
 
 // findAsides says in sentences which archives were put aside and lie there still.

@@ -37,7 +37,7 @@ func TestDamagedArchiveOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.writeRecord(&record{Run: m.run, Rev: 1}); err != nil {
+	if err := m.catalog.writeRecord(&record{Run: m.run, Rev: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Archive.Close(); err != nil {
@@ -150,7 +150,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 	m.write(t, "model.bin", weights)
 	l.finish(m.run)
 	until(t, "the end", func() error {
-		if !keeper.revOf(m.run).Ended {
+		if !keeper.catalog.revOf(m.run).Ended {
 			return errors.New("not ended")
 		}
 		return keeper.copied(m.run, "model.bin", weights)
@@ -172,7 +172,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 	if _, err := keeper.store.Scrub(0); err != nil {
 		t.Fatal(err)
 	}
-	keeper.checkAll(t.Context())
+	keeper.catalog.checkAll(t.Context())
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 	if err := fmt.Errorf("still lost: %d", keeper.store.Lost()); keeper.store.Lost() == 0 {
 		t.Error(err)

@@ -52,7 +52,7 @@ func benchmarkCopy(b *testing.B, published bool) {
 		}
 		l := m.Accept(Protocol)
 		running.Go(func() { _ = m.Run(ctx) })
-		running.Go(func() { _ = a.serve(ctx, l) })
+		running.Go(func() { _ = a.server.serve(ctx, l) })
 		return a, m
 	}
 	var far *mesh.Mesh
@@ -86,7 +86,7 @@ func benchmarkCopy(b *testing.B, published bool) {
 			publishing += processorTime() - before
 		}
 		o := &ownRun{run: run, done: map[string]uint64{}}
-		if _, err := here.bring(ctx, o, there.o.Self, true); err != nil || !there.revOf(run).Ended {
+		if _, err := here.replicator.bring(ctx, o, there.o.Self, true); err != nil || !there.catalog.revOf(run).Ended {
 			b.Fatal(err)
 		}
 		b.StopTimer()

@@ -37,14 +37,14 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	l.finish(a.run)
 	for _, m := range []*machine{b, away} {
 		until(t, "the copy on "+m.id, func() error {
-			if !m.revOf(a.run).Ended {
+			if !m.catalog.revOf(a.run).Ended {
 				return errors.New("it is not whole")
 			}
 			return nil
 		})
 	}
 	away.stop()
-	before, err := b.used()
+	before, err := b.catalog.used()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,12 +58,12 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 			t.Errorf("%s removed the copies of %d runs, %v; left: %v", m.id, n, err, m.kept(a.run))
 		}
 	}
-	if used, err := b.used(); err != nil || before-used < int64(len(text)) {
+	if used, err := b.catalog.used(); err != nil || before-used < int64(len(text)) {
 		t.Errorf("%d bytes are used on b, before %d, %v", used, before, err)
 	}
 
 	away.start()
-	if err := away.pass(t.Context(), a.run, "b"); !errors.Is(err, fs.ErrNotExist) {
+	if err := away.repairer.pass(t.Context(), a.run, "b"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a copy is taken back: %v", err)
 	}
 	if f, err := b.Open(t.Context(), a.run, "last.pt"); !errors.Is(err, fs.ErrNotExist) {

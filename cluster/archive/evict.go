@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"os"
 	"slices"
@@ -23,39 +24,52 @@ const (
 	largeFile = 1 << 20
 )
 
+// evictor removes copies, to stay within the size limit or because their run was deleted.
+type evictor struct {
+	dir     string
+	budget  int64                  // Options.Size
+	code    func() map[Digest]bool // Options.Code
+	store   *store.Store
+	topo    *topology
+	catalog *catalog
+	trees   *treeStore
+	reader  *reader
+	logger  *slog.Logger
+}
+
 // limits gives how much the archive may take and takes now, and how much of the disk is free and must stay free, in bytes.
-func (a *Archive) limits() (budget, used int64, free, spare uint64, err error) {
+func (ev *evictor) limits() (budget, used int64, free, spare uint64, err error) {
 	var fsys unix.Statfs_t
-	if err := unix.Statfs(a.o.Dir, &fsys); err != nil {
+	if err := unix.Statfs(ev.dir, &fsys); err != nil {
 		return 0, 0, 0, 0, fmt.Errorf("measure the disk of the archive: %w", err)
 	}
 	size := fsys.Blocks * uint64(fsys.Bsize)
 	free, spare = fsys.Bavail*uint64(fsys.Bsize), min(size/20, 20<<30)
-	if budget = a.o.Size; budget == 0 {
+	if budget = ev.budget; budget == 0 {
 		budget = int64(size / 5)
 	}
-	used, err = a.used()
+	used, err = ev.catalog.used()
 	return budget, used, free, spare, err
 }
 
 // used gives how many bytes lie in the archive.
-func (a *Archive) used() (int64, error) {
-	total, err := a.store.Size()
+func (c *catalog) used() (int64, error) {
+	total, err := c.store.Size()
 	if err != nil {
 		return 0, err
 	}
-	a.recalled()
-	a.mu.Lock()
-	dirs := slices.Collect(maps.Keys(a.tailed))
-	a.mu.Unlock()
+	c.recalled()
+	c.mu.Lock()
+	dirs := slices.Collect(maps.Keys(c.tailed))
+	c.mu.Unlock()
 	for _, dir := range dirs {
 		tails, err := os.ReadDir(dir)
 		if errors.Is(err, fs.ErrNotExist) {
-			a.mu.Lock()
+			c.mu.Lock()
 			if _, err := os.Lstat(dir); err != nil { // a tail may have come just now
-				delete(a.tailed, dir)
+				delete(c.tailed, dir)
 			}
-			a.mu.Unlock()
+			c.mu.Unlock()
 		}
 		for _, t := range tails {
 			if info, err := t.Info(); err == nil { // it may have gone just now
@@ -67,29 +81,29 @@ func (a *Archive) used() (int64, error) {
 }
 
 // keepSpace gives up copies while the archive is over its budget, and refuses new ones when nothing can be given up.
-func (a *Archive) keepSpace(ctx context.Context) error {
+func (ev *evictor) keepSpace(ctx context.Context) error {
 	said := false
 	return every(ctx, spaceEvery, func() {
-		if err := a.remake(); err != nil {
-			a.o.Logger.Warn("the archive was removed and cannot be made again", "error", err)
+		if err := ev.catalog.remake(); err != nil {
+			ev.logger.Warn("the archive was removed and cannot be made again", "error", err)
 			return
 		}
-		budget, used, free, spare, err := a.limits()
+		budget, used, free, spare, err := ev.limits()
 		if err != nil {
-			a.o.Logger.Warn("nobody knows how full the archive is", "error", err)
+			ev.logger.Warn("nobody knows how full the archive is", "error", err)
 			return
 		}
 		over := max(used-budget, int64(spare)-int64(free))
 		if over > 0 {
-			freed, err := a.evict(ctx, over)
+			freed, err := ev.evict(ctx, over)
 			if err != nil && ctx.Err() == nil {
-				a.o.Logger.Warn("the archive is too large, and nothing could be given up", "error", err)
+				ev.logger.Warn("the archive is too large, and nothing could be given up", "error", err)
 			}
 			over -= freed
 		}
-		a.full.Store(over > 0)
+		ev.catalog.full.Store(over > 0)
 		if over > 0 && !said {
-			a.o.Logger.Warn("the archive is full: what other machines make is not copied here until there is room; give it more with --archive-size, or the disk",
+			ev.logger.Warn("the archive is full: what other machines make is not copied here until there is room; give it more with --archive-size, or the disk",
 				"used", used, "budget", budget, "disk_free", free)
 		}
 		said = over > 0
@@ -105,14 +119,14 @@ type victim struct {
 
 // victims gives what may be given up, the first first: checkpoints that a newer one has replaced, the oldest first, then the newest of each run that
 // has ended. Small files and what grows, which are configs, logs and metrics, are not among them; see dropRuns.
-func (a *Archive) victims() ([]victim, error) {
-	list, err := a.keptRuns()
+func (ev *evictor) victims() ([]victim, error) {
+	list, err := ev.catalog.keptRuns()
 	if err != nil {
 		return nil, err
 	}
 	var all []victim
 	for _, run := range list {
-		r, err := a.readRecord(run)
+		r, err := ev.catalog.readRecord(run)
 		if err != nil {
 			continue // there are only tails
 		}
@@ -137,18 +151,18 @@ func (a *Archive) victims() ([]victim, error) {
 
 // evict gives up copies until enough bytes can be freed: code that nothing needs, then large files, then what is left of old runs. A copy
 // of a run's file that may be the only one stays.
-func (a *Archive) evict(ctx context.Context, enough int64) (int64, error) {
-	trees, err := a.dropTrees()
+func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
+	trees, err := ev.dropTrees()
 	if err != nil {
 		return 0, err
 	}
 	freed := int64(0)
 	if trees > 0 {
-		if freed, err = a.prune(ctx); err != nil || freed >= enough {
+		if freed, err = ev.prune(ctx); err != nil || freed >= enough {
 			return freed, err
 		}
 	}
-	all, err := a.victims()
+	all, err := ev.victims()
 	if err != nil {
 		return freed, err
 	}
@@ -160,43 +174,43 @@ func (a *Archive) evict(ctx context.Context, enough int64) (int64, error) {
 		}
 		key := keyOf(v.run)
 		if asked[key] == nil {
-			asked[key] = a.others(ctx, v.run, a.places(v.run))
+			asked[key] = ev.reader.others(ctx, v.run, ev.topo.places(v.run))
 		}
-		if !asked[key](v.entry) || !a.take(v.run) {
+		if !asked[key](v.entry) || !ev.catalog.take(v.run) {
 			continue
 		}
-		n, err := a.drop(v.run, func(e store.Entry) bool { return e.Path == v.entry.Path && e.Content == v.entry.Content })
-		a.release(v.run)
+		n, err := ev.catalog.drop(v.run, func(e store.Entry) bool { return e.Path == v.entry.Path && e.Content == v.entry.Content })
+		ev.catalog.release(v.run)
 		if err != nil {
 			return freed, err
 		}
 		dropped += n
 	}
 	if dropped < enough {
-		if err := a.dropRuns(ctx, enough-dropped); err != nil {
+		if err := ev.dropRuns(ctx, enough-dropped); err != nil {
 			return freed, err
 		}
 	}
-	more, err := a.prune(ctx)
+	more, err := ev.prune(ctx)
 	if freed += more; freed > 0 {
-		a.o.Logger.Info("the archive gave up copies that other machines have, or that nobody needs", "bytes", freed)
+		ev.logger.Info("the archive gave up copies that other machines have, or that nobody needs", "bytes", freed)
 	}
 	return freed, err
 }
 
 // others asks some machines which files of a run they have, up to this one. Of those in the run's order only the ones before it count, so that no two
 // give up a file because the other has it.
-func (a *Archive) others(ctx context.Context, run runs.Ref, nodes []string) (have func(store.Entry) bool) {
+func (rd *reader) others(ctx context.Context, run runs.Ref, nodes []string) (have func(store.Entry) bool) {
 	type file struct {
 		path           string
 		size, modified int64
 	}
 	there := map[file]bool{}
 	for _, node := range nodes {
-		if node == a.o.Self {
+		if node == rd.topo.self {
 			break
 		}
-		reply, err := a.listAt(ctx, node, question{Ask: askList, Run: run})
+		reply, err := rd.listAt(ctx, node, question{Ask: askList, Run: run})
 		if err != nil || reply.Listing == nil {
 			continue
 		}
@@ -208,8 +222,8 @@ func (a *Archive) others(ctx context.Context, run runs.Ref, nodes []string) (hav
 }
 
 // drop marks those files of a run as given up for which it is said, and gives their bytes.
-func (a *Archive) drop(run runs.Ref, which func(store.Entry) bool) (int64, error) {
-	r, err := a.readRecord(run)
+func (c *catalog) drop(run runs.Ref, which func(store.Entry) bool) (int64, error) {
+	r, err := c.readRecord(run)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -226,25 +240,25 @@ func (a *Archive) drop(run runs.Ref, which func(store.Entry) bool) (int64, error
 	if dropped == 0 {
 		return 0, nil
 	}
-	return dropped, a.writeRecord(r)
+	return dropped, c.writeRecord(r)
 }
 
 // dropRuns gives up all that others have of runs that have ended, the oldest first: small files, logs and metrics too.
-func (a *Archive) dropRuns(ctx context.Context, enough int64) error {
-	list, err := a.keptRuns()
+func (ev *evictor) dropRuns(ctx context.Context, enough int64) error {
+	list, err := ev.catalog.keptRuns()
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(list, func(x, y runs.Ref) int { return cmp.Compare(a.revOf(x).Rev, a.revOf(y).Rev) })
+	slices.SortFunc(list, func(x, y runs.Ref) int { return cmp.Compare(ev.catalog.revOf(x).Rev, ev.catalog.revOf(y).Rev) })
 	for _, run := range list {
 		if enough <= 0 || ctx.Err() != nil {
 			break
 		}
-		if !a.revOf(run).Ended || !a.take(run) {
+		if !ev.catalog.revOf(run).Ended || !ev.catalog.take(run) {
 			continue
 		}
-		n, err := a.drop(run, a.others(ctx, run, a.places(run)))
-		a.release(run)
+		n, err := ev.catalog.drop(run, ev.reader.others(ctx, run, ev.topo.places(run)))
+		ev.catalog.release(run)
 		if err != nil {
 			return err
 		}
@@ -257,18 +271,18 @@ func (a *Archive) dropRuns(ctx context.Context, enough int64) error {
 const youngTree = 24 * time.Hour
 
 // dropTrees gives up all trees that nothing needs, and says how many. The runs that had them keep their own copy of the code.
-func (a *Archive) dropTrees() (int, error) {
-	if a.o.Code == nil {
+func (ev *evictor) dropTrees() (int, error) {
+	if ev.code == nil {
 		return 0, nil
 	}
-	trees, err := a.trees()
-	needed, dropped := a.o.Code(), 0
+	trees, err := ev.trees.list()
+	needed, dropped := ev.code(), 0
 	for _, d := range trees {
-		info, err := os.Stat(a.treePath(d))
+		info, err := os.Stat(ev.trees.treePath(d))
 		if err != nil || needed[d] || time.Since(info.ModTime()) < youngTree {
 			continue
 		}
-		if err := os.Remove(a.treePath(d)); err != nil {
+		if err := os.Remove(ev.trees.treePath(d)); err != nil {
 			return dropped, fmt.Errorf("give up a tree: %w", err)
 		}
 		dropped++
@@ -277,14 +291,14 @@ func (a *Archive) dropTrees() (int, error) {
 }
 
 // prune frees the chunks that no record and no tree names.
-func (a *Archive) prune(ctx context.Context) (int64, error) {
-	return a.store.Prune(ctx, func(keep func(store.Content) error) error {
-		list, err := a.allRuns()
+func (ev *evictor) prune(ctx context.Context) (int64, error) {
+	return ev.store.Prune(ctx, func(keep func(store.Content) error) error {
+		list, err := ev.catalog.allRuns()
 		if err != nil {
 			return err
 		}
 		for _, run := range list {
-			r, err := a.readRecord(run)
+			r, err := ev.catalog.readRecord(run)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
@@ -295,12 +309,12 @@ func (a *Archive) prune(ctx context.Context) (int64, error) {
 				return err
 			}
 		}
-		trees, err := a.trees()
+		trees, err := ev.trees.list()
 		if err != nil {
 			return err
 		}
 		for _, d := range trees {
-			data, err := os.ReadFile(a.treePath(d))
+			data, err := os.ReadFile(ev.trees.treePath(d))
 			if errors.Is(err, fs.ErrNotExist) {
 				continue // put aside just now
 			}
@@ -329,4 +343,32 @@ func keepAll(entries []store.Entry, keep func(store.Content) error) error {
 		}
 	}
 	return nil
+}
+
+// DeleteCopies implements Archive.DeleteCopies.
+func (ev *evictor) DeleteCopies(ctx context.Context) (int, error) {
+	list, err := ev.catalog.allRuns()
+	if err != nil {
+		return 0, err
+	}
+	removed := 0
+	for _, run := range list {
+		if !ev.topo.deleted(run) || !ev.catalog.take(run) {
+			continue
+		}
+		ev.catalog.recalled()
+		ev.catalog.noteGone(run)
+		rerr := os.RemoveAll(ev.catalog.runDir(run))
+		ev.catalog.release(run)
+		if rerr != nil {
+			err = errors.Join(err, fmt.Errorf("delete a copy: %w", rerr))
+			continue
+		}
+		removed++
+	}
+	if removed > 0 {
+		_, perr := ev.prune(ctx)
+		err = errors.Join(err, perr)
+	}
+	return removed, err
 }

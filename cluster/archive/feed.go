@@ -21,21 +21,21 @@ import (
 const feedEvery = time.Second / 4
 
 // feed sends what is added to growing files, to each machine by itself, so that a slow one holds up nobody.
-func (a *Archive) feed(ctx context.Context) error {
+func (rp *replicator) feed(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	var mu sync.Mutex
 	fed := map[string]bool{}
 	g.Go(func() error {
-		return a.whileBusy(ctx, feedEvery, func() bool {
-			hungry, busy := a.hungry(ctx)
+		return rp.whileBusy(ctx, feedEvery, func() bool {
+			hungry, busy := rp.hungry(ctx)
 			for node := range hungry {
 				mu.Lock()
 				if !fed[node] {
 					fed[node] = true
 					g.Go(func() error {
-						err := a.peers.with(ctx, node, func(l *link) error { return a.feedOne(ctx, node, l) })
+						err := rp.topo.peers.with(ctx, node, func(l *link) error { return rp.feedOne(ctx, node, l) })
 						if err != nil && ctx.Err() == nil {
-							a.o.Logger.Info("growing files are not copied for now", "to", node, "error", err)
+							rp.logger.Info("growing files are not copied for now", "to", node, "error", err)
 							_ = backoff.Sleep(ctx, retryAfter)
 						}
 						mu.Lock()
@@ -53,20 +53,20 @@ func (a *Archive) feed(ctx context.Context) error {
 }
 
 // hungry gives the machines that should have copies of the growing files here, with their runs, and says whether anything runs.
-func (a *Archive) hungry(ctx context.Context) (nodes map[string][]*ownRun, busy bool) {
-	running := a.takeUp()
-	list := slices.DeleteFunc(a.ownRuns(func(o *ownRun) bool { return running[keyOf(o.run)] && !o.young(a.o.Patience) }), func(o *ownRun) bool {
-		t, err := o.look(ctx, a, false)
+func (rp *replicator) hungry(ctx context.Context) (nodes map[string][]*ownRun, busy bool) {
+	running := rp.takeUp()
+	list := slices.DeleteFunc(rp.ownRuns(func(o *ownRun) bool { return running[keyOf(o.run)] && !o.young(rp.patience) }), func(o *ownRun) bool {
+		t, err := o.look(ctx, rp.files, false)
 		return err != nil || !slices.ContainsFunc(t.files, func(f found) bool { return grows(f.path) && f.id.size > 0 }) && !o.fed.Load()
 	})
 	if len(list) == 0 {
 		return nil, len(running) > 0
 	}
-	present, awake := a.presence.now()
+	present, awake := rp.topo.presence.now()
 	nodes = map[string][]*ownRun{}
 	for _, o := range list {
 		o.fed.Store(true)
-		for _, node := range keepers(keyOf(o.run), a.o.Self, present, a.o.Copies) {
+		for _, node := range keepers(keyOf(o.run), rp.topo.self, present, rp.topo.copies) {
 			if slices.Contains(awake, node) {
 				nodes[node] = append(nodes[node], o)
 			}
@@ -82,15 +82,15 @@ type fedFile struct {
 }
 
 // feedOne sends what grows to one machine until nothing does.
-func (a *Archive) feedOne(ctx context.Context, node string, l *link) error {
+func (rp *replicator) feedOne(ctx context.Context, node string, l *link) error {
 	has := map[string]map[string]fedFile{} // by run, by path
 	asked := time.Now()
 	for ctx.Err() == nil {
-		if time.Since(asked) > a.o.Patience/60 { // it may have been started again, and have lost what does not grow just now
+		if time.Since(asked) > rp.patience/60 { // it may have been started again, and have lost what does not grow just now
 			clear(has)
 			asked = time.Now()
 		}
-		hungry, _ := a.hungry(ctx)
+		hungry, _ := rp.hungry(ctx)
 		list := hungry[node]
 		if len(list) == 0 {
 			return nil
@@ -107,7 +107,7 @@ func (a *Archive) feedOne(ctx context.Context, node string, l *link) error {
 					has[key][path] = fedFile{mark: m}
 				}
 			}
-			if err := a.feedRun(ctx, l, o, has[key]); err != nil {
+			if err := rp.feedRun(ctx, l, o, has[key]); err != nil {
 				return err
 			}
 		}
@@ -116,8 +116,8 @@ func (a *Archive) feedOne(ctx context.Context, node string, l *link) error {
 	return nil
 }
 
-func (a *Archive) feedRun(ctx context.Context, l *link, o *ownRun, has map[string]fedFile) error {
-	t, err := o.look(ctx, a, false)
+func (rp *replicator) feedRun(ctx context.Context, l *link, o *ownRun, has map[string]fedFile) error {
+	t, err := o.look(ctx, rp.files, false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it has written nothing yet
 	}
@@ -129,7 +129,7 @@ func (a *Archive) feedRun(ctx context.Context, l *link, o *ownRun, has map[strin
 		if !grows(f.path) || has[f.path].id == f.id {
 			continue
 		}
-		now, err := a.feedFile(ctx, l, o.run, f.path, has[f.path])
+		now, err := rp.feedFile(ctx, l, o.run, f.path, has[f.path])
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, runs.ErrNotRegular) || errors.Is(err, runs.ErrChanged) {
 			continue // it goes with the next look, if it is there then
 		}
@@ -147,8 +147,8 @@ func (a *Archive) feedRun(ctx context.Context, l *link, o *ownRun, has map[strin
 }
 
 // feedFile sends what a file has more than the other machine, or all of it if it is another file now.
-func (a *Archive) feedFile(ctx context.Context, l *link, run runs.Ref, path string, has fedFile) (fedFile, error) {
-	r, err := a.openOwn(run, path)
+func (rp *replicator) feedFile(ctx context.Context, l *link, run runs.Ref, path string, has fedFile) (fedFile, error) {
+	r, err := rp.files.openOwn(run, path)
 	if err != nil {
 		return has, err
 	}
@@ -179,7 +179,7 @@ func (a *Archive) feedFile(ctx context.Context, l *link, run runs.Ref, path stri
 		if err != nil {
 			return has, fmt.Errorf("copy %s: %w", path, err)
 		}
-		if err := a.limit.wait(ctx, n); err != nil {
+		if err := rp.transport.limit.wait(ctx, n); err != nil {
 			return has, err
 		}
 		if err := l.write(frameTail, append(head, '\n'), buf[:n]); err != nil {

@@ -23,13 +23,11 @@ func refOf(k fsm.Checkpoint) runs.Ref {
 	return runs.Ref{Token: k.Token, Experiment: k.Experiment, Attempt: k.Attempt, Node: k.Node}
 }
 
-// Fetch copies a published checkpoint into a directory that it makes, and returns when every byte of the copy is what was published. The copy shares
-// no file with anything. It comes from the machine that wrote it or else from one with a copy, and is given up within seconds on a machine that says
-// nothing. After an error nothing is left, unless that wraps ErrWrite; others wrap ErrDamaged, or are of the way there.
-func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
+// Fetch implements Archive.Fetch.
+func (rd *reader) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
 	var errs []error
-	err := a.ask(ctx, refOf(k), func(node string) (bool, error) {
-		err := a.fetchFrom(ctx, node, k, into)
+	err := rd.topo.ask(ctx, refOf(k), func(node string) (bool, error) {
+		err := rd.fetchFrom(ctx, node, k, into)
 		if err == nil || errors.Is(err, ErrWrite) || ctx.Err() != nil {
 			errs = []error{err}
 			return true, nil
@@ -50,8 +48,8 @@ func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) erro
 	return nil
 }
 
-func (a *Archive) fetchFrom(ctx context.Context, node string, k fsm.Checkpoint, into string) error {
-	m, err := a.manifestAt(ctx, node, k)
+func (rd *reader) fetchFrom(ctx context.Context, node string, k fsm.Checkpoint, into string) error {
+	m, err := rd.manifestAt(ctx, node, k)
 	if err != nil {
 		return err
 	}
@@ -65,10 +63,10 @@ func (a *Archive) fetchFrom(ctx context.Context, node string, k fsm.Checkpoint, 
 	defer root.Close()
 	sum := Summed(SumSHA256)
 	if m.Version == 2 {
-		sum = a.SumContent
+		sum = rd.SumContent
 	}
 	for _, f := range m.Files {
-		from, err := a.publishedAt(ctx, node, k, f)
+		from, err := rd.publishedAt(ctx, node, k, f)
 		if err == nil {
 			err = errors.Join(fetchFile(ctx, root, path.Base(m.Path)+strings.TrimPrefix(f.Path, m.Path), f, from, sum), from.Close())
 		}
@@ -80,8 +78,8 @@ func (a *Archive) fetchFrom(ctx context.Context, node string, k fsm.Checkpoint, 
 }
 
 // manifestAt reads what a machine has of a checkpoint's manifest.
-func (a *Archive) manifestAt(ctx context.Context, node string, k fsm.Checkpoint) (Manifest, error) {
-	f, err := a.openAt(ctx, node, refOf(k), ManifestPath(k.Seq))
+func (rd *reader) manifestAt(ctx context.Context, node string, k fsm.Checkpoint) (Manifest, error) {
+	f, err := rd.openAt(ctx, node, refOf(k), ManifestPath(k.Seq))
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -94,10 +92,10 @@ func (a *Archive) manifestAt(ctx context.Context, node string, k fsm.Checkpoint)
 }
 
 // publishedAt opens what a machine has of a checkpoint's file, as it was published if that was kept.
-func (a *Archive) publishedAt(ctx context.Context, node string, k fsm.Checkpoint, f ManifestFile) (*runs.Reader, error) {
-	from, err := a.openAt(ctx, node, refOf(k), KeptPath(k.Seq, f.Path))
+func (rd *reader) publishedAt(ctx context.Context, node string, k fsm.Checkpoint, f ManifestFile) (*runs.Reader, error) {
+	from, err := rd.openAt(ctx, node, refOf(k), KeptPath(k.Seq, f.Path))
 	if err != nil {
-		from, err = a.openAt(ctx, node, refOf(k), f.Path)
+		from, err = rd.openAt(ctx, node, refOf(k), f.Path)
 	}
 	if err != nil {
 		return nil, err

@@ -86,9 +86,9 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 		until(t, "the copy of "+name, func() error { return b.copied(a.run, KeptPath(3, "checkpoints/e1/"+name), text) })
 	}
 	if version == 2 { // what was published is what is copied
-		m, err := b.manifestAt(t.Context(), "b", k)
+		m, err := b.reader.manifestAt(t.Context(), "b", k)
 		must(t, err)
-		r, err := b.readRecord(a.run)
+		r, err := b.catalog.readRecord(a.run)
 		must(t, err)
 		for _, f := range m.Files {
 			if e, ok := r.entry(KeptPath(3, f.Path)); !ok || e.Content != (store.Content{Digest: f.Digest, Size: int64(f.Size), List: f.List}) {
@@ -209,10 +209,9 @@ func TestSilentMachinesAreGivenUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRun(t)
-				cluster := silence{dial: c.dial}
-				r.o.Cluster = cluster
-				r.presence = &presence{self: "a", peers: cluster.Peers, patience: time.Minute}
-				r.peers = &peers{dial: cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
+				o := r.o
+				o.Cluster, o.Patience = silence{dial: c.dial}, time.Minute
+				r.Archive = assemble(o, nil)
 				k := fsm.Checkpoint{Experiment: 7, Attempt: 2, Token: r.run.Token, Seq: 3, Node: "b", Path: "checkpoints/e1"}
 				began := time.Now()
 				if err := r.Fetch(t.Context(), k, filepath.Join(t.TempDir(), "resume")); err == nil || time.Since(began) != c.most {

@@ -79,7 +79,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 	l.finish(m.run)
 	until(t, "the copy", func() error { return keeper.copied(m.run, "model.bin", weights) })
 	until(t, "the end", func() error {
-		if !keeper.revOf(m.run).Ended {
+		if !keeper.catalog.revOf(m.run).Ended {
 			return errors.New("not ended")
 		}
 		return nil
@@ -106,7 +106,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 	if got := keeper.read(t, m.run, "model.bin"); got != weights {
 		t.Error("the run's own machine was not asked")
 	}
-	keeper.checkAll(t.Context())
+	keeper.catalog.checkAll(t.Context())
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 }
 
@@ -117,7 +117,7 @@ func TestDamagedRecordComesAgain(t *testing.T) {
 	m.write(t, "config.yaml", "lr: 1\n")
 	l.finish(m.run)
 	until(t, "the copy", func() error { return keeper.copied(m.run, "config.yaml", "lr: 1\n") })
-	name := filepath.Join(keeper.runDir(m.run), "record")
+	name := filepath.Join(keeper.catalog.runDir(m.run), "record")
 	data, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +126,7 @@ func TestDamagedRecordComesAgain(t *testing.T) {
 	if err := os.WriteFile(name, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keeper.readRecord(m.run); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := keeper.catalog.readRecord(m.run); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a damaged record was read: %v", err)
 	}
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "config.yaml", "lr: 1\n") })
@@ -169,7 +169,7 @@ func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
 	l.finish(m.run)
 	newest := string(noise(15, 2<<20))
 	until(t, "the newest checkpoint, and room", func() error {
-		size, err := keeper.used()
+		size, err := keeper.catalog.used()
 		if size > 9<<20 {
 			err = errors.Join(err, fmt.Errorf("%d bytes are used", size))
 		}
@@ -182,7 +182,7 @@ func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
 		t.Error("what was given up is not read from the run's own machine")
 	}
 	m.stop()
-	if _, err := keeper.evict(context.Background(), 1<<30); err != nil {
+	if _, err := keeper.evictor.evict(context.Background(), 1<<30); err != nil {
 		t.Fatal(err)
 	}
 	if err := keeper.copied(m.run, "ckpt/5.pt", newest); err != nil {

@@ -74,7 +74,7 @@ func (s *saving) publish() {
 func (s *saving) copy(to string) {
 	s.t.Helper()
 	until(s.t, "the last connection to end", func() error {
-		_, err := s.bring(s.t.Context(), &ownRun{run: s.run, done: map[string]uint64{}, later: map[string]time.Time{}}, to, false)
+		_, err := s.replicator.bring(s.t.Context(), &ownRun{run: s.run, done: map[string]uint64{}, later: map[string]time.Time{}}, to, false)
 		if err != nil && !errors.Is(err, errBusy) {
 			s.t.Fatal(err)
 		}

@@ -247,7 +247,7 @@ func until(t testing.TB, what string, holds func() error) {
 
 // copied says whether a machine's own copy of a file of a run is this text.
 func (m *machine) copied(run runs.Ref, path, text string) error {
-	f, err := m.openHere(run, path)
+	f, err := m.reader.local.openHere(run, path)
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (m *machine) copied(run runs.Ref, path, text string) error {
 
 func (l *lab) keepers(run runs.Ref) []*machine {
 	var list []*machine
-	present, _ := l.machines[run.Node].presence.now()
+	present, _ := l.machines[run.Node].topo.presence.now()
 	for _, id := range keepers(keyOf(run), run.Node, present, 0) {
 		list = append(list, l.machines[id])
 	}
@@ -337,9 +337,9 @@ func TestOutputIsWholeAfterARestart(t *testing.T) {
 	m.write(t, runs.Output, "epoch 1\nepoch 2\n")
 	l.finish(m.run)
 	// Whoever has just asked the machine in vain gets the copy, and hears that it may lack something.
-	other.peers.mu.Lock()
-	other.peers.down["a"] = time.Now()
-	other.peers.mu.Unlock()
+	other.topo.peers.mu.Lock()
+	other.topo.peers.down["a"] = time.Now()
+	other.topo.peers.mu.Unlock()
 	if c, err := other.Follow(t.Context(), m.run, runs.Output, runs.Part{}); err != nil || string(c.Data) != "epoch 1\n" || !c.Ended || !c.Incomplete {
 		t.Errorf("while the machine is away: %q, %+v, %v", c.Data, c, err)
 	}
@@ -356,7 +356,7 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 	m.write(t, "metrics.jsonl", `{"step":1}`)
 	l.finish(m.run)
 	until(t, "the record of the end", func() error {
-		if !keeper.revOf(m.run).Ended {
+		if !keeper.catalog.revOf(m.run).Ended {
 			return errors.New("not ended there")
 		}
 		return nil
@@ -366,15 +366,15 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 			t.Errorf("%s counts %d copies: %v", id, n, err)
 		}
 	}
-	f, err := keeper.openHere(m.run, "metrics.jsonl")
+	f, err := keeper.reader.local.openHere(m.run, "metrics.jsonl")
 	if err != nil || !f.Final {
 		t.Errorf("final: %+v, %v", f, err)
 	}
-	if _, err := os.Stat(filepath.Join(keeper.runDir(m.run), "tails")); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(keeper.catalog.runDir(m.run), "tails")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("tails are left: %v", err)
 	}
 	until(t, "the run to be let go", func() error {
-		if n := len(m.ownRuns(func(*ownRun) bool { return true })); n > 0 {
+		if n := len(m.replicator.ownRuns(func(*ownRun) bool { return true })); n > 0 {
 			return fmt.Errorf("%d runs", n)
 		}
 		return nil
@@ -430,7 +430,7 @@ func TestTreeIsReadElsewhere(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	until(t, "two copies", func() error {
-		_, err := os.Stat(l.machines["c"].treePath(d))
+		_, err := os.Stat(l.machines["c"].trees.treePath(d))
 		if slices.Contains(keepers(d.String(), "", []string{"a", "b", "c"}, 0), "c") {
 			return err
 		}

@@ -18,16 +18,15 @@ const (
 	maxLooks = 50_000 // entries looked at
 )
 
-// List gives up to limit files of a run, from where the page before has named as Next; "" begins. They are those of its own machine, or of the
-// newest copy.
-func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
-	if a.deleted(run) {
+// List implements Archive.List.
+func (rd *reader) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
+	if rd.topo.deleted(run) {
 		return runs.Page{}, fmt.Errorf("list the files of experiment %d: %w", run.Experiment, errDeleted)
 	}
 	limit = min(max(limit, 1), maxPage)
 	reply, err := answer{}, errAway
-	if a.asked(run) {
-		reply, err = a.listAt(ctx, run.Node, question{Ask: askList, Run: run, After: after, Limit: limit})
+	if rd.topo.asked(run) {
+		reply, err = rd.listAt(ctx, run.Node, question{Ask: askList, Run: run, After: after, Limit: limit})
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -35,24 +34,24 @@ func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit in
 	case err == nil && reply.Page != nil:
 		return *reply.Page, nil
 	}
-	if best, berr := a.best(ctx, run); berr == nil { // copies; or all that a machine of an older version has
+	if best, berr := rd.best(ctx, run); berr == nil { // copies; or all that a machine of an older version has
 		return pageOf(best.Listing, after, limit)
 	}
 	return runs.Page{}, fmt.Errorf("list the files of experiment %d: %w", run.Experiment, err)
 }
 
 // pageHere lists files of a run of this machine. A page looks at no more than maxLooks entries, so it may be short, or even empty.
-func (a *Archive) pageHere(ctx context.Context, run runs.Ref, after string, limit int) (*runs.Page, error) {
+func (rf *runFiles) pageHere(ctx context.Context, run runs.Ref, after string, limit int) (*runs.Page, error) {
 	last, err := decodeCursor(after)
 	if err != nil {
 		return nil, err
 	}
-	d, err := openDir(a.o.RunsDir, dirOf(run))
+	d, err := openDir(rf.runsDir, dirOf(run))
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	page := &runs.Page{Source: a.o.Self, Files: []runs.File{}}
+	page := &runs.Page{Source: rf.self, Files: []runs.File{}}
 	w := walker{dir: d, batch: max(limit, 256), looks: maxLooks, visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
 		case len(page.Files) == limit:
@@ -74,7 +73,7 @@ func (a *Archive) pageHere(ctx context.Context, run runs.Ref, after string, limi
 	case err != nil:
 		return nil, err
 	}
-	if out, err := a.openOwn(run, runs.Output); after == "" && err == nil {
+	if out, err := rf.openOwn(run, runs.Output); after == "" && err == nil {
 		page.Files = slices.Insert(page.Files, 0, out.File)
 		out.Close()
 	}
@@ -127,33 +126,9 @@ func decodeCursor(after string) (string, error) {
 	return string(last), nil
 }
 
-// listHere gives what this machine has of a run: its own files, or copies.
-func (a *Archive) listHere(ctx context.Context, q question) (answer, error) {
-	run := q.Run
-	if run.Node != a.o.Self {
-		return a.listKept(run)
-	}
-	if q.Limit > 0 {
-		page, err := a.pageHere(ctx, run, q.After, min(q.Limit, maxPage))
-		return answer{Page: page}, err
-	}
-	t, err := a.findOwn(ctx, run)
-	if err != nil {
-		return answer{}, fmt.Errorf("list the files of experiment %d: %w", run.Experiment, err)
-	}
-	over := a.over(run)
-	l := Listing{Omitted: t.omitted, Source: a.o.Self, Files: make([]runs.File, 0, len(t.files))}
-	for _, f := range t.files {
-		file := fileOf(f.path, f.id)
-		file.Final = over
-		l.Files = append(l.Files, file)
-	}
-	return answer{Listing: &l, Ended: over && !t.partly, Partly: t.partly}, nil
-}
-
-func (a *Archive) listKept(run runs.Ref) (answer, error) {
-	l := Listing{Source: a.o.Self}
-	r, err := a.readRecord(run)
+func (c *catalog) listKept(run runs.Ref) (answer, error) {
+	l := Listing{Source: c.self}
+	r, err := c.readRecord(run)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return answer{}, err
 	}
@@ -167,7 +142,7 @@ func (a *Archive) listKept(run runs.Ref) (answer, error) {
 			}
 		}
 	}
-	err = a.eachTail(run, func(t *tail) error {
+	err = c.eachTail(run, func(t *tail) error {
 		files[t.path] = runs.File{Path: t.path, Size: t.Size(), Modified: t.modified}
 		return nil
 	})
@@ -185,10 +160,10 @@ func (a *Archive) listKept(run runs.Ref) (answer, error) {
 }
 
 // best gives the newest list of all files of a run.
-func (a *Archive) best(ctx context.Context, run runs.Ref) (answer, error) {
+func (rd *reader) best(ctx context.Context, run runs.Ref) (answer, error) {
 	var best answer
-	err := a.ask(ctx, run, func(node string) (bool, error) {
-		reply, err := a.listAt(ctx, node, question{Ask: askList, Run: run})
+	err := rd.topo.ask(ctx, run, func(node string) (bool, error) {
+		reply, err := rd.listAt(ctx, node, question{Ask: askList, Run: run})
 		if err != nil || reply.Listing == nil {
 			return false, err
 		}
@@ -214,9 +189,9 @@ func sizeOf(l *Listing) (n int64) {
 	return n
 }
 
-func (a *Archive) listAt(ctx context.Context, node string, q question) (answer, error) {
-	if node == a.o.Self {
-		return a.listHere(ctx, q)
+func (rd *reader) listAt(ctx context.Context, node string, q question) (answer, error) {
+	if node == rd.topo.self {
+		return rd.local.listHere(ctx, q)
 	}
-	return a.peers.ask(ctx, node, q)
+	return rd.topo.peers.ask(ctx, node, q)
 }

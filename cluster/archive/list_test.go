@@ -27,7 +27,7 @@ func newRun(t testing.TB, files ...string) aRun {
 	t.Helper()
 	r := aRun{run: runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 9}, Experiment: 7, Attempt: 2, Node: "a"}}
 	top := t.TempDir()
-	r.Archive = &Archive{o: Options{Self: "a", RunsDir: filepath.Join(top, "runs"), Records: func(token string) string { return filepath.Join(top, "attempts", token) }}}
+	r.Archive = assemble(Options{Self: "a", RunsDir: filepath.Join(top, "runs"), Records: func(token string) string { return filepath.Join(top, "attempts", token) }}, nil)
 	r.dir = filepath.Join(r.o.RunsDir, dirOf(r.run))
 	must(t, os.MkdirAll(r.dir, 0o755))
 	for _, f := range files {
@@ -46,7 +46,7 @@ func (r aRun) write(t testing.TB, name, text string) {
 func (r aRun) pages(t *testing.T, limit int) (paths []string, omitted, count int) {
 	t.Helper()
 	for next := ""; ; {
-		p, err := r.pageHere(t.Context(), r.run, next, limit)
+		p, err := r.files.pageHere(t.Context(), r.run, next, limit)
 		must(t, err)
 		if len(p.Files) > limit {
 			t.Fatalf("a page of %d files, the limit is %d", len(p.Files), limit)
@@ -88,7 +88,7 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 		if omitted != 6 {
 			t.Errorf("pages of %d: %d passed over, want 6", limit, omitted)
 		}
-		whole, err := run.listHere(t.Context(), question{Run: run.run})
+		whole, err := run.reader.local.listHere(t.Context(), question{Run: run.run})
 		must(t, err)
 		for next, at := "", 0; ; { // a copy, of which all is known at once, has the same pages
 			p, err := pageOf(whole.Listing, next, limit)
@@ -118,7 +118,7 @@ func TestManyTinyFilesAreCutIntoPages(t *testing.T) {
 	for i := range count {
 		must(t, syscall.Mknod(filepath.Join(dir, fmt.Sprintf("%06d", (i*7919)%count)), syscall.S_IFREG|0o644, 0))
 	}
-	first, err := run.pageHere(t.Context(), run.run, "", 100)
+	first, err := run.files.pageHere(t.Context(), run.run, "", 100)
 	must(t, err)
 	if len(first.Files) != 100 || first.Next == "" || first.Files[99].Path != "000099" {
 		t.Errorf("the first page has %d files, next %q", len(first.Files), first.Next)
@@ -130,10 +130,10 @@ func TestManyTinyFilesAreCutIntoPages(t *testing.T) {
 
 func TestPageRefusesWhatIsNoCursor(t *testing.T) {
 	run := newRun(t, "a")
-	if _, err := run.pageHere(t.Context(), run.run, "../..", 10); err == nil {
+	if _, err := run.files.pageHere(t.Context(), run.run, "../..", 10); err == nil {
 		t.Error("a path was taken for a cursor")
 	}
-	p, err := run.pageHere(t.Context(), run.run, "Li4vLi4", 10) // ../..
+	p, err := run.files.pageHere(t.Context(), run.run, "Li4vLi4", 10) // ../..
 	if err != nil || len(p.Files) != 1 || p.Files[0].Path != "a" {
 		t.Errorf("a cursor that points outside: %v, %v", p, err)
 	}
@@ -207,7 +207,7 @@ func FuzzPageCursor(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cursor string, limit int) {
 		seen := 0
 		for pages := 0; ; pages++ {
-			p, err := run.pageHere(t.Context(), run.run, cursor, min(max(limit, 1), maxPage))
+			p, err := run.files.pageHere(t.Context(), run.run, cursor, min(max(limit, 1), maxPage))
 			if err != nil {
 				return
 			}

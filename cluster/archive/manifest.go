@@ -46,11 +46,11 @@ func SumSHA256(_ context.Context, from io.Reader) (ManifestFile, error) {
 	return ManifestFile{Size: uint64(n), SHA256: hex.EncodeToString(hash.Sum(nil))}, err
 }
 
-// SumContent gives the form of version 2. A copy of the same content for another machine needs no further sum.
-func (a *Archive) SumContent(ctx context.Context, from io.Reader) (ManifestFile, error) {
-	pins := a.store.Pin()
+// SumContent implements Archive.SumContent.
+func (rd *reader) SumContent(ctx context.Context, from io.Reader) (ManifestFile, error) {
+	pins := rd.store.Pin()
 	defer pins.Release()
-	c, err := a.store.Name(ctx, from, pins)
+	c, err := rd.store.Name(ctx, from, pins)
 	return ManifestFile{Size: uint64(c.Size), Digest: c.Digest, List: c.List}, err
 }
 

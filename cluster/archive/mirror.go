@@ -4,60 +4,39 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// Run answers other machines on l, copies what this one makes, and repairs copies, until ctx ends.
-func (a *Archive) Run(ctx context.Context, l net.Listener) error {
-	if a.o.Cluster == nil {
-		<-ctx.Done()
-		return nil
-	}
-	defer a.peers.close()
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return a.serve(ctx, l) })
-	g.Go(func() error { return a.mirror(ctx) })
-	g.Go(func() error { return a.feed(ctx) })
-	g.Go(func() error { return a.repair(ctx) })
-	g.Go(func() error { return a.flushing(ctx) })
-	g.Go(func() error { return a.keepSpace(ctx) })
-	g.Go(func() error { return a.scrub(ctx) })
-	g.Go(func() error { return every(ctx, 2*idleFor, a.peers.closeUnused) })
-	return g.Wait()
-}
-
 // flushing makes durable every few seconds what has arrived. What is found missing after a power cut, or damaged, comes again.
-func (a *Archive) flushing(ctx context.Context) error {
-	if a.store.Cut() {
-		a.checkAll(ctx)
+func (c *catalog) flushing(ctx context.Context) error {
+	if c.store.Cut() {
+		c.checkAll(ctx)
 	}
 	lost := int64(0)
 	return every(ctx, flushEvery, func() {
-		if err := a.store.Sync(); err != nil {
-			a.o.Logger.Warn("what has arrived in the archive is not durable yet", "error", err)
+		if err := c.store.Sync(); err != nil {
+			c.logger.Warn("what has arrived in the archive is not durable yet", "error", err)
 		}
-		if now := a.store.Lost(); now != lost {
+		if now := c.store.Lost(); now != lost {
 			lost = now
-			a.checkAll(ctx)
+			c.checkAll(ctx)
 		}
 	})
 }
 
 // scrub reads everything that is kept, a pack a minute, which is a terabyte in twelve days: a disk that forgets is found out while others have copies.
-func (a *Archive) scrub(ctx context.Context) error {
+func (c *catalog) scrub(ctx context.Context) error {
 	at := uint32(0)
 	return every(ctx, scrubEvery, func() {
-		next, err := a.store.Scrub(at)
+		next, err := c.store.Scrub(at)
 		if err != nil && ctx.Err() == nil {
-			a.o.Logger.Warn("a pack of the archive cannot be checked", "error", err)
+			c.logger.Warn("a pack of the archive cannot be checked", "error", err)
 			next = at + 1
 		}
 		at = next
@@ -65,16 +44,16 @@ func (a *Archive) scrub(ctx context.Context) error {
 }
 
 // checkAll checks all copies against the chunks that are here.
-func (a *Archive) checkAll(ctx context.Context) {
-	list, err := a.keptRuns()
+func (c *catalog) checkAll(ctx context.Context) {
+	list, err := c.keptRuns()
 	for _, run := range list {
-		if ctx.Err() == nil && a.revOf(run).Rev > 0 && a.take(run) {
-			err = errors.Join(err, a.check(run))
-			a.release(run)
+		if ctx.Err() == nil && c.revOf(run).Rev > 0 && c.take(run) {
+			err = errors.Join(err, c.check(run))
+			c.release(run)
 		}
 	}
 	if err != nil {
-		a.o.Logger.Warn("copies could not all be looked at", "error", err)
+		c.logger.Warn("copies could not all be looked at", "error", err)
 	}
 }
 
@@ -102,11 +81,24 @@ func every(ctx context.Context, pause time.Duration, do func()) error {
 // restEvery is how often the loops look when there is nothing to copy and the state stays as it is: a machine that comes back changes nothing in it.
 const restEvery = 5 * time.Second
 
+// replicator copies the runs of this machine to the machines that should keep them.
+type replicator struct {
+	patience  time.Duration
+	files     *runFiles
+	topo      *topology
+	catalog   *catalog
+	transport *transport
+	logger    *slog.Logger
+
+	mu  sync.Mutex
+	own map[string]*ownRun
+}
+
 // whileBusy calls do until ctx ends: with a pause after each while do says that there is something to copy, and else when the state has changed.
 // The pause comes then, too. The start of a run is more urgent than its copies.
-func (a *Archive) whileBusy(ctx context.Context, pause time.Duration, do func() bool) error {
+func (rp *replicator) whileBusy(ctx context.Context, pause time.Duration, do func() bool) error {
 	for ctx.Err() == nil {
-		changed := a.o.Cluster.Changed()
+		changed := rp.topo.cluster.Changed()
 		if !do() {
 			select {
 			case <-ctx.Done():
@@ -120,21 +112,21 @@ func (a *Archive) whileBusy(ctx context.Context, pause time.Duration, do func() 
 }
 
 // mirror copies the runs of this machine, while they grow and once more when they have ended.
-func (a *Archive) mirror(ctx context.Context) error {
+func (rp *replicator) mirror(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	places := make(chan struct{}, atOnce)
 	round, seen := 0, uint64(0)
-	return a.whileBusy(ctx, mirrorEvery, func() (more bool) {
-		ended, now := a.o.Cluster.Made(seen) // a run may begin and end between two looks
-		a.addEnded(ended)
+	return rp.whileBusy(ctx, mirrorEvery, func() (more bool) {
+		ended, now := rp.topo.cluster.Made(seen) // a run may begin and end between two looks
+		rp.addEnded(ended)
 		seen = now
-		running := a.takeUp()
-		list := a.ownRuns(func(o *ownRun) bool { return !running[keyOf(o.run)] || !o.young(a.o.Patience) })
+		running := rp.takeUp()
+		list := rp.ownRuns(func(o *ownRun) bool { return !running[keyOf(o.run)] || !o.young(rp.patience) })
 		if len(list) == 0 {
 			return len(running) > 0
 		}
-		present, awake := a.presence.now()
+		present, awake := rp.topo.presence.now()
 		if len(awake) == 1 {
 			return false // a machine that is alone may have made thousands of runs
 		}
@@ -146,10 +138,10 @@ func (a *Archive) mirror(ctx context.Context) error {
 			key := keyOf(o.run)
 			over := !running[key]
 			more = true
-			if o.busy.Load() || over && (o.ending && round%endedEvery != 0 || !a.o.Cluster.Over(o.run)) {
+			if o.busy.Load() || over && (o.ending && round%endedEvery != 0 || !rp.topo.cluster.Over(o.run)) {
 				continue
 			}
-			to := keepers(key, a.o.Self, present, a.o.Copies)
+			to := keepers(key, rp.topo.self, present, rp.topo.copies)
 			if !slices.ContainsFunc(to, func(node string) bool { return slices.Contains(awake, node) }) {
 				continue
 			}
@@ -163,7 +155,7 @@ func (a *Archive) mirror(ctx context.Context) error {
 			o.looked, o.ending = round, over
 			o.busy.Store(true)
 			work.Go(func() {
-				a.bringTo(ctx, o, to, awake, over)
+				rp.bringTo(ctx, o, to, awake, over)
 				o.busy.Store(false)
 				<-places
 			})
@@ -173,37 +165,37 @@ func (a *Archive) mirror(ctx context.Context) error {
 }
 
 // takeUp adds the runs that have begun, and gives all that run.
-func (a *Archive) takeUp() map[string]bool {
+func (rp *replicator) takeUp() map[string]bool {
 	running := map[string]bool{}
-	for _, run := range a.o.Cluster.Running() {
+	for _, run := range rp.topo.cluster.Running() {
 		running[keyOf(run)] = true
-		a.addOwn(run)
+		rp.addOwn(run)
 	}
 	return running
 }
 
 // addEnded adds those of which there is no whole copy yet.
-func (a *Archive) addEnded(list []runs.Ref) {
+func (rp *replicator) addEnded(list []runs.Ref) {
 	for _, run := range list {
-		if !a.revOf(run).Ended {
-			a.addOwn(run)
+		if !rp.catalog.revOf(run).Ended {
+			rp.addOwn(run)
 		}
 	}
 }
 
-func (a *Archive) addOwn(run runs.Ref) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.own[keyOf(run)] == nil {
-		a.own[keyOf(run)] = &ownRun{run: run, added: time.Now(), done: map[string]uint64{}, later: map[string]time.Time{}}
+func (rp *replicator) addOwn(run runs.Ref) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	if rp.own[keyOf(run)] == nil {
+		rp.own[keyOf(run)] = &ownRun{run: run, added: time.Now(), done: map[string]uint64{}, later: map[string]time.Time{}}
 	}
 }
 
 // lacking notes that a machine has lost what it had of a run, or never had all.
-func (a *Archive) lacking(run runs.Ref, node string) {
-	a.mu.Lock()
-	o := a.own[keyOf(run)]
-	a.mu.Unlock()
+func (rp *replicator) lacking(run runs.Ref, node string) {
+	rp.mu.Lock()
+	o := rp.own[keyOf(run)]
+	rp.mu.Unlock()
 	if o == nil {
 		return // it was let go just now; the next look finds it again
 	}
@@ -213,10 +205,10 @@ func (a *Archive) lacking(run runs.Ref, node string) {
 }
 
 // ownRuns gives some of the runs of this machine that are being copied, the newest first.
-func (a *Archive) ownRuns(wanted func(*ownRun) bool) (list []*ownRun) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, o := range a.own {
+func (rp *replicator) ownRuns(wanted func(*ownRun) bool) (list []*ownRun) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	for _, o := range rp.own {
 		if wanted(o) {
 			list = append(list, o)
 		}
@@ -231,23 +223,23 @@ func (a *Archive) ownRuns(wanted func(*ownRun) bool) (list []*ownRun) {
 }
 
 // bringTo sees to it that all who should have a run have it. One that has ended is let go then.
-func (a *Archive) bringTo(ctx context.Context, o *ownRun, to, awake []string, over bool) {
+func (rp *replicator) bringTo(ctx context.Context, o *ownRun, to, awake []string, over bool) {
 	all := len(to) > 0
 	for _, node := range to {
 		if !slices.Contains(awake, node) {
 			all = false
 			continue
 		}
-		_, err := a.bring(ctx, o, node, over)
+		_, err := rp.bring(ctx, o, node, over)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) {
-			a.o.Logger.Info("a run is not copied yet", "experiment", o.run.Experiment, "to", node, "error", err)
+			rp.logger.Info("a run is not copied yet", "experiment", o.run.Experiment, "to", node, "error", err)
 		}
 		all = all && err == nil && o.has(node)
 	}
 	if over && all {
-		a.mu.Lock()
-		delete(a.own, keyOf(o.run))
-		a.mu.Unlock()
+		rp.mu.Lock()
+		delete(rp.own, keyOf(o.run))
+		rp.mu.Unlock()
 	}
 }
 

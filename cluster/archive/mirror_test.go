@@ -61,10 +61,10 @@ func TestManyShortRunsShareConnections(t *testing.T) {
 		t.Errorf("%d runs took %d connections", len(list), n)
 	}
 	until(t, "the keeper to let go of all", func() error {
-		keeper.mu.Lock()
-		defer keeper.mu.Unlock()
-		if len(keeper.taken) > 0 {
-			return fmt.Errorf("it holds %v", keeper.taken)
+		keeper.catalog.mu.Lock()
+		defer keeper.catalog.mu.Unlock()
+		if len(keeper.catalog.taken) > 0 {
+			return fmt.Errorf("it holds %v", keeper.catalog.taken)
 		}
 		return nil
 	})

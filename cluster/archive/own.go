@@ -55,19 +55,19 @@ func grows(name string) bool {
 }
 
 // look walks over the run's files, unless that was done lately: at most a twentieth of the time is spent walking.
-func (o *ownRun) look(ctx context.Context, a *Archive, now bool) (*tree, error) {
+func (o *ownRun) look(ctx context.Context, files *runFiles, now bool) (*tree, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !now && o.tree != nil && time.Since(o.walked) < max(lookEvery, 20*o.cost) {
 		return o.tree, nil
 	}
 	begun := time.Now()
-	t, err := a.findOwn(ctx, o.run)
+	t, err := files.findOwn(ctx, o.run)
 	o.walked, o.cost = time.Now(), time.Since(begun)
 	if err != nil {
 		return nil, err
 	}
-	t.published = a.published(o.run, t)
+	t.published = files.published(o.run, t)
 	o.tree = t
 	return t, nil
 }
@@ -88,7 +88,7 @@ const (
 )
 
 // wishes gives the files that others should have now, in the order in which they go.
-func (a *Archive) wishes(t *tree, over bool) []wish {
+func wishes(t *tree, over bool) []wish {
 	const small = 1 << 20
 	list := make([]wish, 0, len(t.files))
 	named := t.named()
@@ -170,8 +170,8 @@ func hashOf(list []wish, over bool) uint64 {
 }
 
 // bring sees to it that one other machine has what it should have of a run. It says whether there was anything to do.
-func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) (bool, error) {
-	t, err := o.look(ctx, a, over)
+func (rp *replicator) bring(ctx context.Context, o *ownRun, node string, over bool) (bool, error) {
+	t, err := o.look(ctx, rp.files, over)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && t.partly {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -183,7 +183,7 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 	if err != nil {
 		return false, err
 	}
-	list := a.wishes(t, over)
+	list := wishes(t, over)
 	want := hashOf(list, over)
 	o.mu.Lock()
 	has, later, doubt := o.done[node], o.later[node], o.doubt
@@ -195,11 +195,11 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 	if !doubt {
 		known = t.content()
 	}
-	err = a.send(ctx, node, func(s *sender) error { return a.bringAll(ctx, s, o.run, t, list, known, over) })
+	err = rp.transport.send(ctx, node, func(s *sender) error { return rp.bringAll(ctx, s, o.run, t, list, known, over) })
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if errors.Is(err, store.ErrDamaged) { // a file is not what it was, though nobody has written to it: read all anew
-		o.doubt, err = true, errors.Join(err, os.Remove(filepath.Join(a.runDir(o.run), "record")))
+		o.doubt, err = true, errors.Join(err, os.Remove(filepath.Join(rp.catalog.runDir(o.run), "record")))
 	}
 	switch {
 	case err == nil:
@@ -208,7 +208,7 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 		err = nil // it goes with the next look
 		o.later[node] = time.Now().Add(settled)
 	case errors.Is(err, errFull):
-		o.later[node] = time.Now().Add(a.o.Patience / 30)
+		o.later[node] = time.Now().Add(rp.patience / 30)
 	default:
 		o.later[node] = time.Now().Add(retryAfter)
 	}
@@ -216,12 +216,12 @@ func (a *Archive) bring(ctx context.Context, o *ownRun, node string, over bool) 
 }
 
 // bringAll sends files, of which some are known already, and commits what has arrived every now and then, so that a checkpoint counts before the next file is sent.
-func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree, list []wish, known []store.Entry, over bool) error {
+func (rp *replicator) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree, list []wish, known []store.Entry, over bool) error {
 	theirs, err := s.begin(run)
 	if err != nil {
 		return err
 	}
-	own, err := a.recordOf(run)
+	own, err := rp.catalog.recordOf(run)
 	if err != nil {
 		return err
 	}
@@ -251,13 +251,13 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 		own.Rev = max(time.Now().UnixNano(), own.Rev+1, theirs.Rev+1)
 		theirs.Rev = own.Rev
 		theirs.Ended, own.Ended = end && over, own.Ended || end && over
-		if err := a.writeRecord(own); err != nil {
+		if err := rp.catalog.writeRecord(own); err != nil {
 			return err
 		}
 		return s.commit(theirs, last)
 	}
 	if i := slices.IndexFunc(t.published, func(m manifest) bool { return m.whole }); i >= 0 && t.published[i].kept {
-		done, err := a.keepStill(run, &t.published[i])
+		done, err := rp.files.keepStill(run, &t.published[i])
 		if err != nil {
 			return errors.Join(runs.ErrChanged, err) // a newer one has come, and it is removed just now
 		}
@@ -273,7 +273,7 @@ func (a *Archive) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree
 				changed = append(changed, e) // this machine's own record was lost
 			}
 		} else {
-			e, err := s.file(ctx, run, own, w)
+			e, err := s.file(ctx, rp.files, run, own, w)
 			if errors.Is(err, runs.ErrChanged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, runs.ErrNotRegular) {
 				skipped = runs.ErrChanged
 				if w.order == orderNamed {
@@ -335,8 +335,8 @@ func (s *sender) commit(r *record, last bool) error {
 }
 
 // file sends one file of a run of this machine. It is read once; for a second machine only what that lacks is read again.
-func (s *sender) file(ctx context.Context, run runs.Ref, own *record, w wish) (store.Entry, error) {
-	f, err := s.a.openOwn(run, w.path)
+func (s *sender) file(ctx context.Context, files *runFiles, run runs.Ref, own *record, w wish) (store.Entry, error) {
+	f, err := files.openOwn(run, w.path)
 	if err != nil {
 		return store.Entry{}, err
 	}

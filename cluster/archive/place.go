@@ -2,12 +2,17 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // Peer is another machine of the cluster.
@@ -91,3 +96,91 @@ func (p *presence) now() (present, awake []string) {
 	p.away = away
 	return present, awake
 }
+
+// topology tracks which machines are reachable, and in which order to query them about a run.
+// Without a cluster, only self is set.
+type topology struct {
+	self     string
+	copies   int
+	cluster  Cluster
+	presence *presence
+	peers    *peers
+}
+
+// errDeleted is why nothing of a run is read or kept any more. The replicated state says so, and other machines may hear of it later.
+var errDeleted = fmt.Errorf("the files of this run were deleted: %w", fs.ErrNotExist)
+
+func (tp *topology) deleted(run runs.Ref) bool { return tp.cluster != nil && tp.cluster.Deleted(run) }
+
+// errAway is why the own machine of a run was not asked.
+var errAway = errors.New("the machine that ran it does not answer")
+
+// places gives the machines to ask for a run, the best first: its own, which knows most, then those that should have copies, then all others.
+func (tp *topology) places(run runs.Ref) []string {
+	if tp.cluster == nil {
+		return []string{tp.self}
+	}
+	present, awake := tp.presence.now()
+	if tp.presence.unheard(run.Node) {
+		awake = append(awake, run.Node)
+	}
+	order := append([]string{run.Node}, rank(keyOf(run), present)...)
+	var places []string
+	for _, n := range order {
+		if slices.Contains(awake, n) && !slices.Contains(places, n) && !(n != tp.self && tp.peers.isDown(n)) {
+			places = append(places, n)
+		}
+	}
+	return places
+}
+
+// ask puts a question about a run to one machine after the other until one has said enough. The error is what the run's own machine said: that
+// others have no copy says little.
+func (tp *topology) ask(ctx context.Context, run runs.Ref, put func(node string) (enough bool, err error)) error {
+	if err := checkRun(run); err != nil {
+		return err
+	}
+	if tp.deleted(run) {
+		return errDeleted
+	}
+	own := errAway
+	if run.Node == tp.self { // charts read here all the time, and that should cost no look at the others
+		enough, err := put(tp.self)
+		if enough || ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		own = err
+	}
+	for _, node := range tp.places(run) {
+		if node == run.Node && node == tp.self {
+			continue
+		}
+		enough, err := put(node)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case enough:
+			return nil
+		case node == run.Node:
+			own = err
+		}
+	}
+	// The copies of a run may lack what it wrote while its machine's daemon was restarted. That machine may answer again, though it did not a moment ago.
+	if errors.Is(own, errAway) && tp.over(run) && tp.presence.answers(run.Node) {
+		if enough, err := put(run.Node); enough || err != nil {
+			own = err
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return own
+}
+
+// asked says whether a run's own machine is worth a question now.
+func (tp *topology) asked(run runs.Ref) bool {
+	return run.Node == tp.self || slices.Contains(tp.places(run), run.Node)
+}
+
+// over says whether a run has ended, as far as this machine knows.
+func (tp *topology) over(run runs.Ref) bool { return tp.cluster != nil && tp.cluster.Over(run) }

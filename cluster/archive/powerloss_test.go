@@ -51,7 +51,7 @@ func TestPowerLossWhileCodeIsSaved(t *testing.T) {
 	must(t, err)
 	saved := disk.Now()
 	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
-		if _, err := os.Stat(m.treePath(d)); err != nil && !c.After(saved) {
+		if _, err := os.Stat(m.trees.treePath(d)); err != nil && !c.After(saved) {
 			return nil
 		}
 		return m.Unpack(t.Context(), d, filepath.Join(c.Dir, "unpacked"))
@@ -63,7 +63,7 @@ func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
 	disk, m := poweredMachine(t)
 	run := m.run
 	run.Node = "b"
-	s := &session{a: m.Archive, link: &link{node: run.Node}, pins: m.store.Pin()}
+	s := &session{srv: m.server, link: &link{node: run.Node}, pins: m.store.Pin()}
 	_, err := s.begin(run)
 	must(t, err)
 	var acknowledged []powerloss.Moment
@@ -119,7 +119,7 @@ func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 			want[name] = "epoch 2"
 		}
 		for path, text := range want {
-			f, err := m.openOwn(m.run, path)
+			f, err := m.files.openOwn(m.run, path)
 			if err != nil {
 				return err
 			}

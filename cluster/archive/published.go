@@ -57,7 +57,7 @@ func (m *manifest) file(name string) string {
 const maxPublished = 8
 
 // published gives the checkpoints that have manifests, the newest first. Their files were whole by the job's own word.
-func (a *Archive) published(run runs.Ref, t *tree) []manifest {
+func (rf *runFiles) published(run runs.Ref, t *tree) []manifest {
 	var list []manifest
 	for _, f := range t.files {
 		number, ok := strings.CutPrefix(f.path, runs.Records+"/checkpoint-")
@@ -70,8 +70,8 @@ func (a *Archive) published(run runs.Ref, t *tree) []manifest {
 	list = list[:min(len(list), maxPublished)]
 	for i := range list {
 		m := &list[i]
-		if err := a.readManifest(run, m); err != nil {
-			a.o.Logger.Debug("a checkpoint's manifest cannot be read", "token", run.Token, "path", m.name, "error", err)
+		if err := rf.readManifest(run, m); err != nil {
+			rf.logger.Debug("a checkpoint's manifest cannot be read", "token", run.Token, "path", m.name, "error", err)
 			continue
 		}
 		m.find(t)
@@ -79,8 +79,8 @@ func (a *Archive) published(run runs.Ref, t *tree) []manifest {
 	return slices.DeleteFunc(list, func(m manifest) bool { return m.Path == "" })
 }
 
-func (a *Archive) readManifest(run runs.Ref, m *manifest) error {
-	r, err := a.openOwn(run, m.name)
+func (rf *runFiles) readManifest(run runs.Ref, m *manifest) error {
+	r, err := rf.openOwn(run, m.name)
 	if err != nil {
 		return err
 	}
@@ -172,8 +172,8 @@ func (r *record) same(w wish) (store.Entry, bool) {
 }
 
 // keepStill keeps the worker from removing the second names of a checkpoint while it is copied. Call the result when done.
-func (a *Archive) keepStill(run runs.Ref, m *manifest) (done func(), err error) {
-	dir, err := os.Open(filepath.Join(a.o.Records(run.Token.String()), keptDir(m.seq)))
+func (rf *runFiles) keepStill(run runs.Ref, m *manifest) (done func(), err error) {
+	dir, err := os.Open(filepath.Join(rf.records(run.Token.String()), keptDir(m.seq)))
 	if err == nil {
 		err = unix.Flock(int(dir.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	}

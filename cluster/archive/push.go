@@ -12,21 +12,29 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
+// transport provides senders over pooled connections, under one rate limit.
+type transport struct {
+	peers *peers
+	limit *limiter
+	store *store.Store
+}
+
 // sender brings content to one other machine.
 type sender struct {
-	a    *Archive
-	link *link
-	pins *store.Pins
-	sent int64 // bytes
+	store *store.Store
+	limit *limiter
+	link  *link
+	pins  *store.Pins
+	sent  int64 // bytes
 	// noTails and released are what the other machine has answered to begin and to the last commit.
 	noTails, released bool
 }
 
 // send lends a sender to one machine. A connection costs more than the copy of a small run, so it is kept for the next one. do is called
 // again if a kept connection had died.
-func (a *Archive) send(ctx context.Context, node string, do func(*sender) error) error {
+func (tr *transport) send(ctx context.Context, node string, do func(*sender) error) error {
 	var result error
-	err := a.peers.with(ctx, node, func(l *link) error {
+	err := tr.peers.with(ctx, node, func(l *link) error {
 		if l.heard > 0 && time.Since(l.idleSince) > time.Second { // its machine may be gone, which a dial would tell sooner than a transfer
 			l.patience = dialPatience
 			if _, err := l.ask(question{Ask: askTailed}); err != nil {
@@ -34,7 +42,7 @@ func (a *Archive) send(ctx context.Context, node string, do func(*sender) error)
 			}
 			l.patience = 0
 		}
-		s := &sender{a: a, link: l, pins: a.store.Pin()}
+		s := &sender{store: tr.store, limit: tr.limit, link: l, pins: tr.store.Pin()}
 		defer s.pins.Release()
 		heard := l.heard
 		switch result = do(s); {
@@ -86,9 +94,9 @@ func (s *sender) stream(ctx context.Context, from io.Reader) (store.Content, err
 		if fresh++; slices.Contains(lacks, false) {
 			fresh = 0
 		}
-		return s.send(ctx, s.a.store.Pack(p.Chunks, lacks))
+		return s.send(ctx, s.store.Pack(p.Chunks, lacks))
 	}
-	err := s.a.store.Split(ctx, from, func(p *store.Piece) error {
+	err := s.store.Split(ctx, from, func(p *store.Piece) error {
 		if len(p.Chunks) == 0 {
 			p.Free()
 			return nil
@@ -97,7 +105,7 @@ func (s *sender) stream(ctx context.Context, from io.Reader) (store.Content, err
 		tiny := pieces == 0 && len(p.Chunks) == 1 && len(p.Chunks[0].Content) < askFrom
 		if pieces++; tiny || fresh >= freshFrom && pieces%askEvery != 0 {
 			defer p.Free()
-			if err := s.send(ctx, s.a.store.Pack(p.Chunks, slices.Repeat([]bool{true}, len(p.Chunks)))); err != nil || len(asked) == 0 {
+			if err := s.send(ctx, s.store.Pack(p.Chunks, slices.Repeat([]bool{true}, len(p.Chunks)))); err != nil || len(asked) == 0 {
 				return err
 			}
 			return next() // its answer has long been there
@@ -120,7 +128,7 @@ func (s *sender) stream(ctx context.Context, from io.Reader) (store.Content, err
 	if err != nil {
 		return store.Content{}, err
 	}
-	content, chunks, err := s.a.store.End(&list, s.pins) // its list tells the next machine's sender what to ask for without reading the file
+	content, chunks, err := s.store.End(&list, s.pins) // its list tells the next machine's sender what to ask for without reading the file
 	if err != nil {
 		return content, err
 	}
@@ -158,7 +166,7 @@ func (s *sender) send(ctx context.Context, chunks []store.Chunk) error {
 	for _, c := range chunks {
 		n += len(c.Stored)
 	}
-	if err := s.a.limit.wait(ctx, n); err != nil {
+	if err := s.limit.wait(ctx, n); err != nil {
 		return err
 	}
 	s.sent += int64(n)
@@ -176,7 +184,7 @@ type lacking struct {
 
 // content brings content whose chunks are known: only what is lacking is read, by get, about a megabyte at a time. What get gives counts until its next call.
 func (s *sender) content(ctx context.Context, c store.Content, get func([]lacking) ([]store.Chunk, error)) error {
-	parts, err := s.a.store.Parts(c)
+	parts, err := s.store.Parts(c)
 	if err != nil {
 		return err
 	}
@@ -214,7 +222,7 @@ func (s *sender) content(ctx context.Context, c store.Content, get func([]lackin
 	if !c.List {
 		return nil
 	}
-	list, err := s.a.store.Checked(c.Digest)
+	list, err := s.store.Checked(c.Digest)
 	if err != nil {
 		return err
 	}
@@ -227,7 +235,7 @@ func (s *sender) stored(ctx context.Context, c store.Content) error {
 		chunks := make([]store.Chunk, len(wanted))
 		for i, p := range wanted {
 			var err error
-			if chunks[i], err = s.a.store.Checked(p.Digest); err != nil {
+			if chunks[i], err = s.store.Checked(p.Digest); err != nil {
 				return nil, err
 			}
 		}
@@ -251,6 +259,6 @@ func (s *sender) again(ctx context.Context, c store.Content, f io.ReaderAt) erro
 			free = free[:len(free)+p.Size]
 		}
 		buf = free
-		return s.a.store.Pack(chunks, slices.Repeat([]bool{true}, len(chunks))), nil
+		return s.store.Pack(chunks, slices.Repeat([]bool{true}, len(chunks))), nil
 	})
 }

@@ -171,7 +171,7 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 	a.write(t, runs.Output, "hello\n")
 	a.write(t, "sub/metrics.csv", "step\n")
 	k := publishes(t, a.o, a.run, SumSHA256)
-	reply, err := b.peers.ask(t.Context(), "a", question{Ask: askList, Run: a.run})
+	reply, err := b.topo.peers.ask(t.Context(), "a", question{Ask: askList, Run: a.run})
 	must(t, err)
 	var paths []string
 	for _, f := range reply.Listing.Files {
@@ -185,7 +185,7 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 	read := func(path string, from int64) string {
 		t.Helper()
 		var data []byte
-		must(t, b.peers.with(t.Context(), "a", func(l *link) (err error) {
+		must(t, b.topo.peers.with(t.Context(), "a", func(l *link) (err error) {
 			data, err = l.askData(question{Ask: askRead, Run: a.run, Path: path, From: from, Most: 1 << 10}, frameData)
 			return err
 		}))

@@ -6,10 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
+	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"unique"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -118,13 +124,39 @@ func (r *record) keep(still func(path string) bool) {
 	r.entries = slices.DeleteFunc(slices.Clone(r.entries), func(e store.Entry) bool { return !still(e.Path) })
 }
 
-func (a *Archive) runsDir() string { return filepath.Join(a.o.Dir, "runs") }
+// catalog stores the records and tails of runs on this machine's disk.
+type catalog struct {
+	dir    string
+	self   string
+	store  *store.Store
+	logger *slog.Logger
 
-func (a *Archive) runDir(r runs.Ref) string { return filepath.Join(a.runsDir(), keyOf(r)) }
+	full atomic.Bool // nothing more is taken for now
+	// recalled returns once revs and tailed are filled. With years of runs that takes seconds, for which the start of a node does not wait.
+	recalled func()
+
+	mu     sync.Mutex
+	revs   revTable
+	taken  map[string]bool // runs whose copy somebody changes
+	tailed map[string]bool // directories that may have tails
+}
+
+func (c *catalog) makeDirs() error {
+	for _, dir := range []string{treesDir(c.dir), c.runsDir()} {
+		if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *catalog) runsDir() string { return filepath.Join(c.dir, "runs") }
+
+func (c *catalog) runDir(r runs.Ref) string { return filepath.Join(c.runsDir(), keyOf(r)) }
 
 // readRecord reads what is kept of a run here. A damaged one is put aside: its files come again.
-func (a *Archive) readRecord(run runs.Ref) (*record, error) {
-	name := filepath.Join(a.runDir(run), "record")
+func (c *catalog) readRecord(run runs.Ref) (*record, error) {
+	name := filepath.Join(c.runDir(run), "record")
 	data, err := os.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("read what is kept of attempt %s: %w", run.Token, err)
@@ -134,16 +166,16 @@ func (a *Archive) readRecord(run runs.Ref) (*record, error) {
 		err = fmt.Errorf("%w: it is another run's", store.ErrDamaged)
 	}
 	if err != nil {
-		a.o.Logger.Warn("what is kept of a run is damaged and put aside; it comes again from other machines", "file", name, "error", err)
-		a.noteGone(run)
+		c.logger.Warn("what is kept of a run is damaged and put aside; it comes again from other machines", "file", name, "error", err)
+		c.noteGone(run)
 		return nil, errors.Join(fs.ErrNotExist, os.Rename(name, name+".damaged"))
 	}
 	return r, nil
 }
 
 // recordOf is readRecord, with an empty one where nothing is kept yet.
-func (a *Archive) recordOf(run runs.Ref) (*record, error) {
-	r, err := a.readRecord(run)
+func (c *catalog) recordOf(run runs.Ref) (*record, error) {
+	r, err := c.readRecord(run)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &record{Run: run}, nil
 	}
@@ -152,40 +184,40 @@ func (a *Archive) recordOf(run runs.Ref) (*record, error) {
 
 // writeRecord replaces a record as a whole. The record of a copy is durable when it returns, with
 // its chunks. The record of an own run only saves work: it is rebuilt from the files.
-func (a *Archive) writeRecord(r *record) error {
-	a.recalled()
+func (c *catalog) writeRecord(r *record) error {
+	c.recalled()
 	data, err := r.encode()
 	if err != nil {
 		return err
 	}
-	dir := a.runDir(r.Run)
+	dir := c.runDir(r.Run)
 	name := filepath.Join(dir, "record")
-	if r.Run.Node == a.o.Self {
+	if r.Run.Node == c.self {
 		if err = os.MkdirAll(dir, 0o700); err == nil {
 			err = atomicfile.WriteCached(name, data, 0o600)
 		}
-	} else if err = errors.Join(a.store.Sync(), atomicfile.MkdirAll(dir, 0o700)); err == nil {
+	} else if err = errors.Join(c.store.Sync(), atomicfile.MkdirAll(dir, 0o700)); err == nil {
 		err = atomicfile.Write(name, data, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write down a run's files: %w", err)
 	}
-	a.note(r)
+	c.note(r)
 	return nil
 }
 
 // check forgets those files of a run whose chunks are not here, so that they are sent again.
-func (a *Archive) check(run runs.Ref) error {
-	r, err := a.readRecord(run)
+func (c *catalog) check(run runs.Ref) error {
+	r, err := c.readRecord(run)
 	if err != nil {
 		return err
 	}
-	pins := a.store.Pin()
+	pins := c.store.Pin()
 	defer pins.Release()
 	lost := 0
 	r.keep(func(path string) bool {
 		e, _ := r.entry(path)
-		if e.Dropped || run.Node == a.o.Self || a.whole(e.Content, pins) == nil {
+		if e.Dropped || run.Node == c.self || whole(c.store, e.Content, pins) == nil {
 			return true
 		}
 		lost++
@@ -194,30 +226,30 @@ func (a *Archive) check(run runs.Ref) error {
 	if lost == 0 {
 		return nil
 	}
-	a.o.Logger.Warn("copies were lost or damaged here; they come again from other machines", "token", run.Token, "files", lost)
+	c.logger.Warn("copies were lost or damaged here; they come again from other machines", "token", run.Token, "files", lost)
 	r.Rev, r.Ended = 1, false
-	return a.writeRecord(r)
+	return c.writeRecord(r)
 }
 
-// recall reads what is kept of some runs. Nothing may change their copies meanwhile; see Archive.recalled.
-func (a *Archive) recall(list []runs.Ref) {
+// recall reads what is kept of some runs. Nothing may change their copies meanwhile; see catalog.recalled.
+func (c *catalog) recall(list []runs.Ref) {
 	for _, run := range list {
-		r, err := a.readRecord(run) // without one there are only tails
-		_, noTails := os.Lstat(a.tailsDir(run))
-		a.mu.Lock()
+		r, err := c.readRecord(run) // without one there are only tails
+		_, noTails := os.Lstat(c.tailsDir(run))
+		c.mu.Lock()
 		if err == nil {
-			a.revs.set(r)
+			c.revs.set(r)
 		}
 		if noTails == nil {
-			a.tailed[a.tailsDir(run)] = true
+			c.tailed[c.tailsDir(run)] = true
 		}
-		a.mu.Unlock()
+		c.mu.Unlock()
 	}
 }
 
 // allRuns lists the runs of which anything is here, with no more than their names say.
-func (a *Archive) allRuns() ([]runs.Ref, error) {
-	dirs, err := os.ReadDir(a.runsDir())
+func (c *catalog) allRuns() ([]runs.Ref, error) {
+	dirs, err := os.ReadDir(c.runsDir())
 	if err != nil {
 		return nil, fmt.Errorf("list what is kept: %w", err)
 	}
@@ -231,11 +263,11 @@ func (a *Archive) allRuns() ([]runs.Ref, error) {
 }
 
 // keptRuns lists those of other machines.
-func (a *Archive) keptRuns() ([]runs.Ref, error) {
-	list, err := a.allRuns()
-	list = slices.DeleteFunc(list, func(r runs.Ref) bool { return r.Node == a.o.Self })
+func (c *catalog) keptRuns() ([]runs.Ref, error) {
+	list, err := c.allRuns()
+	list = slices.DeleteFunc(list, func(r runs.Ref) bool { return r.Node == c.self })
 	for i, r := range list {
-		if known := a.revOf(r).Run; known != (runs.Ref{}) { // else there are only tails
+		if known := c.revOf(r).Run; known != (runs.Ref{}) { // else there are only tails
 			list[i] = known
 		}
 	}
@@ -243,19 +275,114 @@ func (a *Archive) keptRuns() ([]runs.Ref, error) {
 }
 
 // take gives a run to one who changes its copy here; no two may at once.
-func (a *Archive) take(run runs.Ref) bool {
-	a.recalled()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.taken[keyOf(run)] {
+func (c *catalog) take(run runs.Ref) bool {
+	c.recalled()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.taken[keyOf(run)] {
 		return false
 	}
-	a.taken[keyOf(run)] = true
+	c.taken[keyOf(run)] = true
 	return true
 }
 
-func (a *Archive) release(run runs.Ref) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.taken, keyOf(run))
+func (c *catalog) release(run runs.Ref) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.taken, keyOf(run))
+}
+
+// whole says whether all chunks of some content are here.
+func whole(s *store.Store, c store.Content, pins *store.Pins) error {
+	parts, err := s.Parts(c)
+	if err != nil {
+		return err
+	}
+	lacks, err := s.Lacks(store.Digests(parts), pins)
+	if i := slices.Index(lacks, true); i >= 0 {
+		return fmt.Errorf("chunk %s: %w", parts[i].Digest, store.ErrMissing)
+	}
+	return err
+}
+
+// rev says how new a copy is.
+type rev struct {
+	Run   runs.Ref `json:"run,omitzero"`
+	Rev   int64    `json:"rev"` // 0: there is none
+	Ended bool     `json:"ended"`
+}
+
+// revTable has the rev of every run that is kept here. It grows with the years, so it holds no text of its own.
+type revTable map[revKey]revValue
+
+type revKey struct {
+	token fsm.Token
+	node  unique.Handle[string]
+}
+
+type revValue struct {
+	experiment uint64
+	rev        int64
+	attempt    int
+	ended      bool
+}
+
+func revKeyOf(run runs.Ref) revKey { return revKey{run.Token, unique.Make(run.Node)} }
+
+func (v revValue) of(k revKey) rev {
+	return rev{runs.Ref{Token: k.token, Experiment: v.experiment, Attempt: v.attempt, Node: k.node.Value()}, v.rev, v.ended}
+}
+
+// get gives the zero rev where there is none.
+func (t revTable) get(run runs.Ref) rev {
+	k := revKeyOf(run)
+	if v, kept := t[k]; kept {
+		return v.of(k)
+	}
+	return rev{}
+}
+
+func (t revTable) set(r *record) {
+	t[revKeyOf(r.Run)] = revValue{r.Run.Experiment, r.Rev, r.Run.Attempt, r.Ended}
+}
+
+func (t revTable) remove(run runs.Ref) { delete(t, revKeyOf(run)) }
+
+func (t revTable) all() iter.Seq[rev] {
+	return func(yield func(rev) bool) {
+		for k, v := range t {
+			if !yield(v.of(k)) {
+				return
+			}
+		}
+	}
+}
+
+// note remembers how new a copy is that was just written, so that nobody reads a record to find out.
+func (c *catalog) note(r *record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.revs.set(r)
+}
+
+// noteGone remembers that there is no copy of a run any more.
+func (c *catalog) noteGone(run runs.Ref) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.revs.remove(run)
+}
+
+func (c *catalog) revOf(run runs.Ref) rev {
+	c.recalled()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.revs.get(run)
+}
+
+// allRevs returns a snapshot of the revisions of all runs that are stored here.
+func (c *catalog) allRevs() revTable {
+	c.recalled()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.revs)
 }

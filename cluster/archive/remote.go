@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strings"
 	"sync"
 	"time"
 
@@ -75,39 +74,13 @@ func decodePiece(path string, data []byte) (piece, error) {
 	return p, nil
 }
 
-// readHere answers askRead. Whoever reads on names the version with which it began: a file that was appended to is still the same, one that was
-// replaced is not.
-func (a *Archive) readHere(ctx context.Context, q question) (piece, error) {
-	if !store.ValidPath(q.Path) || q.From < 0 || q.Most < 0 || q.Most > maxRead {
-		return piece{}, fmt.Errorf("read %.200q: %w", q.Path, fs.ErrInvalid)
-	}
-	own := q.Run.Node == a.o.Self
-	if own && q.Wait {
-		if err := a.grown(ctx, q.Run, q.Path, q.From); err != nil {
-			return piece{}, err
-		}
-	}
-	over := own && a.over(q.Run) // before the file is opened, as in Follow
-	f, err := a.openHere(q.Run, q.Path)
-	if err != nil {
-		return piece{}, err
-	}
-	defer f.Close()
-	began, _, known := strings.Cut(q.Version, ".")
-	if now, _, _ := strings.Cut(f.Version, "."); known && began != now {
-		return piece{}, fmt.Errorf("read %s: %w", q.Path, runs.ErrChanged)
-	}
-	f.Final = f.Final || over
-	return pieceOf(f, q.From, q.Most)
-}
-
 // readAt reads a part of a file on one machine.
-func (a *Archive) readAt(ctx context.Context, node string, q question) (piece, error) {
-	if node == a.o.Self {
-		return a.readHere(ctx, q)
+func (rd *reader) readAt(ctx context.Context, node string, q question) (piece, error) {
+	if node == rd.topo.self {
+		return rd.local.readHere(ctx, q)
 	}
 	var data []byte
-	err := a.peers.with(ctx, node, func(l *link) (err error) {
+	err := rd.topo.peers.with(ctx, node, func(l *link) (err error) {
 		l.patience = readPatience
 		if q.Wait {
 			l.patience += maxWait
@@ -132,11 +105,11 @@ func (a *Archive) readAt(ctx context.Context, node string, q question) (piece, e
 // readPatience is how long a machine may take to read a piece, while its disk is busy. The start of a run may wait for it.
 const readPatience = 10 * time.Second
 
-func (a *Archive) openAt(ctx context.Context, node string, run runs.Ref, path string) (*runs.Reader, error) {
-	if node == a.o.Self {
-		return a.openHere(run, path)
+func (rd *reader) openAt(ctx context.Context, node string, run runs.Ref, path string) (*runs.Reader, error) {
+	if node == rd.topo.self {
+		return rd.local.openHere(run, path)
 	}
-	r := &remote{a: a, ctx: ctx, node: node, run: run, path: path, version: firstVersion}
+	r := &remote{reader: rd, ctx: ctx, node: node, run: run, path: path, version: firstVersion}
 	p, err := r.fetch(0, 64<<10)
 	if err != nil {
 		return nil, err
@@ -153,7 +126,7 @@ func (remoteSection) Close() error { return nil }
 
 // remote reads a file on another machine. Who reads one part after the other has the next one in few questions.
 type remote struct {
-	a       *Archive
+	reader  *reader
 	ctx     context.Context //nolint:containedctx // of the one who opened it; readers have no place for one
 	node    string
 	run     runs.Ref
@@ -167,7 +140,7 @@ type remote struct {
 }
 
 func (r *remote) fetch(at int64, most int) (piece, error) {
-	p, err := r.a.readAt(r.ctx, r.node, question{Ask: askRead, Run: r.run, Path: r.path, From: at, Most: most, Version: r.version})
+	p, err := r.reader.readAt(r.ctx, r.node, question{Ask: askRead, Run: r.run, Path: r.path, From: at, Most: most, Version: r.version})
 	if err == nil && len(p.data) == 0 && at < r.size {
 		err = fmt.Errorf("read %s: %w: it has become shorter", r.path, io.ErrUnexpectedEOF)
 	}

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"log/slog"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -18,115 +19,125 @@ const (
 	mostSkipped = 19
 )
 
+// repairer restores the number of copies after machines join, leave or lose data.
+type repairer struct {
+	patience   time.Duration
+	store      *store.Store
+	topo       *topology
+	catalog    *catalog
+	transport  *transport
+	trees      *treeStore
+	reader     *reader
+	replicator *replicator
+	logger     *slog.Logger
+}
+
 // repair gives runs that have ended, and trees, to those who should have them and do not: because somebody came, left, or lost its disk.
-func (a *Archive) repair(ctx context.Context) error {
+func (rep *repairer) repair(ctx context.Context) error {
 	var before [2][]string
 	skip := 0
-	return every(ctx, a.o.Patience/60, func() {
-		present, awake := a.presence.now()
+	return every(ctx, rep.patience/60, func() {
+		present, awake := rep.topo.presence.now()
 		if skip--; skip >= 0 && slices.Equal(present, before[0]) && slices.Equal(awake, before[1]) {
 			return
 		}
-		ended, _ := a.o.Cluster.Made(0)
-		a.addEnded(ended)
-		a.adopt(ctx, present)
-		due, kept := a.dueAt(present, awake)
+		ended, _ := rep.topo.cluster.Made(0)
+		rep.replicator.addEnded(ended)
+		rep.adopt(ctx, present)
+		due, kept := rep.dueAt(present, awake)
 		before, skip = [2][]string{present, awake}, min(kept/runsOfRound, mostSkipped)
 		has := map[string]int{} // how many of those who should have a run have all that is here
 		for _, node := range awake {
-			if node == a.o.Self {
+			if node == rep.topo.self {
 				continue
 			}
-			err := a.repairAt(ctx, node, due[node], present, has)
+			err := rep.repairAt(ctx, node, due[node], present, has)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) {
-				a.o.Logger.Info("copies are not repaired yet", "on", node, "error", err)
+				rep.logger.Info("copies are not repaired yet", "on", node, "error", err)
 			}
 		}
-		a.letGo(ctx, present, has)
+		rep.letGo(ctx, present, has)
 	})
 }
 
 // letGo removes copies that others keep now, since a machine has joined or come back. Each file must be seen elsewhere first.
-func (a *Archive) letGo(ctx context.Context, present []string, has map[string]int) {
-	list, err := a.keptRuns()
+func (rep *repairer) letGo(ctx context.Context, present []string, has map[string]int) {
+	list, err := rep.catalog.keptRuns()
 	for _, run := range list {
-		to := keepers(keyOf(run), run.Node, present, a.o.Copies)
-		if !a.revOf(run).Ended || slices.Contains(to, a.o.Self) || has[keyOf(run)] < len(to) || !a.take(run) {
+		to := keepers(keyOf(run), run.Node, present, rep.topo.copies)
+		if !rep.catalog.revOf(run).Ended || slices.Contains(to, rep.topo.self) || has[keyOf(run)] < len(to) || !rep.catalog.take(run) {
 			continue
 		}
-		err = errors.Join(err, a.letGoRun(ctx, run, to))
-		a.release(run)
+		err = errors.Join(err, rep.letGoRun(ctx, run, to))
+		rep.catalog.release(run)
 	}
 	if err != nil && ctx.Err() == nil {
-		a.o.Logger.Warn("copies that others have are still here", "error", err)
+		rep.logger.Warn("copies that others have are still here", "error", err)
 	}
 }
 
-func (a *Archive) letGoRun(ctx context.Context, run runs.Ref, to []string) error {
-	r, err := a.readRecord(run)
+func (rep *repairer) letGoRun(ctx context.Context, run runs.Ref, to []string) error {
+	r, err := rep.catalog.readRecord(run)
 	if err != nil {
 		return err
 	}
-	have := a.others(ctx, run, to)
+	have := rep.reader.others(ctx, run, to)
 	if slices.ContainsFunc(r.entries, func(e store.Entry) bool { return !e.Dropped && !have(e) }) {
 		return nil // it is needed here
 	}
-	a.noteGone(run)
-	if err := os.RemoveAll(a.runDir(run)); err != nil {
+	rep.catalog.noteGone(run)
+	if err := os.RemoveAll(rep.catalog.runDir(run)); err != nil {
 		return fmt.Errorf("remove a copy: %w", err)
 	}
 	return nil
 }
 
 // adopt ends the copies of runs whose machine is gone for good: nothing will be added to them.
-func (a *Archive) adopt(ctx context.Context, present []string) {
-	list, err := a.keptRuns()
+func (rep *repairer) adopt(ctx context.Context, present []string) {
+	list, err := rep.catalog.keptRuns()
 	if err != nil {
-		a.o.Logger.Warn("copies are not looked after", "error", err)
+		rep.logger.Warn("copies are not looked after", "error", err)
 		return
 	}
 	for _, run := range list {
-		if a.deleted(run) || slices.Contains(present, run.Node) || a.revOf(run).Ended || !a.o.Cluster.Over(run) || !a.take(run) {
+		if rep.topo.deleted(run) || slices.Contains(present, run.Node) || rep.catalog.revOf(run).Ended || !rep.topo.cluster.Over(run) || !rep.catalog.take(run) {
 			continue
 		}
-		err := a.adoptRun(ctx, run)
-		a.release(run)
+		err := rep.adoptRun(ctx, run)
+		rep.catalog.release(run)
 		if err != nil && ctx.Err() == nil {
-			a.o.Logger.Warn("the copy of a run whose machine is gone is not complete yet", "token", run.Token, "error", err)
+			rep.logger.Warn("the copy of a run whose machine is gone is not complete yet", "token", run.Token, "error", err)
 		}
 	}
 }
 
-func (a *Archive) adoptRun(ctx context.Context, run runs.Ref) error {
-	r, err := a.recordOf(run)
+func (rep *repairer) adoptRun(ctx context.Context, run runs.Ref) error {
+	r, err := rep.catalog.recordOf(run)
 	if err != nil {
 		return err
 	}
-	pins := a.store.Pin()
+	pins := rep.store.Pin()
 	defer pins.Release()
-	tails, err := a.storeTails(ctx, run, pins)
+	tails, err := rep.catalog.storeTails(ctx, run, pins)
 	if err != nil {
 		return err
 	}
 	r.put(tails...)
 	r.Ended = true
 	r.Rev++
-	if err := a.writeRecord(r); err != nil {
+	if err := rep.catalog.writeRecord(r); err != nil {
 		return err
 	}
-	return a.dropTails(run)
+	return rep.catalog.dropTails(run)
 }
 
 // dueAt gives the runs here that each other machine should have, and how many are here.
-func (a *Archive) dueAt(present, awake []string) (due map[string][]rev, kept int) {
-	a.recalled()
-	a.mu.Lock()
-	revs := maps.Clone(a.revs)
-	a.mu.Unlock()
+func (rep *repairer) dueAt(present, awake []string) (due map[string][]rev, kept int) {
+	revs := rep.catalog.allRevs()
 	due = map[string][]rev{}
 	for r := range revs.all() {
-		if !a.deleted(r.Run) && (r.Ended || r.Run.Node == a.o.Self || !slices.Contains(awake, r.Run.Node)) {
-			for _, node := range keepers(keyOf(r.Run), r.Run.Node, present, a.o.Copies) {
+		if !rep.topo.deleted(r.Run) && (r.Ended || r.Run.Node == rep.topo.self || !slices.Contains(awake, r.Run.Node)) {
+			for _, node := range keepers(keyOf(r.Run), r.Run.Node, present, rep.topo.copies) {
 				if node != r.Run.Node {
 					due[node] = append(due[node], r)
 				}
@@ -137,14 +148,14 @@ func (a *Archive) dueAt(present, awake []string) (due map[string][]rev, kept int
 }
 
 // repairAt brings one machine what it should have and lacks.
-func (a *Archive) repairAt(ctx context.Context, node string, due []rev, present []string, current map[string]int) error {
+func (rep *repairer) repairAt(ctx context.Context, node string, due []rev, present []string, current map[string]int) error {
 	const most = 500
 	for part := range slices.Chunk(due, most) {
 		q := question{Ask: askHas}
 		for _, r := range part {
 			q.Runs = append(q.Runs, r.Run)
 		}
-		has, err := a.peers.ask(ctx, node, q)
+		has, err := rep.topo.peers.ask(ctx, node, q)
 		if err != nil {
 			return err
 		}
@@ -156,29 +167,29 @@ func (a *Archive) repairAt(ctx context.Context, node string, due []rev, present 
 				current[keyOf(r.Run)]++
 				continue
 			}
-			if r.Run.Node == a.o.Self {
-				a.addOwn(r.Run)
-				a.lacking(r.Run, node)
+			if r.Run.Node == rep.topo.self {
+				rep.replicator.addOwn(r.Run)
+				rep.replicator.lacking(r.Run, node)
 				continue
 			}
-			if err := a.pass(ctx, r.Run, node); err != nil {
+			if err := rep.pass(ctx, r.Run, node); err != nil {
 				return err
 			}
 		}
 	}
-	return a.repairTrees(ctx, node, present)
+	return rep.trees.repairTrees(ctx, node, present)
 }
 
 // pass gives a copy of this machine to another one.
-func (a *Archive) pass(ctx context.Context, run runs.Ref, node string) error {
-	r, err := a.readRecord(run)
+func (rep *repairer) pass(ctx context.Context, run runs.Ref, node string) error {
+	r, err := rep.catalog.readRecord(run)
 	if err != nil {
 		return err
 	}
-	return a.send(ctx, node, func(s *sender) error { return a.passRecord(ctx, s, r) })
+	return rep.transport.send(ctx, node, func(s *sender) error { return rep.passRecord(ctx, s, r) })
 }
 
-func (a *Archive) passRecord(ctx context.Context, s *sender, r *record) error {
+func (rep *repairer) passRecord(ctx context.Context, s *sender, r *record) error {
 	run, node := r.Run, s.link.node
 	theirs, err := s.begin(run)
 	if err != nil {
@@ -197,7 +208,7 @@ func (a *Archive) passRecord(ctx context.Context, s *sender, r *record) error {
 		}
 		err := s.stored(ctx, e.Content)
 		if errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrMissing) {
-			a.o.Logger.Warn("a copy is damaged and not passed on", "token", run.Token, "path", e.Path, "error", err)
+			rep.logger.Warn("a copy is damaged and not passed on", "token", run.Token, "path", e.Path, "error", err)
 			r.entries[i].Dropped = true
 			continue
 		}
@@ -205,6 +216,6 @@ func (a *Archive) passRecord(ctx context.Context, s *sender, r *record) error {
 			return fmt.Errorf("pass on %s of attempt %s: %w", e.Path, run.Token, err)
 		}
 	}
-	a.o.Logger.Info("a run was copied to another machine", "token", run.Token, "to", node, "bytes", s.sent)
+	rep.logger.Info("a run was copied to another machine", "token", run.Token, "to", node, "bytes", s.sent)
 	return s.commit(r, true)
 }

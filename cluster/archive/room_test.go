@@ -28,13 +28,13 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 	}
 	l.finish(m.run)
 	until(t, "the whole run", func() error {
-		if !keeper.revOf(m.run).Ended {
+		if !keeper.catalog.revOf(m.run).Ended {
 			return errors.New("not ended")
 		}
 		return nil
 	})
 	m.stop()
-	if _, err := keeper.evict(t.Context(), 1<<30); err != nil {
+	if _, err := keeper.evictor.evict(t.Context(), 1<<30); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range want {
@@ -47,7 +47,7 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 	size.Store(1 << 20)
 	keeper.start()
 	until(t, "room", func() error {
-		used, err := keeper.used()
+		used, err := keeper.catalog.used()
 		if used > size.Load() {
 			return errors.Join(err, fmt.Errorf("%d bytes are used", used))
 		}
@@ -70,7 +70,7 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 		d, err := m.Save(t.Context(), files(map[string]string{"train.py": text}))
 		if err == nil {
 			then := time.Now().Add(-age)
-			err = os.Chtimes(m.treePath(d), then, then)
+			err = os.Chtimes(m.trees.treePath(d), then, then)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -79,15 +79,15 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 	}
 	used, old, fresh := save("used", 100*youngTree), save("old", 100*youngTree), save("fresh", 0)
 	needed.Store(&map[Digest]bool{used: true})
-	if _, err := m.evict(t.Context(), 1); err != nil {
+	if _, err := m.evictor.evict(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	for d, stays := range map[Digest]bool{used: true, old: false, fresh: true} {
-		if _, err := os.Stat(m.treePath(d)); (err == nil) != stays {
+		if _, err := os.Stat(m.trees.treePath(d)); (err == nil) != stays {
 			t.Errorf("%s: %v, want it to stay: %v", d, err, stays)
 		}
 	}
-	if _, err := m.tree(t.Context(), used); err != nil {
+	if _, err := m.trees.tree(t.Context(), used); err != nil {
 		t.Error(err)
 	}
 }
@@ -100,7 +100,7 @@ func TestTwoKeepersDoNotRelyOnEachOther(t *testing.T) {
 	m.write(t, "model.bin", "weights")
 	l.finish(m.run)
 	until(t, "the end", func() error {
-		if !l.keepers(m.run)[0].revOf(m.run).Ended {
+		if !l.keepers(m.run)[0].catalog.revOf(m.run).Ended {
 			return errors.New("not ended")
 		}
 		return nil
@@ -113,12 +113,12 @@ func TestTwoKeepersDoNotRelyOnEachOther(t *testing.T) {
 		until(t, "the copy on "+id, func() error { return keeper.copied(m.run, "model.bin", "weights") })
 	}
 	for _, id := range []string{"b", "c"} {
-		r, err := l.machines[id].readRecord(m.run)
+		r, err := l.machines[id].catalog.readRecord(m.run)
 		if err != nil {
 			t.Fatal(err)
 		}
 		e, ok := r.entry("model.bin")
-		if ok && l.machines[id].others(t.Context(), m.run, l.machines[id].places(m.run))(e) {
+		if ok && l.machines[id].reader.others(t.Context(), m.run, l.machines[id].topo.places(m.run))(e) {
 			rely++
 		}
 	}

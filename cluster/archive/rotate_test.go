@@ -71,7 +71,7 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 	}
 	l.finish(a.run)
 	until(t, "the end", func() error {
-		if kept("checkpoints/e2/model") || !b.revOf(a.run).Ended {
+		if kept("checkpoints/e2/model") || !b.catalog.revOf(a.run).Ended {
 			return os.ErrExist
 		}
 		return nil
@@ -84,11 +84,11 @@ func TestManifestsGoAtOnce(t *testing.T) {
 	m.write(t, "last.pt", "weights")
 	m.writeLater(t, ".cvlab/checkpoint-1.json", `{"path":"last.pt","files":[{"path":"last.pt","size":7}]}`)
 	o := &ownRun{run: m.run}
-	tree, err := o.look(t.Context(), m.Archive, true)
+	tree, err := o.look(t.Context(), m.files, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := m.wishes(tree, false)
+	list := wishes(tree, false)
 	var names []string
 	for _, w := range list {
 		names = append(names, w.path)

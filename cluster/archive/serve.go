@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -37,8 +38,19 @@ const (
 	askSum    = "sum"    // the SHA-256 of a part of a file
 )
 
+// server responds to the archives of other machines.
+type server struct {
+	who     func(net.Conn) string
+	store   *store.Store
+	topo    *topology
+	catalog *catalog
+	trees   *treeStore
+	local   *localReader
+	logger  *slog.Logger
+}
+
 // serve answers the archives of other machines until ctx ends.
-func (a *Archive) serve(ctx context.Context, l net.Listener) error {
+func (srv *server) serve(ctx context.Context, l net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		<-ctx.Done()
@@ -55,13 +67,13 @@ func (a *Archive) serve(ctx context.Context, l net.Listener) error {
 				return fmt.Errorf("serve the archive: %w", err)
 			}
 			g.Go(func() error {
-				s := &session{a: a, link: newLink(a.o.Who(conn), conn), pins: a.store.Pin()}
+				s := &session{srv: srv, link: newLink(srv.who(conn), conn), pins: srv.store.Pin()}
 				stop := s.link.closeWith(ctx)
 				err := s.run(ctx)
 				stop()
 				s.end()
 				if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
-					a.o.Logger.Debug("a connection of the archive ended", "node", s.link.node, "error", err)
+					srv.logger.Debug("a connection of the archive ended", "node", s.link.node, "error", err)
 				}
 				return nil
 			})
@@ -72,7 +84,7 @@ func (a *Archive) serve(ctx context.Context, l net.Listener) error {
 
 // session is one connection from another machine.
 type session struct {
-	a     *Archive
+	srv   *server
 	link  *link
 	pins  *store.Pins
 	taken runs.Ref // the run that it may change; zero if none
@@ -89,16 +101,16 @@ func (s *session) end() {
 		close(s.batches)
 	}
 	s.writer.Wait()
-	s.a.release(s.taken)
+	s.srv.catalog.release(s.taken)
 	s.pins.Release()
 	s.link.close()
 }
 
 // reset lets go of all that a transfer has held. The writer has nothing left to do.
 func (s *session) reset() {
-	s.a.release(s.taken)
+	s.srv.catalog.release(s.taken)
 	s.pins.Release()
-	s.taken, s.pins = runs.Ref{}, s.a.store.Pin()
+	s.taken, s.pins = runs.Ref{}, s.srv.store.Pin()
 }
 
 func (s *session) fail(err error) {
@@ -201,7 +213,7 @@ func (s *session) drain() {
 
 // keep checks chunks and stores them.
 func (s *session) keep(p []byte, buf *[]byte) error {
-	if s.a.full.Load() {
+	if s.srv.catalog.full.Load() {
 		return errFull
 	}
 	chunks, err := decodeChunks(p)
@@ -209,7 +221,7 @@ func (s *session) keep(p []byte, buf *[]byte) error {
 		return err
 	}
 	for _, c := range chunks {
-		content, err := s.a.store.Check(c, *buf)
+		content, err := s.srv.store.Check(c, *buf)
 		if err != nil {
 			return err
 		}
@@ -217,7 +229,7 @@ func (s *session) keep(p []byte, buf *[]byte) error {
 			*buf = content
 		}
 	}
-	return s.a.store.Put(s.pins, chunks...)
+	return s.srv.store.Put(s.pins, chunks...)
 }
 
 func (s *session) lacks(p []byte) error {
@@ -225,7 +237,7 @@ func (s *session) lacks(p []byte) error {
 	for i := range digests {
 		copy(digests[i][:], p[i*len(Digest{}):])
 	}
-	lacks, err := s.a.store.Lacks(digests, s.pins)
+	lacks, err := s.srv.store.Lacks(digests, s.pins)
 	if err != nil {
 		return s.refuse(err)
 	}
@@ -248,15 +260,15 @@ func (s *session) tail(p []byte) error {
 	if err := checkRun(q.Run); err != nil || q.Run.Node != s.link.node || !store.ValidPath(q.Path) || q.From < 0 {
 		return fmt.Errorf("hear node %s: %w: a tail of nothing", s.link.node, fs.ErrInvalid)
 	}
-	if s.a.deleted(q.Run) {
+	if s.srv.topo.deleted(q.Run) {
 		s.fail(errDeleted)
 		return nil
 	}
-	if s.a.full.Load() {
+	if s.srv.catalog.full.Load() {
 		s.fail(errFull)
 		return nil
 	}
-	if err := s.a.appendTail(q.Run, q.Path, q.From, data); err != nil {
+	if err := s.srv.catalog.appendTail(q.Run, q.Path, q.From, data); err != nil {
 		s.fail(err)
 	}
 	return nil
@@ -305,44 +317,44 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 	}
 	switch q.Ask {
 	case askList:
-		a, err = s.a.listHere(ctx, q)
+		a, err = s.srv.local.listHere(ctx, q)
 	case askRead:
 		var p piece
-		if p, err = s.a.readHere(ctx, q); err == nil {
+		if p, err = s.srv.local.readHere(ctx, q); err == nil {
 			data = p.encode(q.Version != "")
 		}
 	case askSum:
-		a.Sum, err = s.a.sumHere(ctx, q)
+		a.Sum, err = s.srv.local.sumHere(ctx, q)
 	case askBegin:
 		a, err = s.begin(q.Run)
 	case askRecord:
-		data, err = os.ReadFile(filepath.Join(s.a.runDir(q.Run), "record"))
+		data, err = os.ReadFile(filepath.Join(s.srv.catalog.runDir(q.Run), "record"))
 	case askCommit:
 		if a, err = s.commit(rest); err == nil && q.Last {
 			s.reset()
 			a.Released = true
 		}
 	case askTails:
-		a.Tails, err = s.a.tailMarks(q.Run)
+		a.Tails, err = s.srv.catalog.tailMarks(q.Run)
 	case askTailed:
 	case askEnd:
 		s.reset()
 	case askSettle:
-		_, err = s.a.storeTails(ctx, s.taken, s.pins)
+		_, err = s.srv.catalog.storeTails(ctx, s.taken, s.pins)
 	case askTree:
-		if data, err = os.ReadFile(s.a.treePath(firstDigest(q))); err == nil && len(data) == 0 {
+		if data, err = os.ReadFile(s.srv.trees.treePath(firstDigest(q))); err == nil && len(data) == 0 {
 			err = store.ErrDamaged
 		}
 	case askChunks:
 		err = s.sendStored(q.Digests)
 	case askPlant:
-		err = s.a.plant(rest)
+		err = s.srv.trees.plant(rest)
 	case askHas:
 		for _, r := range q.Runs {
-			a.Revs = append(a.Revs, s.a.revOf(r))
+			a.Revs = append(a.Revs, s.srv.catalog.revOf(r))
 		}
 		for _, d := range q.Digests {
-			_, serr := os.Stat(s.a.treePath(d))
+			_, serr := os.Stat(s.srv.trees.treePath(d))
 			a.Has = append(a.Has, serr == nil)
 		}
 	default:
@@ -351,18 +363,86 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 	return a, data, err
 }
 
-func (a *Archive) sumHere(ctx context.Context, q question) ([]byte, error) {
-	f, err := a.openHere(q.Run, q.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return sumOf(ctx, f, runs.Part{From: q.From, Most: q.Most})
-}
-
 func firstDigest(q question) Digest {
 	if len(q.Digests) == 0 {
 		return Digest{}
 	}
 	return q.Digests[0]
+}
+
+// begin takes a run for this connection.
+func (s *session) begin(run runs.Ref) (answer, error) {
+	if run.Node == s.srv.topo.self {
+		return answer{}, fmt.Errorf("%w: the run is of this machine", fs.ErrInvalid)
+	}
+	if s.srv.topo.deleted(run) { // by a machine that was away
+		return answer{}, errDeleted
+	}
+	if keyOf(s.taken) != keyOf(run) {
+		if !s.srv.catalog.take(run) {
+			return answer{}, errBusy
+		}
+		s.srv.catalog.release(s.taken)
+		s.taken = run
+	}
+	r, err := s.srv.catalog.recordOf(run)
+	if err != nil {
+		return answer{}, err
+	}
+	_, err = os.Lstat(s.srv.catalog.tailsDir(run))
+	return answer{Rev: r.Rev, Ended: r.Ended, NoTails: errors.Is(err, fs.ErrNotExist)}, nil
+}
+
+// commit writes a new record of the run. A copy never points to what is not there, and is durable
+// before the sender counts it.
+func (s *session) commit(data []byte) (answer, error) {
+	r, err := decodeRecord(data)
+	if err != nil {
+		return answer{}, err
+	}
+	if keyOf(r.Run) != keyOf(s.taken) {
+		return answer{}, fmt.Errorf("%w: it is the record of another run", fs.ErrInvalid)
+	}
+	if s.srv.topo.deleted(r.Run) {
+		return answer{}, errDeleted
+	}
+	old, err := s.srv.catalog.recordOf(r.Run)
+	if err != nil {
+		return answer{}, err
+	}
+	if s.link.node != r.Run.Node && (old.Rev > r.Rev || old.Ended && !r.Ended) {
+		return answer{}, fmt.Errorf("%w: a newer one is here", fs.ErrInvalid)
+	}
+	for i, e := range r.entries {
+		if was, ok := old.entry(e.Path); ok && was.Content == e.Content {
+			r.entries[i].Dropped = was.Dropped
+			continue
+		}
+		if e.Dropped {
+			continue
+		}
+		if err := whole(s.srv.store, e.Content, s.pins); err != nil {
+			return answer{}, fmt.Errorf("keep %s: %w", e.Path, err)
+		}
+	}
+	if err := s.srv.catalog.writeRecord(r); err != nil {
+		return answer{}, err
+	}
+	if r.Ended {
+		err = s.srv.catalog.dropTails(r.Run)
+	}
+	return answer{Rev: r.Rev, Ended: r.Ended}, err
+}
+
+func (s *session) sendStored(digests []Digest) error {
+	for _, d := range digests {
+		c, err := s.srv.store.Checked(d)
+		if err != nil {
+			return err
+		}
+		if err := s.link.sendChunks([]store.Chunk{c}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -18,12 +18,12 @@ import (
 
 // A tail is the copy of a file that is still growing: a plain file that is appended to. When the run has ended its content is stored like
 // any other's. The first bytes are the file's path, since a path may be longer than a name can be.
-func (a *Archive) tailPath(run runs.Ref, path string) string {
+func (c *catalog) tailPath(run runs.Ref, path string) string {
 	d := store.Sum([]byte(path))
-	return filepath.Join(a.tailsDir(run), d.String()[:32])
+	return filepath.Join(c.tailsDir(run), d.String()[:32])
 }
 
-func (a *Archive) tailsDir(run runs.Ref) string { return filepath.Join(a.runDir(run), "tails") }
+func (c *catalog) tailsDir(run runs.Ref) string { return filepath.Join(c.runDir(run), "tails") }
 
 func tailHead(path string) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(path))), path...)
@@ -57,8 +57,8 @@ func openTail(name string, flag int) (*tail, error) {
 }
 
 // eachTail opens the tails of a run one after the other. Damaged ones are passed over.
-func (a *Archive) eachTail(run runs.Ref, each func(*tail) error) error {
-	dir := a.tailsDir(run)
+func (c *catalog) eachTail(run runs.Ref, each func(*tail) error) error {
+	dir := c.tailsDir(run)
 	names, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -69,7 +69,7 @@ func (a *Archive) eachTail(run runs.Ref, each func(*tail) error) error {
 	for _, n := range names {
 		t, err := openTail(filepath.Join(dir, n.Name()), os.O_RDWR)
 		if err != nil {
-			a.o.Logger.Debug("a copy cannot be read", "file", n.Name(), "error", err)
+			c.logger.Debug("a copy cannot be read", "file", n.Name(), "error", err)
 			continue
 		}
 		if err := errors.Join(each(t), t.Close()); err != nil {
@@ -80,14 +80,14 @@ func (a *Archive) eachTail(run runs.Ref, each func(*tail) error) error {
 }
 
 // appendTail writes bytes into the copy of a growing file. At 0 it begins anew; readers see the old one or the new one.
-func (a *Archive) appendTail(run runs.Ref, path string, at int64, data []byte) error {
-	name := a.tailPath(run, path)
+func (c *catalog) appendTail(run runs.Ref, path string, at int64, data []byte) error {
+	name := c.tailPath(run, path)
 	if at == 0 {
 		err := os.MkdirAll(filepath.Dir(name), 0o700)
 		if err == nil {
-			a.mu.Lock()
-			a.tailed[a.tailsDir(run)] = true
-			a.mu.Unlock()
+			c.mu.Lock()
+			c.tailed[c.tailsDir(run)] = true
+			c.mu.Unlock()
 			err = atomicfile.WriteCached(name, append(tailHead(path), data...), 0o600)
 		}
 		if err != nil {
@@ -132,9 +132,9 @@ func markOf(f io.ReaderAt, size int64) (mark, error) {
 }
 
 // tailMarks says what is here of a run's growing files.
-func (a *Archive) tailMarks(run runs.Ref) (map[string]mark, error) {
+func (c *catalog) tailMarks(run runs.Ref) (map[string]mark, error) {
 	marks := map[string]mark{}
-	err := a.eachTail(run, func(t *tail) (err error) {
+	err := c.eachTail(run, func(t *tail) (err error) {
 		marks[t.path], err = markOf(t, t.Size())
 		return err
 	})
@@ -142,18 +142,18 @@ func (a *Archive) tailMarks(run runs.Ref) (map[string]mark, error) {
 }
 
 // storeTails cuts and stores the tails of a run that has ended, so that its own machine need not send them again, and gives their entries.
-func (a *Archive) storeTails(ctx context.Context, run runs.Ref, pins *store.Pins) ([]store.Entry, error) {
+func (c *catalog) storeTails(ctx context.Context, run runs.Ref, pins *store.Pins) ([]store.Entry, error) {
 	var entries []store.Entry
-	err := a.eachTail(run, func(t *tail) error {
-		content, err := a.store.Write(ctx, t, pins)
+	err := c.eachTail(run, func(t *tail) error {
+		content, err := c.store.Write(ctx, t, pins)
 		entries = append(entries, store.Entry{Path: t.path, Mode: 0o644, Modified: t.modified, Content: content})
 		return err
 	})
 	return entries, err
 }
 
-func (a *Archive) dropTails(run runs.Ref) error {
-	if err := os.RemoveAll(a.tailsDir(run)); err != nil {
+func (c *catalog) dropTails(run runs.Ref) error {
+	if err := os.RemoveAll(c.tailsDir(run)); err != nil {
 		return fmt.Errorf("remove copies: %w", err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
@@ -40,11 +41,19 @@ const MaxTree = 2 << 30
 // ErrTooLarge is wrapped when a tree is larger than is kept.
 var ErrTooLarge = errors.New("it is too large")
 
-// Save keeps a tree under its digest; the files may come in any order. When it returns, the tree is durable on this machine, and copies go to others
-// by themselves. The same tree again costs only the reading. What is no tree (a path twice, one that leads out) wraps fs.ErrInvalid, one
-// beyond MaxTree ErrTooLarge.
-func (a *Archive) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (Digest, error) {
-	pins := a.store.Pin()
+// treeStore stores code trees and exchanges them with other machines.
+type treeStore struct {
+	dir       string
+	code      func() map[Digest]bool // Options.Code
+	store     *store.Store
+	topo      *topology
+	transport *transport
+	logger    *slog.Logger
+}
+
+// Save implements Archive.Save.
+func (ts *treeStore) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (Digest, error) {
+	pins := ts.store.Pin()
 	defer pins.Release()
 	var entries []store.Entry
 	left := int64(MaxTree)
@@ -64,7 +73,7 @@ func (a *Archive) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (Di
 		e := store.Entry{Path: f.Path, Mode: f.Mode.Perm(), Link: f.Link}
 		if f.Link == "" {
 			limited := &io.LimitedReader{R: f.Content, N: left + 1}
-			if e.Content, err = a.store.Write(ctx, limited, pins); err != nil {
+			if e.Content, err = ts.store.Write(ctx, limited, pins); err != nil {
 				return Digest{}, fmt.Errorf("save %s: %w", f.Path, err)
 			}
 			if left -= e.Content.Size; left < 0 {
@@ -78,7 +87,7 @@ func (a *Archive) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (Di
 	if err != nil {
 		return Digest{}, fmt.Errorf("save a tree of files: %w: %w", fs.ErrInvalid, err)
 	}
-	return a.keepTree(data)
+	return ts.keepTree(data)
 }
 
 // linkStays says whether a link points into its own tree.
@@ -86,13 +95,13 @@ func linkStays(f TreeFile) bool {
 	return !path.IsAbs(f.Link) && filepath.IsLocal(path.Join(path.Dir(f.Path), f.Link)) && len(f.Link) <= store.MaxPath && !strings.ContainsRune(f.Link, 0)
 }
 
-func (a *Archive) treesDir() string { return filepath.Join(a.o.Dir, "trees") }
+func treesDir(archive string) string { return filepath.Join(archive, "trees") }
 
-func (a *Archive) treePath(d Digest) string { return filepath.Join(a.treesDir(), d.String()) }
+func (ts *treeStore) treePath(d Digest) string { return filepath.Join(treesDir(ts.dir), d.String()) }
 
-// trees lists those that are here.
-func (a *Archive) trees() ([]Digest, error) {
-	names, err := os.ReadDir(a.treesDir())
+// list returns the digests of the trees that are stored here.
+func (ts *treeStore) list() ([]Digest, error) {
+	names, err := os.ReadDir(treesDir(ts.dir))
 	if err != nil {
 		return nil, fmt.Errorf("list trees: %w", err)
 	}
@@ -106,23 +115,23 @@ func (a *Archive) trees() ([]Digest, error) {
 }
 
 // keepTree makes a tree durable whose chunks are here.
-func (a *Archive) keepTree(data []byte) (Digest, error) {
+func (ts *treeStore) keepTree(data []byte) (Digest, error) {
 	d := store.Sum(data)
-	if old, err := os.ReadFile(a.treePath(d)); err == nil && bytes.Equal(old, data) {
+	if old, err := os.ReadFile(ts.treePath(d)); err == nil && bytes.Equal(old, data) {
 		return d, nil
 	}
-	if err := a.store.Sync(); err != nil {
+	if err := ts.store.Sync(); err != nil {
 		return Digest{}, err
 	}
-	if err := atomicfile.Write(a.treePath(d), data, 0o600); err != nil {
+	if err := atomicfile.Write(ts.treePath(d), data, 0o600); err != nil {
 		return Digest{}, fmt.Errorf("save a tree of files: %w", err)
 	}
 	return d, nil
 }
 
-// OpenTree opens one file of a tree. If nobody has it, the error wraps fs.ErrNotExist.
-func (a *Archive) OpenTree(ctx context.Context, d Digest, name string) (*runs.Reader, error) {
-	entries, err := a.tree(ctx, d)
+// OpenTree implements Archive.OpenTree.
+func (ts *treeStore) OpenTree(ctx context.Context, d Digest, name string) (*runs.Reader, error) {
+	entries, err := ts.tree(ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +139,7 @@ func (a *Archive) OpenTree(ctx context.Context, d Digest, name string) (*runs.Re
 	if !ok || entries[i].Link != "" {
 		return nil, fmt.Errorf("open %.200q of tree %s: %w", name, d, fs.ErrNotExist)
 	}
-	f, err := a.store.Read(entries[i].Content)
+	f, err := ts.store.Read(entries[i].Content)
 	if err != nil {
 		return nil, fmt.Errorf("open %s of tree %s: %w", name, d, err)
 	}
@@ -138,13 +147,13 @@ func (a *Archive) OpenTree(ctx context.Context, d Digest, name string) (*runs.Re
 }
 
 // tree reads the listing of a tree, which is brought here first if need be.
-func (a *Archive) tree(ctx context.Context, d Digest) ([]store.Entry, error) {
-	data, err := a.readTree(d)
+func (ts *treeStore) tree(ctx context.Context, d Digest) ([]store.Entry, error) {
+	data, err := ts.readTree(d)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = a.fetchTree(ctx, d); err != nil {
+		if err = ts.fetchTree(ctx, d); err != nil {
 			return nil, err
 		}
-		data, err = a.readTree(d)
+		data, err = ts.readTree(d)
 	}
 	if err != nil {
 		return nil, err
@@ -153,42 +162,41 @@ func (a *Archive) tree(ctx context.Context, d Digest) ([]store.Entry, error) {
 }
 
 // readTree reads the listing of a tree that is here. A damaged one is put aside, as if it were not here.
-func (a *Archive) readTree(d Digest) ([]byte, error) {
-	name := a.treePath(d)
+func (ts *treeStore) readTree(d Digest) ([]byte, error) {
+	name := ts.treePath(d)
 	data, err := os.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("open tree %s: %w", d, err)
 	}
 	if store.Sum(data) != d {
-		a.o.Logger.Warn("the list of a tree is damaged and put aside; it comes again from other machines", "file", name)
+		ts.logger.Warn("the list of a tree is damaged and put aside; it comes again from other machines", "file", name)
 		return nil, errors.Join(fmt.Errorf("open tree %s: %w", d, fs.ErrNotExist), os.Rename(name, name+".damaged"))
 	}
 	return data, nil
 }
 
-// Unpack writes a tree into a new directory. dir appears when all of it is there and every byte was checked, and not before; if it exists
-// already, the error wraps fs.ErrExist. Nothing is synced: what a power cut leaves behind is not to be trusted.
-func (a *Archive) Unpack(ctx context.Context, d Digest, dir string) error {
-	err := a.unpack(ctx, d, dir)
+// Unpack implements Archive.Unpack.
+func (ts *treeStore) Unpack(ctx context.Context, d Digest, dir string) error {
+	err := ts.unpack(ctx, d, dir)
 	if !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) {
 		return err
 	}
-	if herr := a.healTree(ctx, d); herr != nil {
+	if herr := ts.healTree(ctx, d); herr != nil {
 		return errors.Join(err, herr)
 	}
-	return a.unpack(ctx, d, dir)
+	return ts.unpack(ctx, d, dir)
 }
 
 // healTree finds out what is damaged of a tree here, and brings that from others.
-func (a *Archive) healTree(ctx context.Context, d Digest) error {
-	entries, err := a.tree(ctx, d)
+func (ts *treeStore) healTree(ctx context.Context, d Digest) error {
+	entries, err := ts.tree(ctx, d)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		parts, err := a.store.Parts(e.Content)
+		parts, err := ts.store.Parts(e.Content)
 		for _, p := range parts {
-			if _, perr := a.store.Get(p.Digest); perr != nil { // it is forgotten now
+			if _, perr := ts.store.Get(p.Digest); perr != nil { // it is forgotten now
 				err = perr
 			}
 		}
@@ -196,11 +204,11 @@ func (a *Archive) healTree(ctx context.Context, d Digest) error {
 			return fmt.Errorf("mend tree %s: %w", d, err)
 		}
 	}
-	return a.fetchTree(ctx, d)
+	return ts.fetchTree(ctx, d)
 }
 
-func (a *Archive) unpack(ctx context.Context, d Digest, dir string) error {
-	entries, err := a.tree(ctx, d)
+func (ts *treeStore) unpack(ctx context.Context, d Digest, dir string) error {
+	entries, err := ts.tree(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -226,7 +234,7 @@ func (a *Archive) unpack(ctx context.Context, d Digest, dir string) error {
 				continue
 			}
 			Progress(ctx, ReadingTime(e.Content.Size))
-			if err := a.unpackFile(root, e); err != nil {
+			if err := ts.unpackFile(root, e); err != nil {
 				return fmt.Errorf("unpack %s into %s: %w", e.Path, dir, err)
 			}
 		}
@@ -240,7 +248,7 @@ func (a *Archive) unpack(ctx context.Context, d Digest, dir string) error {
 	return nil
 }
 
-func (a *Archive) unpackFile(root *os.Root, e store.Entry) error {
+func (ts *treeStore) unpackFile(root *os.Root, e store.Entry) error {
 	if err := root.MkdirAll(path.Dir(e.Path), 0o755); err != nil {
 		return err
 	}
@@ -250,7 +258,7 @@ func (a *Archive) unpackFile(root *os.Root, e store.Entry) error {
 		}
 		return root.Symlink(e.Link, e.Path)
 	}
-	from, err := a.store.Read(e.Content)
+	from, err := ts.store.Read(e.Content)
 	if err != nil {
 		return err
 	}

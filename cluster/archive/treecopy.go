@@ -11,52 +11,52 @@ import (
 )
 
 // plant keeps a tree whose chunks were sent.
-func (a *Archive) plant(data []byte) error {
+func (ts *treeStore) plant(data []byte) error {
 	entries, err := store.DecodeListing(data)
 	if err != nil {
 		return err
 	}
-	pins := a.store.Pin()
+	pins := ts.store.Pin()
 	defer pins.Release()
 	for _, e := range entries {
 		if e.Link != "" {
 			continue
 		}
-		if err := a.whole(e.Content, pins); err != nil {
+		if err := whole(ts.store, e.Content, pins); err != nil {
 			return fmt.Errorf("keep %s: %w", e.Path, err)
 		}
 	}
-	_, err = a.keepTree(data)
+	_, err = ts.keepTree(data)
 	return err
 }
 
 // repairTrees brings one machine the trees that it should have and lacks.
-func (a *Archive) repairTrees(ctx context.Context, node string, present []string) error {
-	trees, err := a.trees()
+func (ts *treeStore) repairTrees(ctx context.Context, node string, present []string) error {
+	trees, err := ts.list()
 	if err != nil || len(trees) == 0 {
 		return err
 	}
 	q := question{Ask: askHas}
 	needed := func(Digest) bool { return true }
-	if a.o.Code != nil {
-		code := a.o.Code()
+	if ts.code != nil {
+		code := ts.code()
 		needed = func(d Digest) bool { return code[d] } // others may have given up the rest
 	}
 	for _, d := range trees {
-		if needed(d) && slices.Contains(keepers(d.String(), "", present, a.o.Copies), node) {
+		if needed(d) && slices.Contains(keepers(d.String(), "", present, ts.topo.copies), node) {
 			q.Digests = append(q.Digests, d)
 		}
 	}
 	if len(q.Digests) == 0 {
 		return nil
 	}
-	has, err := a.peers.ask(ctx, node, q)
+	has, err := ts.topo.peers.ask(ctx, node, q)
 	if err != nil {
 		return err
 	}
 	for i, d := range q.Digests {
 		if i < len(has.Has) && !has.Has[i] {
-			if err := a.passTree(ctx, d, node); err != nil {
+			if err := ts.passTree(ctx, d, node); err != nil {
 				return err
 			}
 		}
@@ -64,8 +64,8 @@ func (a *Archive) repairTrees(ctx context.Context, node string, present []string
 	return nil
 }
 
-func (a *Archive) passTree(ctx context.Context, d Digest, node string) error {
-	data, err := a.readTree(d)
+func (ts *treeStore) passTree(ctx context.Context, d Digest, node string) error {
+	data, err := ts.readTree(d)
 	if err != nil {
 		return fmt.Errorf("copy a tree: %w", err)
 	}
@@ -73,7 +73,7 @@ func (a *Archive) passTree(ctx context.Context, d Digest, node string) error {
 	if err != nil {
 		return fmt.Errorf("copy tree %s: %w", d, err)
 	}
-	return a.send(ctx, node, func(s *sender) error { return s.tree(ctx, d, data, entries) })
+	return ts.transport.send(ctx, node, func(s *sender) error { return s.tree(ctx, d, data, entries) })
 }
 
 // tree sends the content of a tree, and then its listing.
@@ -90,27 +90,26 @@ func (s *sender) tree(ctx context.Context, d Digest, data []byte, entries []stor
 	return err
 }
 
-// Spread brings a tree of this machine to another one and returns when that has it durably: for what must outlive this machine from now
-// on. The first of those that should have it and answer is asked first. In a cluster of one there is nothing to do.
-func (a *Archive) Spread(ctx context.Context, d Digest) error {
-	return a.withOther(ctx, d, nil, a.passTree)
+// Spread implements Archive.Spread.
+func (ts *treeStore) Spread(ctx context.Context, d Digest) error {
+	return ts.topo.withOther(ctx, d, nil, ts.passTree)
 }
 
 // fetchTree brings a tree to this machine from whoever has it.
-func (a *Archive) fetchTree(ctx context.Context, d Digest) error {
-	return a.withOther(ctx, d, fmt.Errorf("open tree %s: no machine that answers has it: %w", d, fs.ErrNotExist), a.fetchTreeFrom)
+func (ts *treeStore) fetchTree(ctx context.Context, d Digest) error {
+	return ts.topo.withOther(ctx, d, fmt.Errorf("open tree %s: no machine that answers has it: %w", d, fs.ErrNotExist), ts.fetchTreeFrom)
 }
 
 // withOther does something about a tree with one of the other machines that answer, those first that should have it. none is the error if there is no
 // such machine.
-func (a *Archive) withOther(ctx context.Context, d Digest, none error, do func(ctx context.Context, d Digest, node string) error) error {
-	if a.o.Cluster == nil {
+func (tp *topology) withOther(ctx context.Context, d Digest, none error, do func(ctx context.Context, d Digest, node string) error) error {
+	if tp.cluster == nil {
 		return none
 	}
-	_, awake := a.presence.now()
+	_, awake := tp.presence.now()
 	errs := []error{none}
 	for _, node := range rank(d.String(), awake) {
-		if node == a.o.Self {
+		if node == tp.self {
 			continue
 		}
 		err := do(ctx, d, node)
@@ -124,10 +123,10 @@ func (a *Archive) withOther(ctx context.Context, d Digest, none error, do func(c
 	return errors.Join(errs...)
 }
 
-func (a *Archive) fetchTreeFrom(ctx context.Context, d Digest, node string) error {
-	pins := a.store.Pin()
+func (ts *treeStore) fetchTreeFrom(ctx context.Context, d Digest, node string) error {
+	pins := ts.store.Pin()
 	defer pins.Release()
-	return a.peers.with(ctx, node, func(l *link) error {
+	return ts.topo.peers.with(ctx, node, func(l *link) error {
 		data, err := l.askData(question{Ask: askTree, Digests: []Digest{d}}, frameData)
 		if err != nil {
 			return err
@@ -145,29 +144,29 @@ func (a *Archive) fetchTreeFrom(ctx context.Context, d Digest, node string) erro
 				small = append(small, e.Content.Digest)
 			}
 		}
-		if err := a.fetchChunks(ctx, l, small, pins); err != nil {
+		if err := ts.fetchChunks(ctx, l, small, pins); err != nil {
 			return err
 		}
 		for _, e := range entries {
 			if !e.Content.List {
 				continue
 			}
-			parts, err := a.store.Parts(e.Content)
+			parts, err := ts.store.Parts(e.Content)
 			if err != nil {
 				return err
 			}
-			if err := a.fetchChunks(ctx, l, store.Digests(parts), pins); err != nil {
+			if err := ts.fetchChunks(ctx, l, store.Digests(parts), pins); err != nil {
 				return err
 			}
 		}
-		_, err = a.keepTree(data)
+		_, err = ts.keepTree(data)
 		return err
 	})
 }
 
 // fetchChunks brings those chunks that are lacking here.
-func (a *Archive) fetchChunks(ctx context.Context, l *link, digests []Digest, pins *store.Pins) error {
-	lacks, err := a.store.Lacks(digests, pins)
+func (ts *treeStore) fetchChunks(ctx context.Context, l *link, digests []Digest, pins *store.Pins) error {
+	lacks, err := ts.store.Lacks(digests, pins)
 	if err != nil {
 		return err
 	}
@@ -185,7 +184,7 @@ func (a *Archive) fetchChunks(ctx context.Context, l *link, digests []Digest, pi
 			return err
 		}
 		for range part {
-			if err := a.takeChunks(l, pins); err != nil {
+			if err := ts.takeChunks(l, pins); err != nil {
 				return err
 			}
 			Progress(ctx, 0)
@@ -198,7 +197,7 @@ func (a *Archive) fetchChunks(ctx context.Context, l *link, digests []Digest, pi
 }
 
 // takeChunks reads one frame of chunks, checks them and keeps them.
-func (a *Archive) takeChunks(l *link, pins *store.Pins) error {
+func (ts *treeStore) takeChunks(l *link, pins *store.Pins) error {
 	data, err := l.expect(frameChunks, nil)
 	if err != nil {
 		return err
@@ -208,9 +207,9 @@ func (a *Archive) takeChunks(l *link, pins *store.Pins) error {
 		return err
 	}
 	for _, c := range chunks {
-		if _, err := a.store.Check(c, nil); err != nil {
+		if _, err := ts.store.Check(c, nil); err != nil {
 			return err
 		}
 	}
-	return a.store.Put(pins, chunks...)
+	return ts.store.Put(pins, chunks...)
 }

@@ -1,0 +1,199 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"math"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// runFiles accesses the run directories and attempt records of this machine.
+type runFiles struct {
+	runsDir string
+	records func(token string) string
+	self    string
+	logger  *slog.Logger
+}
+
+// Delete implements Archive.Delete.
+func (rf *runFiles) Delete(run runs.Ref) error {
+	if err := checkRun(run); err != nil {
+		return err
+	}
+	dir := filepath.Join(rf.runsDir, filepath.FromSlash(dirOf(run)))
+	all := []string{dir}
+	before, err := filepath.Glob(dir + ".before-*") // of a start that was broken off
+	all = append(all, before...)
+	records := rf.records(run.Token.String())
+	entries, rerr := os.ReadDir(records)
+	if !errors.Is(rerr, fs.ErrNotExist) {
+		err = errors.Join(err, rerr)
+	}
+	for _, e := range entries {
+		if isRecord(e.Name()) {
+			all = append(all, filepath.Join(records, e.Name()))
+		}
+	}
+	for _, name := range all {
+		err = errors.Join(err, removeAll(name))
+	}
+	_ = os.Remove(filepath.Dir(dir)) // it stays while there are other attempts
+	if err != nil {
+		return fmt.Errorf("delete the files of experiment %d: %w", run.Experiment, err)
+	}
+	return nil
+}
+
+// removeAll removes a tree in which programs may have closed directories, as Go does with the code of modules. Root needs no permission.
+func removeAll(dir string) error {
+	err := os.RemoveAll(dir)
+	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() == 0 {
+		return err
+	}
+	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, _ error) error {
+		if d != nil && d.IsDir() {
+			_ = os.Chmod(name, 0o700) // the second try says what is wrong
+		}
+		return nil
+	})
+	return os.RemoveAll(dir)
+}
+
+// Size implements Archive.Size.
+func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
+	if err := checkRun(run); err != nil {
+		return 0, err
+	}
+	sum := uint64(0)
+	seen := map[[2]uint64]bool{}
+	for _, place := range []struct {
+		dir, below string
+		records    bool
+	}{{rf.runsDir, dirOf(run), false}, {rf.records(run.Token.String()), "", true}} {
+		d, err := openDir(place.dir, place.below)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return 0, err
+		}
+		w := walker{dir: d, batch: maxPage, looks: math.MaxInt, visit: func(name string, info fs.FileInfo, why error) error {
+			first, _, _ := strings.Cut(name, "/")
+			if why != nil || place.records && !isRecord(first) {
+				return nil
+			}
+			id := StampOf(info)
+			if file := [2]uint64{id.dev, id.ino}; id.names > 1 {
+				if seen[file] {
+					return nil
+				}
+				seen[file] = true
+			}
+			sum += uint64(id.size)
+			return nil
+		}}
+		err = w.walk(ctx, ".", nil, maxDepth)
+		if errors.Is(err, errEnough) { // a directory with more names than are ever looked at
+			err = nil
+		}
+		if err = errors.Join(err, d.Close()); err != nil {
+			return 0, fmt.Errorf("measure the files of experiment %d: %w", run.Experiment, err)
+		}
+	}
+	return sum, nil
+}
+
+// isRecord says which of the files about an attempt are kept with its own.
+func isRecord(name string) bool {
+	return name == path.Base(runs.Output) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, keptMark)
+}
+
+func fileOf(path string, id Stamp) runs.File {
+	return runs.File{Path: path, Size: id.size, Modified: time.Unix(id.mtime.Unix()).UTC()}
+}
+
+// findOwn walks over the records and the run directory of an attempt of this machine.
+func (rf *runFiles) findOwn(ctx context.Context, run runs.Ref) (*tree, error) {
+	all := &tree{}
+	missing, gone := 0, false
+	for _, place := range []struct {
+		dir, below string
+		records    bool
+	}{{rf.records(run.Token.String()), "", true}, {rf.runsDir, dirOf(run), false}} {
+		d, err := openDir(place.dir, place.below)
+		if errors.Is(err, fs.ErrNotExist) {
+			missing++
+			gone = !place.records
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		t, err := walk(ctx, d, maxFiles)
+		if err = errors.Join(err, d.Close()); err != nil {
+			return nil, err
+		}
+		for _, f := range t.files {
+			if place.records {
+				if !isRecord(f.path) {
+					continue
+				}
+				f.path = path.Join(runs.Records, f.path)
+			}
+			all.files = append(all.files, f)
+		}
+		if !place.records {
+			all.omitted = t.omitted
+		}
+	}
+	if missing == 2 {
+		return nil, fs.ErrNotExist
+	}
+	all.partly = gone
+	sortFound(all.files)
+	return all, nil
+}
+
+// openOwn opens a file of a run of this machine where it lies.
+func (rf *runFiles) openOwn(run runs.Ref, name string) (*runs.Reader, error) {
+	dir, below, file := rf.runsDir, dirOf(run), name
+	if record, ok := strings.CutPrefix(name, runs.Records+"/"); ok {
+		if !isRecord(record) {
+			return nil, fmt.Errorf("open %s: %w", name, fs.ErrNotExist)
+		}
+		dir, below, file = rf.records(run.Token.String()), "", record
+	}
+	d, err := openDir(dir, below)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	f, info, err := d.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	if info.IsDir() {
+		return nil, errors.Join(fmt.Errorf("open %s: %w: it is a directory", name, runs.ErrNotRegular), f.Close())
+	}
+	id := StampOf(info)
+	return &runs.Reader{File: fileOf(name, id), Version: id.version(), Content: section{io.NewSectionReader(f, 0, id.size), f}}, nil
+}
+
+// section is as much of an open file as there was when it was opened.
+type section struct {
+	*io.SectionReader
+	file *os.File
+}
+
+// Close implements io.Closer.
+func (s section) Close() error { return s.file.Close() }
