@@ -41,7 +41,7 @@ func TestShippedCodeRunsAnywhere(t *testing.T) {
 		t.Errorf("after the machine died that took the code: %q", got)
 	}
 	diff := leads.must("diff", "2", "3")
-	if !strings.Contains(diff, "word") || !strings.Contains(diff, `"three"`) || strings.Contains(diff, "code is") {
+	if !strings.Contains(diff, "word") || !strings.Contains(diff, `"three"`) || strings.Contains(diff, "code version") {
 		t.Errorf("the difference is\n%s", diff)
 	}
 	into := t.TempDir()

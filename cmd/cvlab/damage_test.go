@@ -121,8 +121,8 @@ func TestDamageStory(t *testing.T) {
 	refusedWith(t, out, code, "refused", "cvlab up")
 	m1.kill()
 	m2.kill()
-	m3.expect(t, 0, say("recover"), "epoch 2", "may be lost", "does not answer")
-	m3.expect(t, 0, say("recover --yes"), "recovered", "go on here by themselves")
+	m3.expect(t, 0, say("recover"), "epoch 2", "may be lost", "is unreachable")
+	m3.expect(t, 0, say("recover --yes"), "recovered", "rejoin automatically")
 	m3.restart()
 	if got := l.get(m3, id); got.Status != fsm.Completed {
 		t.Errorf("after the recovery the job is %s", got.Status)

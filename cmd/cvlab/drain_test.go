@@ -17,12 +17,12 @@ func TestDrainNowEmptiesAMachine(t *testing.T) {
 	l.beating(id, 30*time.Second)
 	host, others := l.host(id)
 	out, errs, code := others[0].cvlab("drain", host.name)
-	if code != 0 || !strings.Contains(out, "it still runs "+word(id)+", which ends by itself") {
+	if code != 0 || !strings.Contains(out, "Still running: "+word(id)+" (use --now") {
 		t.Errorf("drain: exit code %d\n%s%s", code, out, errs)
 	}
 	l.beating(id, 10*time.Second)
 	out, errs, code = others[0].cvlab("drain", host.name, "--now")
-	if code != 0 || out != host.name+" runs nothing; the plug may be pulled\n" || !strings.Contains(errs, word(id)+" ") || !strings.Contains(errs, "has no checkpoint and would begin from the start") {
+	if code != 0 || out != host.name+" is drained and can be powered off\n" || !strings.Contains(errs, word(id)+" ") || !strings.Contains(errs, "has no checkpoint and would restart from the beginning") {
 		t.Fatalf("drain --now: exit code %d\n%s%s", code, out, errs)
 	}
 	for _, a := range l.get(others[0], id).Attempts {
@@ -38,7 +38,7 @@ func TestDrainNowEmptiesAMachine(t *testing.T) {
 		t.Errorf("attempts %+v", d.Attempts)
 	}
 	l.wantNoInterleaving(id)
-	if out := others[0].must("drain", host.name, "--wait"); !strings.Contains(out, "runs nothing") {
+	if out := others[0].must("drain", host.name, "--wait"); !strings.Contains(out, "is drained") {
 		t.Errorf("drain --wait of an empty machine: %s", out)
 	}
 	if _, errs, code := others[0].cvlab("kill-orphan", host.name, "1-42"); code == 0 || !strings.Contains(errs, "has no orphaned attempt 1-42") {

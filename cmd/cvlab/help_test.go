@@ -26,7 +26,7 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		{"network#nothing", exitUsage, "has no heading #nothing"},
 		{"run", 0, "--gpus"},
 		{"token create", 0, "--join"},
-		{"nonsense", exitUsage, "cvlab help lists them"},
+		{"nonsense", exitUsage, "List them with: cvlab help"},
 	} {
 		if code, text := ask(strings.Fields(at.args)...); code != at.code || !strings.Contains(text, at.want) {
 			t.Errorf("cvlab help %s: exit code %d, want %d and %q in\n%s", at.args, code, at.code, at.want, text)

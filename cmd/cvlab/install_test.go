@@ -122,13 +122,13 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	before := cluster()
 
 	out, errs, code := u.cvlab("install", "--user", "--label", "zone=c")
-	if code != 0 || !strings.Contains(out, "/login?code=") || !strings.Contains(out, "lingering is on") || !strings.Contains(errs, "not touched") {
+	if code != 0 || !strings.Contains(out, "/login?code=") || !strings.Contains(out, "Enabled lingering") || !strings.Contains(errs, "not affected") {
 		t.Fatalf("install: exit code %d, said %s%s", code, out, errs)
 	}
 	if err := byHand.Wait(); err != nil {
 		t.Errorf("the node that was started by hand ended with %v", err)
 	}
-	if !strings.Contains(said.String(), "1 experiment goes on here: 1\n") || !strings.Contains(said.String(), "cvlab cancel 1") {
+	if !strings.Contains(said.String(), "1 experiment still running on this machine: 1\n") || !strings.Contains(said.String(), "cvlab cancel 1") {
 		t.Errorf("whoever ended it was not told what goes on:\n%s", said.String())
 	}
 	path := filepath.Join(u.home, ".config/systemd/user", upgrade.Unit)
@@ -152,7 +152,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	// An option that does not work leaves all as it was, and the reason is said here, not in a journal.
 	l.must(os.WriteFile(filepath.Join(u.home, "may-not-linger"), nil, 0o600))
 	out, errs, code = u.cvlab("install", "--user", "--http", "127.0.0.1:99999")
-	if code != exitFailed || !strings.Contains(errs, "invalid port") || !strings.Contains(errs, "goes on as it was") {
+	if code != exitFailed || !strings.Contains(errs, "invalid port") || !strings.Contains(errs, "previous service was restored") {
 		t.Errorf("a wrong port: exit code %d, said %s%s", code, out, errs)
 	}
 	if out, errs, code = u.cvlab("install", "--user"); code != 0 || !strings.Contains(errs, "sudo loginctl enable-linger") {
@@ -200,7 +200,7 @@ func TestInstallJoins(t *testing.T) {
 		t.Errorf("it is no member:\n%s", out)
 	}
 	u.env = bare // a tool for many machines says the same each time, and has no token left
-	if out, errs, code = u.cvlab(install...); code != 0 || !strings.Contains(out, "2 machines already") {
+	if out, errs, code = u.cvlab(install...); code != 0 || !strings.Contains(out, "already in a cluster of 2 machines") {
 		t.Errorf("installed again: exit code %d, said %s%s", code, out, errs)
 	}
 }

@@ -133,7 +133,7 @@ func TestLoginKnowsAllMachines(t *testing.T) {
 		t.Fatalf("the token is %q; beside it stands %q, want a command without the token", out, errs)
 	}
 	bo := newPerson(t, "CVLAB_TOKEN="+strings.TrimSpace(out))
-	if out, errs, code := bo.cvlab(strings.Fields(login)...); code != 0 || !strings.Contains(out, "the others: 2") {
+	if out, errs, code := bo.cvlab(strings.Fields(login)...); code != 0 || !strings.Contains(out, "is down: 2") {
 		t.Fatalf("the command that was printed: exit code %d, %s%s", code, out, errs)
 	}
 	bo.env = bo.env[1:] // from here on the login alone has the token

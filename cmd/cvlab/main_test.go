@@ -52,8 +52,8 @@ func TestWrongUsage(t *testing.T) {
 	t.Setenv("CVLAB_DATA_DIR", t.TempDir()) // "up" makes it before it looks at its addresses
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	for args, want := range map[string]string{
-		"nonsense":                          "no command",
-		"queu":                              "did you mean queue?",
+		"nonsense":                          "Unknown command",
+		"queu":                              "Did you mean queue?",
 		"completion":                        "bash, zsh",
 		"completion tcsh":                   "bash, zsh",
 		"queue --server nonsense://":        "http://host:8000",
@@ -63,35 +63,35 @@ func TestWrongUsage(t *testing.T) {
 		"queue --nonsense":                  "--help",
 		"queue extra":                       "cvlab show",
 		"queue --status done":               "pending",
-		"show":                              "number",
+		"show":                              "Missing experiment ID. Usage: cvlab show ID",
 		"show abc":                          "cvlab queue",
-		"show 1 2":                          "number",
+		"show 1 2":                          `Unexpected argument "2". Usage: cvlab show ID`,
 		"why 0":                             "cvlab queue",
-		"logs":                              "number",
+		"logs":                              "Missing experiment ID. Usage: cvlab logs ID",
 		"ckpt":                              "done PATH",
-		"ckpt rm":                           "no command",
-		"ckpt ls":                           "number",
+		"ckpt rm":                           "Unknown command",
+		"ckpt ls":                           "Usage: cvlab ckpt ls ID",
 		"ckpt done":                         "CVLAB_RUN_DIR",
 		"run":                               "FILE.yaml",
 		"run a.yaml b.yaml":                 "FILE.yaml",
 		"run /nonexistent.yaml":             "no such file",
 		"run --":                            "FILE.yaml",
 		"run --env X -- true":               "KEY=VALUE",
-		"run --after x -- true":             "number",
+		"run --after x -- true":             "Invalid experiment ID",
 		"run --gpus two -- true":            "--help",
 		"run --time-limit soon -- true":     "--help",
-		"cancel":                            "numbers",
+		"cancel":                            "Missing experiment IDs",
 		"cancel 3 --project p":              "not both",
 		"cancel 9-3":                        "range",
 		"priority 3":                        "low, normal",
 		"drain":                             "node",
 		"token create":                      "--join",
-		"token create --join --user x":      "choose one",
+		"token create --join --user x":      "cannot be combined",
 		"token create --user x --role king": "viewer",
 		"token revoke":                      "cvlab token list",
 		"dev --nodes 0":                     "1 to 9",
 		"join":                              "PEER",
-		"install extra":                     "no argument",
+		"install extra":                     "Unexpected argument",
 		"login":                             "URL",
 		"login ftp://x":                     "https://host:8000",
 		"example --nonsense":                "usage",
@@ -100,8 +100,8 @@ func TestWrongUsage(t *testing.T) {
 		"queue --limit 0":                   "limit",
 		"run --gpus -1 -- true":             "gpus",
 		"doctor a b":                        "PEER",
-		"projects a b":                      "one project",
-		"priority high":                     "numbers",
+		"projects a b":                      "Usage: cvlab projects [NAME]",
+		"priority high":                     "experiment IDs",
 		"up --http nonsense":                "HOST:PORT",
 		"run --retries -1 -- true":          "retries",
 	} {
@@ -124,8 +124,8 @@ func TestNoServer(t *testing.T) {
 	var out, errs bytes.Buffer
 	code := run([]string{"queue"}, strings.NewReader(""), &out, &errs)
 	want := "cvlab: no cvlab server answers at http://127.0.0.1:1: connection refused\n" +
-		"on a GPU machine, start its node: cvlab up; elsewhere, sign in to a machine of your lab: cvlab login https://MACHINE:8000\n" +
-		"more: cvlab help troubleshooting#no-cvlab-server-answers\n"
+		"On a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000\n" +
+		"Learn more: cvlab help troubleshooting#no-cvlab-server-answers\n"
 	if code != exitUnreachable || errs.String() != want {
 		t.Errorf("exit code %d, said\n%swant %d and\n%s", code, errs.String(), exitUnreachable, want)
 	}

@@ -23,7 +23,7 @@ func TestMine(t *testing.T) {
 	for range 2 { // a second look at once loses nothing
 		out := m.must("mine")
 		got := strings.Join(strings.Fields(out), " ")
-		for _, want := range []string{"broken failed", "ValueError: no such class", "sweep 2 tune 2 completed", "running: nothing", "later held", "your share"} {
+		for _, want := range []string{"broken failed", "ValueError: no such class", "sweep 2 tune 2 completed", "Running: none", "later held", "Your share"} {
 			if !strings.Contains(got, want) || strings.Contains(got, "unwanted") {
 				t.Fatalf("want %q, and not what was cancelled, in:\n%s", want, out)
 			}

@@ -35,7 +35,7 @@ func TestRestoredFactsFreezeWhatTheyForgot(t *testing.T) {
 	if err := syscall.Kill(pid, 0); err != nil {
 		t.Errorf("the forgotten process is gone: %v", err)
 	}
-	want := fmt.Sprintf("orphan attempt %s of experiment %d on m1: frozen, since attempt %s is not from before epoch", token, id, token)
+	want := fmt.Sprintf("Frozen orphan attempt %s of experiment %d on m1: attempt %s is not from before epoch", token, id, token)
 	l.eventually(20*time.Second, "the stray to be shown", func() bool { return strings.Contains(m.must("devices"), want) })
 	m.kill()
 	m.restart() // and still after the next start
@@ -43,7 +43,7 @@ func TestRestoredFactsFreezeWhatTheyForgot(t *testing.T) {
 	if now := l.last(id).at; l.frozen(id, 10*time.Second).at != now {
 		t.Error("it executed after a restart")
 	}
-	if out := m.must("kill-stray", "m1", token); !strings.Contains(out, "was killed") {
+	if out := m.must("kill-stray", "m1", token); !strings.Contains(out, "Killed orphan") {
 		t.Errorf("kill-stray: %s", out)
 	}
 	l.eventually(20*time.Second, "the process to be gone", func() bool { return syscall.Kill(pid, 0) != nil })

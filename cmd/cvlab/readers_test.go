@@ -17,16 +17,16 @@ func TestReadersAndUsageOfAProject(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"readers thesis", "thesis everybody", 0},
+		{"readers thesis", "thesis all users", 0},
 		{"readers thesis --add ana", "thesis ana - (private 1)", 0},
 		{"projects thesis", "readers ana", 0},
 		{"readers thesis --remove ana", "thesis (private)", 0},
 		{"readers later --private", "(private 2)", 0},
-		{"readers thesis --public", "thesis everybody", 0},
-		{"readers", "OTHERS SEE later", 0},
-		{"readers thesis --public --add ana", "--public goes without", exitUsage},
-		{"readers --private", "the name of a project", exitUsage},
-		{"usage --since 2d", "WAITED EACH DISK", 0},
+		{"readers thesis --public", "thesis all users", 0},
+		{"readers", "PUBLIC ALIAS later", 0},
+		{"readers thesis --public --add ana", "--public cannot be combined", exitUsage},
+		{"readers --private", "Missing project name", exitUsage},
+		{"usage --since 2d", "AVG WAIT DISK", 0},
 		{"usage --since 2d --csv", ",idle_gpu_seconds,disk_bytes ", 0},
 	} {
 		stdout, stderr, code := m.cvlab(strings.Fields(c.args)...)

@@ -69,14 +69,14 @@ func code(text string) string {
 
 func optionsPage(l message.Language) string {
 	var b strings.Builder
-	head := []string{"Option", "In a config", "Flag", "What it does", "Values"}
+	head := []string{"Option", "Config key", "Flag", "Description", "Values"}
 	if l == message.Korean {
 		head = []string{"옵션", "설정 파일", "플래그", "하는 일", "값"}
 		b.WriteString("# 제출 옵션\n\n`cvlab run`과 `cvlab rerun`의 플래그, 설정 파일의 키, REST의 `POST /api/queue/add`와 `POST /api/queue/ID/rerun` 본문 필드입니다. REST 필드의 이름은 옵션 이름과 같습니다.\n" +
 			"플래그와 REST 필드가 설정 파일보다 우선합니다. 설정 파일에는 `cvlab: {priority: high, retries: 2}`처럼 씁니다.\n\n")
 	} else {
-		b.WriteString("# Options of a submission\n\nThey are flags of `cvlab run` and `cvlab rerun`, keys of a config, and fields of the body of `POST /api/queue/add` and `POST /api/queue/ID/rerun` in REST, where each has the name of the option.\n" +
-			"Flags and fields of REST are stronger than the config. In a config they stand in a block: `cvlab: {priority: high, retries: 2}`.\n\n")
+		b.WriteString("# Submission options\n\nEach option is a flag of `cvlab run` and `cvlab rerun`, a config key, and a field in the request body of `POST /api/queue/add` and `POST /api/queue/ID/rerun`. The field has the same name as the option.\n" +
+			"Flags and REST fields override the config. In a config, options go in the `cvlab` block: `cvlab: {priority: high, retries: 2}`.\n\n")
 	}
 	var rows [][]string
 	for _, o := range spec.Options() {
@@ -104,14 +104,14 @@ func TestEachSettingHasAText(t *testing.T) {
 
 func settingsPage(l message.Language) string {
 	var b strings.Builder
-	head := []string{"Key in cvlab.yaml", "Flag", "Variable", "What it does"}
+	head := []string{"Key in cvlab.yaml", "Flag", "Environment variable", "Description"}
 	if l == message.Korean {
 		head = []string{"cvlab.yaml의 키", "플래그", "환경 변수", "하는 일"}
 		b.WriteString("# 노드 설정\n\n`cvlab up`, `cvlab join`, `cvlab install`의 플래그이자 `/etc/cvlab/cvlab.yaml`과 `~/.config/cvlab/cvlab.yaml`의 키입니다. 플래그가 환경 변수보다, 환경 변수가 파일보다 우선하며, 사용자의 파일이 `/etc`의 파일보다 우선합니다.\n" +
 			"`cvlab install`은 받은 플래그를 systemd 유닛에 적어 둡니다. 파일을 바꾸면 노드를 다시 시작해야 적용됩니다.\n\n")
 	} else {
-		b.WriteString("# Settings of a node\n\nThey are flags of `cvlab up`, `cvlab join` and `cvlab install`, and keys of `/etc/cvlab/cvlab.yaml` and `~/.config/cvlab/cvlab.yaml`. A flag is stronger than a variable, a variable stronger than the files, and the user's file stronger than that in `/etc`.\n" +
-			"`cvlab install` writes the flags that it is given into the unit of systemd. A change of a file counts from the next start of the node.\n\n")
+		b.WriteString("# Node settings\n\nSettings are flags of `cvlab up`, `cvlab join` and `cvlab install`, and keys in `/etc/cvlab/cvlab.yaml` and `~/.config/cvlab/cvlab.yaml`. Flags override environment variables, variables override the files, and the user's file overrides the one in `/etc`.\n" +
+			"`cvlab install` writes its flags into the systemd unit. Changes to a file take effect when the node restarts.\n\n")
 	}
 	var rows [][]string
 	for _, s := range (&config.Settings{}).Table() {
@@ -125,7 +125,7 @@ func settingsPage(l message.Language) string {
 	if l == message.Korean {
 		b.WriteString("\n점이 있는 키는 중첩해서 쓰고, 여러 개인 값은 이름과 함께 씁니다.\n")
 	} else {
-		b.WriteString("\nA key with a dot is nested, and what there may be several of is written with names:\n")
+		b.WriteString("\nKeys with a dot are nested, and settings with several values are written as maps:\n")
 	}
 	b.WriteString("\n```yaml settings\nhttp: \":8000\"\narchive_size: 500GiB\nlabels: {room: b12, rack: 3}\nkit: {dir: /srv/cvlab-kit}\n```\n")
 	return b.String()
@@ -133,7 +133,7 @@ func settingsPage(l message.Language) string {
 
 func commandsPage() string {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nEvery command also takes `--json`, `--server` and `--data`. `cvlab COMMAND --help` prints the same, with examples.\n")
+	b.WriteString("# Commands\n\nEvery command also accepts `--json`, `--server` and `--data`. `cvlab COMMAND --help` prints the same information, with examples.\n")
 	var write func(c *cobra.Command)
 	write = func(c *cobra.Command) {
 		c.InitDefaultHelpFlag()

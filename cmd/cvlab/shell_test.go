@@ -246,7 +246,7 @@ func TestShellWaitsForItsTurn(t *testing.T) {
 		t.Errorf("a batch job opened a terminal: code %d, %s", code, errs)
 	}
 	w := m.window("shell", "--device", "cpu")
-	w.until("experiment 2 waits: .+\r\n")
+	w.until("Experiment 2 is queued: .+\r\n")
 	w.typeIn("\x03")
 	if code := w.code(); code != 130 {
 		t.Errorf("Ctrl-C ended it with %d:\n%s", code, w.text())

@@ -150,7 +150,7 @@ func storySubmit(t *testing.T, l *lab, m *machine) {
 		t.Errorf("the same key gave %s and then %s", first, again)
 	}
 	before := m.must("queue", "--all", "--json")
-	m.expect(t, 0, say("run --dry-run --gpus 1 -- true"), "would add 1")
+	m.expect(t, 0, say("run --dry-run --gpus 1 -- true"), "Would add 1")
 	if after := m.must("queue", "--all", "--json"); strings.Count(after, `"created_at"`) != strings.Count(before, `"created_at"`) {
 		t.Error("--dry-run has stored something")
 	}
@@ -175,14 +175,14 @@ func storyConfigs(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("run --hold testdata/seed.yaml"), "warning", "agent", "added")
 	m.expect(t, 0, say("queue --status held"), "distributed_experiment")
 	m.expect(t, 0, say("cancel --project distributed_experiment"), "cancelled: ")
-	m.expect(t, 0, append(say("run --dry-run testdata/seed.yaml --set"), "batch_size=[64, 128]", "--set", "epochs=[1, 2, 3]"), "would add 6", "epochs=1 batch_size=64", "epochs=3 batch_size=128", "batch_size: 64")
+	m.expect(t, 0, append(say("run --dry-run testdata/seed.yaml --set"), "batch_size=[64, 128]", "--set", "epochs=[1, 2, 3]"), "Would add 6", "epochs=1 batch_size=64", "epochs=3 batch_size=128", "batch_size: 64")
 }
 
 // The example's own sweep trains for real and leaves metrics in the run's directory.
 func storyExample(t *testing.T, l *lab, m *machine) {
 	config := filepath.Join(l.dir, "sweep.yaml")
 	l.must(os.WriteFile(config, []byte(m.must("example", "config")), 0o644))
-	m.expect(t, 0, append(say("run %s --set epochs=2 --set epoch_seconds=0 --set", config), "lr=[0.01, 0.003]"), "4 of them")
+	m.expect(t, 0, append(say("run %s --set epochs=2 --set epoch_seconds=0 --set", config), "lr=[0.01, 0.003]"), "(4 total)")
 	l.eventually(60*time.Second, "the sweep to end", func() bool {
 		return !strings.Contains(m.must("queue"), "digits")
 	})
@@ -311,7 +311,7 @@ func storyDrain(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("devices"), "draining")
 	id := m.added(t, say("--gpus 1 -- true")...)
 	l.eventually(10*time.Second, "the reason", func() bool { return strings.Contains(m.must("why", id), "drain") })
-	m.expect(t, 0, say("resume m1"), "gets work again")
+	m.expect(t, 0, say("resume m1"), "Resumed scheduling")
 	m.expect(t, 0, say("logs -f %s", id))
 	m.expect(t, exitFailed, say("drain nowhere"), "nowhere")
 }

@@ -176,11 +176,11 @@ func TestUpgrade(t *testing.T) {
 		{"another-program", "no cvlab that runs here", []byte("#!/bin/sh\necho 1.0\n")},
 		{"too-new", "state versions 98 to 99", fmt.Appendf(nil, script, 98, 99)},
 	} {
-		if _, errs, code := asked.cvlab("upgrade", l.programFile(c.name, c.content)); code != exitFailed || !strings.Contains(errs, c.want) || !strings.Contains(errs, "nothing was replaced") {
+		if _, errs, code := asked.cvlab("upgrade", l.programFile(c.name, c.content)); code != exitFailed || !strings.Contains(errs, c.want) || !strings.Contains(errs, "no machine was upgraded") {
 			t.Errorf("%s: exit code %d, said %q", c.name, code, errs)
 		}
 	}
-	if out := asked.must("upgrade", next, "--dry-run"); strings.Count(out, "replace, start again") != 3 || strings.Count(out, "last, since it leads") != 1 {
+	if out := asked.must("upgrade", next, "--dry-run"); strings.Count(out, "replace and restart") != 3 || strings.Count(out, "last, because it is the leader") != 1 {
 		t.Errorf("the dry run says:\n%s", out)
 	}
 	// One machine is away. With another one gone for a moment nothing could be changed.
@@ -189,7 +189,7 @@ func TestUpgrade(t *testing.T) {
 		s, err := asked.client().Cluster(t.Context())
 		return err == nil && s.Leader != nil && s.Tolerates == 0
 	})
-	if _, errs, code := asked.cvlab("upgrade", next); code != exitFailed || !strings.Contains(errs, "a machine that votes is away") {
+	if _, errs, code := asked.cvlab("upgrade", next); code != exitFailed || !strings.Contains(errs, "a voter is offline") {
 		t.Errorf("with a machine away: exit code %d, said %q", code, errs)
 	}
 	units["m3"].signal(syscall.SIGCONT)
@@ -200,7 +200,7 @@ func TestUpgrade(t *testing.T) {
 
 	// It says that it is a cvlab, and ends at once when it is to run as a node.
 	_, errs, code := asked.cvlabWithin(5*time.Minute, "upgrade", l.programFile("broken", fmt.Appendf(nil, script, fsm.Oldest, fsm.Newest)))
-	if code != exitFailed || !strings.Contains(errs, "the old program was put back") || !strings.Contains(errs, "still to be upgraded") {
+	if code != exitFailed || !strings.Contains(errs, "rolled back to the previous binary") || !strings.Contains(errs, "Not yet upgraded") {
 		t.Fatalf("a program that does not run: exit code %d, said %q", code, errs)
 	}
 	touched := 0
@@ -223,7 +223,7 @@ func TestUpgrade(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("upgrade: exit code %d\n%s%s", code, out, errs)
 	}
-	order := regexp.MustCompile(`(?m)^(m\d) runs \S*\+trial`).FindAllStringSubmatch(out, -1)
+	order := regexp.MustCompile(`(?m)^(m\d) now runs \S*\+trial`).FindAllStringSubmatch(out, -1)
 	if len(order) != 3 {
 		t.Fatalf("upgraded %v, want all three:\n%s", order, out)
 	}

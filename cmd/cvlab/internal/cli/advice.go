@@ -31,17 +31,17 @@ func Advice(err error) string {
 		place = "sharing#certificates"
 	}
 	if place != "" {
-		text += "\nmore: cvlab help " + place
+		text += "\nLearn more: cvlab help " + place
 	}
 	return text
 }
 
 func nextStep(err error) string {
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && errors.As(untrusted.Err, new(x509.UnknownAuthorityError)) {
-		return "\nits key has to be known first; sign in once with: cvlab login " + serverIn(err)
+		return "\nThe server's key is not trusted yet. Sign in once with: cvlab login " + serverIn(err)
 	}
 	if errors.Is(err, api.ErrUnreachable) {
-		return "\non a GPU machine, start its node: cvlab up; elsewhere, sign in to a machine of your lab: cvlab login https://MACHINE:8000"
+		return "\nOn a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000"
 	}
 	return ""
 }
@@ -117,7 +117,7 @@ func (env *Env) LocalNodeHint(err error) string {
 		return ""
 	}
 	if owner := local.OtherOwner(port); owner != "" {
-		return fmt.Sprintf("\nthis machine's node runs as %s; sign in to it once: cvlab login http://%s", owner, address)
+		return fmt.Sprintf("\nThe node on this machine runs as %s. Sign in to it with: cvlab login http://%s", owner, address)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +32,7 @@ func ParseIDs(args []string) ([]uint64, error) {
 				}
 			}
 			if b < a || b-a >= maxRange {
-				return nil, exitcode.Usagef("%q: want a range of at most %d experiments, such as 3-9", word, maxRange)
+				return nil, exitcode.Usagef("Invalid range %q: expected an ascending range of at most %d experiments, such as 3-9", word, maxRange)
 			}
 			for i := range b - a + 1 {
 				list = append(list, a+i)
@@ -45,7 +46,7 @@ func ParseIDs(args []string) ([]uint64, error) {
 func ParseID(word string) (uint64, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(word, "#"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, exitcode.Usagef("%q is not the number of an experiment; cvlab queue lists them", word)
+		return 0, exitcode.Usagef("Invalid experiment ID %q. List experiments with: cvlab queue", word)
 	}
 	return id, nil
 }
@@ -56,7 +57,7 @@ func ParseStatuses(list []string) ([]fsm.Status, error) {
 	for _, arg := range list {
 		for word := range strings.SplitSeq(arg, ",") {
 			if !slices.Contains(fsm.Statuses(), fsm.Status(word)) {
-				return nil, exitcode.Usagef("status %q is not one of pending, running, completed, failed, cancelled, held", word)
+				return nil, exitcode.Usagef("Invalid status %q: expected pending, running, completed, failed, cancelled or held", word)
 			}
 			found = append(found, fsm.Status(word))
 		}
@@ -64,39 +65,41 @@ func ParseStatuses(list []string) ([]fsm.Status, error) {
 	return found, nil
 }
 
-// ExactArgs is cobra's ExactArgs with our exit code and a sentence about what is missing.
-func ExactArgs(n int, what string) cobra.PositionalArgs {
+// ExactArgs accepts exactly n arguments. See RangeArgs for what.
+func ExactArgs(n int, what string) cobra.PositionalArgs { return RangeArgs(n, n, what) }
+
+// MaxArgs accepts up to n arguments.
+func MaxArgs(n int) cobra.PositionalArgs { return RangeArgs(0, n, "") }
+
+// NoArgs accepts no arguments.
+func NoArgs(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 && cmd.HasSubCommands() {
+		return exitcode.Usagef("Unknown command %q. See %s --help", args[0], cmd.CommandPath())
+	}
+	return MaxArgs(0)(cmd, args)
+}
+
+// RangeArgs accepts least to most arguments. The first line of what names the required arguments,
+// such as "experiment ID". Any further lines are a hint that is printed after the usage.
+func RangeArgs(least, most int, what string) cobra.PositionalArgs {
+	name, _, _ := strings.Cut(what, "\n")
+	hint := what[len(name):]
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != n {
-			return ArgError(cmd, what)
+		switch {
+		case len(args) < least:
+			return fmt.Errorf("%w%s", UsageError(cmd, "Missing "+name), hint)
+		case len(args) > most:
+			return fmt.Errorf("%w%s", UsageError(cmd, fmt.Sprintf("Unexpected argument %q", args[most])), hint)
 		}
 		return nil
 	}
 }
 
-// AtMostOneArg accepts zero or one argument.
-func AtMostOneArg(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) > 1 {
-			return ArgError(cmd, what)
-		}
-		return nil
-	}
-}
-
-// AtLeastOneArg accepts one or more arguments.
-func AtLeastOneArg(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return ArgError(cmd, what)
-		}
-		return nil
-	}
-}
-
-// ArgError says what a command must be given.
-func ArgError(cmd *cobra.Command, what string) error {
-	return exitcode.Usagef("%s wants %s", strings.TrimPrefix(cmd.CommandPath(), "cvlab "), what)
+// UsageError returns a usage error that states a problem, followed by the command's synopsis.
+func UsageError(cmd *cobra.Command, problem string) error {
+	parent := strings.TrimSuffix(cmd.CommandPath(), cmd.Name())
+	synopsis := parent + strings.ReplaceAll(cmd.Use, " | ", " | "+parent)
+	return exitcode.Usagef("%s. Usage: %s", problem, synopsis)
 }
 
 // ParsePairs reads key=value flags.
@@ -108,7 +111,7 @@ func ParsePairs(flag string, list []string) (map[string]string, error) {
 	for _, kv := range list {
 		k, v, ok := strings.Cut(kv, "=")
 		if !ok || k == "" {
-			return nil, exitcode.Usagef("--%s %q: want KEY=VALUE", flag, kv)
+			return nil, exitcode.Usagef("Invalid --%s %q: expected KEY=VALUE", flag, kv)
 		}
 		m[k] = v
 	}

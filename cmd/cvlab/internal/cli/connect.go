@@ -126,7 +126,7 @@ func (env *Env) serverURL(t target) (string, error) {
 
 func (t target) running() (string, error) {
 	if t.here.HTTP == "" {
-		return "", &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node runs on %s; start it with cvlab up, or name a server with --server or CVLAB_SERVER_URL", t.dir)}
+		return "", &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart one with cvlab up, or specify a server with --server or CVLAB_SERVER_URL", t.dir)}
 	}
 	return t.here.HTTP, nil
 }
@@ -182,7 +182,7 @@ func HostPort(server string) (string, error) {
 	}
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" || port[u.Scheme] == "" {
-		return "", exitcode.Usagef("server URL %q is not of the form https://host:8000", server)
+		return "", exitcode.Usagef("Invalid server URL %q: expected a URL such as https://host:8000", server)
 	}
 	host := strings.ToLower(u.Hostname())
 	if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {

@@ -54,7 +54,7 @@ func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.
 	return &cobra.Command{
 		Use:   use + " ID",
 		Short: short,
-		Args:  ExactArgs(1, "the number of one experiment"),
+		Args:  ExactArgs(1, "experiment ID"),
 		RunE: WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			return Request(env, func(ctx context.Context, c *client.Client, _ []string) (T, error) { return ask(ctx, c, id) },
 				func(ios *term.IO, answer T) error { return render(ios, id, answer) })(cmd, args)

@@ -25,7 +25,7 @@ type Login struct {
 func LoginPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", fmt.Errorf("find this user's settings: %w", err)
+		return "", fmt.Errorf("find the user's config directory: %w", err)
 	}
 	return filepath.Join(dir, "cvlab", "config.yaml"), nil
 }
@@ -47,7 +47,7 @@ func LoadLogin() (Login, error) {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(&l); err != nil {
-		return l, fmt.Errorf("read the login in %s: %w; sign in again with: cvlab login URL", path, err)
+		return l, fmt.Errorf("read the login in %s: %w\nSign in again with: cvlab login URL", path, err)
 	}
 	return l, nil
 }
@@ -60,13 +60,13 @@ func (l Login) Save() (string, error) {
 	}
 	text, err := yaml.Marshal(l)
 	if err != nil {
-		return "", fmt.Errorf("keep the login: %w", err)
+		return "", fmt.Errorf("save the login: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return "", fmt.Errorf("keep the login: %w", err)
+		return "", fmt.Errorf("save the login: %w", err)
 	}
 	if err := atomicfile.WriteCached(path, text, 0o600); err != nil {
-		return "", fmt.Errorf("keep the login: %w", err)
+		return "", fmt.Errorf("save the login: %w", err)
 	}
 	return path, nil
 }

@@ -109,12 +109,12 @@ func (f *NodeFlags) Define(flags *pflag.FlagSet, join bool) {
 		case *bool:
 			flags.BoolVarP(to, s.Flag, short, false, s.Help())
 		case *[]string:
-			flags.StringArrayVar(to, s.Flag, nil, s.Help()+"; may be repeated")
+			flags.StringArrayVar(to, s.Flag, nil, s.Help()+" (repeatable)")
 		}
 	}
-	flags.BoolVar(&f.ServerOnly, "no-exec", false, "the same as --server-only")
-	flags.BoolVar(&f.ClientOnly, "no-ui", false, "the same as --client-only")
-	flags.BoolVar(&f.WithParent, WithParentFlag, false, "end when the process that started this one is gone")
+	flags.BoolVar(&f.ServerOnly, "no-exec", false, "alias for --server-only")
+	flags.BoolVar(&f.ClientOnly, "no-ui", false, "alias for --client-only")
+	flags.BoolVar(&f.WithParent, WithParentFlag, false, "exit when the parent process exits")
 	_ = flags.MarkHidden(WithParentFlag)
 }
 
@@ -139,7 +139,7 @@ func (f *NodeFlags) Complete(file *NodeFlags) {
 // UnmarshalYAML reads a cvlab.yaml by the table. What another file has said before stays, unless this one says it too.
 func (s *Settings) UnmarshalYAML(file *yaml.Node) error {
 	if file.Kind != yaml.MappingNode {
-		return fmt.Errorf("line %d: want key: value", file.Line)
+		return fmt.Errorf("line %d: expected key: value", file.Line)
 	}
 	return s.read(file, "")
 }
@@ -156,7 +156,7 @@ func (s *Settings) read(file *yaml.Node, above string) error {
 			}
 			continue
 		case at < 0:
-			return fmt.Errorf("line %d: there is no setting %s", file.Content[i].Line, key)
+			return fmt.Errorf("line %d: unknown setting %s", file.Content[i].Line, key)
 		}
 		list, isList := table[at].to.(*[]string)
 		if !isList || value.Kind != yaml.MappingNode {

@@ -31,7 +31,7 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 		return nil // as above
 	}
 	if os.Getpid() == 1 {
-		fmt.Fprintln(ios.Stderr, "cvlab: this node is its container's first process: when the container stops or restarts, experiments that run here end, too")
+		fmt.Fprintln(ios.Stderr, "cvlab: this node is PID 1 of its container, so stopping or restarting the container also stops its experiments")
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, w.Accounts)
@@ -43,7 +43,7 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 			access.WriteSignIn(&b, w.URL, w.HTTP, w.Login)
 		}
 		if w.JoinToken != "" {
-			fmt.Fprintf(&b, "add machines, there (up to %d, within an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", joinUses, w.JoinToken, access.JoinAddress(w.Mesh))
+			fmt.Fprintf(&b, "add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", joinUses, w.JoinToken, access.JoinAddress(w.Mesh))
 		}
 		b.WriteString("submit   cvlab run config.yaml\n\n")
 	}
@@ -81,10 +81,10 @@ func tellWhatGoesOn(ios *term.IO, n *node.Node) {
 		return
 	}
 	list := strings.Trim(fmt.Sprint(running), "[]")
-	it, goes := "it", "goes"
+	it := "it"
 	if len(running) > 1 {
-		it, goes = "them", "go"
+		it = "them"
 	}
-	fmt.Fprintf(ios.Stderr, "cvlab: the node has ended; %s %s on here: %s\n       cvlab up finds %s again; to stop %s, start it and say: cvlab cancel %s\n",
-		term.Count(len(running), "experiment"), goes, list, it, it, list)
+	fmt.Fprintf(ios.Stderr, "cvlab: node stopped; %s still running on this machine: %s\n       Run cvlab up to reattach. To stop %s afterward: cvlab cancel %s\n",
+		term.Count(len(running), "experiment"), list, it, list)
 }

@@ -15,7 +15,7 @@ import (
 // guardUpgradeCommand is what a node starts beside itself while its program is replaced.
 func guardUpgradeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: upgrade.GuardCommand, Short: "Stand over an upgrade of this machine's node, which starts this by itself", Hidden: true, Args: cli.ExactArgs(0, "no argument"),
+		Use: upgrade.GuardCommand, Short: "Supervise an upgrade of this machine's node (started automatically)", Hidden: true, Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			patience, err := testDuration("CVLAB_TEST_UPGRADE")
 			if err != nil {

@@ -36,26 +36,27 @@ func devCommand(ios *term.IO) *cobra.Command {
 	var f devFlags
 	c := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster on this computer, with pretended GPUs and real experiments",
-		Long: `dev starts several nodes as processes of their own, gives them pretended GPUs, submits a sweep of the built-in example and
-shows the queue while it runs. The trainings are real; only the GPUs are not. Everything is removed at the end.`,
-		Args: cli.ExactArgs(0, "no argument"),
+		Short: "Run a local demo cluster with simulated GPUs",
+		Long: `Start several nodes with simulated GPUs on this computer, submit a sweep of the built-in
+example, and show its progress. Only the GPUs are simulated; the training is real. Everything is
+removed on exit.`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd.Context(), ios, f) },
 	}
 	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes, 1 to 9")
-	c.Flags().IntVar(&f.gpus, "gpus", 2, "pretended GPUs of each node, 0 to 8")
-	c.Flags().BoolVar(&f.once, "once", false, "end when all experiments have ended; the exit code is 0 only if all completed")
-	c.Flags().BoolVar(&f.keep, "keep", false, "keep the nodes' data directories at the end, and say where they are")
+	c.Flags().IntVar(&f.gpus, "gpus", 2, "simulated GPUs per node, 0 to 8")
+	c.Flags().BoolVar(&f.once, "once", false, "exit when all experiments have finished, with 0 only if all completed")
+	c.Flags().BoolVar(&f.keep, "keep", false, "keep the nodes' data directories on exit and print their location")
 	return c
 }
 
 func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	if f.nodes < 1 || f.nodes > 9 || f.gpus < 0 || f.gpus > 8 {
-		return exitcode.Usagef("dev takes 1 to 9 nodes with 0 to 8 GPUs each")
+		return exitcode.Usagef("Invalid cluster size: --nodes must be 1 to 9, and --gpus 0 to 8")
 	}
 	dir, err := os.MkdirTemp("", "cvlab-dev-")
 	if err != nil {
-		return fmt.Errorf("make a directory for the cluster: %w", err)
+		return fmt.Errorf("create a directory for the cluster: %w", err)
 	}
 	cluster := &devCluster{dir: dir, gpus: f.gpus}
 	defer func() {
@@ -67,7 +68,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 		}
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
-	fmt.Fprintf(ios.Stdout, "starting %d nodes with %d pretended GPUs each …\n", f.nodes, f.gpus)
+	fmt.Fprintf(ios.Stdout, "Starting %d nodes with %d simulated GPUs each…\n", f.nodes, f.gpus)
 	began := time.Now()
 	if err := cluster.start(ctx, f.nodes); err != nil {
 		return cluster.explain(err)
@@ -76,13 +77,13 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	if err != nil {
 		return cluster.explain(err)
 	}
-	fmt.Fprintf(ios.Stdout, "up after %s. Look at it from another terminal:\n", time.Since(began).Round(100*time.Millisecond))
+	fmt.Fprintf(ios.Stdout, "Ready in %s. Connect to the cluster:\n", time.Since(began).Round(100*time.Millisecond))
 	code, err := access.LoginCode(ctx, c)
 	if err != nil {
-		return fmt.Errorf("make a link to sign in with: %w", err)
+		return fmt.Errorf("create a sign-in link: %w", err)
 	}
-	fmt.Fprintf(ios.Stdout, "  page   %s/login?code=%s   (signs you in once, within 15 minutes)\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
-	fmt.Fprintf(ios.Stdout, "  shell  export CVLAB_DATA_DIR=%s\n", cluster.nodes[0].dir)
+	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s   (one-time sign-in link, valid for 15 minutes)\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
+	fmt.Fprintf(ios.Stdout, "  shell   export CVLAB_DATA_DIR=%s\n", cluster.nodes[0].dir)
 	added, err := c.Add(ctx, api.AddRequest{Config: trainer.SweepConfig()})
 	if err != nil {
 		return fmt.Errorf("submit the example sweep: %w", err)
@@ -98,7 +99,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 		return err
 	}
 	if !f.once {
-		fmt.Fprintf(ios.Stdout, "\nthe cluster stays up; submit something, kill a node, or end it with Ctrl-C\n")
+		fmt.Fprintf(ios.Stdout, "\nThe cluster is still running. Submit an experiment, kill a node, or press Ctrl-C to stop\n")
 		cluster.wait(ctx, ios.Stdout)
 		return nil
 	}
@@ -195,7 +196,7 @@ func printResults(ios *term.IO, list []api.Experiment) error {
 	}
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
 	fmt.Fprintln(ios.Stdout)
-	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "TOOK", "ACCURACY", "")
+	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "ACCURACY", "")
 	for _, e := range list {
 		took, score, mark := "-", "-", ""
 		if e.StartedAt != nil && e.EndedAt != nil {

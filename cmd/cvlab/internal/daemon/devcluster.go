@@ -57,14 +57,14 @@ func (d *devCluster) start(ctx context.Context, n int) error {
 	}
 	token, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessJoin, Uses: n - 1})
 	if err != nil {
-		return fmt.Errorf("make a join token: %w", err)
+		return fmt.Errorf("create a join token: %w", err)
 	}
 	for i := 2; i <= n; i++ {
 		if _, err := d.launch(ctx, i, first.running.Mesh, token.Token); err != nil {
 			return err
 		}
 	}
-	return local.Until(ctx, "all nodes to be heard", func() bool {
+	return local.Until(ctx, "all nodes to be online", func() bool {
 		devices, err := c.Devices(ctx)
 		active := 0
 		for _, m := range devices {
@@ -80,12 +80,12 @@ func (d *devCluster) start(ctx context.Context, n int) error {
 func (d *devCluster) launch(ctx context.Context, number int, peer, token string) (*devNode, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("find the cvlab binary: %w", err)
 	}
 	n := &devNode{name: "node" + strconv.Itoa(number)}
 	n.dir = filepath.Join(d.dir, n.name)
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of %s: %w", n.name, err)
+		return nil, fmt.Errorf("create the directory of %s: %w", n.name, err)
 	}
 	args := []string{"up", "--cluster-name", "dev", "--accounts", "node"}
 	if peer != "" {
@@ -101,13 +101,13 @@ func (d *devCluster) launch(ctx context.Context, number int, peer, token string)
 		return nil, fmt.Errorf("%s: %w", n.name, err)
 	}
 	d.nodes = append(d.nodes, n)
-	err = local.Until(ctx, n.name+" to answer", func() bool {
+	err = local.Until(ctx, n.name+" to start", func() bool {
 		running, err := datadir.ReadRunning(n.dir)
 		n.running = running
 		return err == nil && running.HTTP != "" || n.HasEnded()
 	})
 	if err == nil && n.HasEnded() {
-		err = fmt.Errorf("%s has ended", n.name)
+		err = fmt.Errorf("%s exited", n.name)
 	}
 	return n, err
 }
@@ -161,7 +161,7 @@ func (d *devCluster) cancelAll(ctx context.Context) {
 	}
 	open := []fsm.Status{fsm.Pending, fsm.Running, fsm.Held}
 	_, _ = c.Bulk(ctx, api.BulkRequest{Action: "cancel", Select: &api.BulkSelect{Status: open}})
-	_ = local.Until(ctx, "experiments to end", func() bool {
+	_ = local.Until(ctx, "experiments to stop", func() bool {
 		page, err := c.Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Running}, Limit: 1})
 		return err == nil && len(page.Experiments) == 0
 	})
@@ -175,7 +175,7 @@ func (d *devCluster) wait(ctx context.Context, to io.Writer) {
 			select {
 			case <-ctx.Done():
 			case <-n.Ended:
-				fmt.Fprintf(to, "\n%s has ended, the others go on; start it again with:\n  %s\n", n.name, n.again)
+				fmt.Fprintf(to, "\n%s exited; the other nodes keep running. Restart it with:\n  %s\n", n.name, n.again)
 			}
 		})
 	}
@@ -192,7 +192,7 @@ func (d *devCluster) explain(err error) error {
 		}
 		lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 		last := bytes.Join(lines[max(0, len(lines)-5):], []byte("\n  "))
-		err = errors.Join(err, fmt.Errorf("%s ended; it said:\n  %s", n.name, last))
+		err = errors.Join(err, fmt.Errorf("%s exited; last log lines:\n  %s", n.name, last))
 	}
 	return err
 }

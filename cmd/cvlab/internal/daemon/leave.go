@@ -35,15 +35,16 @@ func leaveCommand(env *cli.Env) *cobra.Command {
 	var now bool
 	c := &cobra.Command{
 		Use:   "leave",
-		Short: "Take this machine out of its cluster for good",
-		Long: `leave gives this machine's node no new work, waits until nothing runs on it, lets the others take over its part in the
-decisions, removes it from the cluster, and has its data directory forget the cluster. Then the node ends. What experiments
-have written here is kept. Ctrl-C while it waits leaves the node a member that gets no new work; "cvlab resume NODE" undoes
-that.`,
-		Args: cli.ExactArgs(0, "no argument: the machine that leaves is this one; for another one see: cvlab remove"),
+		Short: "Remove this machine from its cluster permanently",
+		Long: `Drain this machine, wait for its experiments to finish, hand over its vote, and remove it from
+the cluster. The node then resets its data directory and exits. The files of runs are kept.
+
+If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
+resume NODE".`,
+		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab remove NODE"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, now) },
 	}
-	c.Flags().BoolVar(&now, "now", false, "do not wait for what runs here: stop it after a checkpoint, so that it goes on elsewhere")
+	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments and move them elsewhere instead of waiting for them")
 	return c
 }
 
@@ -65,32 +66,32 @@ func leave(ctx context.Context, env *cli.Env, now bool) error {
 	}
 	name := status.Answered.Name
 	if len(status.Nodes) < 2 {
-		return fmt.Errorf("%s is the only machine of its cluster, so there is nothing to leave; the queue and its experiments would be lost. "+
-			"To have them forgotten nevertheless, stop the node and delete %s", name, l.dir)
+		return fmt.Errorf("%s is the only machine in its cluster, so leaving would discard the queue and all experiments\n"+
+			"To discard them anyway, stop the node and delete %s", name, l.dir)
 	}
-	drain, hint := l.c.Drain, "; to stop them after a checkpoint and let them go on elsewhere: cvlab leave --now"
+	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab leave --now"
 	if now {
-		drain, hint = l.c.DrainNow, ", which were told to stop"
+		drain, hint = l.c.DrainNow, " to stop"
 	}
 	if err := drain(ctx, l.here.Node); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "%s gets no new work; undo with: cvlab resume %s\n", name, name)
-	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "waiting for experiments " + display.Ranges(d.Running) + hint })
+	fmt.Fprintf(env.Stderr, "Draining %s. Undo with: cvlab resume %s\n", name, name)
+	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "Waiting for experiments " + display.Ranges(d.Running) + hint })
 	if err != nil {
 		return err
 	}
 	if err := letGo(ctx, env.IO, l); err != nil {
 		return err
 	}
-	if err := local.Until(ctx, "the node to end", func() bool { return !datadir.Locked(l.dir) }); err != nil {
+	if err := local.Until(ctx, "the node to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}
 	if datadir.Admitted(l.dir) {
-		return fmt.Errorf("%s was removed from the cluster, but %s still holds the cluster's files; delete it before you start a node there again", name, l.dir)
+		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start a node on it again", name, l.dir)
 	}
 	return env.Done(map[string]any{"node": name, "left": true, "cluster": status.Name},
-		"%s has left %s and ended; a cluster of its own: cvlab up, another one: cvlab join HOST, never again by itself: cvlab uninstall", name, status.Name)
+		"%s has left %s and its node has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)", name, status.Name)
 }
 
 // ownNode finds the node that runs on this machine's data directory; another one cannot be made to leave.
@@ -100,12 +101,12 @@ func ownNode(env *cli.Env) (leaver, error) {
 		return leaver{}, err
 	}
 	if env.Server != "" {
-		return leaver{}, exitcode.Usagef("leave works on the machine that leaves; to take another one out: cvlab remove NODE")
+		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab remove NODE")
 	}
 	l := leaver{}
 	l.dir, _ = env.DataDir(s)
 	if l.here, err = datadir.ReadRunning(l.dir); err != nil || !datadir.Locked(l.dir) {
-		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node runs on %s; start it with cvlab up and leave then, or on another machine: cvlab remove NODE", l.dir)}
+		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab remove NODE", l.dir)}
 	}
 	l.c, err = local.Client(l.dir)
 	return l, err
@@ -123,7 +124,7 @@ func letGo(ctx context.Context, ios *term.IO, l leaver) error {
 		case datadir.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
 			if refusal.Detail != said {
 				said = refusal.Detail
-				fmt.Fprintf(ios.Stderr, "waiting: %s\n", term.Plain(said))
+				fmt.Fprintf(ios.Stderr, "Waiting: %s\n", term.Plain(said))
 			}
 		case !refused && ctx.Err() == nil && (!datadir.Locked(l.dir) || !datadir.Admitted(l.dir)):
 			return nil // it has left, and its answer was lost
@@ -141,7 +142,7 @@ func letGo(ctx context.Context, ios *term.IO, l leaver) error {
 func lastWords(ios *term.IO, err error, dir string) error {
 	switch {
 	case errors.Is(err, node.ErrLeft):
-		fmt.Fprintf(ios.Stdout, "this node has left its cluster; %s has forgotten it. A new start founds a cluster of its own\n", dir)
+		fmt.Fprintf(ios.Stdout, "This node has left its cluster, and %s was reset. Starting it again creates a new cluster\n", dir)
 		if os.Getenv("NOTIFY_SOCKET") != "" {
 			return &exitcode.Error{Code: exitcode.Left}
 		}

@@ -72,7 +72,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 		return o, err
 	}
 	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
-		return o, exitcode.Usagef("--mirror-copies %d: want 1 to 16, or 0 for the usual", o.MirrorCopies)
+		return o, exitcode.Usagef("Invalid --mirror-copies %d: expected 1 to 16, or 0 for the default", o.MirrorCopies)
 	}
 	o.Machine = os.Getenv(testMachine)
 	if o.Disk, err = testDisk(os.Getenv("CVLAB_TEST_DISK")); err != nil {
@@ -102,7 +102,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 			return o, fmt.Errorf("--kit-dir: %w", err)
 		}
 		if _, err := os.Stat(filepath.Join(o.Kit.Dir, "main.py")); err != nil && f.KitCommand == "" {
-			return o, exitcode.Usagef("--kit-dir %s: there is no main.py in it; clone cvlab-kit there first", o.Kit.Dir)
+			return o, exitcode.Usagef("Invalid --kit-dir %s: main.py not found. Clone cvlab-kit into this directory first", o.Kit.Dir)
 		}
 	}
 	if o.Kit.Command, err = term.SplitWords(f.KitCommand); err != nil {
@@ -137,7 +137,7 @@ func testLease(text string) (node.LeaseTimes, error) {
 	f, err := time.ParseDuration(length)
 	k, kerr := time.ParseDuration(margin)
 	if err = errors.Join(err, kerr); err != nil || f <= 0 || k <= 0 {
-		return node.LeaseTimes{}, exitcode.Usagef("CVLAB_TEST_LEASE=%q: want LENGTH,MARGIN such as 6s,1s (%w)", text, err)
+		return node.LeaseTimes{}, exitcode.Usagef("Invalid CVLAB_TEST_LEASE=%q: expected LENGTH,MARGIN, such as 6s,1s (%w)", text, err)
 	}
 	return node.LeaseTimes{Length: f, Margin: k}, nil
 }
@@ -152,7 +152,7 @@ func testDisk(text string) (raftlog.DiskLimits, error) {
 	r, rerr := bytesOf(reserve)
 	f, ferr := bytesOf(floor)
 	if err := errors.Join(rerr, ferr); err != nil {
-		return raftlog.DiskLimits{}, exitcode.Usagef("CVLAB_TEST_DISK=%q: want RESERVE,FLOOR such as 8MiB,16MiB (%w)", text, err)
+		return raftlog.DiskLimits{}, exitcode.Usagef("Invalid CVLAB_TEST_DISK=%q: expected RESERVE,FLOOR, such as 8MiB,16MiB (%w)", text, err)
 	}
 	return raftlog.DiskLimits{Reserve: r, Floor: f}, nil
 }
@@ -164,7 +164,7 @@ func sizeFlag(name, text string) (int64, error) {
 	}
 	n, err := bytesOf(text)
 	if err != nil {
-		return 0, exitcode.Usagef("--%s %s: want a size such as 500GiB", name, text)
+		return 0, exitcode.Usagef("Invalid --%s %s: expected a size such as 500GiB", name, text)
 	}
 	return n, nil
 }
@@ -189,7 +189,7 @@ func environmentFlags(flags []string, settings map[string]string) (map[string]st
 			name, dir = worker.DefaultEnvironment, text
 		}
 		if name == "" || dir == "" || name == fsm.EnvironmentNone || strings.Contains(name, "/") {
-			return nil, exitcode.Usagef("--environment %q: want DIRECTORY, or NAME=DIRECTORY", text)
+			return nil, exitcode.Usagef("Invalid --environment %q: expected DIRECTORY or NAME=DIRECTORY", text)
 		}
 		whole, err := filepath.Abs(dir)
 		if err != nil {
@@ -214,7 +214,7 @@ func testFailpoint(text string, die func()) (func(step string), error) {
 	count, file, armed := strings.Cut(count, ":")
 	n, err := strconv.Atoi(count)
 	if err != nil || n < 1 || step == "" {
-		return nil, exitcode.Usagef("CVLAB_TEST_FAILPOINT=%q: want STEP:COUNT or STEP:COUNT:FILE such as committed:3", text)
+		return nil, exitcode.Usagef("Invalid CVLAB_TEST_FAILPOINT=%q: expected STEP:COUNT or STEP:COUNT:FILE, such as committed:3", text)
 	}
 	var reached atomic.Int64
 	return func(s string) {

@@ -29,14 +29,17 @@ func recoverCommand(env *cli.Env) *cobra.Command {
 	o := repair.RecoverOptions{}
 	c := &cobra.Command{
 		Use:   "recover",
-		Short: "Go on from this machine's files when the majority of a cluster is lost for good",
-		Long: `recover lets the cluster go on from what this stopped node has, when most of the machines that vote are lost for good. It says how
-far this node's log reaches, what may be lost, and what the other members answer, and then asks; without a terminal it changes nothing
-unless --yes is given. It is refused while another member has a leader or a longer log.
+		Short: "Recover a cluster that has permanently lost quorum",
+		Long: `Recover the cluster from this stopped node's data after most voters are permanently lost.
 
-Members that answer go on in the recovered cluster by themselves, with what runs on them, as soon as this node is started. So do those that are
-switched on later. One that has taken changes meanwhile which are missing here stops, and says what to run.`,
-		Args: cli.ExactArgs(0, "no argument"),
+The command shows how far this node's log extends, which changes may be lost, and the state of
+the other members, and then asks for confirmation. Without a terminal, it changes nothing unless
+you pass --yes. Recovery is rejected while another member has a leader or a longer log.
+
+Once this node starts, the other members rejoin automatically and keep their experiments,
+including members that come online later. A member with changes that are missing here stops and
+prints the command to run.`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := config.Load()
 			if err != nil {
@@ -46,7 +49,7 @@ switched on later. One that has taken changes meanwhile which are missing here s
 			o.Logger = slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			r, err := recoverOnce(cmd.Context(), env.IO, o)
 			if err == nil && r.Kept == "" && len(r.Against) == 0 && !o.Carry && !env.JSON {
-				if o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster here?"); o.Carry {
+				if o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster from this node?"); o.Carry {
 					r, err = recoverOnce(cmd.Context(), env.IO, o)
 				}
 			}
@@ -56,15 +59,15 @@ switched on later. One that has taken changes meanwhile which are missing here s
 			case len(r.Against) > 0:
 				return &exitcode.Error{Code: exitcode.Failed}
 			case r.Kept == "" && !o.Carry:
-				fmt.Fprintln(env.Stderr, "nothing was changed; to recover the cluster here: cvlab recover --yes")
+				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab recover --yes")
 			default:
-				env.Hint("start the node: cvlab up")
+				env.Hint("Start the node: cvlab up")
 			}
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&o.Carry, "yes", false, "do it; the files of before are kept")
-	c.Flags().StringVar(&o.Name, "name", "", "what this machine is called, if its key was lost too (default: the host name)")
+	c.Flags().BoolVar(&o.Carry, "yes", false, "recover without confirmation; the previous files are kept")
+	c.Flags().StringVar(&o.Name, "name", "", "name of this machine, if its key was also lost (default: the host name)")
 	return c
 }
 
@@ -94,8 +97,8 @@ func recovered(r *repair.Recovered) map[string]any {
 }
 
 func printRecovery(ios *term.IO, r *repair.Recovered) {
-	fmt.Fprintf(ios.Stdout, "cluster   %s (%s), epoch %d after the recovery\n", term.Plain(r.Name), r.Cluster, r.Epoch)
-	fmt.Fprintf(ios.Stdout, "this node reaches entry %d of term %d, of %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
+	fmt.Fprintf(ios.Stdout, "cluster   %s (%s), epoch %d after recovery\n", term.Plain(r.Name), r.Cluster, r.Epoch)
+	fmt.Fprintf(ios.Stdout, "this node has a log up to entry %d of term %d, written at %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
 	for _, x := range r.Lost {
 		fmt.Fprintf(ios.Stdout, "lost      %s\n", term.Plain(x))
 	}
@@ -104,13 +107,13 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 	}
 	away := false
 	for _, peer := range r.Peers {
-		says := fmt.Sprintf("reaches entry %d of term %d", peer.Last, peer.Term)
+		says := fmt.Sprintf("has a log up to entry %d of term %d", peer.Last, peer.Term)
 		switch {
 		case peer.Err != nil:
 			away = true
-			says = fmt.Sprintf("does not answer (%v); if its disk is whole, start it first", peer.Err)
+			says = fmt.Sprintf("is unreachable (%v); if its disk is intact, start it first", peer.Err)
 		case len(r.Against) == 0:
-			says += ", and goes on in the recovered cluster"
+			says += ", and will rejoin the recovered cluster"
 			if peer.Running > 0 {
 				says += fmt.Sprintf(" with %s", term.Count(peer.Running, "experiment"))
 			}
@@ -118,19 +121,19 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		fmt.Fprintf(ios.Stdout, "member    %s %s\n", term.Plain(peer.Name), term.Plain(says))
 	}
 	if len(r.Against) == 0 && len(r.Peers) > 0 && !slices.ContainsFunc(r.Peers, cluster.PeerState.Kept) {
-		fmt.Fprintln(ios.Stdout, "no other machine answers: make sure that they are off, and that it is not this one that is cut off. Those that work on without it would have to stop")
+		fmt.Fprintln(ios.Stdout, "No other machine is reachable. Make sure that they are powered off and that this machine is not just disconnected: machines that are still working without it would have to stop")
 	}
 	if away {
-		fmt.Fprintf(ios.Stdout, "may be lost: whatever was acknowledged by machines that do not answer, after %s; entries that were on their way then count as acknowledged\n",
+		fmt.Fprintf(ios.Stdout, "may be lost: changes that the unreachable machines acknowledged after %s; entries that were in flight at that time count as acknowledged\n",
 			r.Time.Local().Format(time.DateTime))
 	}
 	for _, x := range r.Against {
 		fmt.Fprintf(ios.Stdout, "refused   %s\n", term.Plain(x))
 	}
 	if r.Kept != "" {
-		fmt.Fprintf(ios.Stdout, "recovered; the files of before are in %s\n", term.Plain(r.Kept))
+		fmt.Fprintf(ios.Stdout, "Cluster recovered. The previous files are in %s\n", term.Plain(r.Kept))
 		if len(r.Peers) > 0 {
-			fmt.Fprintln(ios.Stdout, "the other machines go on here by themselves when they meet this one; one that has changes which are missing here stops, and says so")
+			fmt.Fprintln(ios.Stdout, "The other machines rejoin automatically when they reach this one. A machine with changes that are missing here stops and reports it")
 		}
 	}
 }
@@ -139,8 +142,8 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 	var keep, yes bool
 	c := &cobra.Command{
 		Use:   "reset-identity",
-		Short: "Give a copied disk an identity of its own, or keep it after a change of hardware",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Reset a cloned node's identity, or keep it after a hardware change",
+		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := config.Load()
 			if err != nil {
@@ -151,20 +154,20 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
-				return env.Done(map[string]any{"kept": true}, "the node keeps its identity, on this machine; start it with: cvlab up")
+				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. Start it with: cvlab up")
 			}
 			kept, err := startAnew(cmd.Context(), env.IO, dir, yes, false)
 			if err != nil {
 				return err
 			}
 			if kept == "" {
-				return env.Done(map[string]any{"reset": false}, "%s holds no cluster; there is nothing to forget", dir)
+				return env.Done(map[string]any{"reset": false}, "Nothing to reset: %s contains no cluster", dir)
 			}
-			return env.Done(map[string]any{"reset": true, "files": kept}, "the node has forgotten who it was (its files are in %s); join a cluster with: cvlab join HOST", kept)
+			return env.Done(map[string]any{"reset": true, "files": kept}, "Reset the node's identity and moved its files to %s. Join a cluster with: cvlab join HOST", kept)
 		},
 	}
-	c.Flags().BoolVar(&keep, "keep", false, "the machine is the same with new hardware: keep the identity")
-	c.Flags().BoolVar(&yes, "yes", false, "stop what runs here under the present identity")
+	c.Flags().BoolVar(&keep, "keep", false, "keep the identity, because this is the same machine with new hardware")
+	c.Flags().BoolVar(&yes, "yes", false, "stop the experiments that run under the current identity without asking")
 	return c
 }
 
@@ -189,11 +192,13 @@ func restoreCommand(env *cli.Env) *cobra.Command {
 	o := repair.RestoreOptions{}
 	c := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make the cluster of a backup on this machine, when all others are lost",
-		Long: `restore makes a cluster out of a file of cvlab backup, with this machine as its only member so far. Its data directory must
-not hold a cluster yet. Other machines join again as new ones. Experiments that ran when the backup was made wait until their
-machine is back, or until somebody says that it is off: cvlab remove NODE --it-is-off.`,
-		Args: cli.ExactArgs(1, "one file of cvlab backup, or - for a pipe"),
+		Short: "Restore a cluster from a backup after all machines are lost",
+		Long: `Create a cluster from a file written by "cvlab backup", with this machine as its only member.
+The data directory must not contain a cluster. Other machines join again as new members.
+
+Experiments that were running at the time of the backup wait until their machine is back, or
+until you confirm that it is powered off: cvlab remove NODE --it-is-off`,
+		Args: cli.ExactArgs(1, "backup file, or - for standard input"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			s, err := config.Load()
 			if err != nil {
@@ -206,14 +211,14 @@ machine is back, or until somebody says that it is off: cvlab remove NODE --it-i
 			if args[0] != "-" {
 				f, err := os.Open(args[0])
 				if err != nil {
-					return exitcode.Usagef("read the backup: %w", err)
+					return exitcode.Usagef("Cannot read the backup: %w", err)
 				}
 				defer f.Close()
 				in = f
 			}
 			r, err := repair.Restore(o, in)
 			if errors.Is(err, cluster.ErrNotFresh) {
-				return fmt.Errorf("%w; choose a new one with --data, or go on from what is there with: cvlab up", err)
+				return fmt.Errorf("%w\nChoose another directory with --data, or start the existing node with: cvlab up", err)
 			}
 			if err != nil {
 				return err
@@ -221,7 +226,7 @@ machine is back, or until somebody says that it is off: cvlab remove NODE --it-i
 			return restored(env.IO, r)
 		},
 	}
-	c.Flags().StringVar(&o.Name, "name", "", "what people call this machine (CVLAB_DEVICE_ID; default: the host name)")
+	c.Flags().StringVar(&o.Name, "name", "", "name of this machine (CVLAB_DEVICE_ID; default: the host name)")
 	return c
 }
 
@@ -230,9 +235,9 @@ func restored(ios *term.IO, r *cluster.Recovery) error {
 	for _, n := range r.Peers {
 		others = append(others, n.Name)
 	}
-	text := fmt.Sprintf("cluster %s is here as it was at %s", r.Name, r.Time.Local().Format(time.DateTime))
+	text := fmt.Sprintf("Restored cluster %s as of %s", r.Name, r.Time.Local().Format(time.DateTime))
 	if len(others) > 0 {
-		text += "\nits machines join again with: cvlab join HOST --as-new, or are forgotten with: cvlab remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
+		text += "\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
 	}
 	for _, s := range r.LostSecrets() {
 		text += "\n" + setAgain(s).String()
@@ -240,7 +245,7 @@ func restored(ios *term.IO, r *cluster.Recovery) error {
 	if err := ios.DoneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others, "lost_secrets": r.LostSecrets()}, text); err != nil {
 		return err
 	}
-	ios.Hint("start the node: cvlab up")
+	ios.Hint("Start the node: cvlab up")
 	return nil
 }
 

@@ -30,8 +30,8 @@ func upCommand(env *cli.Env) *cobra.Command {
 	f := &config.NodeFlags{}
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Run this machine's node; a fresh data directory founds a cluster of one",
-		Args:  cli.ExactArgs(0, "no argument; to join a cluster: cvlab join HOST"),
+		Short: "Run this machine's node, creating a new cluster on first start",
+		Args:  cli.ExactArgs(0, "\nTo join a cluster: cvlab join HOST"),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), env, f, "") },
 	}
 	f.Define(c.Flags(), false)
@@ -42,18 +42,20 @@ func joinCommand(env *cli.Env) *cobra.Command {
 	f := &config.NodeFlags{}
 	c := &cobra.Command{
 		Use:   "join PEER",
-		Short: "Run this machine's node as a member of PEER's cluster (host or host:port)",
-		Long: `join runs this machine's node as a member of PEER's cluster. The first time it needs a join token, which any member
-prints with "cvlab token create --join". Give it by --token-file, CVLAB_JOIN_TOKEN or at the prompt; --token works too, but
-other users of this machine can see it there. Once admitted, later starts need none.`,
-		Args: cli.ExactArgs(1, "one PEER: the host, or host:port, of any member"),
+		Short: "Run this machine's node and join the cluster of PEER (host or host:port)",
+		Long: `Run this machine's node as a member of PEER's cluster.
+
+Only the first start requires a join token. Create one on any member with "cvlab token create
+--join", and pass it with --token-file or CVLAB_JOIN_TOKEN, or enter it at the prompt. --token
+also works, but exposes the token to other users of this machine.`,
+		Args: cli.ExactArgs(1, "PEER, the host or host:port of any member"),
 		RunE: func(cmd *cobra.Command, args []string) error { return runNode(cmd.Context(), env, f, args[0]) },
 	}
 	f.Define(c.Flags(), true)
 	c.Flags().StringVar(&f.Token, "token", "", "join token")
-	c.Flags().StringVar(&f.TokenFile, "token-file", "", "file that holds the join token")
-	c.Flags().BoolVar(&f.AsNew, "as-new", false, "join as a new node: the present identity and state of this directory are set aside")
-	c.Flags().BoolVar(&f.Yes, "yes", false, "with --as-new: stop what runs here, the cluster runs it again")
+	c.Flags().StringVar(&f.TokenFile, "token-file", "", "read the join token from this file")
+	c.Flags().BoolVar(&f.AsNew, "as-new", false, "join as a new node, setting aside this directory's current identity and state")
+	c.Flags().BoolVar(&f.Yes, "yes", false, "with --as-new, stop this machine's experiments without asking; the cluster reruns them")
 	return c
 }
 
@@ -68,7 +70,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			return err
 		}
 		if kept != "" {
-			fmt.Fprintf(env.Stderr, "cvlab: this node joins as a new one; its former files are in %s\n", kept)
+			fmt.Fprintf(env.Stderr, "cvlab: joining as a new node; the previous files are in %s\n", kept)
 		}
 	}
 	if peer != "" {
@@ -92,7 +94,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			fmt.Fprintf(env.Stderr, "cvlab: %v\n", err)
 		case o.Replace && datadir.ReadJoinError(o.DataDir) != "" && ctx.Err() == nil:
 			// The join failed and the old cluster is back: go on in it, as before.
-			fmt.Fprintf(env.Stderr, "cvlab: %v; going on in the old cluster\n", err)
+			fmt.Fprintf(env.Stderr, "cvlab: %v; staying in the previous cluster\n", err)
 			o.Join, o.JoinToken, o.Replace = "", "", false
 			if peer != "" {
 				return err // it was this command that wanted to join
@@ -167,9 +169,9 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	}
 	if len(before.Nodes) > 1 {
 		if err := c.JoinOther(ctx, peer, ""); err != nil {
-			return true, fmt.Errorf("a node runs here already (process %d), as a member of %s: %w", here.PID, before.Name, err)
+			return true, fmt.Errorf("a node is already running here (PID %d) as a member of %s: %w", here.PID, before.Name, err)
 		}
-		fmt.Fprintf(ios.Stdout, "the node that runs here (process %d) has found %s, and tells the others\n", here.PID, peer)
+		fmt.Fprintf(ios.Stdout, "The running node (PID %d) has reached %s and is notifying the other members\n", here.PID, peer)
 		return true, nil
 	}
 	token, err := JoinToken(ctx, ios, f)
@@ -177,7 +179,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 		return true, err
 	}
 	if err := c.JoinOther(ctx, peer, token); err != nil {
-		return true, fmt.Errorf("a node runs here already (process %d): %w", here.PID, err)
+		return true, fmt.Errorf("a node is already running here (PID %d): %w", here.PID, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, JoinTimeout)
 	defer cancel()
@@ -198,7 +200,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	if why := datadir.ReadJoinError(dir); why != "" {
 		return true, errors.New(strings.TrimSpace(why))
 	}
-	fmt.Fprintf(ios.Stdout, "the node that runs here (process %d) has joined the cluster of %s\n", here.PID, peer)
+	fmt.Fprintf(ios.Stdout, "The running node (PID %d) has joined the cluster of %s\n", here.PID, peer)
 	return true, nil
 }
 
@@ -209,11 +211,11 @@ func offerExample() error {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the cvlab binary: %w", err)
 	}
 	path := strings.TrimPrefix(os.Getenv("PATH")+":"+filepath.Dir(self), ":")
 	if err := os.Setenv("PATH", path); err != nil {
-		return fmt.Errorf("let runs find this program: %w", err)
+		return fmt.Errorf("add cvlab to the PATH of experiments: %w", err)
 	}
 	return nil
 }
@@ -231,10 +233,10 @@ func JoinToken(ctx context.Context, ios *term.IO, f *config.NodeFlags) (string, 
 		return token, nil
 	}
 	return ios.ReadSecret(ctx, `Join token (from "cvlab token create --join" on a member): `,
-		`joining needs a token the first time: run "cvlab token create --join" on a member, then give it by --token-file FILE or CVLAB_JOIN_TOKEN`)
+		`Missing join token. Run "cvlab token create --join" on a member, then pass the token with --token-file FILE or CVLAB_JOIN_TOKEN`)
 }
 
-var errParentGone = errors.New("the parent process is gone")
+var errParentGone = errors.New("the parent process has exited")
 
 // endWithParent returns errParentGone when another process than the one that started this one is its parent.
 func endWithParent(ctx context.Context) error {

@@ -52,7 +52,7 @@ func Examine(ctx context.Context, dir string) []Finding {
 
 // PortInUseMessage is what somebody has to know who wants a node on a machine where another account runs one.
 func PortInUseMessage(port, uid int) string {
-	return fmt.Sprintf("port %d is used by a program of %s. If that is this machine's node, use it, and start none of your own: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
+	return fmt.Sprintf("port %d is in use by a process of user %s. If that is this machine's node, sign in to it instead of starting another: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
 }
 
 // ExplainPortInUse says whose node it probably is that has the port of one that cannot start.
@@ -89,7 +89,7 @@ func InstalledDataDir() string {
 func Client(dir string) (*client.Client, error) {
 	here, err := datadir.ReadRunning(dir)
 	if err != nil {
-		return nil, fmt.Errorf("a node uses %s but does not answer yet: %w; try again", dir, err)
+		return nil, fmt.Errorf("the node on %s is not responding yet: %w; try again", dir, err)
 	}
 	token, err := datadir.ReadToken(dir)
 	if err != nil {

@@ -26,12 +26,12 @@ func Supervise(args []string, stderr io.Writer) int { return supervisor.Command(
 func ckptDoneCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "done PATH",
-		Short: "Say, from within a run, that the checkpoint at PATH is whole",
-		Args:  cli.ExactArgs(1, "the path of one checkpoint, a file or a directory below CVLAB_RUN_DIR"),
+		Short: "Mark the checkpoint at PATH as complete (from within a run)",
+		Args:  cli.ExactArgs(1, "checkpoint path, a file or directory inside CVLAB_RUN_DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			run, checkpoints := os.Getenv("CVLAB_RUN_DIR"), os.Getenv("CVLAB_CKPT_DIR")
 			if run == "" || checkpoints == "" {
-				return fmt.Errorf("CVLAB_RUN_DIR and CVLAB_CKPT_DIR are not set; this command is for programs that cvlab runs")
+				return fmt.Errorf("CVLAB_RUN_DIR and CVLAB_CKPT_DIR are not set; this command works only inside an experiment")
 			}
 			return worker.Announce(run, checkpoints, args[0])
 		},

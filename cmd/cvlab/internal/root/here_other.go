@@ -29,7 +29,7 @@ func ckptDoneCommand() *cobra.Command { return linuxOnly("done") }
 // linuxOnly stands for a command that is about this machine's node.
 func linuxOnly(name string) *cobra.Command {
 	return &cobra.Command{
-		Use: name, Short: "On Linux only", Hidden: true, DisableFlagParsing: true,
+		Use: name, Short: "Available only on Linux", Hidden: true, DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error { return errors.New(onlyOnLinux()) },
 	}
 }

@@ -18,7 +18,7 @@ import (
 func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND | TOPIC]",
-		Short: "Help about any command, and the manual",
+		Short: "Show help for a command, or a page of the manual",
 		ValidArgsFunction: func(_ *cobra.Command, given []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			var all []cobra.Completion
 			if manual, err := docs.Manual(cli.Language()); err == nil && len(given) == 0 {
@@ -41,7 +41,7 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 			}
 			about, rest, err := root.Find(args)
 			if err != nil || len(rest) > 0 {
-				return exitcode.Usagef("there is no command and no topic %q; cvlab help lists them", strings.Join(args, " "))
+				return exitcode.Usagef("Unknown command or help topic %q. List them with: cvlab help", strings.Join(args, " "))
 			}
 			if err := about.Help(); err != nil || about != root {
 				return err
@@ -57,7 +57,7 @@ func printContents(ios *term.IO) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(ios.Stdout, "\nThe manual:")
+	fmt.Fprintln(ios.Stdout, "\nManual:")
 	t := term.NewTable(ios.Stdout, "  cvlab help TOPIC", "")
 	for _, chapter := range manual {
 		for _, page := range chapter.Pages {

@@ -18,7 +18,7 @@ import (
 // packagingCommands is in a program that is only built while packages are made: see cmd/release.
 func packagingCommands() []*cobra.Command {
 	return []*cobra.Command{{
-		Use: "package-files DIR", Short: "Write what packages have beside the program", Hidden: true, Args: cli.ExactArgs(1, "a directory"),
+		Use: "package-files DIR", Short: "Write the man pages, shell completions and systemd unit for packages", Hidden: true, Args: cli.ExactArgs(1, "directory"),
 		RunE: func(cmd *cobra.Command, args []string) error { return packageFiles(cmd.Root(), args[0]) },
 	}}
 }
@@ -27,20 +27,20 @@ func packagingCommands() []*cobra.Command {
 func packageFiles(root *cobra.Command, dir string) error {
 	man := filepath.Join(dir, "man")
 	if err := os.MkdirAll(man, 0o755); err != nil {
-		return fmt.Errorf("make the directory: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	root.DisableAutoGenTag = true // it has the date
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "cvlab", Manual: "cvlab"}, man); err != nil {
-		return fmt.Errorf("write the manual pages: %w", err)
+		return fmt.Errorf("write the man pages: %w", err)
 	}
 	if err := root.GenBashCompletionFileV2(filepath.Join(dir, "cvlab.bash"), true); err != nil {
-		return fmt.Errorf("write the completion of bash: %w", err)
+		return fmt.Errorf("write the bash completion: %w", err)
 	}
 	if err := root.GenZshCompletionFile(filepath.Join(dir, "cvlab.zsh")); err != nil {
-		return fmt.Errorf("write the completion of zsh: %w", err)
+		return fmt.Errorf("write the zsh completion: %w", err)
 	}
 	if err := root.GenFishCompletionFile(filepath.Join(dir, "cvlab.fish"), true); err != nil {
-		return fmt.Errorf("write the completion of fish: %w", err)
+		return fmt.Errorf("write the fish completion: %w", err)
 	}
 	text, err := systemd.Unit{Name: upgrade.Unit, Words: []string{"/usr/bin/cvlab", "up"}}.Text()
 	if err != nil {

@@ -22,14 +22,14 @@ import (
 func New(env *cli.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "cvlab",
-		Short: "One experiment queue on all GPU machines of a lab, without a central server",
-		Long: `cvlab runs experiments on the best idle GPU of any machine of your lab.
+		Short: "One experiment queue for all of a lab's GPU machines, without a central server",
+		Long: `cvlab runs experiments on the best idle GPU of any machine in your lab.
 
-  cvlab up                       run this machine's node; it prints how others join
-  cvlab join HOST                run this machine's node as a member of HOST's cluster
-  cvlab run config.yaml          submit a cvlab-kit config, or:  cvlab run -- python train.py
-  cvlab queue                    what runs and what waits, and why
-  cvlab dev                      a whole cluster on this computer, to try it out`,
+  cvlab up                Start a node; it prints the command for other machines to join
+  cvlab join HOST         Start a node and join HOST's cluster
+  cvlab run config.yaml   Submit a cvlab-kit config, or a command: cvlab run -- python train.py
+  cvlab queue             List running and queued experiments
+  cvlab dev               Try cvlab with a local demo cluster`,
 		Args:          cobra.ArbitraryArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -44,7 +44,7 @@ func New(env *cli.Env) *cobra.Command {
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return exitcode.Usagef("%w; see %s --help", err, cmd.CommandPath())
+		return exitcode.Usagef("%w. See %s --help", err, cmd.CommandPath())
 	})
 	f := root.PersistentFlags()
 	f.BoolVar(&env.JSON, "json", false, "print JSON instead of tables")
@@ -82,10 +82,10 @@ func New(env *cli.Env) *cobra.Command {
 	root.SetHelpCommand(helpCommand(env.IO, root))
 	root.InitDefaultCompletionCmd()
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
-		c.Short = "Print what makes a shell complete commands, flags and experiments"
+		c.Short = "Generate a shell completion script"
 		c.Args = cobra.ArbitraryArgs
 		c.RunE = func(*cobra.Command, []string) error {
-			return exitcode.Usagef("completion wants bash, zsh, fish or powershell")
+			return exitcode.Usagef("Expected a shell: bash, zsh, fish or powershell. Usage: cvlab completion SHELL")
 		}
 	}
 	return root
@@ -109,24 +109,24 @@ func elsewhere() map[string][]string {
 func noCommand(cmd *cobra.Command, word string) error {
 	cmd.SuggestionsMinimumDistance = 2
 	if near := cmd.SuggestionsFor(word); len(near) > 0 {
-		return exitcode.Usagef("there is no command %q; did you mean %s?", word, strings.Join(near, " or "))
+		return exitcode.Usagef("Unknown command %q. Did you mean %s?", word, strings.Join(near, " or "))
 	}
-	return exitcode.Usagef("there is no command %q; see %s --help", word, cmd.CommandPath())
+	return exitcode.Usagef("Unknown command %q. See %s --help", word, cmd.CommandPath())
 }
 
 // exampleCommand only holds the help: run hands "example" to the trainer before flags are read.
 func exampleCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "example [--config FILE --fast | train [flags] | config | python | client]",
-		Short: "Train the built-in example, a small real model on real data",
-		Long: `example is the trainer that "cvlab dev" and the documentation use. It trains a small network on handwritten digits and
-writes logs, metrics and checkpoints the way cvlab-kit does.
+		Short: "Train the built-in example model, or print its helper files",
+		Long: `The built-in example trains a small network on handwritten digits, and writes logs, metrics and
+checkpoints like cvlab-kit. "cvlab dev" and the manual use it.
 
-  cvlab example config                     print a config that sweeps the example
-  cvlab example train --epochs 5           train once, here and now
-  cvlab example python > cvlab_run.py      a small Python file that gives your own scripts checkpoints and curves
-  cvlab example client > cvlab_client.py   a Python file for notebooks: submit, wait, read curves and files
-  cvlab up --kit-command "cvlab example"   let a node run configs by the example instead of cvlab-kit`,
+  cvlab example config                     # print a sweep config for the example
+  cvlab example train --epochs 5           # train once, locally
+  cvlab example python > cvlab_run.py      # checkpoint and metrics helpers for your scripts
+  cvlab example client > cvlab_client.py   # a Python client to submit, wait and read results
+  cvlab up --kit-command "cvlab example"   # run configs with the example instead of cvlab-kit`,
 		DisableFlagParsing: true,
 	}
 }

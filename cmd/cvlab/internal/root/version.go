@@ -15,7 +15,7 @@ func versionCommand(ios *term.IO) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Args:  cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if ios.JSON {
 				// Nodes read this when they are given another program.

@@ -40,8 +40,8 @@ type installFlags struct {
 }
 
 func (f *installFlags) define(c *cobra.Command) {
-	c.Flags().BoolVar(&f.user, "user", false, "install for this user only, without root")
-	c.Flags().BoolVar(&f.print, "print", false, "only print what would be written and run")
+	c.Flags().BoolVar(&f.user, "user", false, "use a systemd user service, which does not require root")
+	c.Flags().BoolVar(&f.print, "print", false, "print the files and commands without applying them")
 }
 
 // InstallCommand returns "cvlab install".
@@ -49,23 +49,26 @@ func InstallCommand(env *cli.Env) *cobra.Command {
 	f := &installFlags{up: pflag.NewFlagSet("up", pflag.ContinueOnError)}
 	c := &cobra.Command{
 		Use:   "install [--join PEER]",
-		Short: "Keep this machine's node running with systemd",
-		Long: `install writes a systemd unit for this machine's node, enables it and starts it. Restarting or upgrading the node never
-touches running experiments. It takes every option of "cvlab up". A node that runs here already is kept, with its data, its
-account and its options, and so are the options of an earlier install.
+		Short: "Install this machine's node as a systemd service",
+		Long: `Write a systemd unit for this machine's node, then enable and start it. Restarting or upgrading
+the node does not affect running experiments.
 
-As root the unit is the system's, and everybody's experiments have the rights of the account that owns the data directory: root,
-or --account. With --user the unit is yours, and they run as you.`,
-		Args: cli.ExactArgs(0, "no argument"),
+install accepts every flag of "cvlab up". A node that is already running keeps its data, account
+and options, and the options of an earlier install are preserved.
+
+As root, this installs a system service, and all users' experiments run as the account that owns
+the data directory: root, or --account. With --user, it installs a user service, and they run as
+you.`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInstall(cmd.Context(), env, f) },
 	}
 	f.define(c)
 	f.node.Define(f.up, false)
 	c.Flags().AddFlagSet(f.up)
-	c.Flags().StringVar(&f.account, "account", "", "account whose rights the node and all experiments here have (default: root, or that of the node that was here before)")
-	c.Flags().StringVar(&f.join, "join", "", "join this member's cluster (host or host:port) instead of founding one")
+	c.Flags().StringVar(&f.account, "account", "", "account that the node and all its experiments run as (default: the existing node's account, or root)")
+	c.Flags().StringVar(&f.join, "join", "", "join the cluster of this member (host or host:port) instead of creating a new one")
 	c.Flags().StringVar(&f.node.Token, "token", "", "join token")
-	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "file that holds the join token")
+	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "read the join token from this file")
 	return c
 }
 
@@ -74,8 +77,8 @@ func UninstallCommand(ios *term.IO) *cobra.Command {
 	var f installFlags
 	c := &cobra.Command{
 		Use:   "uninstall",
-		Short: "Undo install; data and running experiments stay",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Remove the systemd service, keeping data and running experiments",
+		Args:  cli.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return uninstall(cmd.Context(), ios, f) },
 	}
 	f.define(c)
@@ -152,10 +155,10 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("find the cvlab binary: %w", err)
 	}
 	if temporary(self) && !f.print {
-		return nil, exitcode.Usagef("this program is a temporary file (%s) and will be gone; build it first: go build -o /usr/local/bin/cvlab ./cmd/cvlab", self)
+		return nil, exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o /usr/local/bin/cvlab ./cmd/cvlab", self)
 	}
 	i := &installation{}
 	if i.Unit, err = systemd.FindUnit(f.user); err != nil {
@@ -188,7 +191,7 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
 	cwd, err := os.Getwd()
 	if err != nil {
-		return fmt.Errorf("find the present directory: %w", err)
+		return fmt.Errorf("get the working directory: %w", err)
 	}
 	if err := config.AbsolutePaths(f.up, cwd); err != nil {
 		return err
@@ -208,7 +211,7 @@ func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return fmt.Errorf("find the host name: %w", err)
+		return fmt.Errorf("get the host name: %w", err)
 	}
 	if name != "" && name != cmp.Or(s.Node.Name, host) && !f.up.Changed("name") {
 		return f.up.Set("name", name)
@@ -261,14 +264,14 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation, s servic
 		return undo, nil
 	}
 	why := cmp.Or(s.reason(ctx, began), err.Error())
-	err = fmt.Errorf("the service did not start: %s", why)
+	err = fmt.Errorf("the service failed to start: %s", why)
 	if uerr := undo(context.WithoutCancel(ctx)); uerr != nil {
-		return nil, fmt.Errorf("%w\nand what was installed could not be taken back: %w", err, uerr)
+		return nil, fmt.Errorf("%w\nRolling back the installation also failed: %w", err, uerr)
 	}
 	if before {
-		return nil, fmt.Errorf("%w\nthe service goes on as it was before", err)
+		return nil, fmt.Errorf("%w\nThe previous service was restored", err)
 	}
-	return nil, fmt.Errorf("%w\nnothing was installed", err)
+	return nil, fmt.Errorf("%w\nNothing was installed", err)
 }
 
 // endLimit bounds how long a node may take to end.
@@ -276,17 +279,17 @@ const endLimit = 45 * time.Second
 
 // endHere ends a node that was started by hand; its experiments go on.
 func endHere(ctx context.Context, ios *term.IO, i *installation, s service) error {
-	fmt.Fprintf(ios.Stderr, "the node that runs here (process %d, of %s) goes on as a service; its experiments are not touched\n", i.here.PID, local.AccountName(i.here.UID))
+	fmt.Fprintf(ios.Stderr, "Converting the running node (PID %d, user %s) to a service. Its experiments are not affected\n", i.here.PID, local.AccountName(i.here.UID))
 	if i.here.Unit != "" { // it would be started again
 		if err := s.run(ctx, "stop", i.here.Unit); err != nil {
 			return err
 		}
 	} else if err := syscall.Kill(i.here.PID, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return fmt.Errorf("end the node that runs here: %w", err)
+		return fmt.Errorf("stop the running node: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, endLimit)
 	defer cancel()
-	return local.Until(ctx, "the node that runs here to end", func() bool { return !datadir.Locked(i.dir) })
+	return local.Until(ctx, "the running node to exit", func() bool { return !datadir.Locked(i.dir) })
 }
 
 // joinInstalled has the node that was just started join a cluster, unless it is in one with others.
@@ -298,7 +301,7 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 	ctx, cancel := context.WithTimeout(ctx, 2*daemon.JoinTimeout)
 	defer cancel()
 	var members int
-	err = local.Until(ctx, "the node to know its cluster", func() bool {
+	err = local.Until(ctx, "the node to load its cluster", func() bool {
 		s, err := c.Cluster(ctx)
 		if err == nil {
 			members = len(s.Nodes)
@@ -309,7 +312,7 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 		return err
 	}
 	if members > 1 {
-		fmt.Fprintf(ios.Stdout, "this machine is in a cluster of %d machines already, and stays there\n", members)
+		fmt.Fprintf(ios.Stdout, "This machine is already in a cluster of %d machines and stays there\n", members)
 		return nil
 	}
 	_, err = daemon.JoinRunning(ctx, ios, &f.node, i.dir, f.join)
@@ -318,11 +321,11 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 
 // tellInstalled says what there is now, and where.
 func tellInstalled(ctx context.Context, ios *term.IO, i *installation, s service) error {
-	fmt.Fprintf(ios.Stdout, "installed %s; the node runs and will after every restart\n", i.Path)
+	fmt.Fprintf(ios.Stdout, "Installed %s. The node is running and starts automatically at boot\n", i.Path)
 	if i.User {
 		s.linger(ctx)
 	} else if i.Account != "root" {
-		fmt.Fprintf(ios.Stdout, "all experiments run here as %s, whoever submits them\n", i.Account)
+		fmt.Fprintf(ios.Stdout, "All users' experiments on this machine run as %s\n", i.Account)
 	}
 	if c, err := local.Client(i.dir); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
@@ -334,10 +337,10 @@ func tellInstalled(ctx context.Context, ios *term.IO, i *installation, s service
 			}
 			fmt.Fprint(ios.Stdout, text)
 		} else {
-			fmt.Fprintf(ios.Stdout, "open     %s\n         (to sign in, once the cluster has a leader: cvlab open)\n", c.URL())
+			fmt.Fprintf(ios.Stdout, "open     %s\n         (sign in with cvlab open once the cluster has a leader)\n", c.URL())
 		}
 	}
-	ios.Hint("how it is: systemctl%s status %s; its log: journalctl%s -u %s", userFlag(i.User), i.Name, userFlag(i.User), i.Name)
+	ios.Hint("Status: systemctl%s status %s\nLogs: journalctl%s -u %s", userFlag(i.User), i.Name, userFlag(i.User), i.Name)
 	return nil
 }
 
@@ -359,7 +362,7 @@ func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
 		return nil
 	}
 	if _, err := os.Stat(u.Path); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no %s; was it installed with --user, or without?", u.Path)
+		return fmt.Errorf("%s not found\nPass --user to uninstall a user service, or omit it for the system service", u.Path)
 	}
 	dir := systemd.InstalledData(u.Path)
 	if err := s.run(ctx, "disable", "--now", u.Name); err != nil {
@@ -371,6 +374,6 @@ func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
 	if err := s.run(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	fmt.Fprintf(ios.Stdout, "removed %s; what runs goes on, and the data stay in %s (cvlab up --data %[2]s goes on with them)\n", u.Path, cmp.Or(dir, "their directory"))
+	fmt.Fprintf(ios.Stdout, "Removed %s. Running experiments continue, and the data remains in %s (to use it again: cvlab up --data %[2]s)\n", u.Path, cmp.Or(dir, "its directory"))
 	return nil
 }

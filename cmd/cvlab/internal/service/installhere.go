@@ -49,10 +49,10 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	case f.print:
 		return dir, nil, nil
 	case other.Dir != "":
-		return "", nil, fmt.Errorf("port %d belongs to the node of %s that runs on %s (process %d); to keep that one, leave out --data; for a second node choose other ports with --http, --mesh and --gossip",
+		return "", nil, fmt.Errorf("port %d is in use by the node of user %s on %s (PID %d)\nTo keep that node, omit --data. To add a second node, choose other ports with --http, --mesh and --gossip",
 			port, local.AccountName(other.UID), other.Dir, other.PID)
 	case other.PID != 0:
-		return "", nil, fmt.Errorf("port %d is used by %s (process %d of %s); choose another one with --http", port, strings.Join(other.Args, " "), other.PID, local.AccountName(other.UID))
+		return "", nil, fmt.Errorf("port %d is in use by %s (PID %d, user %s)\nChoose another port with --http", port, strings.Join(other.Args, " "), other.PID, local.AccountName(other.UID))
 	}
 	return "", nil, errors.New(local.PortInUseMessage(port, other.UID))
 }
@@ -74,7 +74,7 @@ func invokersData() string {
 func (i *installation) chooseAccount(f *installFlags) error {
 	if f.user {
 		if f.account != "" {
-			return exitcode.Usagef("--account is for the system's service; with --user the node runs as you")
+			return exitcode.Usagef("--account and --user cannot be combined: a user service always runs as you")
 		}
 		return nil
 	}
@@ -86,7 +86,7 @@ func (i *installation) chooseAccount(f *installFlags) error {
 	}
 	i.Account = cmp.Or(f.account, owner, "root")
 	if owner != "" && i.Account != owner {
-		return fmt.Errorf("%s belongs to %s; stop the node and give the directory away first: chown -R %s: %[1]s", i.dir, owner, i.Account)
+		return fmt.Errorf("%s is owned by %s\nStop the node and change the owner first: chown -R %s: %[1]s", i.dir, owner, i.Account)
 	}
 	if _, err := user.Lookup(i.Account); err != nil && f.account != "" {
 		return exitcode.Usagef("--account: %w", err)
@@ -101,13 +101,13 @@ func (i *installation) mayKeep() error {
 	case h == nil || h.Unit == "" && h.UID == os.Geteuid() || h.Unit == i.Name && h.UserUnit == i.User && !i.User:
 		return nil
 	case i.User && h.UID != os.Geteuid():
-		return fmt.Errorf("this machine's node runs already, as %s; sign in to it: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
+		return fmt.Errorf("this machine's node is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
 	case h.Unit == "" || i.User && h.UserUnit:
 		return nil
 	case h.UserUnit:
-		return fmt.Errorf("%s has a service that keeps this node running; first, as %[1]s: cvlab uninstall --user", local.AccountName(h.UID))
+		return fmt.Errorf("this node is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))
 	}
-	return fmt.Errorf("the service %s keeps this node running; first: sudo systemctl disable --now %[1]s", h.Unit)
+	return fmt.Errorf("this node is managed by the service %s\nDisable it first: sudo systemctl disable --now %[1]s", h.Unit)
 }
 
 // prepareData makes the data directory, in which the service may then found a cluster.
@@ -119,13 +119,13 @@ func (i *installation) prepareData() error {
 	if i.Account != "" && os.Geteuid() == 0 {
 		u, err := user.Lookup(i.Account)
 		if err != nil {
-			return fmt.Errorf("find the account of the node: %w", err)
+			return fmt.Errorf("look up the node's account: %w", err)
 		}
 		var uerr, gerr error
 		uid, uerr = strconv.Atoi(u.Uid)
 		gid, gerr = strconv.Atoi(u.Gid)
 		if err := errors.Join(uerr, gerr); err != nil {
-			return fmt.Errorf("find the account of the node: %w", err)
+			return fmt.Errorf("look up the node's account: %w", err)
 		}
 	}
 	return datadir.Begin(i.dir, uid, gid)

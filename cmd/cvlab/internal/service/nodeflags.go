@@ -37,7 +37,7 @@ func carryOver(flags *pflag.FlagSet, words []string, cwd string) error {
 	was.ParseErrorsAllowlist.UnknownFlags = true // of another version, or of every command
 	(&config.NodeFlags{}).Define(was, false)
 	if err := was.Parse(words); err != nil {
-		return fmt.Errorf("read the options of the node that runs here: %w", err)
+		return fmt.Errorf("read the running node's options: %w", err)
 	}
 	if err := config.AbsolutePaths(was, cwd); err != nil {
 		return err
@@ -48,7 +48,7 @@ func carryOver(flags *pflag.FlagSet, words []string, cwd string) error {
 		}
 		for _, v := range values {
 			if err := flags.Set(f.Name, v); err != nil {
-				return fmt.Errorf("take over --%s: %w", f.Name, err)
+				return fmt.Errorf("carry over --%s: %w", f.Name, err)
 			}
 		}
 		return nil

@@ -61,7 +61,7 @@ func (s service) available(ctx context.Context) error {
 		dir := filepath.Join("/run/user", strconv.Itoa(os.Geteuid()))
 		if _, err := os.Stat(dir); err == nil {
 			if err := os.Setenv("XDG_RUNTIME_DIR", dir); err != nil {
-				return fmt.Errorf("find the user's services: %w", err)
+				return fmt.Errorf("set XDG_RUNTIME_DIR: %w", err)
 			}
 		}
 	}
@@ -70,10 +70,10 @@ func (s service) available(ctx context.Context) error {
 	state := strings.TrimSpace(string(out))
 	switch {
 	case errors.Is(err, exec.ErrNotFound) || state == "offline":
-		return errors.New("systemd does not run here, as in most containers; keep the node running yourself: cvlab up")
+		return errors.New("systemd is not running here, as is usual in containers\nRun the node directly instead: cvlab up")
 	case err != nil && state == "" && s.user:
 		name := local.AccountName(os.Geteuid())
-		return fmt.Errorf("this session has no services of its own; sign in as %s, or have an administrator say: sudo loginctl enable-linger %[1]s", name)
+		return fmt.Errorf("this session has no systemd user instance\nLog in as %s, or ask an administrator to run: sudo loginctl enable-linger %[1]s", name)
 	}
 	return nil
 }
@@ -125,9 +125,9 @@ func (s service) linger(ctx context.Context) {
 		return
 	}
 	if err := s.execute(ctx, []string{"loginctl", "--no-ask-password", "enable-linger"}); err == nil {
-		fmt.Fprintf(s.ios.Stdout, "lingering is on now: the node and its experiments go on while %s is not signed in\n", name)
+		fmt.Fprintf(s.ios.Stdout, "Enabled lingering: the node and its experiments keep running after %s logs out\n", name)
 		return
 	}
-	fmt.Fprintf(s.ios.Stderr, "warning: when %s signs out, this node ends and ALL experiments that run here are killed\n"+
-		"         an administrator changes that: sudo loginctl enable-linger %[1]s\n", name)
+	fmt.Fprintf(s.ios.Stderr, "warning: when %s logs out, this node stops and ALL of its experiments are killed\n"+
+		"         To prevent this, ask an administrator to run: sudo loginctl enable-linger %[1]s\n", name)
 }

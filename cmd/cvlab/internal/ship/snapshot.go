@@ -56,7 +56,7 @@ func Take(ctx context.Context, dir string, mentioned, with []string) (*Snapshot,
 		return nil, fmt.Errorf("read the code: %w", err)
 	}
 	if err := s.repository(ctx); err != nil {
-		s.note("git does not work in the run (%v); CVLAB_GIT_COMMIT names the commit", err)
+		s.note("git will not work inside the run (%v); use CVLAB_GIT_COMMIT to identify the commit", err)
 	}
 	slices.SortFunc(s.Files, func(a, b api.CodeFile) int { return strings.Compare(a.Path, b.Path) })
 	if err := fits(s.Files); err != nil {
@@ -112,7 +112,7 @@ func (s *Snapshot) links() {
 			f.Link = filepath.ToSlash(filepath.Join(s.dir, filepath.FromSlash(path.Dir(f.Path)), filepath.FromSlash(f.Link)))
 		}
 		if _, err := os.Stat(filepath.Join(s.dir, filepath.FromSlash(f.Path))); err != nil {
-			s.note("the link %s leads nowhere", f.Path)
+			s.note("%s is a broken symlink", f.Path)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (s *Snapshot) pointers() {
 		}
 		text, err := os.ReadFile(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
 		if err == nil && strings.HasPrefix(string(text), "version https://git-lfs.github.com/spec/") {
-			s.note("%s is a pointer of Git LFS, not the file itself; get it with: git lfs pull", f.Path)
+			s.note("%s is a Git LFS pointer, not the actual file; download it with: git lfs pull", f.Path)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error 
 			}
 		case needed || isDir && fsm.IsDataName(path.Base(name)):
 			s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(at))
-			s.note("%s is ignored by git and not shipped; runs find it at %s, on machines that have it there", name, at)
+			s.note("%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
 		case isDir:
 			s.Files = append(s.Files, emptyFile(name))
 			others = append(others, entry)
@@ -175,7 +175,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error 
 		if n > maxNoted {
 			more = fmt.Sprintf(" and %d more", n-maxNoted)
 		}
-		s.note("left out, since git ignores it: %s%s; --with PATH ships it too", strings.Join(others[:min(n, maxNoted)], ", "), more)
+		s.note("not uploaded (ignored by git): %s%s; include one with --with PATH", strings.Join(others[:min(n, maxNoted)], ", "), more)
 	}
 	return nil
 }
@@ -312,7 +312,7 @@ func (s *Snapshot) beside(mentioned []string) {
 		}
 		s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
 		if err == nil {
-			s.note("../%s lies beside the code; runs find it at %s, on machines that have it there", name, at)
+			s.note("../%s is outside the code directory; runs read it from %s on machines where that path exists", name, at)
 		}
 	}
 }

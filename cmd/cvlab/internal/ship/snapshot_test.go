@@ -72,7 +72,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 		}
 	}
 	said := strings.Join(s.Notes, "\n")
-	for _, want := range []string{"local.yaml, results/", "large.onnx is a pointer", "side leads nowhere", "weights is ignored by git"} {
+	for _, want := range []string{"local.yaml, results/", "large.onnx is a Git LFS pointer", "side is a broken symlink", "weights is ignored by git"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("nobody says %q:\n%s", want, said)
 		}
@@ -152,7 +152,7 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	if strings.Contains(s.Diff, "canary") || !strings.Contains(s.Diff, "train.py") || !s.has(".env.example") {
 		t.Errorf("%s\n%s", shipped(s.CodeSnapshot), s.Diff)
 	}
-	if said, want := strings.Join(s.Notes, "\n"), "not shipped, since they hold credentials: .env, id_ed25519, server.pem; --with FILE"; !strings.Contains(said, want) {
+	if said, want := strings.Join(s.Notes, "\n"), "not uploaded (credentials detected): .env, id_ed25519, server.pem; include one with --with FILE"; !strings.Contains(said, want) {
 		t.Errorf("nobody says %q:\n%s", want, said)
 	}
 	// git in the run does not miss them, and its objects do not have them. It first looks at the times of the files, as each run has it do.

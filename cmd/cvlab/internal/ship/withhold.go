@@ -21,7 +21,7 @@ func (s *Snapshot) withhold(asked []string) {
 			return false
 		}
 		if slices.ContainsFunc(asked, func(w string) bool { return path.Clean(filepath.ToSlash(w)) == f.Path }) {
-			s.note("%s holds credentials, and is shipped since you name it; only you and administrators can read it", f.Path)
+			s.note("%s contains credentials but is uploaded because you specified it; only you and administrators can read it", f.Path)
 			return false
 		}
 		s.withheld = append(s.withheld, f.Path)
@@ -32,7 +32,7 @@ func (s *Snapshot) withhold(asked []string) {
 		if n > maxWithheld {
 			more = " and others"
 		}
-		s.note("not shipped, since they hold credentials: %s%s; --with FILE ships one all the same", strings.Join(s.withheld[:min(n, maxWithheld)], ", "), more)
+		s.note("not uploaded (credentials detected): %s%s; include one with --with FILE", strings.Join(s.withheld[:min(n, maxWithheld)], ", "), more)
 	}
 	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
 }

@@ -28,7 +28,7 @@ func readWorktree(ctx context.Context, dir string) (api.CodeSnapshot, error) {
 	var s api.CodeSnapshot
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {
-		err = errors.New("it is not a directory")
+		err = errors.New("not a directory")
 	}
 	if err != nil {
 		return s, fmt.Errorf("read the code: %w", err)
@@ -51,7 +51,7 @@ func readWorktree(ctx context.Context, dir string) (api.CodeSnapshot, error) {
 		s.Files = append(s.Files, f)
 	}
 	if len(s.Files) == 0 {
-		return s, fmt.Errorf("there is nothing to ship in %s: it is empty, or everything in it is ignored", dir)
+		return s, fmt.Errorf("nothing to upload in %s: the directory is empty, or all of its files are ignored", dir)
 	}
 	if err := fits(s.Files); err != nil {
 		return s, err
@@ -80,7 +80,7 @@ func lookAt(dir, name string) (api.CodeFile, error) {
 		f.Link = filepath.ToSlash(f.Link)
 		return f, err
 	case !info.Mode().IsRegular():
-		return f, fmt.Errorf("%s is neither a file nor a link; delete it, or name it in .gitignore", name)
+		return f, fmt.Errorf("%s is not a regular file or symlink; delete it or add it to .gitignore", name)
 	}
 	f.Size, f.Executable = info.Size(), info.Mode()&0o100 != 0
 	if runtime.GOOS == "windows" { // it has no such permission
@@ -114,16 +114,16 @@ func fits(files []api.CodeFile) error {
 		return nil
 	}
 	if total <= api.MaxCode {
-		return fmt.Errorf("the code has %d files, the limit is %d; name in .gitignore what runs do not need", len(files), api.MaxCodeFiles)
+		return fmt.Errorf("the code has %d files, but the limit is %d\nAdd files that runs do not need to .gitignore", len(files), api.MaxCodeFiles)
 	}
 	largest := slices.Clone(files)
 	slices.SortFunc(largest, func(a, b api.CodeFile) int { return cmp.Compare(b.Size, a.Size) })
 	var b strings.Builder
-	fmt.Fprintf(&b, "the code has %s, the limit is %s; the largest files:", term.Size(uint64(total)), term.Size(api.MaxCode))
+	fmt.Fprintf(&b, "the code is %s, but the limit is %s; largest files:", term.Size(uint64(total)), term.Size(api.MaxCode))
 	for _, f := range largest[:min(5, len(largest))] {
 		fmt.Fprintf(&b, "\n  %-10s %s", term.Size(uint64(f.Size)), term.Plain(f.Path))
 	}
-	b.WriteString("\nname in .gitignore what is no code, and have runs read it from where it lies")
+	b.WriteString("\nAdd data files to .gitignore, and have runs read them from their original location")
 	return errors.New(b.String())
 }
 
@@ -166,7 +166,7 @@ func listWorktree(ctx context.Context, dir string, depth int) ([]string, error) 
 			continue
 		}
 		if depth == 0 {
-			return nil, fmt.Errorf("repositories lie in each other more than %d deep at %s", maxNested, name)
+			return nil, fmt.Errorf("git repositories are nested more than %d levels deep at %s", maxNested, name)
 		}
 		below, err := listWorktree(ctx, at, depth-1) // a submodule, or a repository that lies in this one
 		if err != nil {
@@ -243,7 +243,7 @@ func walkPlain(dir string) (string, error) {
 		case err != nil:
 			return err
 		case d.Name() == ".gitignore":
-			return errors.New("there is a .gitignore, and no git to read it: install git")
+			return errors.New("git is required to read .gitignore; install git")
 		case p != dir && (d.Name() == ".git" || slices.Contains(unwanted(), d.Name())):
 			if d.IsDir() {
 				return fs.SkipDir
@@ -282,7 +282,7 @@ func describeGit(ctx context.Context, dir string, s *api.CodeSnapshot) error {
 	}
 	s.Diff, err = ask(ctx, dir, "diff", "--no-ext-diff", "--no-textconv", "--no-color", "--relative", "HEAD", "--", ".")
 	if len(s.Diff) > api.MaxCodeDiff {
-		s.Diff = s.Diff[:api.MaxCodeDiff] + "\n[cut off here]\n"
+		s.Diff = s.Diff[:api.MaxCodeDiff] + "\n[truncated]\n"
 	}
 	s.Diff = strings.ToValidUTF8(s.Diff, "\ufffd")
 	return err

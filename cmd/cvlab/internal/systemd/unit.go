@@ -49,18 +49,18 @@ func FindUnit(user bool) (Unit, error) {
 	}
 	home, err := os.UserConfigDir()
 	if err != nil {
-		return Unit{}, fmt.Errorf("find the user's units: %w", err)
+		return Unit{}, fmt.Errorf("find the user's unit directory: %w", err)
 	}
 	u := Unit{User: true, Name: upgrade.Unit}
 	dir := filepath.Join(home, "systemd", "user")
 	if datadir.OnNetwork(home) {
 		host, err := os.Hostname()
 		if err != nil {
-			return u, fmt.Errorf("name the unit after this machine: %w", err)
+			return u, fmt.Errorf("get the host name for the unit: %w", err)
 		}
 		id, err := os.ReadFile("/etc/machine-id")
 		if err != nil {
-			return u, fmt.Errorf("tell this machine's unit from those of others with the same home: %w", err)
+			return u, fmt.Errorf("read the machine ID, which is required when the home directory is shared: %w", err)
 		}
 		u.Name, u.Machine = "cvlab-"+strings.ToLower(host)+".service", strings.TrimSpace(string(id))
 	}
@@ -72,7 +72,7 @@ func FindUnit(user bool) (Unit, error) {
 func (u Unit) Text() (string, error) {
 	t, err := template.New(u.Name).Parse(unitTemplate)
 	if err != nil {
-		return "", fmt.Errorf("read the unit's template: %w", err)
+		return "", fmt.Errorf("parse the unit template: %w", err)
 	}
 	var text bytes.Buffer
 	err = t.Execute(&text, struct {
@@ -80,7 +80,7 @@ func (u Unit) Text() (string, error) {
 		Command, DataMount, MountUnit string
 	}{u, commandLine(u.Words), strings.ReplaceAll(commandLine([]string{DataMountVariable + "=" + u.Mount}), "$$", "$"), u.mountUnit()})
 	if err != nil {
-		return "", fmt.Errorf("fill the unit's template: %w", err)
+		return "", fmt.Errorf("render the unit template: %w", err)
 	}
 	return text.String(), nil
 }
@@ -117,7 +117,7 @@ func (u Unit) Write() (undo func() error, err error) {
 	case errors.Is(err, os.ErrNotExist):
 		undo = func() error { return os.Remove(u.Path) }
 	case err != nil:
-		return nil, fmt.Errorf("read the present unit: %w", err)
+		return nil, fmt.Errorf("read the existing unit: %w", err)
 	default:
 		undo = func() error { return os.WriteFile(u.Path, before, 0o644) }
 	}
@@ -125,7 +125,7 @@ func (u Unit) Write() (undo func() error, err error) {
 		return nil, fmt.Errorf("write the unit: %w", err)
 	}
 	if err := os.WriteFile(u.Path, []byte(text), 0o644); err != nil {
-		return nil, fmt.Errorf("write the unit: %w; run this as root, or with --user", err)
+		return nil, fmt.Errorf("write the unit: %w\nRun this command as root, or pass --user", err)
 	}
 	return undo, u.leaveShared()
 }
@@ -137,11 +137,11 @@ func (u Unit) leaveShared() error {
 		return nil
 	}
 	if err := os.MkdirAll(shared+".d", 0o755); err != nil {
-		return fmt.Errorf("leave the unit of all machines: %w", err)
+		return fmt.Errorf("exclude this machine from the shared unit: %w", err)
 	}
 	text := "[Unit]\nConditionHost=!" + u.Machine + "\n"
 	if err := os.WriteFile(filepath.Join(shared+".d", strings.TrimSuffix(u.Name, ".service")+".conf"), []byte(text), 0o644); err != nil {
-		return fmt.Errorf("leave the unit of all machines: %w", err)
+		return fmt.Errorf("exclude this machine from the shared unit: %w", err)
 	}
 	return nil
 }

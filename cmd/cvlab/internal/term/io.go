@@ -64,7 +64,7 @@ func (ios *IO) Confirm(ctx context.Context, question string) (bool, error) {
 	fmt.Fprintf(ios.Stderr, "%s [y/N] ", question)
 	if f, is := ios.Stdin.(*os.File); is {
 		if err := WaitForLine(ctx, f); err != nil {
-			return false, fmt.Errorf("read the answer: %w", err)
+			return false, fmt.Errorf("read the response: %w", err)
 		}
 	}
 	answer, err := bufio.NewReader(ios.Stdin).ReadString('\n')
@@ -103,4 +103,4 @@ func IsTerminal(w any) bool {
 }
 
 // ErrNoTerminal reports that a prompt is needed but standard input is not a terminal.
-var ErrNoTerminal = errors.New("no terminal to ask on")
+var ErrNoTerminal = errors.New("cannot prompt without a terminal")

@@ -36,7 +36,7 @@ func SplitWords(command string) ([]string, error) {
 		}
 	}
 	if quote != 0 || escaped {
-		return nil, errors.New("a quotation or \\ at its end is not complete")
+		return nil, errors.New("unterminated quote or trailing \\")
 	}
 	if inWord {
 		list = append(list, w.String())

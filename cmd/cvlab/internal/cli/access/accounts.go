@@ -23,13 +23,14 @@ func AccountsCommand(env *cli.Env) *cobra.Command {
 	var setuid bool
 	c := &cobra.Command{
 		Use:   "accounts [person|node]",
-		Short: "Say under whose Unix account experiments run",
-		Long: `accounts says under whose Unix account experiments run, on machines whose node runs as root, and changes it for those that start from now on.
+		Short: "Show or set the Unix account that experiments run as",
+		Long: `Show or set the Unix account that experiments run as on machines whose node runs as root. A
+change applies to experiments that start afterward.
 
-  cvlab cluster accounts person   as the person who submitted them: the account of that name, or one that "cvlab user account" names,
-                                  or a user ID of their own on machines that know neither
-  cvlab cluster accounts node     with the account of the node, which is root: every member can do everything on every machine`,
-		Args: cli.AtMostOneArg(`"person" or "node", or nothing to see what holds`),
+  person   Run as the submitting user: the account of the same name, the one set with
+           "cvlab user account", or a dedicated user ID if the machine has neither.
+  node     Run as the node's account, root. Every member gets full control of every machine.`,
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
@@ -38,7 +39,7 @@ func AccountsCommand(env *cli.Env) *cobra.Command {
 			var change api.AccountsPatch
 			if len(args) > 0 {
 				if change.Rule = fsm.AccountRule(args[0]); change.Rule != fsm.AccountOfPerson && change.Rule != fsm.AccountOfNode {
-					return cli.ArgError(cmd, `"person" or "node"`)
+					return cli.UsageError(cmd, `Expected "person" or "node"`)
 				}
 			}
 			if ids != "" {
@@ -61,16 +62,16 @@ func AccountsCommand(env *cli.Env) *cobra.Command {
 			}
 			text := now.Sentence
 			if now.Rule == fsm.AccountOfPerson {
-				text += fmt.Sprintf("\nuser IDs %d-%d are for people without an account", now.FirstID, now.LastID)
+				text += fmt.Sprintf("\nUsers without a Unix account get user IDs %d-%d", now.FirstID, now.LastID)
 				if now.AllowSetuid {
-					text += "\nsetuid programs may give experiments further rights"
+					text += "\nExperiments may gain privileges through setuid programs"
 				}
 			}
 			return env.DoneLines(now, text)
 		},
 	}
-	c.Flags().StringVar(&ids, "ids", "", "the user IDs for people without an account, such as 2100000000-2100099999")
-	c.Flags().BoolVar(&setuid, "allow-setuid", false, "let setuid programs give experiments further rights, as rootless containers need")
+	c.Flags().StringVar(&ids, "ids", "", "range of user IDs for users without a Unix account, such as 2100000000-2100099999")
+	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow experiments to gain privileges through setuid programs (needed by rootless containers)")
 	return c
 }
 
@@ -79,13 +80,13 @@ func idRange(text string) (first, last uint32, err error) {
 	a, err1 := strconv.ParseUint(from, 10, 32)
 	b, err2 := strconv.ParseUint(to, 10, 32)
 	if !found || err1 != nil || err2 != nil {
-		return 0, 0, exitcode.Usagef("--ids %s: want FIRST-LAST, such as 2100000000-2100099999", text)
+		return 0, 0, exitcode.Usagef("Invalid --ids %s: expected FIRST-LAST, such as 2100000000-2100099999", text)
 	}
 	return uint32(a), uint32(b), nil
 }
 
 func userCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "user", Short: "List and remove users, and set their accounts", Args: cli.ExactArgs(0, "list, remove, account, sign-in, bind, unbind or unblock"),
+	c := &cobra.Command{Use: "user", Short: "Manage users and their accounts", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(userListCommand(env), userRemoveCommand(env), userAccountCommand(env), userSignInCommand(env), userBindCommand(env), userUnbindCommand(env), userUnblockCommand(env))
 	return c
@@ -94,12 +95,12 @@ func userCommand(env *cli.Env) *cobra.Command {
 func userListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the people with their roles and accounts",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "List users with their roles and accounts",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.UsersAnswer, error) {
 			return client.Get[api.UsersAnswer](ctx, c, "/api/users", nil)
 		}, func(ios *term.IO, answer api.UsersAnswer) error {
-			t := term.NewTable(ios.Stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "SIGNS IN AS")
+			t := term.NewTable(ios.Stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "IDENTITY")
 			for _, u := range answer.Users {
 				id := ""
 				if u.UserID != 0 {
@@ -126,12 +127,14 @@ func userRemoveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
-		Short:   "Revoke a user's access and stop their work",
-		Long: `remove revokes a user's tokens and sessions, deletes their secrets, ends their shells, notifications and reservations, and holds their
-pending experiments. Running experiments continue: it lists them with the command that cancels them. Results stay.
+		Short:   "Remove a user and revoke their access",
+		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their
+shells, cancels their notifications and reservations, and holds their pending experiments.
+
+Results are kept. Running experiments continue; they are listed with the command to cancel them.
 
   cvlab user remove kim`,
-		Args: cli.ExactArgs(1, "a user's name; cvlab user list shows them"),
+		Args: cli.ExactArgs(1, "user name\nList users with: cvlab user list"),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			return c.RemoveUser(ctx, args[0])
 		}, func(ios *term.IO, m api.MessageAnswer) error {
@@ -144,18 +147,14 @@ func userAccountCommand(env *cli.Env) *cobra.Command {
 	var setuid bool
 	c := &cobra.Command{
 		Use:   "account NAME [ACCOUNT]",
-		Short: "Say under which Unix account a person's experiments run",
-		Long: `account gives a person's experiments a Unix account with another name than theirs. An empty name takes that back.
-Users who registered through the identity provider have no Unix account until they are given one, even of their own name.
+		Short: "Set the Unix account that a user's experiments run as",
+		Long: `Run a user's experiments as a Unix account with a different name. An empty name resets it. Users
+who registered through the identity provider have no Unix account until one is set here, even if
+an account of the same name exists.
 
   cvlab user account ana kim.ana
   cvlab user account ana ""`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 1 || len(args) > 2 {
-				return cli.ArgError(cmd, "a person's name and that of a Unix account")
-			}
-			return nil
-		},
+		Args: cli.RangeArgs(1, 2, "user name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
@@ -169,7 +168,7 @@ Users who registered through the identity provider have no Unix account until th
 				change.AllowSetuid = &setuid
 			}
 			if change == (api.RolePatch{}) {
-				return cli.ArgError(cmd, "the name of a Unix account, or --allow-setuid")
+				return cli.UsageError(cmd, "Missing Unix account name or --allow-setuid")
 			}
 			m, err := c.PatchUser(cmd.Context(), args[0], change)
 			if err != nil {
@@ -178,6 +177,6 @@ Users who registered through the identity provider have no Unix account until th
 			return env.Done(m, "%s", m.Message)
 		},
 	}
-	c.Flags().BoolVar(&setuid, "allow-setuid", false, "let setuid programs give their experiments further rights, as rootless containers need")
+	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow this user's experiments to gain privileges through setuid programs (needed by rootless containers)")
 	return c
 }

@@ -30,16 +30,20 @@ func loginCommand(ios *term.IO) *cobra.Command {
 	var f loginFlags
 	c := &cobra.Command{
 		Use:   "login URL",
-		Short: "Keep a server and your token for this user, so that later commands need neither",
-		Long: `login keeps a server's address, its key and your token in ~/.config/cvlab/config.yaml, for you alone to read. An
-administrator makes the token with "cvlab token create --user NAME --role member". Give it by --token-file, CVLAB_TOKEN or at the
-prompt. Flags, environment and settings stay stronger; remove the file to sign out. The other machines of the cluster
-are remembered beside it, so that commands go on when this one is down.`,
-		Args: cli.ExactArgs(1, "one URL, such as https://gpu1:8000"),
+		Short: "Sign in to a cluster and save the credentials",
+		Long: `Save a server's address, its fingerprint and your token in ~/.config/cvlab/config.yaml, which
+only you can read. The other machines of the cluster are cached next to it, so that commands
+keep working when this server is down.
+
+An administrator creates the token with "cvlab token create --user NAME --role member". Pass it
+with --token-file or CVLAB_TOKEN, or enter it at the prompt.
+
+Flags, environment variables and settings override the login. To sign out, delete the file.`,
+		Args: cli.ExactArgs(1, "server URL, such as https://gpu1:8000"),
 		RunE: func(cmd *cobra.Command, args []string) error { return login(cmd.Context(), ios, f, args[0]) },
 	}
-	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file that holds your token")
-	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "ID of the node that must answer there (cvlab cluster shows it); without it you are asked")
+	c.Flags().StringVar(&f.tokenFile, "token-file", "", "read your token from this file")
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "expected ID of the node, as shown by cvlab cluster (default: ask for confirmation)")
 	return c
 }
 
@@ -65,16 +69,16 @@ func login(ctx context.Context, ios *term.IO, f loginFlags, server string) error
 	}
 	known, err := config.FetchMachines(ctx, c, l)
 	if err != nil {
-		fmt.Fprintf(ios.Stderr, "warning: the other machines are not known yet, commands need this one: %s\n", term.Plain(err.Error()))
+		fmt.Fprintf(ios.Stderr, "warning: could not list the other machines, so commands depend on this one for now: %s\n", term.Plain(err.Error()))
 	}
 	if ios.JSON {
 		return ios.PrintJSON(map[string]any{"server": l.ServerURL, "fingerprint": l.Fingerprint, "user": me.User, "role": string(me.Role), "file": path, "machines": len(known.Machines)})
 	}
-	fmt.Fprintf(ios.Stdout, "signed in at %s as %s (%s); kept in %s\n", l.ServerURL, term.Plain(me.User), me.Role, path)
+	fmt.Fprintf(ios.Stdout, "Signed in to %s as %s (%s). Credentials saved in %s\n", l.ServerURL, term.Plain(me.User), me.Role, path)
 	if others := known.Fallback(l); len(others) > 0 {
-		fmt.Fprintf(ios.Stdout, "should that machine be down, commands ask the others: %d\n", len(others))
+		fmt.Fprintf(ios.Stdout, "Fallback machines if this server is down: %d\n", len(others))
 	}
-	ios.Hint("what runs and waits: cvlab queue")
+	ios.Hint("View the queue: cvlab queue")
 	return nil
 }
 
@@ -91,12 +95,12 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 	case errors.As(err, new(*net.OpError)):
 		return config.Login{}, api.Unreachable(address, err)
 	case err != nil && f.fingerprint == "" && strings.HasPrefix(server, "http:"):
-		fmt.Fprintf(ios.Stderr, "warning: %s does not speak TLS; your token will cross the network in the clear\n", address)
+		fmt.Fprintf(ios.Stderr, "warning: %s does not use TLS, so your token is sent unencrypted\n", address)
 		return config.Login{ServerURL: "http://" + address}, nil
 	case err != nil:
-		return config.Login{}, fmt.Errorf("look at the key of %s: %w; if it only speaks HTTP, write http:// before it", address, err)
+		return config.Login{}, fmt.Errorf("cannot verify the key of %s: %w\nIf the server only supports HTTP, start the URL with http://", address, err)
 	case f.fingerprint != "" && shown != secure.Fingerprint:
-		return config.Login{}, fmt.Errorf("the node at %s is %s, not %s; do not give it your token before you know why", address, shown, secure.Fingerprint)
+		return config.Login{}, fmt.Errorf("fingerprint mismatch: the node at %s is %s, expected %s\nFind the cause before you send it your token", address, shown, secure.Fingerprint)
 	case f.fingerprint != "" || trusted:
 		return secure, nil
 	}
@@ -129,18 +133,18 @@ func peek(ctx context.Context, address, fingerprint string) (id string, trusted 
 func confirm(ctx context.Context, ios *term.IO, address, id string) error {
 	f, ok := ios.Stdin.(*os.File)
 	if !ok || !xterm.IsTerminal(int(f.Fd())) {
-		return exitcode.Usagef("the node at %s says that it is %s; if \"cvlab cluster\" on it says so too, repeat this with --fingerprint %s (%w)", address, id, id, term.ErrNoTerminal)
+		return exitcode.Usagef("The node at %s has the ID %s. Check that \"cvlab cluster\" shows the same ID on that machine, then rerun with --fingerprint %s (%w)", address, id, id, term.ErrNoTerminal)
 	}
-	fmt.Fprintf(ios.Stderr, "The node at %s says that it is %s.\nDoes \"cvlab cluster\" on it say so too? [y/N] ", address, id)
+	fmt.Fprintf(ios.Stderr, "The node at %s has the ID %s.\nDoes \"cvlab cluster\" show the same ID on that machine? [y/N] ", address, id)
 	if err := term.WaitForLine(ctx, f); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the response: %w", err)
 	}
 	line, err := bufio.NewReader(f).ReadString('\n')
 	if err != nil {
-		return fmt.Errorf("read the answer: %w", err)
+		return fmt.Errorf("read the response: %w", err)
 	}
 	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-		return &exitcode.Error{Code: exitcode.Failed, Err: errors.New("not signed in")}
+		return &exitcode.Error{Code: exitcode.Failed, Err: errors.New("sign-in cancelled")}
 	}
 	return nil
 }
@@ -157,5 +161,5 @@ func userToken(ctx context.Context, ios *term.IO, f loginFlags) (string, error) 
 	if t := os.Getenv("CVLAB_TOKEN"); t != "" {
 		return t, nil
 	}
-	return ios.ReadSecret(ctx, "Your token: ", "want your token in --token-file FILE or CVLAB_TOKEN")
+	return ios.ReadSecret(ctx, "Your token: ", "Missing token. Pass it with --token-file FILE or CVLAB_TOKEN")
 }

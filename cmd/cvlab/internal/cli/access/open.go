@@ -17,8 +17,8 @@ import (
 func openCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "open",
-		Short: "Print the address of the pages, with a sign-in that works once",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Print a one-time sign-in link to the web UI",
+		Args:  cli.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 			text, err := SignInLink(ctx, c)
 			if err != nil {
@@ -68,7 +68,7 @@ func SignInLink(ctx context.Context, c *client.Client) (string, error) {
 func WriteSignIn(b *strings.Builder, url, http, login string) {
 	fmt.Fprintf(b, "open     %s%s\n", url, login)
 	if host, _, err := net.SplitHostPort(http); err == nil && !net.ParseIP(host).IsLoopback() {
-		fmt.Fprintf(b, "         https://%s%s   from other machines\n", http, login)
+		fmt.Fprintf(b, "         https://%s%s   (from other machines)\n", http, login)
 	}
-	b.WriteString("         (signs you in once, within 15 minutes)\n")
+	b.WriteString("         (one-time sign-in link, valid for 15 minutes)\n")
 }

@@ -21,23 +21,26 @@ func readersCommand(env *cli.Env) *cobra.Command {
 	var private, public bool
 	c := &cobra.Command{
 		Use:   "readers [PROJECT]",
-		Short: "Make a project private, and show or change who reads it",
-		Long: `Everybody reads all runs unless their project is private. Then only its readers and administrators do, and each person their own runs.
-You can make a project private while nobody else has runs or secrets in it. From then on you and administrators change its readers.`,
-		Example: `  cvlab readers                            the private projects that you read
-  cvlab readers thesis --private           also before its first run
+		Short: "Show or change who can read a project",
+		Long: `All users can read all runs, except in private projects. Those are visible only to their readers
+and to administrators; users can always read their own runs.
+
+You can make a project private as long as no other user has runs or secrets in it. After that,
+you and administrators manage its readers.`,
+		Example: `  cvlab readers                    # list the private projects you can read
+  cvlab readers thesis --private   # also works before the first run
   cvlab readers thesis --add bob,minji
-  cvlab readers thesis --public            everybody reads it again`,
-		Args: cli.AtMostOneArg("at most the name of one project"),
+  cvlab readers thesis --public    # make it visible to all users again`,
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			named := len(patch.Add)+len(patch.Remove) > 0
 			switch {
 			case public && (private || named):
-				return exitcode.Usagef("--public goes without --private, --add and --remove")
+				return exitcode.Usagef("--public cannot be combined with --private, --add or --remove")
 			case !public && !private && !named:
 				return cli.Request(env, askReaders, func(ios *term.IO, found api.ReadersAnswer) error { return printReaders(ios, found.Projects...) })(cmd, args)
 			case len(args) == 0:
-				return cli.ArgError(cmd, "the name of a project")
+				return cli.UsageError(cmd, "Missing project name")
 			case public || private:
 				patch.Private = &private
 			}
@@ -47,9 +50,9 @@ You can make a project private while nobody else has runs or secrets in it. From
 			}, func(ios *term.IO, now api.Readers) error { return printReaders(ios, now) })(cmd, args)
 		},
 	}
-	c.Flags().BoolVar(&private, "private", false, "let only its readers and administrators read the project")
-	c.Flags().BoolVar(&public, "public", false, "let everybody read the project")
-	c.Flags().StringSliceVar(&patch.Add, "add", nil, "add these readers, which makes the project private")
+	c.Flags().BoolVar(&private, "private", false, "restrict the project to its readers and administrators")
+	c.Flags().BoolVar(&public, "public", false, "make the project visible to all users")
+	c.Flags().StringSliceVar(&patch.Add, "add", nil, "add these readers and make the project private")
 	c.Flags().StringSliceVar(&patch.Remove, "remove", nil, "remove these readers")
 	return c
 }
@@ -72,12 +75,12 @@ func askReaders(ctx context.Context, c *client.Client, args []string) (api.Reade
 
 func printReaders(ios *term.IO, list ...api.Readers) error {
 	if len(list) == 0 {
-		_, err := fmt.Fprintln(ios.Stdout, "you read no private project")
+		_, err := fmt.Fprintln(ios.Stdout, "No private projects are visible to you")
 		return err
 	}
-	t := term.NewTable(ios.Stdout, "PROJECT", "READERS", "OWNER", "OTHERS SEE")
+	t := term.NewTable(ios.Stdout, "PROJECT", "READERS", "OWNER", "PUBLIC ALIAS")
 	for _, x := range list {
-		t.Row(x.Project, cmp.Or(ReadersText(x.Private, x.Readers), "everybody"), cmp.Or(x.Owner, "-"), cmp.Or(x.Alias, "-"))
+		t.Row(x.Project, cmp.Or(ReadersText(x.Private, x.Readers), "all users"), cmp.Or(x.Owner, "-"), cmp.Or(x.Alias, "-"))
 	}
 	return t.Flush()
 }

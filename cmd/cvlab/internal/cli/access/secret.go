@@ -18,7 +18,7 @@ import (
 )
 
 func secretCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "secret", Short: "Keep API keys and passwords that your experiments get as variables", Args: cli.ExactArgs(0, "set, list or rm"),
+	c := &cobra.Command{Use: "secret", Short: "Manage secrets that experiments receive as environment variables", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(secretSetCommand(env), secretListCommand(env), secretRemoveCommand(env))
 	return c
@@ -28,14 +28,14 @@ func secretSetCommand(env *cli.Env) *cobra.Command {
 	var project string
 	c := &cobra.Command{
 		Use:   "set NAME",
-		Short: "Keep a secret; its value is asked for, or read from standard input",
-		Example: `  cvlab secret set WANDB_API_KEY                      asks for the value, without showing it
+		Short: "Set a secret from a prompt or standard input",
+		Example: `  cvlab secret set WANDB_API_KEY                  # prompt without echoing the value
   cvlab secret set HF_TOKEN < ~/.cache/huggingface/token
-  cvlab secret set --project vision DB_PASSWORD       for all runs of a project`,
-		Args: cli.ExactArgs(1, "the NAME of the variable; the value is asked for"),
+  cvlab secret set --project vision DB_PASSWORD   # for all runs of a project`,
+		Args: cli.ExactArgs(1, "variable name"),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			if strings.Contains(args[0], "=") {
-				return api.MessageAnswer{}, exitcode.Usagef("only the name: other people of this machine can read what is typed here; the value is asked for next")
+				return api.MessageAnswer{}, exitcode.Usagef("Pass only the name and enter the value at the prompt: other users of this machine can see command-line arguments")
 			}
 			value, err := secretValue(ctx, env.IO, args[0])
 			if err != nil {
@@ -44,14 +44,14 @@ func secretSetCommand(env *cli.Env) *cobra.Command {
 			return c.SetSecret(ctx, api.SecretRequest{Name: args[0], Value: value, Project: project})
 		}, cli.PrintMessage),
 	}
-	c.Flags().StringVar(&project, "project", "", "for all runs of this project, whoever submits them")
+	c.Flags().StringVar(&project, "project", "", "set the secret for all runs of this project, regardless of who submits them")
 	return c
 }
 
 // secretValue reads a value from where nobody else sees it.
 func secretValue(ctx context.Context, ios *term.IO, name string) (string, error) {
 	if term.IsTerminal(ios.Stdin) {
-		return ios.ReadSecret(ctx, "Value of "+term.Plain(name)+": ", "want the value on standard input")
+		return ios.ReadSecret(ctx, "Value for "+term.Plain(name)+": ", "Missing value. Pass it on standard input")
 	}
 	text, err := io.ReadAll(io.LimitReader(ios.Stdin, fsm.MaxSecret+2))
 	if err != nil {
@@ -59,26 +59,26 @@ func secretValue(ctx context.Context, ios *term.IO, name string) (string, error)
 	}
 	value := strings.TrimRight(string(text), "\r\n")
 	if value == "" {
-		return "", exitcode.Usagef("standard input is empty; give the value there: cvlab secret set %s < FILE", name)
+		return "", exitcode.Usagef("Standard input is empty. Pass the value with: cvlab secret set %s < FILE", name)
 	}
 	return value, nil
 }
 
 func secretListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "Names of your secrets and of those of projects", Args: cli.ExactArgs(0, "no argument"),
+		Use: "list", Short: "List your secrets and project secrets, without their values", Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.SecretsAnswer, error) {
 			return c.Secrets(ctx)
 		},
 			func(ios *term.IO, found api.SecretsAnswer) error {
-				t := term.NewTable(ios.Stdout, "NAME", "FOR", "SET BY", "SET", "")
+				t := term.NewTable(ios.Stdout, "NAME", "SCOPE", "SET BY", "UPDATED", "")
 				for _, s := range found.Secrets {
 					whose, note := "your runs", ""
 					if s.Project != "" {
 						whose = "project " + s.Project
 					}
 					if s.Machines == 0 {
-						note = "no machine can open it any more: set it again"
+						note = "No machine can decrypt it; set it again"
 					}
 					t.Row(s.Name, whose, s.By, term.Ago(s.SetAt, time.Now()), note)
 				}
@@ -90,11 +90,11 @@ func secretListCommand(env *cli.Env) *cobra.Command {
 func secretRemoveCommand(env *cli.Env) *cobra.Command {
 	var project string
 	c := &cobra.Command{
-		Use: "rm NAME", Short: "Forget a secret", Args: cli.ExactArgs(1, "the NAME of a secret, as cvlab secret list shows it"),
+		Use: "rm NAME", Short: "Delete a secret", Args: cli.ExactArgs(1, "secret name\nList secrets with: cvlab secret list"),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			return c.RemoveSecret(ctx, args[0], project)
 		}, cli.PrintMessage),
 	}
-	c.Flags().StringVar(&project, "project", "", "the one of this project instead of your own")
+	c.Flags().StringVar(&project, "project", "", "delete this project's secret instead of your own")
 	return c
 }

@@ -21,29 +21,29 @@ import (
 func SignInCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sign-in",
-		Short: "Show where people sign in with the account of their university",
-		Args:  cli.ExactArgs(0, "set or rm, or nothing to see what is set"),
+		Short: "Show or configure single sign-on",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.IdentityProvider, error) {
 			return c.IdentityProvider(ctx)
 		}, printProvider),
 	}
 	c.AddCommand(signInSetCommand(env), &cobra.Command{
 		Use:   "rm",
-		Short: "Let people sign in by tokens alone",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Turn off single sign-on, leaving only tokens",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.MessageAnswer, error) {
 			return c.RemoveIdentityProvider(ctx)
-		}, func(ios *term.IO, m api.MessageAnswer) error { return ios.Done(m, "%s", m.Message) }),
+		}, cli.PrintMessage),
 	})
 	return c
 }
 
 func printProvider(ios *term.IO, x api.IdentityProvider) error {
 	if x.Issuer == "" {
-		fmt.Fprintln(ios.Stdout, "people sign in by tokens alone; cvlab cluster sign-in set lets them use the account of their university")
+		fmt.Fprintln(ios.Stdout, "Single sign-on is off; users sign in with tokens. Turn it on with: cvlab cluster sign-in set")
 	} else {
-		fmt.Fprintf(ios.Stdout, "people sign in at %s, as the client %s\n", term.Plain(x.Issuer), term.Plain(x.ClientID))
-		t := term.NewTable(ios.Stdout, "WHO", "ROLE")
+		fmt.Fprintf(ios.Stdout, "Identity provider: %s (client ID %s)\n", term.Plain(x.Issuer), term.Plain(x.ClientID))
+		t := term.NewTable(ios.Stdout, "MATCH", "ROLE")
 		for _, a := range x.Admit {
 			t.Row(a.Who, string(a.Role))
 		}
@@ -51,7 +51,7 @@ func printProvider(ios *term.IO, x api.IdentityProvider) error {
 			return err
 		}
 	}
-	fmt.Fprintln(ios.Stdout, "\naddresses to register at the provider:")
+	fmt.Fprintln(ios.Stdout, "\nRedirect URIs to register with the provider:")
 	for _, address := range x.Redirects {
 		fmt.Fprintln(ios.Stdout, " ", term.Plain(address))
 	}
@@ -65,20 +65,21 @@ func signInSetCommand(env *cli.Env) *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
 		Use:   "set ISSUER",
-		Short: "Let people sign in with the account of their university, by OpenID Connect",
-		Long: `set lets people sign in to the pages at an identity provider, beside their tokens. The provider gives you a client ID and a client secret when you
-register cvlab there; "cvlab cluster sign-in" prints the addresses that it asks for.
+		Short: "Turn on single sign-on with an OpenID Connect provider",
+		Long: `Let users sign in to the web UI through an identity provider, in addition to tokens. Register
+cvlab with the provider to get a client ID and secret; "cvlab cluster sign-in" prints the
+redirect URIs. The first --admit rule that matches a user applies. Users who match no rule are
+rejected.
 
-  cvlab cluster sign-in set https://login.uni.example --client-id cvlab --client-secret-file secret --admit group:vision=member --admit @uni.example=viewer
-
-The first rule that fits a person decides. Without one, nobody comes in.`,
-		Args: cli.ExactArgs(1, "the address of the provider, such as https://login.uni.example/realms/main"),
+  cvlab cluster sign-in set https://login.uni.example --client-id cvlab \
+    --client-secret-file secret --admit group:vision=member --admit @uni.example=viewer`,
+		Args: cli.ExactArgs(1, "issuer URL, such as https://login.uni.example/realms/main"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.Issuer = args[0]
 			for _, rule := range admit {
 				i := strings.LastIndexByte(rule, '=')
 				if i < 1 {
-					return exitcode.Usagef("--admit %s: want WHO=ROLE, such as @uni.example=member", rule)
+					return exitcode.Usagef("Invalid --admit %s: expected WHO=ROLE, such as @uni.example=member", rule)
 				}
 				x.Admit = append(x.Admit, api.Admission{Who: rule[:i], Role: fsm.Role(rule[i+1:])})
 			}
@@ -104,15 +105,15 @@ The first rule that fits a person decides. Without one, nobody comes in.`,
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&x.ClientID, "client-id", "", "what the provider calls cvlab")
-	f.StringVar(&secret, "client-secret-file", "", "file with the client secret, or - for the standard input; left out, the one that is set stays")
-	f.StringArrayVar(&admit, "admit", nil, "who comes in, and as what: USER, E-MAIL, @DOMAIN, group:NAME or *, then = and viewer, member or admin; may be repeated")
-	f.StringVar(&x.Title, "title", "", "name of the provider on the button")
-	f.StringVar(&x.Claim, "claim", "", "claim with a person's name (default: preferred_username)")
-	f.StringVar(&x.Address, "address", "", "address of the pages where a proxy stands before them")
-	f.BoolVar(&x.TrustEmail, "trust-email", false, "take e-mail addresses for true that the provider does not call verified")
-	f.StringVar(&authorities, "authorities", "", "PEM file with the certificates of an authority of your own")
-	f.BoolVar(&dry, "dry-run", false, "only see whether the provider answers")
+	f.StringVar(&x.ClientID, "client-id", "", "client ID issued by the provider")
+	f.StringVar(&secret, "client-secret-file", "", "read the client secret from this file, or - for standard input (default: keep the current secret)")
+	f.StringArrayVar(&admit, "admit", nil, "admission rule WHO=ROLE, where WHO is USER, EMAIL, @DOMAIN, group:NAME or *, and ROLE is viewer, member or admin (repeatable)")
+	f.StringVar(&x.Title, "title", "", "provider name shown on the sign-in button")
+	f.StringVar(&x.Claim, "claim", "", "claim that contains the user name (default: preferred_username)")
+	f.StringVar(&x.Address, "address", "", "external URL of the web UI, if it is behind a proxy")
+	f.BoolVar(&x.TrustEmail, "trust-email", false, "trust email addresses that the provider has not marked as verified")
+	f.StringVar(&authorities, "authorities", "", "PEM file with the certificates of a private CA")
+	f.BoolVar(&dry, "dry-run", false, "only check that the provider responds")
 	return c
 }
 
@@ -131,12 +132,13 @@ func readFile(ios *term.IO, name string) (string, error) {
 
 func userSignInCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "sign-in NAME E-MAIL",
-		Short: "Say with which account at the identity provider a person signs in",
-		Long: `sign-in binds a user to the next account of the identity provider that signs in with this verified e-mail address. It replaces an earlier binding.
+		Use:   "sign-in NAME EMAIL",
+		Short: "Bind a user to an identity provider account by email address",
+		Long: `Bind a user to the next identity provider account that signs in with this verified email
+address. This replaces any existing binding.
 
   cvlab user sign-in ana ana.kim@uni.example`,
-		Args: cli.ExactArgs(2, "a person's name, and their e-mail address at the identity provider"),
+		Args: cli.ExactArgs(2, "user name or email address"),
 		RunE: patchingUser(env, func(args []string) api.RolePatch { return api.RolePatch{SignsInAs: &args[1]} }),
 	}
 }
@@ -144,12 +146,13 @@ func userSignInCommand(env *cli.Env) *cobra.Command {
 func userBindCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "bind NAME SUBJECT",
-		Short: "Bind a user to an account at the identity provider, by its subject",
-		Long: `bind binds a user to the account with this subject (the claim "sub") at the current identity provider. Use it for accounts without a
-verified e-mail address; the sign-in page shows them their subject. It replaces an earlier binding.
+		Short: "Bind a user to an identity provider account by subject",
+		Long: `Bind a user to the account with this subject (the "sub" claim) at the current identity provider.
+This replaces any existing binding. Use it for accounts without a verified email address; the
+sign-in page shows these users their subject.
 
   cvlab user bind ana 248289761001`,
-		Args: cli.ExactArgs(2, "a user's name, and the subject of their account at the identity provider"),
+		Args: cli.ExactArgs(2, "user name or subject"),
 		RunE: patchingUser(env, func(args []string) api.RolePatch { return api.RolePatch{Subject: &args[1]} }),
 	}
 }
@@ -157,8 +160,8 @@ verified e-mail address; the sign-in page shows them their subject. It replaces 
 func userUnbindCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unbind NAME",
-		Short: "Unbind a user from their account at the identity provider, and sign that account out",
-		Args:  cli.ExactArgs(1, "a user's name"),
+		Short: "Unbind a user from their identity provider account and sign that account out",
+		Args:  cli.ExactArgs(1, "user name"),
 		RunE:  patchingUser(env, func([]string) api.RolePatch { return api.RolePatch{SignsInAs: new("")} }),
 	}
 }
@@ -166,8 +169,8 @@ func userUnbindCommand(env *cli.Env) *cobra.Command {
 func userUnblockCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unblock NAME",
-		Short: "Let a removed person sign in again at the identity provider",
-		Args:  cli.ExactArgs(1, "a person's name"),
+		Short: "Allow a removed user to sign in through the identity provider again",
+		Args:  cli.ExactArgs(1, "user name"),
 		RunE:  patchingUser(env, func([]string) api.RolePatch { return api.RolePatch{Blocked: new(false)} }),
 	}
 }
@@ -175,5 +178,5 @@ func userUnblockCommand(env *cli.Env) *cobra.Command {
 func patchingUser(env *cli.Env, change func(args []string) api.RolePatch) cli.RunE {
 	return cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 		return c.PatchUser(ctx, args[0], change(args))
-	}, func(ios *term.IO, m api.MessageAnswer) error { return ios.Done(m, "%s", m.Message) })
+	}, cli.PrintMessage)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func tokenCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Decide who may enter: people and machines", Args: cli.ExactArgs(0, "create, list or revoke"),
+	c := &cobra.Command{Use: "token", Short: "Manage user tokens and join tokens", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(tokenCreateCommand(env), tokenListCommand(env), tokenRevokeCommand(env))
 	return c
@@ -31,28 +31,28 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "create --join | create --user NAME --role viewer|member|admin",
-		Short: "Make a token for a machine or a person",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Create a token for a user or a new machine",
+		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.Kind, r.Role, r.TTL = fsm.AccessUser, fsm.Role(role), api.Duration(ttl)
 			switch {
 			case join && r.User != "":
-				return exitcode.Usagef("--join is for a machine and --user for a person; choose one")
+				return exitcode.Usagef("--join and --user cannot be combined")
 			case join:
 				r.Kind, r.Role = fsm.AccessJoin, ""
 			case r.User == "":
-				return cli.ArgError(cmd, "--join for a machine, or --user NAME for a person")
+				return cli.UsageError(cmd, "Missing --join or --user")
 			case !r.Role.Valid():
-				return exitcode.Usagef("--role %q is not one of viewer, member, admin", role)
+				return exitcode.Usagef("Invalid --role %q: expected viewer, member or admin", role)
 			}
 			return createToken(env, cmd, r)
 		},
 	}
-	c.Flags().BoolVar(&join, "join", false, "let a machine join")
-	c.Flags().IntVar(&r.Uses, "uses", 0, "how many machines may join with it (default 1)")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "how long it is good (default: 1h for --join, for ever for --user)")
-	c.Flags().StringVar(&r.User, "user", "", "the person's name")
-	c.Flags().StringVar(&role, "role", "member", "what the person may do: viewer, member or admin")
+	c.Flags().BoolVar(&join, "join", false, "create a join token for a new machine")
+	c.Flags().IntVar(&r.Uses, "uses", 0, "number of machines that can join with the token (default 1)")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for --user)")
+	c.Flags().StringVar(&r.User, "user", "", "create a token for this user")
+	c.Flags().StringVar(&role, "role", "member", "role of the user: viewer, member or admin")
 	return c
 }
 
@@ -78,16 +78,16 @@ func createToken(env *cli.Env, cmd *cobra.Command, r api.TokenRequest) error {
 		nextJoin(cmd.Context(), env.IO, c, r, t)
 	case r.Kind == fsm.AccessJoin:
 	case term.IsTerminal(env.Stdout):
-		env.Hint("on their machine: CVLAB_TOKEN=%s %s", t.Token, login)
+		env.Hint("Run on the user's machine: CVLAB_TOKEN=%s %s", t.Token, login)
 	default: // whoever sends the token to a file wants it nowhere else
-		fmt.Fprintf(env.Stderr, "on their machine, where it asks for the token: %s\n", login)
+		fmt.Fprintf(env.Stderr, "The user signs in with this command, which prompts for the token: %s\n", login)
 	}
 	return nil
 }
 
 // nextJoin writes the line that adds a machine.
 func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRequest, t api.NewToken) {
-	peer, good := "HOST", "one use"
+	peer, good := "HOST", "single use"
 	if s, err := c.Cluster(ctx); err == nil {
 		for _, n := range s.Nodes {
 			if n.ID == s.Answered.ID {
@@ -99,29 +99,25 @@ func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRe
 		good = term.Count(r.Uses, "use")
 	}
 	if t.Expires != nil {
-		good += ", until " + t.Expires.Local().Format(time.DateTime)
+		good += ", expires " + t.Expires.Local().Format(time.DateTime)
 	}
-	ios.Hint("on the new machine (%s): CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Token, peer)
+	ios.Hint("Run on the new machine (%s): CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Token, peer)
 }
 
 func tokenListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the tokens, without their secrets",
-		Args:  cli.ExactArgs(0, "no argument"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			list, err := c.Tokens(cmd.Context())
+		Short: "List tokens, without their values",
+		Args:  cli.NoArgs,
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
+			list, err := c.Tokens(ctx)
 			if err != nil {
 				return err
 			}
 			if env.JSON {
 				return env.PrintJSON(map[string]any{"tokens": list})
 			}
-			t := term.NewTable(env.Stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "MADE BY", "MADE", "PARENT")
+			t := term.NewTable(env.Stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "CREATED BY", "CREATED", "PARENT")
 			for _, x := range list {
 				if x.Expired {
 					continue // the cluster forgets it soon
@@ -136,25 +132,21 @@ func tokenListCommand(env *cli.Env) *cobra.Command {
 				t.Row(x.ID, string(x.Kind), x.User, string(x.Role), uses, expires, x.By, term.Ago(x.CreatedAt, time.Now()), x.Parent)
 			}
 			return t.Flush()
-		},
+		}),
 	}
 }
 
 func tokenRevokeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
-		Short: "Revoke a token, and the tokens and sessions created with it",
-		Args:  cli.ExactArgs(1, "the ID of one token; cvlab token list shows them"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			said, err := c.RevokeToken(cmd.Context(), args[0])
+		Short: "Revoke a token and all tokens and sessions created with it",
+		Args:  cli.ExactArgs(1, "token ID\nList tokens with: cvlab token list"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			said, err := c.RevokeToken(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			return env.Done(map[string]any{"id": args[0], "revoked": true, "message": said}, "revoked: %s", said)
-		},
+		}),
 	}
 }

@@ -19,10 +19,10 @@ import (
 func limitCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limit",
-		Short: "Show what people and projects may use at once, and use now",
-		Long: `limit shows how many GPUs, waiting experiments and how much disk space each person and project may use at once, and uses now,
-and who may use the priority urgent and move experiments past those of others.`,
-		Args: cli.ExactArgs(0, "set or rm, or nothing to see the limits"),
+		Short: "Show or change the limits of users and projects",
+		Long: `Show the limits and current usage of each user and project: GPUs, queued experiments and disk
+space. URGENT shows who may use urgent priority and move experiments ahead of other users'.`,
+		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.LimitsAnswer, error) {
 			return c.Limits(ctx)
 		}, func(ios *term.IO, found api.LimitsAnswer) error { return printLimits(ios, found.Limits) }),
@@ -32,7 +32,7 @@ and who may use the priority urgent and move experiments past those of others.`,
 }
 
 func printLimits(ios *term.IO, limits []api.Limit) error {
-	t := term.NewTable(ios.Stdout, "FOR", "GPUS", "WAITING", "DISK", "URGENT")
+	t := term.NewTable(ios.Stdout, "SCOPE", "GPUS", "QUEUED", "DISK", "URGENT")
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
 	bytes := func(n int64) string { return term.Size(uint64(n)) }
 	for _, l := range limits {
@@ -63,9 +63,9 @@ func limited(l api.LimitOf, amount func(int64) string) string {
 
 // limitOf adds the flags that say whose limit is meant.
 func limitOf(c *cobra.Command, q *api.LimitPatch) {
-	c.Flags().StringVar(&q.User, "user", "", "the limits of this person")
-	c.Flags().StringVar(&q.Project, "project", "", "the limits of all experiments of this project together, whoever submits them")
-	c.Flags().BoolVar(&q.Everyone, "everyone", false, "the limits of each person who has none of their own")
+	c.Flags().StringVar(&q.User, "user", "", "apply to this user")
+	c.Flags().StringVar(&q.Project, "project", "", "apply to all experiments of this project combined, regardless of who submits them")
+	c.Flags().BoolVar(&q.Everyone, "everyone", false, "apply to each user who has no limits of their own")
 	c.MarkFlagsMutuallyExclusive("user", "project", "everyone")
 	c.MarkFlagsOneRequired("user", "project", "everyone")
 }
@@ -75,13 +75,14 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 	values := map[string]*string{}
 	c := &cobra.Command{
 		Use:   "set",
-		Short: "Change limits, as an administrator",
-		Long:  `set changes the limits that it names and leaves the others. "unlimited" allows any amount, and "default" takes back what was set.`,
+		Short: "Set limits (administrators only)",
+		Long: `Set the specified limits and leave the others unchanged. Use "unlimited" to allow any amount, or
+"default" to unset a limit.`,
 		Example: `  cvlab limit set --everyone --gpus 4 --waiting 200
   cvlab limit set --user ana --gpus 8 --urgent yes
   cvlab limit set --project vision --gpus 16 --disk 2TB
   cvlab limit set --user ana --gpus default`,
-		Args: cli.ExactArgs(0, "only flags"),
+		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Limit, error) {
 			change := q
 			for _, name := range fsm.LimitFields() {
@@ -94,10 +95,10 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 	}
 	limitOf(c, &q)
 	for name, what := range map[string]string{
-		fsm.LimitGPUs:    "how many GPUs may be in use at once",
-		fsm.LimitWaiting: "how many experiments may wait, held ones included",
-		fsm.LimitDisk:    "how much disk space the files of runs may take, such as 500GB",
-		fsm.LimitUrgent:  "yes or no: whether the person may use the priority urgent, and move experiments past those of others",
+		fsm.LimitGPUs:    "maximum number of GPUs in use at a time",
+		fsm.LimitWaiting: "maximum number of queued experiments, including held ones",
+		fsm.LimitDisk:    "maximum disk space for the files of runs, such as 500GB",
+		fsm.LimitUrgent:  "allow urgent priority and moving experiments ahead of other users': yes or no",
 	} {
 		values[name] = c.Flags().String(name, "", what)
 	}
@@ -115,7 +116,7 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 	}
 	if name == fsm.LimitUrgent {
 		if value != "yes" && value != "no" {
-			return exitcode.Usagef("--urgent takes yes, no or default")
+			return exitcode.Usagef("Invalid --urgent: expected yes, no or default")
 		}
 		change.Urgent = new(value == "yes")
 		return nil
@@ -125,11 +126,11 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 	case value == "unlimited":
 	case name == fsm.LimitDisk:
 		if amount, err = spec.Size(value); err != nil {
-			return exitcode.Usagef("--disk takes a size such as 500GB, unlimited or default")
+			return exitcode.Usagef("Invalid --disk: expected a size such as 500GB, unlimited or default")
 		}
 	default:
 		if amount, err = strconv.ParseInt(value, 10, 64); err != nil || amount < 0 {
-			return exitcode.Usagef("--%s takes a number, unlimited or default", name)
+			return exitcode.Usagef("Invalid --%s: expected a number, unlimited or default", name)
 		}
 	}
 	*map[string]**int64{fsm.LimitGPUs: &change.GPUs, fsm.LimitWaiting: &change.Waiting, fsm.LimitDisk: &change.Disk}[name] = &amount
@@ -140,8 +141,8 @@ func limitRemoveCommand(env *cli.Env) *cobra.Command {
 	var q api.LimitPatch
 	c := &cobra.Command{
 		Use:   "rm",
-		Short: "Remove all limits of a person or a project, or those for everyone",
-		Args:  cli.ExactArgs(0, "only flags"),
+		Short: "Remove all limits of a user or project, or the limits for everyone",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.MessageAnswer, error) {
 			return c.RemoveLimit(ctx, q)
 		}, cli.PrintMessage),

@@ -15,11 +15,11 @@ const timeExamples = `now, 14:00, "tomorrow 9:00", "2026-12-27 09:00", 2026-12-2
 func readPeriod(from, to string, now time.Time) (*time.Time, time.Time, error) {
 	start, ok := readTime(cmp.Or(from, "now"), now, now.Add(-time.Minute)) // 14:00 is still today at 14:00:30
 	if !ok {
-		return nil, time.Time{}, exitcode.Usagef("--from %q is not a time; write %s", from, timeExamples)
+		return nil, time.Time{}, exitcode.Usagef("Invalid time %q for --from. Examples: %s", from, timeExamples)
 	}
 	end, ok := readTime(to, now, start.In(now.Location()))
 	if !ok {
-		return nil, time.Time{}, exitcode.Usagef("--to %q is not a time; write %s", to, timeExamples)
+		return nil, time.Time{}, exitcode.Usagef("Invalid time %q for --to. Examples: %s", to, timeExamples)
 	}
 	if _, relative := readDelay(from); !relative {
 		if length, is := readDelay(to); is {

@@ -23,13 +23,15 @@ func reserveCommand(env *cli.Env) *cobra.Command {
 	var from, to string
 	c := &cobra.Command{
 		Use:   "reserve [NODE...]",
-		Short: "Reserve machines for a person or for maintenance, or list the reservations",
-		Long: `reserve keeps other people's experiments off some machines for a time. Without arguments it lists the reservations.
-Administrators reserve for anybody; people who may use the priority urgent reserve for themselves.
+		Short: "Reserve machines for a user or for maintenance, or list reservations",
+		Long: `Keep other users' experiments off some machines for a period. Without arguments, list the
+reservations. Administrators can reserve for any user; users who may use urgent priority can
+reserve for themselves.
 
-Times are in your time zone: ` + timeExamples + `.
-A time of day means the next such time. A duration counts from now; in --to it counts from --from if that is a date or a time of day.
-More: cvlab help scheduling`,
+Times are in your time zone. Examples:
+  ` + timeExamples + `
+A time of day means its next occurrence. A duration counts from now, except in --to when --from
+is a date or a time of day: then it counts from --from. Learn more: cvlab help scheduling`,
 		Example: `  cvlab reserve gpu1 --from 14:00 --to 18:00 --for ana
   cvlab reserve gpu1 gpu2 --from "tomorrow 9:00" --to +2h --maintenance --note "new driver"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -40,9 +42,9 @@ More: cvlab help scheduling`,
 			}
 			switch {
 			case len(args) == 0 || to == "":
-				return exitcode.Usagef("name the machines and the end, such as: cvlab reserve gpu1 --to 18:00")
+				return exitcode.Usagef("Missing machine or end time. Example: cvlab reserve gpu1 --to 18:00")
 			case q.Maintenance && q.For != "":
-				return exitcode.Usagef("--for is for a person and --maintenance for nobody; choose one")
+				return exitcode.Usagef("--for and --maintenance cannot be combined")
 			}
 			var err error
 			if q.From, q.To, err = readPeriod(from, to, time.Now()); err != nil {
@@ -54,11 +56,11 @@ More: cvlab help scheduling`,
 			}, printReserved)(cmd, args)
 		},
 	}
-	c.Flags().StringVar(&from, "from", "", "when it begins (default now)")
-	c.Flags().StringVar(&to, "to", "", "when it ends")
-	c.Flags().StringVar(&q.For, "for", "", "the person who may use the machines (default you)")
-	c.Flags().BoolVar(&q.Maintenance, "maintenance", false, "nobody may use the machines")
-	c.Flags().StringVar(&q.Note, "note", "", "what it is for; everybody can read it")
+	c.Flags().StringVar(&from, "from", "", "start time (default: now)")
+	c.Flags().StringVar(&to, "to", "", "end time")
+	c.Flags().StringVar(&q.For, "for", "", "user who may use the machines (default: you)")
+	c.Flags().BoolVar(&q.Maintenance, "maintenance", false, "block the machines for all users")
+	c.Flags().StringVar(&q.Note, "note", "", "reason for the reservation, visible to all users")
 	return c
 }
 
@@ -73,13 +75,13 @@ func reservedText(r api.Reservation, now time.Time) string {
 func printReserved(ios *term.IO, r api.Reserved) error {
 	fmt.Fprintf(ios.Stdout, "reservation %d: %s %s\n", r.ID, term.Plain(strings.Join(r.Nodes, ", ")), term.Plain(reservedText(r.Reservation, time.Now())))
 	display.PrintWarnings(ios, r.Warnings)
-	ios.Hint("end it with: cvlab unreserve %d", r.ID)
+	ios.Hint("Cancel it: cvlab unreserve %d", r.ID)
 	return nil
 }
 
 func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
-		return ios.Done(found, "nothing is reserved; reserve a machine with: cvlab reserve NODE --from 14:00 --to 18:00")
+		return ios.Done(found, "No reservations. Create one with: cvlab reserve NODE --from 14:00 --to 18:00")
 	}
 	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
 	for _, r := range found.Reservations {
@@ -92,12 +94,12 @@ func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 func unreserveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unreserve ID",
-		Short: "End a reservation, or take back one that has not begun",
-		Args:  cli.ExactArgs(1, "the number of one reservation; cvlab reserve lists them"),
+		Short: "Cancel an active or upcoming reservation",
+		Args:  cli.ExactArgs(1, "reservation ID\nList reservations with: cvlab reserve"),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			id, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
-				return api.MessageAnswer{}, exitcode.Usagef("%q is not the number of a reservation; cvlab reserve lists them", args[0])
+				return api.MessageAnswer{}, exitcode.Usagef("Invalid reservation ID %q. List reservations with: cvlab reserve", args[0])
 			}
 			return c.Unreserve(ctx, id)
 		}, cli.PrintMessage),

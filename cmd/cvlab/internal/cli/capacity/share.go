@@ -16,17 +16,17 @@ import (
 func shareCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "share",
-		Short: "Show the recent GPU hours of people and projects, by which fair share orders the queue",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Show the recent GPU usage that fair share is based on",
+		Args:  cli.NoArgs,
 		RunE:  cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Shares, error) { return c.Shares(ctx) }, printShares),
 	}
 }
 
 func printShares(ios *term.IO, x api.Shares) error {
 	if len(x.People) == 0 {
-		return ios.Done(x, "nobody has used a GPU lately, and nothing waits")
+		return ios.Done(x, "No recent GPU usage and no queued experiments")
 	}
-	t := term.NewTable(ios.Stdout, "WHO", "GPU HOURS", "SHARE", "GPUS NOW", "WAITING")
+	t := term.NewTable(ios.Stdout, "USER/PROJECT", "GPU HOURS", "SHARE", "GPUS IN USE", "QUEUED")
 	rows := func(prefix string, list []api.Share) {
 		for _, s := range list {
 			t.Row(prefix+s.Name, fmt.Sprintf("%.2f", s.GPUSeconds/3600), fmt.Sprintf("%s %3.0f%%", term.Bar(100*s.Fraction), 100*s.Fraction), fmt.Sprint(s.GPUs), fmt.Sprint(s.Waiting))
@@ -37,10 +37,10 @@ func printShares(ios *term.IO, x api.Shares) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	effect := "within a priority, who has used less goes earlier"
+	effect := "Within a priority, users with less usage go first."
 	if x.Order != string(fsm.OrderFair) {
-		effect = "the queue does not go by them now: see cvlab scheduling"
+		effect = "Fair share is off; see cvlab scheduling."
 	}
-	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours count half after %.0f days; %s\n", x.HalfLife/86400, effect)
+	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours decay with a half-life of %.0f days. %s\n", x.HalfLife/86400, effect)
 	return err
 }

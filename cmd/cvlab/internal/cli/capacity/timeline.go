@@ -19,26 +19,27 @@ import (
 func timelineCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "timeline",
-		Short: "Show what runs on each GPU, what is next, and who after that",
-		Long: `timeline shows what is expected on each GPU if nothing more is submitted. Times with ~ are forecasts.
-Nothing is planned behind a run whose end nobody can tell. More: cvlab help scheduling`,
-		Args: cli.ExactArgs(0, "no argument"),
+		Short: "Show the current and upcoming experiments on each GPU",
+		Long: `Show the expected schedule of each GPU, assuming no new submissions. Times marked with ~ are
+estimates. Nothing is planned after a run whose end time is unknown.
+Learn more: cvlab help scheduling`,
+		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Timeline, error) { return c.Timeline(ctx) }, printTimeline),
 	}
 }
 
 func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
-		return ios.Done(x, "no machine has a GPU; cvlab devices shows the machines")
+		return ios.Done(x, "No machine has a GPU. List machines with: cvlab devices")
 	}
-	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "AFTER THAT"), x.Now.Local()
+	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
 	for _, g := range x.GPUs {
 		var running []string
 		for _, s := range g.Spans {
 			switch {
 			case !s.Running:
 			case s.To == nil:
-				running = append(running, fmt.Sprintf("%d %s, end unknown", s.Experiment, s.User))
+				running = append(running, fmt.Sprintf("%d %s, end time unknown", s.Experiment, s.User))
 			default:
 				running = append(running, fmt.Sprintf("%d %s until ~%s", s.Experiment, s.User, api.ClockText(*s.To, now)))
 			}

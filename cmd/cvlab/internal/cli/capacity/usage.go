@@ -24,13 +24,14 @@ func usageCommand(env *cli.Env) *cobra.Command {
 	var asCSV bool
 	c := &cobra.Command{
 		Use:   "usage",
-		Short: "Show who has used how many GPU hours, how long they waited, and how long GPUs were held idle",
-		Long: `usage sums up the attempts of each person, or of each project, in this month. Two GPUs for an hour are two GPU hours. What still runs
-counts until now. Months begin at midnight UTC. DISK is what the files of the attempts that started in that month take now.`,
-		Example: `  cvlab usage                              this month, by person
+		Short: "Report GPU hours, idle time and wait times by user or project",
+		Long: `Report this month's usage by user or project. Two GPUs for one hour count as two GPU hours, and
+running attempts count up to now. Months start at midnight UTC. DISK is the current size of the
+files of attempts that started in that month.`,
+		Example: `  cvlab usage                         # this month, by user
   cvlab usage --month 2026-11 --by project
-  cvlab usage --since 2026-01 --csv        each person in each project and month, for a spreadsheet`,
-		Args: cli.ExactArgs(0, "no argument"),
+  cvlab usage --since 2026-01 --csv   # one row per user, project and month`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := url.Values{}
 			switch by {
@@ -39,14 +40,14 @@ counts until now. Months begin at midnight UTC. DISK is what the files of the at
 			case "project":
 				q.Set("by", "project")
 			default:
-				return exitcode.Usagef("--by is person or project")
+				return exitcode.Usagef("Invalid --by: expected user, person or project")
 			}
 			if (asCSV || env.JSON) && !cmd.Flags().Changed("by") {
 				q.Del("by")
 			}
 			switch {
 			case month != "" && since != "":
-				return exitcode.Usagef("give --month or --since, not both")
+				return exitcode.Usagef("--month and --since cannot be combined")
 			case since != "":
 				q.Set("since", since)
 			default:
@@ -62,19 +63,19 @@ counts until now. Months begin at midnight UTC. DISK is what the files of the at
 			})(cmd, args)
 		},
 	}
-	c.Flags().StringVar(&month, "month", "", "this month, such as 2026-12 (default: the present one)")
-	c.Flags().StringVar(&since, "since", "", "all since a month, a day such as 2026-12-24, or 30d for 30 days ago")
-	c.Flags().StringVar(&by, "by", "person", "one line for each person or project")
-	c.Flags().BoolVar(&asCSV, "csv", false, "print a table for spreadsheets, of each person in each project")
+	c.Flags().StringVar(&month, "month", "", "month to report, such as 2026-12 (default: the current month)")
+	c.Flags().StringVar(&since, "since", "", "report all usage since a month, a date such as 2026-12-24, or a duration such as 30d")
+	c.Flags().StringVar(&by, "by", "person", "group by user (or person) or by project")
+	c.Flags().BoolVar(&asCSV, "csv", false, "print CSV with one row per user and project")
 	return c
 }
 
 func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
 	if len(answer.Rows) == 0 {
-		fmt.Fprintf(ios.Stdout, "nothing has run from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
+		fmt.Fprintf(ios.Stdout, "No usage from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, "MONTH", map[string]string{"user": "PERSON", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "WAITED EACH", "DISK")
+	t := term.NewTable(ios.Stdout, "MONTH", map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
 	for _, r := range answer.Rows {
 		t.Row(append([]string{r.Month, cmp.Or(r.User, r.Project)}, usageCells(r.UsageSum)...)...)
 	}
@@ -84,7 +85,7 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	ios.Hint("for a spreadsheet: cvlab usage --csv")
+	ios.Hint("Export as CSV: cvlab usage --csv")
 	return nil
 }
 

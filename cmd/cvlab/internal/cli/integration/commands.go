@@ -22,8 +22,8 @@ func Commands(env *cli.Env) []*cobra.Command {
 func openapiCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "openapi",
-		Short: "Print the description of the REST API, as the asked node serves it",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Print the OpenAPI document of the server's REST API",
+		Args:  cli.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 			text, err := c.Description(ctx)
 			if err != nil {
@@ -31,7 +31,7 @@ func openapiCommand(env *cli.Env) *cobra.Command {
 			}
 			defer text.Close()
 			if _, err := io.Copy(env.Stdout, text); err != nil {
-				return fmt.Errorf("print the description: %w", err)
+				return fmt.Errorf("print the OpenAPI document: %w", err)
 			}
 			return nil
 		}),

@@ -1,9 +1,12 @@
 package integration
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/ui/api/client"
 	"github.com/deveronica/cvlab/ui/assistant"
 )
 
@@ -11,21 +14,19 @@ func mcpCommand(env *cli.Env) *cobra.Command {
 	var write bool
 	c := &cobra.Command{
 		Use:   "mcp",
-		Short: "Let a coding assistant see the lab and explain what happens there",
-		Long: `mcp answers a coding assistant by the Model Context Protocol, on its standard input and output. The assistant starts it by itself:
-add "cvlab mcp" to its configuration. It sees what you see, and with --write it may submit experiments after a preview,
-and cancel and retry yours. The record of who did what says that it was an assistant.
+		Short: "Run an MCP server for coding assistants",
+		Long: `Run a Model Context Protocol server on standard input and output. Add "cvlab mcp" to your
+assistant's configuration, and the assistant starts it automatically.
 
-Every node answers the same over HTTP, at /api/mcp: see cvlab help assistants.`,
+The assistant can read everything that you can. With --write it can also submit experiments
+after a preview, and cancel and retry yours. The audit log marks its actions as an assistant's.
+
+Every node also serves MCP over HTTP at /api/mcp. Learn more: cvlab help assistants`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			return assistant.Serve(cmd.Context(), assistant.Options{Client: c, Version: cli.Version(), Write: write}, env.Stdin, env.Stdout)
-		},
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
+			return assistant.Serve(ctx, assistant.Options{Client: c, Version: cli.Version(), Write: write}, env.Stdin, env.Stdout)
+		}),
 	}
-	c.Flags().BoolVar(&write, "write", false, "let it submit experiments, and cancel and retry yours")
+	c.Flags().BoolVar(&write, "write", false, "allow the assistant to submit experiments, and to cancel and retry yours")
 	return c
 }

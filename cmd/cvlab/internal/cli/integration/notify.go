@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -11,16 +12,17 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 func notifyCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "notify",
-		Short: "Be told when runs end, GPUs are idle, or machines are lost",
+		Short: "Configure notifications for finished runs, idle GPUs and offline machines",
 		Example: `  cvlab notify add https://hooks.slack.com/services/T…/B…/…
   cvlab notify add ana@uni.example --on failed
   cvlab notify test ID`,
-		Args: cli.ExactArgs(0, "add, list, rm, test or delivery"),
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(notifyAddCommand(env), notifyListCommand(env), notifyRemoveCommand(env), notifyTestCommand(env), notifyDeliveryCommand(env))
@@ -32,13 +34,9 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 	var on []string
 	c := &cobra.Command{
 		Use:   "add ADDRESS",
-		Short: "Send notifications to a chat, a mailbox or a web address",
-		Args:  cli.ExactArgs(1, "one address, such as ana@uni.example or https://hooks.slack.com/…"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
+		Short: "Send notifications to a chat, an email address or a webhook",
+		Args:  cli.ExactArgs(1, "address, such as ana@uni.example or https://hooks.slack.com/…"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			q.URL = args[0]
 			for _, e := range on {
 				q.On = append(q.On, fsm.Event(e))
@@ -46,7 +44,7 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 			if q.Language == "" {
 				q.Language = os.Getenv("LANG")
 			}
-			s, err := c.Subscribe(cmd.Context(), q)
+			s, err := c.Subscribe(ctx, q)
 			if err != nil {
 				return err
 			}
@@ -54,34 +52,30 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 				return env.PrintJSON(s)
 			}
 			fmt.Fprintln(env.Stdout, s.ID)
-			env.Hint("see whether it arrives: cvlab notify test %s", s.ID)
+			env.Hint("Send a test notification: cvlab notify test %s", s.ID)
 			return nil
-		},
+		}),
 	}
-	c.Flags().StringVar(&q.Project, "project", "", "tell of everybody's runs of this project, instead of your own runs")
-	c.Flags().StringSliceVar(&on, "on", nil, "events: ended, failed, idle, lost (default: all), and each for every run of a sweep")
-	c.Flags().StringVar(&q.Language, "language", "", "en or ko (default: that of the terminal)")
+	c.Flags().StringVar(&q.Project, "project", "", "notify about all runs of this project instead of your own runs")
+	c.Flags().StringSliceVar(&on, "on", nil, "events: ended, failed, idle, lost (default: all); add each to be notified of every run in a sweep")
+	c.Flags().StringVar(&q.Language, "language", "", "language: en or ko (default: the terminal's language)")
 	return c
 }
 
 func notifyListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Show where notifications go, and whether they arrive",
-		Args:  cli.ExactArgs(0, "no argument"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			list, err := c.Notifications(cmd.Context())
+		Short: "List notification subscriptions and delivery errors",
+		Args:  cli.NoArgs,
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
+			list, err := c.Notifications(ctx)
 			if err != nil {
 				return err
 			}
 			if env.JSON {
 				return env.PrintJSON(list)
 			}
-			t := term.NewTable(env.Stdout, "ID", "USER", "RUNS", "EVENTS", "ADDRESS", "PROBLEM")
+			t := term.NewTable(env.Stdout, "ID", "USER", "RUNS", "EVENTS", "ADDRESS", "ERROR")
 			for _, s := range list.Subscriptions {
 				runs, events := "own", "all"
 				if s.Project != "" {
@@ -97,7 +91,7 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 				t.Row(s.ID, s.User, runs, events, s.URL, s.Problem)
 			}
 			return t.Flush()
-		},
+		}),
 	}
 }
 
@@ -105,40 +99,32 @@ func notifyRemoveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "rm ID",
 		Aliases: []string{"remove"},
-		Short:   "Send no more notifications to an address",
-		Args:    cli.ExactArgs(1, "the ID of one address; cvlab notify list shows them"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
+		Short:   "Remove a notification subscription",
+		Args:    cli.ExactArgs(1, "subscription ID\nList subscriptions with: cvlab notify list"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			if err := c.Unsubscribe(ctx, args[0]); err != nil {
 				return err
 			}
-			if err := c.Unsubscribe(cmd.Context(), args[0]); err != nil {
-				return err
-			}
-			return env.Done(map[string]any{"id": args[0], "removed": true}, "removed")
-		},
+			return env.Done(map[string]any{"id": args[0], "removed": true}, "Subscription removed")
+		}),
 	}
 }
 
 func notifyTestCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "test ID|ADDRESS",
-		Short: "Send a notification now, to see whether it arrives",
-		Args:  cli.ExactArgs(1, "the ID of one address, or an address"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
+		Short: "Send a test notification",
+		Args:  cli.ExactArgs(1, "subscription ID or address"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			q := api.NotificationTest{ID: args[0]}
 			if strings.ContainsAny(args[0], ":@") {
 				q = api.NotificationTest{URL: args[0]}
 			}
-			if err := c.TestNotification(cmd.Context(), q); err != nil {
+			if err := c.TestNotification(ctx, q); err != nil {
 				return err
 			}
-			return env.Done(map[string]any{"sent": true}, "sent")
-		},
+			return env.Done(map[string]any{"sent": true}, "Test notification sent")
+		}),
 	}
 }
 
@@ -146,8 +132,8 @@ func notifyDeliveryCommand(env *cli.Env) *cobra.Command {
 	var server, from, address string
 	c := &cobra.Command{
 		Use:   "delivery",
-		Short: "Set the mail server and the address in links, as an administrator",
-		Args:  cli.ExactArgs(0, "only flags"),
+		Short: "Set the mail server and the URL used in links (administrators only)",
+		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var q api.DeliveryPatch
 			for _, f := range []struct {
@@ -160,7 +146,7 @@ func notifyDeliveryCommand(env *cli.Env) *cobra.Command {
 				}
 			}
 			if q == (api.DeliveryPatch{}) {
-				return cli.ArgError(cmd, "--mail-server, --mail-from or --address")
+				return cli.UsageError(cmd, "Missing --mail-server, --mail-from or --address")
 			}
 			c, err := env.Connect()
 			if err != nil {
@@ -169,11 +155,11 @@ func notifyDeliveryCommand(env *cli.Env) *cobra.Command {
 			if err := c.PatchDelivery(cmd.Context(), q); err != nil {
 				return err
 			}
-			return env.Done(map[string]any{"changed": true}, "changed")
+			return env.Done(map[string]any{"changed": true}, "Delivery settings updated")
 		},
 	}
-	c.Flags().StringVar(&server, "mail-server", "", "smtp://USER:PASSWORD@HOST:587, or smtps://…; only administrators set it, and nobody can read the password")
-	c.Flags().StringVar(&from, "mail-from", "", "the sender of e-mail, such as cvlab@uni.example")
-	c.Flags().StringVar(&address, "address", "", "where people open the pages, such as https://lab.uni.example:8000")
+	c.Flags().StringVar(&server, "mail-server", "", "mail server as smtp://USER:PASSWORD@HOST:587 or smtps://…; the password cannot be read back")
+	c.Flags().StringVar(&from, "mail-from", "", "sender address, such as cvlab@uni.example")
+	c.Flags().StringVar(&address, "address", "", "URL of the web UI for links, such as https://lab.uni.example:8000")
 	return c
 }

@@ -21,11 +21,12 @@ import (
 func backupCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write the cluster's state to a file: experiments, people, machines",
-		Long: `backup writes everything the machines agree on to a file (- is the terminal or pipe): experiments with their configs and
-results, projects, people, tokens and machines. What experiments have written is not in it; that lies on the machines. Keep the
-file as you would keep a password: configs may hold secrets.`,
-		Args: cli.ExactArgs(1, "the name of one file, or - for a pipe"),
+		Short: "Back up the cluster's state to a file",
+		Long: `Write the replicated state to FILE, or to standard output if FILE is "-": experiments with their
+configs and results, projects, users, tokens and machines. The files of runs are not included;
+they stay on the machines. Protect the backup like a password, because configs may contain
+secrets.`,
+		Args: cli.ExactArgs(1, "file name, or - for standard output"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if args[0] == "-" {
 				_, err := copyBackup(ctx, c, env.Stdout)
@@ -41,10 +42,10 @@ file as you would keep a password: configs may hold secrets.`,
 				count += n
 			}
 			if err := env.Done(map[string]any{"file": args[0], "cluster": name, "experiments": count, "index": v.Index(), "time": v.Time()},
-				"%s with %s of cluster %s, checked", args[0], term.Count(count, "experiment"), name); err != nil {
+				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, "experiment"), name); err != nil {
 				return err
 			}
-			env.Hint("on a fresh machine, when all others are lost: cvlab restore %s", term.Plain(filepath.Base(args[0])))
+			env.Hint("If all machines are lost, restore it on a new one: cvlab restore %s", term.Plain(filepath.Base(args[0])))
 			return nil
 		}),
 	}
@@ -57,7 +58,7 @@ func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View,
 		if path, ok := errors.AsType[*fs.PathError](err); ok {
 			err = path.Err // the temporary name says nothing to anybody
 		}
-		return fsm.View{}, fmt.Errorf("write into %s: %w", filepath.Dir(file), err)
+		return fsm.View{}, fmt.Errorf("write to %s: %w", filepath.Dir(file), err)
 	}
 	defer os.Remove(part.Name())
 	v, err := copyBackup(ctx, c, part)
@@ -76,7 +77,7 @@ func copyBackup(ctx context.Context, c *client.Client, to io.Writer) (fsm.View, 
 	defer from.Close()
 	state := fsm.New()
 	if err := state.Restore(io.TeeReader(from, to)); err != nil {
-		return fsm.View{}, fmt.Errorf("the backup did not arrive whole: %w", err)
+		return fsm.View{}, fmt.Errorf("the backup is incomplete: %w", err)
 	}
 	return state.View(), nil
 }

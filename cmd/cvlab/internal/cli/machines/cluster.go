@@ -22,8 +22,8 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "devices",
 		Aliases: []string{"nodes"},
-		Short:   "Show the machines and their GPUs",
-		Args:    cli.ExactArgs(0, "no argument"),
+		Short:   "List machines and their GPUs",
+		Args:    cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.DevicesAnswer, error) {
 			list, err := c.Devices(ctx)
 			return api.DevicesAnswer{Devices: list}, err
@@ -32,7 +32,7 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 }
 
 func printDevices(ios *term.IO, list []api.Device) error {
-	t := term.NewTable(ios.Stdout, "NODE", "STATE", "HEARD", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "USE", "GPU MEMORY", "RUNS")
+	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "UTIL", "GPU MEMORY", "RUNS")
 	for _, d := range list {
 		state := d.State
 		if d.Draining {
@@ -62,7 +62,7 @@ func printDevices(ios *term.IO, list []api.Device) error {
 		return err
 	}
 	printAlerts(ios, list)
-	ios.Hint("what runs there: cvlab queue")
+	ios.Hint("View the queue: cvlab queue")
 	return nil
 }
 
@@ -102,13 +102,13 @@ func printAlerts(ios *term.IO, list []api.Device) {
 		for _, f := range d.Frozen {
 			at, lease := f.Since.Local().Format(time.TimeOnly), term.Duration(time.Duration(f.Lease*float64(time.Second)))
 			if f.Presumed {
-				lines = append(lines, fmt.Sprintf("%s is silent; if experiment %d still runs there, it is frozen since %s", d.Name, f.Experiment, at))
+				lines = append(lines, fmt.Sprintf("%s is unreachable; if experiment %d is still there, it has been frozen since %s", d.Name, f.Experiment, at))
 				continue
 			}
-			lines = append(lines, fmt.Sprintf("experiment %d on %s is frozen since %s: no contact with the cluster for %s; it resumes when the node reconnects", f.Experiment, d.Name, at, lease))
+			lines = append(lines, fmt.Sprintf("Experiment %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the node reconnects", f.Experiment, d.Name, at, lease))
 		}
 		for _, s := range d.Strays {
-			lines = append(lines, fmt.Sprintf("%s on %s: frozen, since %s; end it with: cvlab kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
+			lines = append(lines, fmt.Sprintf("Frozen %s on %s: %s. Kill it with: cvlab kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
 		}
 		for _, w := range d.Warnings {
 			lines = append(lines, d.Name+": "+w)
@@ -134,8 +134,8 @@ func diskWords(disk string) string {
 func clusterCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show who leads, who votes, and what one more dead machine would cost",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Show the cluster's leader, voters and fault tolerance",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ClusterStatus, error) {
 			return c.Cluster(ctx)
 		}, printCluster),
@@ -145,7 +145,7 @@ func clusterCommand(env *cli.Env) *cobra.Command {
 }
 
 func printCluster(ios *term.IO, s api.ClusterStatus) error {
-	leader := "none right now; nothing can be changed until a majority of the voters answers"
+	leader := "none (changes are rejected until a quorum of voters is reachable)"
 	if s.Leader != nil {
 		leader = s.Leader.Name
 	}
@@ -154,7 +154,7 @@ func printCluster(ios *term.IO, s api.ClusterStatus) error {
 		fmt.Fprintf(ios.Stdout, "trouble  %s\n", term.Plain(trouble))
 	}
 	if s.AsOf != nil {
-		fmt.Fprintf(ios.Stdout, "as of    %s; %s waits for %s\n", s.AsOf.Local().Format(time.DateTime), term.Plain(s.Answered.Name), term.Plain(s.WaitsFor))
+		fmt.Fprintf(ios.Stdout, "as of    %s; %s is waiting for %s\n", s.AsOf.Local().Format(time.DateTime), term.Plain(s.Answered.Name), term.Plain(s.WaitsFor))
 	}
 	if s.Accounts.Sentence != "" { // an older node says none
 		fmt.Fprintf(ios.Stdout, "accounts %s\n", term.Plain(s.Accounts.Sentence))
@@ -167,7 +167,7 @@ func printCluster(ios *term.IO, s api.ClusterStatus) error {
 			state += " at " + strings.Join(n.Closed, ", ")
 		}
 		if n.Stuck {
-			state += ", takes no changes"
+			state += ", not applying changes"
 		}
 		t.Row(n.Name, n.ID, n.Role, state, fmt.Sprint(n.GPUs), n.Version, n.Mesh)
 	}
@@ -183,20 +183,20 @@ func printCluster(ios *term.IO, s api.ClusterStatus) error {
 	for _, problem := range s.Problems {
 		fmt.Fprintf(ios.Stdout, "\nPROBLEM: %s\n", term.Plain(problem))
 	}
-	ios.Hint("a token for one more machine: cvlab token create --join")
+	ios.Hint("Add a machine: cvlab token create --join")
 	return nil
 }
 
 func resumeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume NODE",
-		Short: "Let a drained machine have work again",
-		Args:  cli.ExactArgs(1, "the name or ID of one node"),
+		Short: "Resume scheduling on a drained machine",
+		Args:  cli.ExactArgs(1, "node name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Resume(ctx, args[0]); err != nil {
 				return err
 			}
-			return env.Done(map[string]any{"node": args[0], "draining": false}, "%s gets work again", args[0])
+			return env.Done(map[string]any{"node": args[0], "draining": false}, "Resumed scheduling on %s", args[0])
 		}),
 	}
 }
@@ -205,30 +205,31 @@ func removeCommand(env *cli.Env) *cobra.Command {
 	var off bool
 	c := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Forget a machine for good",
-		Args:  cli.ExactArgs(1, "the name or ID of one node"),
+		Short: "Remove a machine from the cluster permanently",
+		Args:  cli.ExactArgs(1, "node name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.RemoveNode(ctx, args[0], off); err != nil {
 				return err
 			}
-			return env.Done(map[string]any{"node": args[0], "removed": true}, "%s is forgotten; to come back it joins as a new machine, there: cvlab join HOST --as-new", args[0])
+			return env.Done(map[string]any{"node": args[0], "removed": true}, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", args[0])
 		}),
 	}
-	c.Flags().BoolVar(&off, "it-is-off", false, "I have made sure that the machine is switched off; run its experiments elsewhere")
+	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its experiments can run elsewhere")
 	return c
 }
 
 func raiseCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "raise",
-		Short: "Use what the upgraded machines can do now, instead of after ten minutes",
-		Long: `raise brings the cluster's state to the newest version that all machines support. It happens by itself once all of them have been
-healthy for ten minutes. Afterwards an older cvlab cannot take part any more, so make sure first that you want to keep the new one.`,
-		Args: cli.ExactArgs(0, "no argument"),
+		Short: "Raise the state version now to finish an upgrade",
+		Long: `Raise the cluster's state to the newest version that all machines support. This also happens
+automatically after all machines have been healthy for ten minutes. Older versions of cvlab
+cannot take part in the cluster afterward, so make sure that you will not need to downgrade.`,
+		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.StateVersion, error) {
 			return c.RaiseVersion(ctx)
 		}, func(ios *term.IO, now api.StateVersion) error {
-			_, err := fmt.Fprintf(ios.Stdout, "the cluster has state version %d now\n", now.Version)
+			_, err := fmt.Fprintf(ios.Stdout, "The cluster is now at state version %d\n", now.Version)
 			return err
 		}),
 	}
@@ -247,7 +248,7 @@ func replicasLine(s api.ClusterStatus) string {
 		}
 	}
 	if len(matched) == 0 {
-		return "replicas none is known to match a majority yet\n"
+		return "replicas none verified against the majority yet\n"
 	}
 	oldest := slices.MinFunc(matched, time.Time.Compare).Local().Format(time.DateTime)
 	return fmt.Sprintf("replicas %d of %d matched the majority at %s or later\n", len(matched), len(s.Nodes), oldest)
@@ -258,5 +259,5 @@ func stateLine(s api.ClusterStatus) string {
 	if s.NextStateVersion == 0 {
 		return ""
 	}
-	return fmt.Sprintf("upgrade  state version %d begins once all machines support it and were healthy for ten minutes; now: cvlab cluster raise\n", s.NextStateVersion)
+	return fmt.Sprintf("upgrade  state version %d takes effect after all machines support it and have been healthy for ten minutes; to raise it now: cvlab cluster raise\n", s.NextStateVersion)
 }

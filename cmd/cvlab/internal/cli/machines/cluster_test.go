@@ -25,9 +25,9 @@ func TestAlertsAreLines(t *testing.T) {
 		},
 	})
 	want := `
-experiment 3 on gpu2 is frozen since 19:02:00: no contact with the cluster for 5m00s; it resumes when the node reconnects
-gpu2 is silent; if experiment 4 still runs there, it is frozen since 19:02:00
-orphan attempt 1-7 of experiment 5 on gpu2: frozen, since experiment 5 runs\ufffd[2Jelsewhere; end it with: cvlab kill-orphan gpu2 1-7
+Experiment 3 on gpu2 has been frozen since 19:02:00: no contact with the cluster for 5m00s. It resumes when the node reconnects
+gpu2 is unreachable; if experiment 4 is still there, it has been frozen since 19:02:00
+Frozen orphan attempt 1-7 of experiment 5 on gpu2: experiment 5 runs\ufffd[2Jelsewhere. Kill it with: cvlab kill-orphan gpu2 1-7
 gpu2: 2 attempt directories were put aside: a, b; they lie in /q
 `
 	if want = strings.ReplaceAll(want, `\ufffd`, "\ufffd"); out.String() != want {

@@ -28,11 +28,14 @@ import (
 func doctorCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [PEER]",
-		Short: "Check this machine and the ways between the machines, and say how to mend what is wrong",
-		Long: `doctor checks what a node needs of this machine: disk, GPUs, processes that can be stopped, free ports. Where a cluster answers, it also has
-each machine try the ports of all others, TCP and UDP, and compares their clocks and names. With PEER (host or host:port, as for
-join) it checks before joining whether that machine can be reached. It ends with 1 when something is wrong.`,
-		Args: cli.AtMostOneArg("at most one PEER: the host, or host:port, of a member"),
+		Short: "Diagnose problems with this machine and the cluster network",
+		Long: `Check that this machine can run a node: disk, GPUs, process control and free ports. If a cluster
+is reachable, also test the TCP and UDP ports between all machines, and compare their clocks and
+names.
+
+With PEER (host or host:port), check before joining that this member is reachable.
+Exits with 1 if a check fails.`,
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := config.Load()
 			if err != nil {
@@ -68,29 +71,34 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 		}
 	} else {
 		for _, f := range found {
-			fmt.Fprintf(ios.Stdout, "%s %-15s %s\n", map[bool]string{true: "✓", false: "✗"}[f.OK], f.Check, term.Plain(f.Detail))
+			fmt.Fprintf(ios.Stdout, "%s %-15s %s\n", map[bool]string{true: "✓", false: "✗"}[f.OK], f.Check, indented(f.Detail))
 			if f.Fix != "" {
-				fmt.Fprintf(ios.Stdout, "  %-15s %s\n", "", term.Plain(f.Fix))
+				fmt.Fprintf(ios.Stdout, "  %-15s %s\n", "", indented(f.Fix))
 			}
 		}
 	}
 	if bad > 0 {
-		return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("%s to mend", term.Count(bad, "thing"))}
+		return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("%s found", term.Count(bad, "problem"))}
 	}
 	return nil
 }
 
+// indented aligns the further lines of a text with the column of details.
+func indented(text string) string {
+	return strings.ReplaceAll(term.PlainLines(text), "\n", "\n"+strings.Repeat(" ", 18))
+}
+
 // freePorts looks whether a node could take its ports.
 func freePorts(s config.Settings) []local.Finding {
-	f := local.Finding{Check: "ports", OK: true, Detail: "free for a node"}
+	f := local.Finding{Check: "ports", OK: true, Detail: "available"}
 	for _, x := range []struct{ flag, addr string }{{"http", cmp.Or(s.Node.HTTP, ":8000")}, {"mesh", cmp.Or(s.Node.Mesh, ":8001")}, {"gossip", cmp.Or(s.Node.Gossip, ":8002")}} {
 		l, err := net.Listen("tcp", x.addr)
 		if err == nil {
 			err = l.Close()
 		}
 		if err != nil {
-			f.OK, f.Detail = false, fmt.Sprintf("another program has %s", x.addr)
-			f.Fix = fmt.Sprintf("find it with: sudo ss -ltnp 'sport = %s'; or choose another port with --%s", x.addr[strings.LastIndexByte(x.addr, ':'):], x.flag)
+			f.OK, f.Detail = false, fmt.Sprintf("%s is in use by another program", x.addr)
+			f.Fix = fmt.Sprintf("Find it with: sudo ss -ltnp 'sport = %s'; or choose another port with --%s", x.addr[strings.LastIndexByte(x.addr, ':'):], x.flag)
 		}
 	}
 	return []local.Finding{f}
@@ -109,13 +117,13 @@ func reachPeer(ctx context.Context, peer string) []local.Finding {
 	}
 	var found []local.Finding
 	for _, port := range ports {
-		f := local.Finding{Check: "to " + host, OK: true, Detail: "port " + port + "/tcp answers"}
+		f := local.Finding{Check: "to " + host, OK: true, Detail: "port " + port + "/tcp is reachable"}
 		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 		if err == nil {
 			err = conn.Close()
 		}
 		if err != nil {
-			f.OK, f.Detail = false, fmt.Sprintf("port %s/tcp does not answer: %v", port, err)
+			f.OK, f.Detail = false, fmt.Sprintf("port %s/tcp is unreachable: %v", port, err)
 			f.Fix = remedy(err, host, port, "tcp")
 		}
 		found = append(found, f)
@@ -128,13 +136,13 @@ func remedy(err error, host, port, proto string) string {
 	var lookup *net.DNSError
 	switch {
 	case errors.As(err, &lookup):
-		return "check the name, or use the address"
+		return "Check the host name, or use the IP address"
 	case strings.Contains(err.Error(), "refused"):
-		return "start the node there: cvlab up"
+		return "Start the node on that machine: cvlab up"
 	case strings.Contains(err.Error(), "network is unreachable"):
-		return "there is no route to it; see: ip route get " + strings.Trim(host, "[]")
+		return "No route to the host. Check with: ip route get " + strings.Trim(host, "[]")
 	}
-	return fmt.Sprintf("on %s: %s", host, membership.OpenPorts(port+"/"+proto))
+	return fmt.Sprintf("On %s: %s", host, membership.OpenPorts(port+"/"+proto))
 }
 
 // maxSkew is between two clocks from which on times in tables and logs mislead; nothing that is decided rests on clocks.
@@ -184,7 +192,7 @@ func judgeCluster(s api.ClusterStatus) local.Finding {
 	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
 	if !f.OK {
 		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
-		f.Fix = "what one more dead machine would cost, and who is away: cvlab cluster"
+		f.Fix = "See which machines are offline and how many more may fail: cvlab cluster"
 	}
 	if len(s.Advice) > 0 { // all well: what would stop it; else: what leads out
 		f.Fix = strings.Join(s.Advice, "; ")
@@ -192,7 +200,7 @@ func judgeCluster(s api.ClusterStatus) local.Finding {
 	names := map[string]bool{}
 	for _, n := range s.Nodes {
 		if names[n.Name] {
-			f.OK, f.Detail, f.Fix = false, "two machines are called "+n.Name, "start one of them with another --name"
+			f.OK, f.Detail, f.Fix = false, "two machines are named "+n.Name, "Restart one of them with a different --name"
 		}
 		names[n.Name] = true
 	}
@@ -227,18 +235,18 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 	skew := max(r.Now.Sub(time.Now()), began.Sub(r.Now), 0)
 	if n.ClockAhead != 0 {
 		off := time.Duration(n.ClockAhead * float64(time.Second))
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("its clock is %s %s most others", term.Duration(off.Abs()), map[bool]string{true: "ahead of", false: "behind"}[off > 0]), Fix: "there: sudo timedatectl set-ntp true"})
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("clock is %s %s most other machines", term.Duration(off.Abs()), map[bool]string{true: "ahead of", false: "behind"}[off > 0]), Fix: "On that machine: sudo timedatectl set-ntp true"})
 	} else if compare && skew > maxSkew {
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("its clock is %s off from this machine's", term.Duration(skew)), Fix: "on both: sudo timedatectl set-ntp true"})
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("clock differs from this machine's by %s", term.Duration(skew)), Fix: "On both machines: sudo timedatectl set-ntp true"})
 	}
 	if err := large(ctx, c); err != nil {
-		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("short answers arrive, long ones do not: %v", err),
-			Fix: "something between loses full packets; on both: sudo ip link set dev INTERFACE mtu 1400"})
+		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("small responses arrive, but large ones do not: %v", err),
+			Fix: "The network drops full-size packets. On both machines: sudo ip link set dev INTERFACE mtu 1400"})
 	}
 	if len(found) == 0 {
-		f.OK, f.Detail = true, "reaches all others by TCP and UDP, and its clock is right"
+		f.OK, f.Detail = true, "reaches all other machines over TCP and UDP; clock is in sync"
 		if len(r.To) == 0 {
-			f.Detail = "answers, and its clock is right"
+			f.Detail = "reachable; clock is in sync"
 		}
 		return []local.Finding{f}
 	}
@@ -247,18 +255,18 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 
 func unreached(from string, to api.ReachTo) []local.Finding {
 	if refused := "refused"; strings.Contains(to.Mesh, refused) && strings.Contains(to.Gossip, refused) {
-		return []local.Finding{{Check: from, Detail: to.Name + " answers, but no node runs there", Fix: "start it there: cvlab up"}}
+		return []local.Finding{{Check: from, Detail: to.Name + " is reachable, but its node is not running", Fix: "Start the node on that machine: cvlab up"}}
 	}
 	if to.From != "" {
 		host, _, _ := net.SplitHostPort(to.MeshPort)
-		return []local.Finding{{Check: from, Detail: fmt.Sprintf("%s is at %s now; the others know it at %s", to.Name, to.From, host),
-			Fix: fmt.Sprintf("on %s: take the old address out of what its node is started with (--advertise, --mesh, --gossip), then restart it", to.Name)}}
+		return []local.Finding{{Check: from, Detail: fmt.Sprintf("%s has moved to %s, but the cluster still knows it as %s", to.Name, to.From, host),
+			Fix: fmt.Sprintf("On %s: remove the old address from the node's options (--advertise, --mesh, --gossip), then restart it", to.Name)}}
 	}
 	var found []local.Finding
 	for _, x := range []struct{ why, addr, proto string }{{to.Mesh, to.MeshPort, "tcp"}, {to.Gossip, to.GossipPort, "tcp"}, {to.UDP, to.GossipPort, "udp"}} {
 		if x.why != "" {
 			_, port, _ := net.SplitHostPort(x.addr)
-			found = append(found, local.Finding{Check: from, Detail: fmt.Sprintf("does not reach %s at %s/%s: %s", to.Name, x.addr, x.proto, x.why),
+			found = append(found, local.Finding{Check: from, Detail: fmt.Sprintf("cannot reach %s at %s/%s: %s", to.Name, x.addr, x.proto, x.why),
 				Fix: remedy(errors.New(x.why), to.Name, port, x.proto)})
 		}
 	}
@@ -288,8 +296,8 @@ func unreachedRanks(from api.ClusterNode, to api.ReachTo) []local.Finding {
 	_, err := exec.LookPath("firewall-cmd")
 	return []local.Finding{{
 		Check:  from.Name,
-		Detail: fmt.Sprintf("does not reach %s at %s/tcp: experiments on both at once (--nodes) cannot run", to.Name, to.RankPorts),
-		Fix:    fmt.Sprintf("on %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there))),
+		Detail: fmt.Sprintf("cannot reach %s at %s/tcp: multi-node experiments (--nodes) cannot span both machines", to.Name, to.RankPorts),
+		Fix:    fmt.Sprintf("On %s: %s", to.Name, openRanks(err == nil, to.RankPorts, sharedNetwork(here, there))),
 	}}
 }
 

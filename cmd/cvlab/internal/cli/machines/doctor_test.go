@@ -17,7 +17,7 @@ func TestClosedWaysAreNamed(t *testing.T) {
 	if f := found[0]; !strings.Contains(f.Detail, "8001/tcp") || !strings.Contains(f.Fix, "cvlab up") {
 		t.Errorf("a port without a program: %+v", f)
 	}
-	if f := found[1]; !strings.Contains(f.Detail, "gpu2 at 10.0.0.2:8002/udp") || !strings.HasPrefix(f.Fix, "on gpu2: sudo ") || !strings.Contains(f.Fix, "8002/udp") {
+	if f := found[1]; !strings.Contains(f.Detail, "gpu2 at 10.0.0.2:8002/udp") || !strings.HasPrefix(f.Fix, "On gpu2: sudo ") || !strings.Contains(f.Fix, "8002/udp") {
 		t.Errorf("a port behind a firewall: %+v", f)
 	}
 }

@@ -21,14 +21,15 @@ func drainCommand(env *cli.Env) *cobra.Command {
 	var now, wait, yes bool
 	c := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Give a machine no new work, and with --now empty it",
-		Long: `drain gives a machine no new work; what runs there goes on and ends by itself. With --wait it returns when nothing runs
-there any more.
+		Short: "Stop scheduling experiments on a machine",
+		Long: `Stop scheduling experiments on a machine. Running experiments continue until they finish; use
+--wait to block until then.
 
-With --now it also stops what runs there: each experiment is asked for a checkpoint (SIGUSR1), gets up to a minute to write
-it, and goes on elsewhere. Then the plug may be pulled. What has no checkpoint yet would begin from the start: drain names it and
-asks first. A script is not asked; it finds the names in the error output.`,
-		Args: cli.ExactArgs(1, "the name or ID of one node"),
+With --now, running experiments are also moved elsewhere: each receives SIGUSR1 and has up to a
+minute to write a checkpoint. When the command returns, the machine can be powered off.
+Experiments without a checkpoint would restart from the beginning, so drain lists them and asks
+for confirmation. Without a terminal, it lists them on standard error and continues.`,
+		Args: cli.ExactArgs(1, "node name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			drain := c.Drain
 			if now {
@@ -47,17 +48,17 @@ asks first. A script is not asked; it finds the names in the error output.`,
 			if err != nil {
 				return err
 			}
-			still := "nothing runs there"
+			still := "No experiments are running on it"
 			if len(d.Running) > 0 {
-				still = "it still runs " + display.Ranges(d.Running) + ", which ends by itself; --now stops it after a checkpoint"
+				still = "Still running: " + display.Ranges(d.Running) + " (use --now to checkpoint and stop)"
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": true, "running": d.Running},
-				"%s gets no new work; %s; undo with: cvlab resume %s", d.Name, still, args[0])
+				"Draining %s. %s. Undo with: cvlab resume %s", d.Name, still, args[0])
 		}),
 	}
-	c.Flags().BoolVar(&now, "now", false, "stop what runs there after a checkpoint, so that it goes on elsewhere, and wait for that")
-	c.Flags().BoolVar(&yes, "yes", false, "with --now: do not ask about what would begin from the start")
-	c.Flags().BoolVar(&wait, "wait", false, "wait until nothing runs there")
+	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments, move them elsewhere, and wait until they have stopped")
+	c.Flags().BoolVar(&yes, "yes", false, "with --now, do not ask before stopping experiments that have no checkpoint")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until no experiment is running on the machine")
 	return c
 }
 
@@ -68,15 +69,15 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 		return nil //nolint:nilerr // the drain itself says what is wrong with the name
 	}
 	for _, e := range d.Unsaved {
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("%d %s (%s, for %s) has no checkpoint and would begin from the start", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)))))
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Experiment %d %s (%s, running for %s) has no checkpoint and would restart from the beginning", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)))))
 	}
 	if yes || !term.IsTerminal(ios.Stdin) {
 		return nil
 	}
-	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop what runs on %s all the same?", term.Plain(d.Name))); err != nil || sure {
+	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop the experiments on %s anyway?", term.Plain(d.Name))); err != nil || sure {
 		return err
 	}
-	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("nothing was changed; to wait until all have ended by themselves: cvlab drain %s --wait", node)}
+	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the experiments to finish instead: cvlab drain %s --wait", node)}
 }
 
 // device finds one node as the server would.
@@ -95,7 +96,7 @@ func device(ctx context.Context, c *client.Client, word string) (api.Device, err
 		}
 	}
 	if len(found) != 1 {
-		return api.Device{}, fmt.Errorf("no node is called %q any more; cvlab devices lists them", word)
+		return api.Device{}, fmt.Errorf("node %q no longer exists\nList nodes with: cvlab devices", word)
 	}
 	return found[0], nil
 }
@@ -109,9 +110,9 @@ func drained(ctx context.Context, ios *term.IO, c *client.Client, node string, n
 	if err != nil {
 		return err
 	}
-	text := d.Name + " runs nothing; the plug may be pulled"
+	text := d.Name + " is drained and can be powered off"
 	for _, s := range d.Strays {
-		text += fmt.Sprintf("\n%s of %s is frozen there and would be lost: %s", orphan(s), d.Name, s.Reason)
+		text += fmt.Sprintf("\nFrozen %s on %s would be lost: %s", orphan(s), d.Name, s.Reason)
 	}
 	return ios.DoneLines(map[string]any{"node": node, "draining": true, "running": d.Running}, text)
 }
@@ -138,11 +139,11 @@ func WaitUntilEmpty(ctx context.Context, ios *term.IO, c *client.Client, node st
 func awaited(d api.Device, now bool) string {
 	switch {
 	case d.State != "active":
-		return fmt.Sprintf("waiting for %s on %s, which is not heard now: nothing can be stopped there until it is back", display.Ranges(d.Running), d.Name)
+		return fmt.Sprintf("Waiting for %s on %s: the machine is unreachable, and nothing can be stopped until it is back", display.Ranges(d.Running), d.Name)
 	case now:
-		return fmt.Sprintf("waiting for %s on %s: each may write a checkpoint, and is stopped after at most a minute and its grace", display.Ranges(d.Running), d.Name)
+		return fmt.Sprintf("Waiting for %s on %s to checkpoint and stop (at most one minute plus the grace period)", display.Ranges(d.Running), d.Name)
 	}
-	return fmt.Sprintf("waiting for %s on %s to end by itself; stop it after a checkpoint with: cvlab drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
+	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
 }
 
 func orphan(s api.Stray) string {
@@ -153,16 +154,17 @@ func killOrphanCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "kill-orphan NODE TOKEN",
 		Aliases: []string{"kill-stray"},
-		Short:   "End an attempt that runs on a machine and that the cluster does not know",
-		Long: `After a cluster was recovered or restored from a backup, a machine may run an attempt that the cluster has no record of and
-does not take back, since its experiment may run elsewhere. It is frozen until somebody decides: cvlab devices shows it, and
-this command ends it.`,
-		Args: cli.ExactArgs(2, "the name or ID of one node, and the token of an orphan attempt as cvlab devices shows it"),
+		Short:   "Kill an orphan attempt that the cluster has no record of",
+		Long: `After a cluster is recovered or restored from a backup, a machine may still run an attempt that
+the cluster has no record of. The cluster does not adopt it, because its experiment may be
+running elsewhere. The attempt stays frozen and is listed by "cvlab devices" until you kill it
+with this command.`,
+		Args: cli.ExactArgs(2, "node or attempt token\nList orphan attempts with: cvlab devices"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.KillOrphan(ctx, args[0], args[1]); err != nil {
 				return err
 			}
-			return env.Done(map[string]any{"node": args[0], "token": args[1], "killed": true}, "orphan attempt %s on %s was killed", args[1], args[0])
+			return env.Done(map[string]any{"node": args[0], "token": args[1], "killed": true}, "Killed orphan attempt %s on %s", args[1], args[0])
 		}),
 	}
 }

@@ -28,15 +28,15 @@ import (
 func topCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "top",
-		Short: "Watch the GPUs, the queue and an experiment's output",
-		Long: `top shows the machines with their GPUs, what runs and waits, and the output of one experiment, and looks again each second.
-The arrow keys (or j and k) choose the experiment, q ends.`,
-		Args: cli.ExactArgs(0, "no argument"),
+		Short: "Monitor GPUs, the queue and experiment output",
+		Long: `Show the machines and their GPUs, the queue, and the output of one experiment, refreshed every
+second. Select an experiment with the arrow keys or j and k. Press q to quit.`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			in, isFile := env.Stdin.(*os.File)
 			out, shows := env.Stdout.(*os.File)
 			if !isFile || !shows || !term.IsTerminal(in) || !term.IsTerminal(out) {
-				return exitcode.Usagef("top needs a terminal; cvlab devices and cvlab queue print the same once")
+				return exitcode.Usagef("top requires a terminal. In scripts, use cvlab devices and cvlab queue")
 			}
 			c, err := env.ConnectAll(cmd.Context())
 			if err != nil {
@@ -54,7 +54,7 @@ const topEvery = time.Second
 func top(ctx context.Context, ios *term.IO, c *client.Client, in, out *os.File) error {
 	restore, err := term.RawKeys(in)
 	if err != nil {
-		return fmt.Errorf("take the terminal: %w", err)
+		return fmt.Errorf("set up the terminal: %w", err)
 	}
 	fmt.Fprint(ios.Stdout, "\x1b[?1049h\x1b[?25l") // the other screen, without a cursor
 	defer func() {
@@ -207,7 +207,7 @@ func (b *board) draw(width, height int) string {
 
 func (b *board) headline() string {
 	if b.err != nil {
-		return term.Plain("no news: " + strings.ReplaceAll(b.err.Error(), "\n", "; "))
+		return term.Plain("Refresh failed: " + strings.ReplaceAll(b.err.Error(), "\n", "; "))
 	}
 	leader := "no leader"
 	if b.status.Leader != nil {
@@ -224,7 +224,7 @@ func (b *board) headline() string {
 // cards has a line for each GPU, and one for each machine without any.
 func (b *board) cards() []string {
 	var text bytes.Buffer
-	t := term.NewTable(&text, "  NODE", "GPU", "MODEL", "", "USE", "MEMORY", "TEMP", "RUNS")
+	t := term.NewTable(&text, "  NODE", "GPU", "MODEL", "", "UTIL", "MEMORY", "TEMP", "RUNS")
 	for _, d := range b.devices {
 		node := "  " + d.Name
 		if d.State != "active" {
@@ -245,7 +245,7 @@ func (b *board) cards() []string {
 // rows is the part of the queue around the chosen experiment, with a header.
 func (b *board) rows(room int) []string {
 	if len(b.queue.Experiments) == 0 {
-		return []string{"  nothing runs or waits; submit with: cvlab run config.yaml"}
+		return []string{"  The queue is empty. Submit an experiment: cvlab run config.yaml"}
 	}
 	var text bytes.Buffer
 	now := time.Now()
@@ -272,7 +272,7 @@ func (b *board) lastLines(room int) []string {
 	if b.chosen == 0 || room < 2 {
 		return nil
 	}
-	lines := []string{fmt.Sprintf("output of %d (↑ ↓ choose, q ends)", b.chosen)}
+	lines := []string{fmt.Sprintf("Output of experiment %d (↑ ↓ select, q quit)", b.chosen)}
 	all := strings.Split(strings.TrimRight(string(b.output), "\r\n"), "\n")
 	for _, line := range all[max(0, len(all)-room+1):] {
 		line = strings.TrimRight(line, "\r")

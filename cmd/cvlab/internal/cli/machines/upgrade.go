@@ -35,16 +35,18 @@ func upgradeCommand(env *cli.Env) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "upgrade FILE",
-		Short: "Give all machines another cvlab, one after the other",
-		Long: `upgrade tries the program FILE, sends it to the other machines, and has one node after the other go over to it, the leader
-last. Each must be well before the next one's turn. A machine on which the new program does not run gets its old one back, and the
-upgrade stops there. Experiments go on all the time. If it breaks off, run it again: it goes on where it was.
+		Short: "Upgrade cvlab on all machines, one at a time",
+		Long: `Verify the cvlab binary FILE, copy it to all machines, and restart the nodes with it one at a
+time, the leader last. Experiments keep running throughout.
 
-Nodes must be kept running by "cvlab install"; for others it says what to type.`,
-		Args: cli.ExactArgs(1, "the program's file, such as ./cvlab"),
+Each node must be healthy before the next one is upgraded. If the new binary fails on a machine,
+that machine is rolled back and the upgrade stops. Rerun the command to resume an interrupted
+upgrade. Only nodes set up with "cvlab install" restart automatically; for the others, upgrade
+prints the commands to run.`,
+		Args: cli.ExactArgs(1, "path of the new binary, such as ./cvlab"),
 		RunE: func(cmd *cobra.Command, args []string) error { return upgrade(cmd.Context(), env, args[0], dryRun) },
 	}
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be done")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without changing anything")
 	return c
 }
 
@@ -75,14 +77,14 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	}
 	todo := replaced(plan)
 	if len(todo) > 0 && status.Voters > 2 && status.Tolerates == 0 {
-		return errors.New("a machine that votes is away, and without one more nothing could be changed; upgrade when it is back, or remove it. Nothing was replaced")
+		return errors.New("a voter is offline, so restarting another one would lose quorum; no machine was upgraded\nRetry when it is back online, or remove it")
 	}
 	for i, x := range plan {
 		if x.do != stepReplace && x.do != stepHand || x.of.Node == "" {
 			continue
 		}
 		if plan[i].of, err = c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program}); err != nil {
-			return fmt.Errorf("%s: %w; nothing was replaced", x.node.Name, err)
+			return fmt.Errorf("%s: %w; no machine was upgraded", x.node.Name, err)
 		}
 	}
 	for len(todo) > 0 {
@@ -100,13 +102,13 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	for _, x := range plan {
 		switch x.do {
 		case stepHas:
-			fmt.Fprintf(env.Stdout, "%s had it already\n", term.Plain(x.node.Name))
+			fmt.Fprintf(env.Stdout, "%s is already up to date\n", term.Plain(x.node.Name))
 		case stepForeign, stepAway:
-			fmt.Fprintf(env.Stdout, "%s was left alone: %s\n", term.Plain(x.node.Name), term.Plain(x.why))
+			fmt.Fprintf(env.Stdout, "Skipped %s: %s\n", term.Plain(x.node.Name), term.Plain(x.why))
 		}
 	}
 	printByHand(env.IO, plan)
-	env.Hint("which version each machine has: cvlab cluster")
+	env.Hint("Check the version of each machine: cvlab cluster")
 	return nil
 }
 
@@ -118,14 +120,14 @@ func sendProgram(ctx context.Context, c *client.Client, path string, keep bool) 
 	}
 	defer file.Close()
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-		return api.Program{}, exitcode.Usagef("%s is no file", path)
+		return api.Program{}, exitcode.Usagef("%s is not a regular file", path)
 	}
 	program, err := c.SendProgram(ctx, file, keep)
 	if no, refused := errors.AsType[*api.Error](err); refused && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
-		return program, fmt.Errorf("the node at %s is too old to be upgraded like this; replace its program and start it again, one machine after the other", c.URL())
+		return program, fmt.Errorf("the node at %s is too old for cvlab upgrade\nReplace the binary and restart the node manually, one machine at a time", c.URL())
 	}
 	if err != nil {
-		return program, fmt.Errorf("%s: %w; nothing was replaced", filepath.Base(path), err)
+		return program, fmt.Errorf("%s: %w; no machine was upgraded", filepath.Base(path), err)
 	}
 	return program, nil
 }
@@ -145,7 +147,7 @@ func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgrade
 // upgradeOne replaces one machine's program and waits until the machine is well, and the cluster can do without another one again.
 func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf, program api.Program, tolerates int) error {
 	began := time.Now()
-	fmt.Fprintf(ios.Stderr, "%s: from %s to %s\n", term.Plain(x.node.Name), term.Plain(x.of.Version), term.Plain(program.Version))
+	fmt.Fprintf(ios.Stderr, "Upgrading %s from %s to %s\n", term.Plain(x.node.Name), term.Plain(x.of.Version), term.Plain(program.Version))
 	if _, err := c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program, Replace: true}); err != nil {
 		return err
 	}
@@ -156,12 +158,12 @@ func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf
 		if u := of.Upgrade; err == nil && u != nil && u.SHA256 == program.SHA256 && u.State != api.UpgradeBegun {
 			switch {
 			case u.State == api.UpgradePutBack:
-				return fmt.Errorf("the old program was put back: %s", u.Reason)
+				return fmt.Errorf("rolled back to the previous binary: %s", u.Reason)
 			case u.State == api.UpgradeFailed:
-				return fmt.Errorf("look after that machine: %s", u.Reason)
+				return fmt.Errorf("the machine needs manual attention: %s", u.Reason)
 			case of.Ready && of.SHA256 == program.SHA256 && together(limit, c, x.node.ID, tolerates):
 				if !ios.JSON {
-					fmt.Fprintf(ios.Stdout, "%s runs %s (%s)\n", term.Plain(x.node.Name), term.Plain(of.Version), term.Duration(time.Since(began)))
+					fmt.Fprintf(ios.Stdout, "%s now runs %s (%s)\n", term.Plain(x.node.Name), term.Plain(of.Version), term.Duration(time.Since(began)))
 				}
 				return nil
 			}
@@ -170,7 +172,7 @@ func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return fmt.Errorf("no word that it is well for %s; look after that machine", upgradePatience)
+			return fmt.Errorf("not healthy after %s; the machine needs manual attention", upgradePatience)
 		}
 	}
 }
@@ -184,15 +186,15 @@ func together(ctx context.Context, c *client.Client, id string, tolerates int) b
 
 // stopped says how far the upgrade came.
 func stopped(x upgradeOf, left []upgradeOf, err error) error {
-	rest := "the others that were to be upgraded have the new program"
+	rest := "All other planned machines were upgraded"
 	if len(left) > 0 {
 		names := make([]string, len(left))
 		for i, y := range left {
 			names[i] = y.node.Name
 		}
-		rest = "still to be upgraded: " + strings.Join(names, ", ")
+		rest = "Not yet upgraded: " + strings.Join(names, ", ")
 	}
-	return fmt.Errorf("%s: %w\nthe upgrade stopped there; %s", x.node.Name, err, rest)
+	return fmt.Errorf("%s: %w\nUpgrade stopped. %s", x.node.Name, err, rest)
 }
 
 // printUpgrade prints a plan, or what became of it, for scripts.
@@ -230,7 +232,7 @@ func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus
 	for _, n := range status.Nodes {
 		x := upgradeOf{node: n}
 		if n.State != "alive" {
-			x.do, x.why = stepAway, "it does not answer; upgrade again when it is back"
+			x.do, x.why = stepAway, "unreachable; rerun the upgrade when it is back online"
 			plan = append(plan, x)
 			continue
 		}
@@ -243,7 +245,7 @@ func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus
 		case err != nil:
 			x.do, x.why = stepAway, err.Error()
 		case x.of.Platform != program.Platform:
-			x.do, x.why = stepForeign, "it is "+x.of.Platform+" and needs a program of its own"
+			x.do, x.why = stepForeign, "runs on "+x.of.Platform+" and needs a binary for that platform"
 		case x.of.SHA256 == program.SHA256:
 			x.do = stepHas
 		case x.of.Obstacle != "":
@@ -280,18 +282,18 @@ func replaced(plan []upgradeOf) (list []upgradeOf) {
 // printPlan lists the steps in their order, and then who is left alone.
 func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
-	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "WHAT")
+	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION")
 	for i, x := range plan {
 		step, what := "-", x.why
 		switch {
 		case x.do == stepReplace && x.node.Role == "leader":
-			step, what = fmt.Sprint(i+1), "replace, start again; last, since it leads"
+			step, what = fmt.Sprint(i+1), "replace and restart (last, because it is the leader)"
 		case x.do == stepReplace:
-			step, what = fmt.Sprint(i+1), "replace, start again"
+			step, what = fmt.Sprint(i+1), "replace and restart"
 		case x.do == stepHas:
-			what = "runs it already"
+			what = "already up to date"
 		case x.do == stepHand:
-			what = "not by itself: " + x.why
+			what = "manual upgrade: " + x.why
 		}
 		t.Row(step, x.node.Name, x.node.Version, what)
 	}
@@ -304,12 +306,12 @@ func printByHand(ios *term.IO, plan []upgradeOf) {
 		if x.do != stepHand {
 			continue
 		}
-		fmt.Fprintf(ios.Stdout, "\non %s, %s:\n", term.Plain(x.node.Name), term.Plain(x.why))
+		fmt.Fprintf(ios.Stdout, "\nUpgrade %s manually (%s):\n", term.Plain(x.node.Name), term.Plain(x.why))
 		if x.of.PreparedFile == "" {
-			fmt.Fprintln(ios.Stdout, "  replace its program cvlab by this one, and start its node again (systemctl restart cvlab)")
+			fmt.Fprintln(ios.Stdout, "  Replace its cvlab binary with this one, then restart the node: systemctl restart cvlab")
 			continue
 		}
-		fmt.Fprintf(ios.Stdout, "  %s\n  then end its node and start it again as before; experiments go on meanwhile\n",
+		fmt.Fprintf(ios.Stdout, "  %s\n  Then restart the node with the same options. Experiments keep running.\n",
 			term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
 	}
 }

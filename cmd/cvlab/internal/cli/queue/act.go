@@ -24,8 +24,8 @@ type selection struct {
 }
 
 func (s *selection) flags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&s.project, "project", "", "all of this project")
-	c.Flags().StringSliceVar(&s.status, "status", nil, "all with this status")
+	c.Flags().StringVar(&s.project, "project", "", "select all experiments of this project")
+	c.Flags().StringSliceVar(&s.status, "status", nil, "select all experiments with this status")
 	return c
 }
 
@@ -33,10 +33,10 @@ func (s *selection) flags(c *cobra.Command) *cobra.Command {
 func actionCommands(env *cli.Env) []*cobra.Command {
 	var list []*cobra.Command
 	for _, a := range []struct{ verb, short, done, next string }{
-		{"cancel", "End experiments, waiting or running", "cancelled:", "send them back: cvlab retry %s"},
-		{"retry", "Send failed or cancelled experiments back to the queue", "back in the queue:", "watch them with: cvlab queue"},
-		{"hold", "Keep waiting experiments from starting", "held:", "let them run again: cvlab release %s"},
-		{"release", "Let held experiments wait for their turn again", "released:", "watch them with: cvlab queue"},
+		{"cancel", "Cancel pending or running experiments", "cancelled:", "Requeue: cvlab retry %s"},
+		{"retry", "Requeue failed or cancelled experiments", "back in the queue:", "View the queue: cvlab queue"},
+		{"hold", "Prevent pending experiments from starting", "held:", "Undo: cvlab release %s"},
+		{"release", "Return held experiments to the queue", "released:", "View the queue: cvlab queue"},
 	} {
 		var s selection
 		list = append(list, s.flags(&cobra.Command{
@@ -55,14 +55,14 @@ func tagCommand(env *cli.Env) *cobra.Command {
 	var add, remove []string
 	c := s.flags(&cobra.Command{
 		Use:   "tag ID… --add TAG --remove TAG",
-		Short: "Give experiments tags, or take some away",
-		Long: `tag changes single tags. Those that others add or remove at the same time stay as they are.
+		Short: "Add or remove tags",
+		Long: `Add or remove individual tags. Concurrent changes to other tags are preserved.
 
   cvlab tag 17 20-25 --add baseline,paper --remove todo
   cvlab queue --text tag:baseline`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(add)+len(remove) == 0 {
-				return cli.ArgError(cmd, "--add or --remove with tags")
+				return cli.UsageError(cmd, "Missing --add or --remove")
 			}
 			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{}}
 			if len(add) > 0 {
@@ -71,11 +71,11 @@ func tagCommand(env *cli.Env) *cobra.Command {
 			if len(remove) > 0 {
 				r.Patch.RemoveTags = &remove
 			}
-			return bulk(env, cmd, r, args, s, "tagged:", "see them with: cvlab show %s")
+			return bulk(env, cmd, r, args, s, "tagged:", "Details: cvlab show %s")
 		},
 	})
-	c.Flags().StringSliceVar(&add, "add", nil, "tags to give, separated by commas")
-	c.Flags().StringSliceVar(&remove, "remove", nil, "tags to take away")
+	c.Flags().StringSliceVar(&add, "add", nil, "comma-separated tags to add")
+	c.Flags().StringSliceVar(&remove, "remove", nil, "comma-separated tags to remove")
 	return c
 }
 
@@ -91,11 +91,11 @@ func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string,
 	some := s.project != "" || len(selected) > 0
 	switch {
 	case some && len(r.IDs) > 0:
-		return exitcode.Usagef("name experiments by number, or by --project and --status, not both")
+		return exitcode.Usagef("Specify either experiment IDs or --project and --status, not both")
 	case some:
 		r.Select = &api.BulkSelect{Project: s.project, Status: selected}
 	case len(r.IDs) == 0:
-		return cli.ArgError(cmd, "the numbers of experiments, such as 3 5-9")
+		return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
 	}
 	missing := false
 	err = cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
@@ -123,17 +123,17 @@ func priorityCommand(env *cli.Env) *cobra.Command {
 	var s selection
 	return s.flags(&cobra.Command{
 		Use:   "priority ID… LEVEL | priority --project P --status S LEVEL",
-		Short: "Change the priority of experiments to low, normal, high or urgent",
+		Short: "Set the priority of experiments: low, normal, high or urgent",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
-				return cli.ArgError(cmd, "numbers of experiments, then low, normal, high or urgent")
+				return cli.UsageError(cmd, "Missing experiment IDs or level (low, normal, high or urgent)")
 			}
 			level := args[len(args)-1]
 			if _, err := fsm.ParsePriority(level); err != nil {
 				return exitcode.Usagef("%w", err)
 			}
 			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Priority: &level}}
-			return bulk(env, cmd, r, args[:len(args)-1], s, "now "+level+":", "watch them with: cvlab queue")
+			return bulk(env, cmd, r, args[:len(args)-1], s, "now "+level+":", "View the queue: cvlab queue")
 		},
 	})
 }

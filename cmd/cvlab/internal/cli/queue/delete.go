@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,12 +23,13 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 	var yes, dry bool
 	c := s.flags(&cobra.Command{
 		Use:   "delete ID… | delete --project P --status S --older-than 90d",
-		Short: "Delete the files of runs that have ended, on all machines",
-		Long: `delete frees what runs have written, on all machines: output, metrics, checkpoints and all other files, with their copies. A machine that is
-away does its part when it is back. The record of each run stays: its number, config, results and cost. Rerun and clone go on working.`,
-		Example: `  cvlab delete 17 20-25                             these runs
-  cvlab delete --project digits --status failed     all that failed in a project
-  cvlab delete --older-than 90d --dry-run           only say what would go`,
+		Short: "Delete the files of finished runs from all machines",
+		Long: `Delete the output, metrics, checkpoints and all other files of finished runs, including their
+copies. Offline machines delete theirs when they are back. The record of each run (ID, config,
+results and cost) is kept, so it can still be rerun or cloned.`,
+		Example: `  cvlab delete 17 20-25                           # specific runs
+  cvlab delete --project digits --status failed   # all failed runs of a project
+  cvlab delete --older-than 90d --dry-run         # only show what would be deleted`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := api.DeleteRequest{}
 			var err error
@@ -42,20 +43,20 @@ away does its part when it is back. The record of each run stays: its number, co
 			some := s.project != "" || len(selected) > 0 || older > 0
 			switch {
 			case some && len(q.IDs) > 0:
-				return exitcode.Usagef("name experiments by number, or by --project, --status and --older-than, not both")
+				return exitcode.Usagef("Specify either experiment IDs or --project, --status and --older-than, not both")
 			case some:
 				q.Select = &api.BulkSelect{Project: s.project, Status: selected, OlderThan: older}
 			case len(q.IDs) == 0:
-				return cli.ArgError(cmd, "the numbers of runs, such as 3 5-9")
+				return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
 			}
 			return env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 				return deleteFiles(ctx, env.IO, c, q, yes, dry)
 			})(cmd, nil)
 		},
 	})
-	c.Flags().Var(&older, "older-than", "all that ended longer ago than this, such as 90d")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only say which files would be deleted")
+	c.Flags().Var(&older, "older-than", "select runs that finished more than this long ago, such as 90d")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show what would be deleted without deleting it")
 	return c
 }
 
@@ -69,18 +70,18 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 		case dry && ios.JSON:
 			return ios.PrintJSON(would)
 		}
-		said := fmt.Sprintf("%s of files of %s: %s", term.Size(would.Bytes), term.Count(len(would.Experiments), "run"), display.Ranges(would.Experiments))
+		said := fmt.Sprintf("%s of files from %s: %s", term.Size(would.Bytes), term.Count(len(would.Experiments), "run"), display.Ranges(would.Experiments))
 		if would.Message != "" {
 			fmt.Fprintln(ios.Stderr, term.Plain(would.Message))
 		}
 		if dry {
-			fmt.Fprintln(ios.Stdout, "would delete "+said)
+			fmt.Fprintln(ios.Stdout, "Would delete "+said)
 			return nil
 		}
 		if !term.IsTerminal(ios.Stdin) {
-			return exitcode.Usagef("this deletes %s; add --yes to do it without a question", said)
+			return exitcode.Usagef("This would delete %s. Pass --yes to confirm", said)
 		}
-		agreed, err := ios.Confirm(ctx, "Delete "+said+"? They cannot be brought back.")
+		agreed, err := ios.Confirm(ctx, "Delete "+said+"? This cannot be undone.")
 		if err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	if done.Message != "" {
 		fmt.Fprintln(ios.Stderr, term.Plain(done.Message))
 	}
-	fmt.Fprintf(ios.Stdout, "deleted %s of files of: %s\n", term.Size(done.Bytes), display.Ranges(done.Experiments))
+	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s\n", term.Size(done.Bytes), display.Ranges(done.Experiments))
 	return nil
 }
 
@@ -113,9 +114,9 @@ func filesLine(e api.Experiment) string {
 	case e.FilesDeleted != nil:
 		return e.FilesDeleted.Sentence
 	case e.FilesExpireAt != nil:
-		return cmp.Or(text, "they") + "; deleted on " + e.FilesExpireAt.Local().Format("2006-01-02") + " unless you tag the run keep"
+		return strings.TrimPrefix(text+"; will be deleted on ", "; ") + e.FilesExpireAt.Local().Format("2006-01-02") + " unless the run is tagged keep"
 	case e.FilesKeptFor != "" && text != "":
-		return text + "; kept: " + map[api.KeptFor]string{"best": "the best run of its project", "tag": "tagged keep", "imported": "imported"}[e.FilesKeptFor]
+		return text + "; retained: " + map[api.KeptFor]string{"best": "best run of its project", "tag": "tagged keep", "imported": "imported"}[e.FilesKeptFor]
 	}
 	return text
 }

@@ -49,18 +49,19 @@ func mineCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "mine",
 		Aliases: []string{"home"},
-		Short:   "Show what has ended since you last looked, what of yours runs and waits, and which GPUs are free",
-		Long: `mine is the start page for the terminal. A sweep is one line.
+		Short:   "Show your recent results, your queue and free GPUs",
+		Long: `Show an overview of your experiments, with one line per sweep.
 
-The news begin where your last look on this computer ended; the first time, a day ago. For half an hour after a look, another one
-shows the same news again. With --since or --json nothing counts as a look, so scripts take no news away from you.
+It lists the experiments that finished since you last ran it on this computer, or in the last
+day on first use. Running it again within 30 minutes shows the same list. With --since or
+--json, nothing is marked as seen, so scripts do not hide results from you.
 
   cvlab mine
   cvlab mine --since -7d`,
-		Args: cli.ExactArgs(0, "no argument"),
+		Args: cli.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return mine(ctx, env.IO, c, since) }),
 	}
-	c.Flags().StringVar(&since, "since", "", "what has ended since then: 2026-12-19, 2026-12-19T14:30, yesterday, -7d")
+	c.Flags().StringVar(&since, "since", "", "show experiments that finished since this time: 2026-12-19, 2026-12-19T14:30, yesterday, -7d")
 	return c
 }
 
@@ -95,7 +96,7 @@ func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) err
 	}
 	all[who] = visit
 	if err := all.save(); err != nil {
-		fmt.Fprintf(ios.Stderr, "these news will be shown again: %v\n", err)
+		fmt.Fprintf(ios.Stderr, "warning: these results will be shown again: %v\n", err)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (all savedLooks) save() error {
 		err = os.WriteFile(path, text, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("note the time of this look: %w", err)
+		return fmt.Errorf("mark results as seen: %w", err)
 	}
 	return nil
 }

@@ -21,12 +21,12 @@ func printOverview(ios *term.IO, x overview, now time.Time) error {
 		columns []string
 		cells   func([]api.Experiment, time.Time) []string
 	}{
-		{"ended since " + api.ClockText(x.Since.Local(), now), bySweep(x.Ended), []string{"STATUS", "ENDED", "RESULT"}, x.endedCells},
-		{"running", bySweep(x.Running), []string{"PROGRESS", "LEFT", "SO FAR"}, x.runningCells},
-		{"next in line", waiting[:min(len(waiting), forecastLines)], []string{"STATUS", "FORECAST"}, x.waitingCells},
+		{"Finished since " + api.ClockText(x.Since.Local(), now), bySweep(x.Ended), []string{"STATUS", "FINISHED", "RESULT"}, x.endedCells},
+		{"Running", bySweep(x.Running), []string{"PROGRESS", "REMAINING", "RESULT SO FAR"}, x.runningCells},
+		{"Up next", waiting[:min(len(waiting), forecastLines)], []string{"STATUS", "EXPECTED START"}, x.waitingCells},
 	} {
 		if len(part.lines) == 0 {
-			fmt.Fprintf(ios.Stdout, "%s: nothing\n\n", part.title)
+			fmt.Fprintf(ios.Stdout, "%s: none\n\n", part.title)
 			continue
 		}
 		fmt.Fprintf(ios.Stdout, "%s:\n", part.title)
@@ -44,7 +44,7 @@ func printOverview(ios *term.IO, x overview, now time.Time) error {
 		fmt.Fprintln(ios.Stdout)
 	}
 	if len(waiting) > forecastLines {
-		fmt.Fprintf(ios.Stdout, "%d wait in all: cvlab queue --user %s\n\n", len(x.Waiting), term.Plain(x.User))
+		fmt.Fprintf(ios.Stdout, "%d queued in total: cvlab queue --user %s\n\n", len(x.Waiting), term.Plain(x.User))
 	}
 	return printGlance(ios, x, now)
 }
@@ -128,7 +128,7 @@ func (x overview) runningCells(line []api.Experiment, _ time.Time) []string {
 	var seconds *float64
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress, seconds = fmt.Sprintf("%d of %d ended, %d running", ended, s.Total, len(line)), s.Left
+		progress, seconds = fmt.Sprintf("%d of %d finished, %d running", ended, s.Total, len(line)), s.Left
 	} else if e.Progress != nil {
 		progress, seconds = display.Progress(*e.Progress), e.Progress.Left
 	}
@@ -179,7 +179,7 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 	}
 	fmt.Fprintln(ios.Stdout, term.Plain(strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": ")))
 	if len(held) > 0 {
-		t := term.NewTable(ios.Stdout, "WHO", "GPUS", "UNTIL", "WHERE")
+		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES")
 		for _, who := range slices.Sorted(maps.Keys(held)) {
 			h, until := held[who], "-"
 			if len(h.ends) > 0 {
@@ -194,6 +194,6 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(ios.Stdout, "your share of recent use: %.0f%% (%.1f GPU hours)\n", 100*x.Share.Fraction, x.Share.GPUSeconds/3600)
+	_, err := fmt.Fprintf(ios.Stdout, "Your share of recent usage: %.0f%% (%.1f GPU hours)\n", 100*x.Share.Fraction, x.Share.GPUSeconds/3600)
 	return err
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -18,11 +19,11 @@ import (
 
 // printMoved says which experiments a move has put back, and when it could not go as far as was asked.
 func printMoved(ios *term.IO, moved api.Moved) error {
-	fmt.Fprintf(ios.Stdout, "moved %s, past %s\n", display.Ranges(moved.Experiments), display.Ranges(moved.Overtaken))
+	fmt.Fprintf(ios.Stdout, "Moved %s past %s\n", display.Ranges(moved.Experiments), display.Ranges(moved.Overtaken))
 	if moved.Message != "" {
 		fmt.Fprintln(ios.Stderr, term.Plain(moved.Message))
 	}
-	ios.Hint("the order: cvlab queue")
+	ios.Hint("View the new order: cvlab queue")
 	return nil
 }
 
@@ -30,11 +31,9 @@ func printMoved(ios *term.IO, moved api.Moved) error {
 func moveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move ID… up|down|top|bottom|before=ID",
-		Short: "Let waiting experiments start earlier or later than others of their priority",
+		Short: "Reorder pending experiments within their priority",
+		Args:  cli.RangeArgs(2, math.MaxInt, "experiment IDs or position, such as 3 5-9 top"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return cli.ArgError(cmd, "the numbers of experiments and a place, such as 3 5-9 top, or 3 before=2")
-			}
 			numbers, err := cli.ParseIDs(args[:len(args)-1])
 			if err != nil {
 				return err
@@ -43,7 +42,7 @@ func moveCommand(env *cli.Env) *cobra.Command {
 			if other, is := strings.CutPrefix(m.To, "before="); is {
 				m.To = ""
 				if m.Before, err = strconv.ParseUint(other, 10, 64); err != nil || m.Before == 0 {
-					return exitcode.Usagef("before= takes the number of an experiment")
+					return exitcode.Usagef("Invalid position: before= requires an experiment ID")
 				}
 			}
 			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Moved, error) {

@@ -41,28 +41,27 @@ func queueCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "queue",
 		Aliases: []string{"ls", "status"},
-		Short:   "Show what runs and what waits, and why",
-		Long: `queue shows what runs and waits. With --all, --status, --sweep, --text, --since or --until it also finds what has ended.
+		Short:   "List running and queued experiments",
+		Long: `List running and queued experiments. With --all, --status, --sweep, --text, --since or --until,
+finished experiments are included too. Dates are in this machine's time zone.
 
-  cvlab queue --sweep 17 --sort -max.val_acc -n 3     the best three runs of a sweep
-  cvlab queue --status failed --since yesterday       what has failed since yesterday, 0:00
-  cvlab queue --text "user:ana lr<0.01 ended>-7d"     runs by owner, values and dates
-
-Dates are in the time zone of this machine.`,
-		Args: cli.ExactArgs(0, "no argument; for one experiment: cvlab show ID"),
+  cvlab queue --sweep 17 --sort -max.val_acc -n 3   # the three best runs of a sweep
+  cvlab queue --status failed --since yesterday     # failures since yesterday at 00:00
+  cvlab queue --text "user:ana lr<0.01 ended>-7d"   # filter by user, values and dates`,
+		Args: cli.ExactArgs(0, "\nTo view one experiment: cvlab show ID"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return listQueue(env, cmd, f) },
 	}
-	c.Flags().BoolVarP(&f.all, "all", "a", false, "also what has ended")
-	c.Flags().StringSliceVar(&f.status, "status", nil, "only these: pending, running, completed, failed, cancelled, held")
-	c.Flags().StringVar(&f.project, "project", "", "only this project")
-	c.Flags().StringVar(&f.user, "user", "", "only this user's")
-	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "at most so many, up to 1000")
-	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "only this sweep, by the number of its first experiment")
-	c.Flags().StringVar(&f.text, "text", "", "only what matches these words, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
-	c.Flags().StringVar(&f.since, "since", "", "only what has ended since then, or not yet: 2026-12-19, 2026-12-19T14:30, today, -7d")
-	c.Flags().StringVar(&f.until, "until", "", "only what had ended by then")
-	c.Flags().StringVar(&f.sort, "sort", "", "order: -metrics.val_acc (best last value first), min.loss, -ended, name, params.lr and others")
-	c.Flags().StringVar(&f.cursor, "cursor", "", "go on behind a page: \"next\" in its JSON")
+	c.Flags().BoolVarP(&f.all, "all", "a", false, "include finished experiments")
+	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held")
+	c.Flags().StringVar(&f.project, "project", "", "filter by project")
+	c.Flags().StringVar(&f.user, "user", "", "filter by user")
+	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of experiments to list, up to 1000")
+	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "filter by sweep, identified by the ID of its first experiment")
+	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
+	c.Flags().StringVar(&f.since, "since", "", "list experiments that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
+	c.Flags().StringVar(&f.until, "until", "", "list experiments that had finished by this time")
+	c.Flags().StringVar(&f.sort, "sort", "", "sort key, such as -metrics.val_acc (highest last value first), min.loss, -ended, name or params.lr")
+	c.Flags().StringVar(&f.cursor, "cursor", "", "continue from the \"next\" field of a previous page's JSON")
 	return c
 }
 
@@ -73,7 +72,7 @@ func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
 		return err
 	}
 	if f.limit < 1 || f.limit > 1000 {
-		return exitcode.Usagef("--limit is from 1 to 1000")
+		return exitcode.Usagef("Invalid --limit: expected 1 to 1000")
 	}
 	q := api.QueueQuery{Status: selected, Project: f.project, User: f.user, Sweep: f.sweep, Text: f.text, Since: f.since, Until: f.until, Limit: f.limit, Cursor: f.cursor, Sort: "-id"}
 	if f.text != "" || f.since != "" || f.until != "" {
@@ -85,7 +84,7 @@ func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
 	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Queue, error) {
 		page, err := c.Queue(ctx, q)
 		if err == nil && (q.Since != "" && page.Since == nil || q.Until != "" && page.Until == nil) {
-			err = fmt.Errorf("%s runs an older cvlab, which does not know --since and --until; ask another machine with --server, or upgrade it", c.URL())
+			err = fmt.Errorf("%s runs an older cvlab that does not support --since and --until\nUpgrade it, or choose another machine with --server", c.URL())
 		}
 		return page, err
 	}, func(ios *term.IO, page api.Queue) error { return printQueue(ios, page, q.Sort) })(cmd, nil)
@@ -136,7 +135,7 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 	printSpan(ios, page)
 	display.PrintCounts(ios, page.Counts)
 	if len(page.Experiments) == 0 {
-		ios.Hint("submit one with: cvlab run config.yaml")
+		ios.Hint("Submit an experiment: cvlab run config.yaml")
 		return nil
 	}
 	fmt.Fprintln(ios.Stdout)
@@ -171,20 +170,20 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 		return err
 	}
 	if page.Next != "" {
-		fmt.Fprintf(ios.Stdout, "only the first %d are shown; --limit shows more\n", len(page.Experiments))
+		fmt.Fprintf(ios.Stdout, "Showing the first %d. Use --limit to show more\n", len(page.Experiments))
 	}
 	for _, hint := range []struct {
 		status fsm.Status
 		next   string
 	}{
-		{fsm.Pending, "why one waits: cvlab why %d"}, {fsm.Running, "follow one with: cvlab logs -f %d"},
-		{fsm.Held, "let one run: cvlab release %d"}, {fsm.Failed, "why one failed: cvlab why %d"},
+		{fsm.Pending, "See why it is pending: cvlab why %d"}, {fsm.Running, "Follow its output: cvlab logs -f %d"},
+		{fsm.Held, "Release it: cvlab release %d"}, {fsm.Failed, "See why it failed: cvlab why %d"},
 	} {
 		if i := slices.IndexFunc(page.Experiments, func(e api.Experiment) bool { return e.Status == hint.status }); i >= 0 {
 			ios.Hint(hint.next, page.Experiments[i].ID)
 			return nil
 		}
 	}
-	ios.Hint("all of one: cvlab show %d", page.Experiments[0].ID)
+	ios.Hint("Details: cvlab show %d", page.Experiments[0].ID)
 	return nil
 }

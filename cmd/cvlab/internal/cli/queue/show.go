@@ -18,7 +18,7 @@ import (
 )
 
 func showCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "show", "Show one experiment with its attempts", func(ctx context.Context, c *client.Client, id uint64) (api.Detail, error) { return c.Get(ctx, id) }, printDetail)
+	return cli.ExperimentCommand(env, "show", "Show an experiment and its attempts", func(ctx context.Context, c *client.Client, id uint64) (api.Detail, error) { return c.Get(ctx, id) }, printDetail)
 }
 
 func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
@@ -39,7 +39,7 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	}
 	line("command", cmp.Or(d.Spec.Shell, strings.Join(d.Spec.Command, " "), "cvlab-kit"))
 	if d.RerunOf != nil {
-		line("repeats", fmt.Sprintf("%d; what differs: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
+		line("repeats", fmt.Sprintf("%d; compare with: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
 	}
 	line("options", display.Params(d.Spec.Options))
 	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
@@ -51,7 +51,7 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	if d.GPUSeconds > 0 {
 		used := display.Hours(d.GPUSeconds) + " GPU hours"
 		if d.IdleGPUSeconds != nil {
-			used += ", " + display.Hours(*d.IdleGPUSeconds) + " of them idle"
+			used += ", " + display.Hours(*d.IdleGPUSeconds) + " idle"
 		}
 		line("used", used)
 	}
@@ -67,7 +67,7 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	line("notes", d.Notes)
 	if len(d.Attempts) > 0 {
 		fmt.Fprintln(ios.Stdout)
-		t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "TOOK", "RESULT")
+		t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT")
 		for _, a := range d.Attempts {
 			t.Row(fmt.Sprint(a.Number), cmp.Or(among(a.Parts), a.Node), gpus(a.GPUs), clock(a.StartedAt), took(a, time.Now()), origin(a)+a.Sentence+placement(a))
 			for _, x := range a.Parts {
@@ -81,15 +81,15 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	}
 	switch d.Status {
 	case fsm.Pending:
-		ios.Hint("why it waits: cvlab why %d", d.ID)
+		ios.Hint("See why it is pending: cvlab why %d", d.ID)
 	case fsm.Running:
-		ios.Hint("follow it with: cvlab logs -f %d", d.ID)
+		ios.Hint("Follow its output: cvlab logs -f %d", d.ID)
 	default:
 		if d.StoppedEarly {
-			ios.Hint("continue it to its end: cvlab retry %d", d.ID)
+			ios.Hint("Run it to completion: cvlab retry %d", d.ID)
 		}
 		if d.FilesDeleted == nil {
-			ios.Hint("its output: cvlab logs %d", d.ID)
+			ios.Hint("View its output: cvlab logs %d", d.ID)
 		}
 	}
 	return nil
@@ -123,9 +123,9 @@ func origin(a api.Attempt) string {
 	case a.Resumed != nil:
 		return fmt.Sprintf("resumed from checkpoint %d of attempt %d; ", a.Resumed.Seq, a.Resumed.Attempt)
 	case a.Anew != "":
-		return fmt.Sprintf("started over: %s; ", a.Anew)
+		return fmt.Sprintf("restarted from the beginning: %s; ", a.Anew)
 	case a.Number > 1 && a.StartedAt != nil:
-		return "started over; "
+		return "restarted from the beginning; "
 	}
 	return ""
 }

@@ -34,16 +34,17 @@ func waitCommand(env *cli.Env) *cobra.Command {
 	var f waitFlags
 	c := &cobra.Command{
 		Use:   "wait ID… | wait --sweep N | wait --project P",
-		Short: "Wait until experiments have ended, and say by the exit code how",
-		Long: `wait returns when all of the experiments have ended, and names each as it ends. Retries belong to an experiment: it has ended when
-nothing more happens by itself. Any machine may die meanwhile.
+		Short: "Wait for experiments to finish",
+		Long: `Wait until all specified experiments have finished, including their automatic retries, and print
+each one as it finishes. The wait survives the failure of any machine. --project waits for the
+experiments that are currently running or queued in that project.
+
+Exits with 0 if all experiments completed (with --any, at least one), 8 if one failed or was
+cancelled, and 124 on timeout.
 
   cvlab wait 17 20-25 && echo "all completed"
   cvlab wait --sweep 17 --timeout 12h
-  cvlab wait --project vit --any
-
-Exit codes: 0 when all have completed, or with --any one of them, 8 when one has failed or was cancelled, 124 when the time is over.
---project waits for what runs or waits there now.`,
+  cvlab wait --project vit --any`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			numbers, err := cli.ParseIDs(args)
 			if err != nil {
@@ -56,15 +57,15 @@ Exit codes: 0 when all have completed, or with --any one of them, 8 when one has
 				}
 			}
 			if given != 1 {
-				return cli.ArgError(cmd, "the numbers of experiments, or --sweep, or --project")
+				return cli.UsageError(cmd, "Specify exactly one of experiment IDs, --sweep and --project")
 			}
 			return runWait(cmd.Context(), env, f, numbers)
 		},
 	}
-	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "all of a sweep, by the number of its first experiment")
-	c.Flags().StringVar(&f.project, "project", "", "all that runs or waits in a project now")
-	c.Flags().BoolVar(&f.any, "any", false, "only until one of them has ended")
-	c.Flags().Var(&f.timeout, "timeout", "wait no longer than this, such as 90m or 12h")
+	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "wait for a sweep, identified by the ID of its first experiment")
+	c.Flags().StringVar(&f.project, "project", "", "wait for the running and queued experiments of this project")
+	c.Flags().BoolVar(&f.any, "any", false, "return as soon as one experiment finishes")
+	c.Flags().Var(&f.timeout, "timeout", "maximum time to wait, such as 90m or 12h")
 	return c
 }
 
@@ -80,7 +81,7 @@ type waitedFor struct {
 	told  map[uint64]bool // whose end was said
 }
 
-var errEnough = errors.New("what was waited for has happened")
+var errEnough = errors.New("wait condition met")
 
 func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) error {
 	c, err := env.ConnectAll(ctx)
@@ -120,7 +121,7 @@ func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) e
 	return err
 }
 
-var errTimeOver = errors.New("the time is over")
+var errTimeOver = errors.New("timed out")
 
 // hear takes one event. Each stream begins with a hello: what is read after that, and what the stream tells, leave no gap.
 func (a *waitedFor) hear(ctx context.Context, c *client.Client, e api.Event) error {
@@ -185,7 +186,7 @@ func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) err
 		query.Set("cursor", page.Next)
 	}
 	if a.flags.sweep > 0 && len(known) == 0 {
-		return fmt.Errorf("there is no sweep %d; cvlab queue --all lists experiments", a.flags.sweep)
+		return fmt.Errorf("sweep %d not found\nList experiments with: cvlab queue --all", a.flags.sweep)
 	}
 	a.known = known
 	return nil
@@ -199,7 +200,7 @@ func (a *waitedFor) look() error {
 		if !e.Status.Ended() {
 			if e.Status == fsm.Held && !a.told[id] {
 				a.told[id] = true
-				fmt.Fprintf(a.ios.Stderr, "%d is held and does not run before: cvlab release %d\n", id, id)
+				fmt.Fprintf(a.ios.Stderr, "Experiment %d is held. To let it run: cvlab release %d\n", id, id)
 			}
 			continue
 		}
@@ -243,7 +244,7 @@ func (a *waitedFor) result(late bool) error {
 	}
 	switch {
 	case late:
-		return &exitcode.Error{Code: exitcode.Timeout, Err: fmt.Errorf("%w, and these have not ended: %s", errTimeOver, display.Ranges(slices.Clone(open)))}
+		return &exitcode.Error{Code: exitcode.Timeout, Err: fmt.Errorf("%w; still unfinished: %s", errTimeOver, display.Ranges(slices.Clone(open)))}
 	case failed > 0 && (!a.flags.any || completed == 0):
 		return &exitcode.Error{Code: exitcode.Partial}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 func whyCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "why", "Explain why an experiment waits and until when, why it waited, or why it failed", func(ctx context.Context, c *client.Client, id uint64) (api.Explanation, error) { return c.Why(ctx, id) }, printWhy)
+	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, was delayed or failed", func(ctx context.Context, c *client.Client, id uint64) (api.Explanation, error) { return c.Why(ctx, id) }, printWhy)
 }
 
 func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
@@ -27,26 +27,26 @@ func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
 	}
 	printPlaces(ios, x, now)
 	if x.Start != "" {
-		fmt.Fprintf(ios.Stdout, "would start it: %s\n", term.Plain(x.Start))
+		fmt.Fprintf(ios.Stdout, "To start it: %s\n", term.Plain(x.Start))
 	}
 	if x.Left != nil {
-		fmt.Fprintf(ios.Stdout, "ends %s, judged by %s\n", x.Left.Text(now), term.Plain(x.Left.Basis))
+		fmt.Fprintf(ios.Stdout, "Expected to finish %s, based on %s\n", x.Left.Text(now), term.Plain(x.Left.Basis))
 	}
 	for _, text := range slices.Concat(x.Hints, x.Waited) {
 		fmt.Fprintln(ios.Stdout, term.Plain(text))
 	}
 	if x.StartsBy != nil {
-		fmt.Fprintf(ios.Stdout, "promised to start by %s, unless a higher priority comes or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
+		fmt.Fprintf(ios.Stdout, "Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
 	}
 	switch {
 	case x.Estimate != nil:
-		fmt.Fprintf(ios.Stdout, "in about %s: %s\n", term.Duration(time.Duration(x.Estimate.Seconds*float64(time.Second))), term.Plain(x.Estimate.Basis))
+		fmt.Fprintf(ios.Stdout, "Starts in about %s: %s\n", term.Duration(time.Duration(x.Estimate.Seconds*float64(time.Second))), term.Plain(x.Estimate.Basis))
 	case x.Line > 0:
-		fmt.Fprintln(ios.Stdout, "an estimate needs a time limit, progress or earlier runs of what is ahead of it: cvlab help scheduling")
+		fmt.Fprintln(ios.Stdout, "No start estimate: the experiments ahead have no time limit, progress or earlier runs. Learn more: cvlab help scheduling")
 	case x.Status == fsm.Pending:
-		fmt.Fprintln(ios.Stdout, "no estimate of when")
+		fmt.Fprintln(ios.Stdout, "No start estimate")
 	case x.Status == fsm.Failed:
-		ios.Hint("its output: cvlab logs %d", id)
+		ios.Hint("View its output: cvlab logs %d", id)
 	}
 	return nil
 }

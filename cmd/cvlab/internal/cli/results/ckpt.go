@@ -18,22 +18,21 @@ import (
 func CkptCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ckpt",
-		Short: "List checkpoints, or say from within a run that one is whole",
-		Long: `An experiment that is started again goes on from its newest whole checkpoint: it finds it in CVLAB_RESUME_FROM.
-
-A checkpoint counts when the run has renamed it into CVLAB_CKPT_DIR:
+		Short: "List checkpoints, or mark one as complete from within a run",
+		Long: `A restarted experiment resumes from its latest complete checkpoint, whose path it finds in
+CVLAB_RESUME_FROM. To publish a checkpoint, rename it into CVLAB_CKPT_DIR:
 
   torch.save(state, f"{dir}/.epoch3.part"); os.replace(f"{dir}/.epoch3.part", f"{dir}/epoch3.pt")
 
-or, for what cannot be renamed, when it says so after the last byte:
+If it cannot be renamed, mark it as complete after writing it:
 
   cvlab ckpt done "$CVLAB_RUN_DIR/lightning_logs/last.ckpt"`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return exitcode.Usagef("there is no command %q; see cvlab ckpt --help", "ckpt "+args[0])
+				return exitcode.Usagef("Unknown command %q. See cvlab ckpt --help", "ckpt "+args[0])
 			}
-			return cli.ArgError(cmd, "ls ID or done PATH; see cvlab ckpt --help")
+			return cli.UsageError(cmd, "Missing subcommand: ls ID or done PATH")
 		},
 	}
 	c.AddCommand(ckptListCommand(env))
@@ -44,10 +43,10 @@ func ckptListCommand(env *cli.Env) *cobra.Command {
 	ask := func(ctx context.Context, c *client.Client, id uint64) (api.CheckpointsAnswer, error) {
 		return c.Checkpoints(ctx, id)
 	}
-	return cli.ExperimentCommand(env, "ls", "List the newest checkpoints of an experiment", ask, func(ios *term.IO, id uint64, found api.CheckpointsAnswer) error {
+	return cli.ExperimentCommand(env, "ls", "List an experiment's latest checkpoints", ask, func(ios *term.IO, id uint64, found api.CheckpointsAnswer) error {
 		if len(found.Checkpoints) == 0 {
-			fmt.Fprintf(ios.Stdout, "experiment %d has published no checkpoint\n", id)
-			ios.Hint("how a run does that: cvlab ckpt --help")
+			fmt.Fprintf(ios.Stdout, "Experiment %d has no checkpoints\n", id)
+			ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
 			return nil
 		}
 		t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "NODE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
@@ -58,7 +57,7 @@ func ckptListCommand(env *cli.Env) *cobra.Command {
 		if err := t.Flush(); err != nil {
 			return err
 		}
-		ios.Hint("which one an attempt went on from: cvlab show %d", id)
+		ios.Hint("See which one each attempt resumed from: cvlab show %d", id)
 		return nil
 	})
 }

@@ -18,8 +18,8 @@ func diffCommand(env *cli.Env) *cobra.Command {
 	var patch bool
 	c := &cobra.Command{
 		Use:   "diff A B",
-		Short: "Show what differs between two experiments: config, code, machine, results",
-		Args:  cli.ExactArgs(2, "the numbers of two experiments"),
+		Short: "Compare the config, code, machine and results of two experiments",
+		Args:  cli.ExactArgs(2, "experiment ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := cli.ParseID(args[0])
 			if err != nil {
@@ -33,7 +33,7 @@ func diffCommand(env *cli.Env) *cobra.Command {
 				func(ios *term.IO, d api.Diff) error { return printDiff(ios, d, patch) })(cmd, args)
 		},
 	}
-	c.Flags().BoolVarP(&patch, "patch", "p", false, "show the changed lines of the code too")
+	c.Flags().BoolVarP(&patch, "patch", "p", false, "also show the changed lines of code")
 	return c
 }
 
@@ -48,12 +48,12 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	}
 	add("config", d.Config)
 	if !d.Code.Same {
-		add("code", []api.DiffValue{{Key: "is", A: d.Code.A, B: d.Code.B}})
+		add("code", []api.DiffValue{{Key: "version", A: d.Code.A, B: d.Code.B}})
 	}
 	add("machine", d.Machine)
 	add("result", d.Results)
 	if rows == 0 {
-		fmt.Fprintf(ios.Stdout, "nothing differs between %d and %d\n", d.A, d.B)
+		fmt.Fprintf(ios.Stdout, "No differences between %d and %d\n", d.A, d.B)
 	} else if err := t.Flush(); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(n))
 	}
 	if len(d.Code.Files) > 0 && !patch {
-		ios.Hint("the changed lines: cvlab diff -p %d %d", d.A, d.B)
+		ios.Hint("Show the changed lines: cvlab diff -p %d %d", d.A, d.B)
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func filesCommand(env *cli.Env) *cobra.Command {
 	var attempt, rank int
 	c := &cobra.Command{
 		Use:   "files ID",
-		Short: "List what an experiment has written, from any machine",
-		Args:  cli.ExactArgs(1, "the number of one experiment"),
+		Short: "List an experiment's files",
+		Args:  cli.ExactArgs(1, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
@@ -33,8 +33,8 @@ func filesCommand(env *cli.Env) *cobra.Command {
 }
 
 func runFlags(c *cobra.Command, attempt, rank *int) {
-	c.Flags().IntVar(attempt, "attempt", 0, "of this attempt (default: the newest)")
-	c.Flags().IntVar(rank, "rank", 0, "of this machine of a gang, counted from 0")
+	c.Flags().IntVar(attempt, "attempt", 0, "attempt number (default: the latest)")
+	c.Flags().IntVar(rank, "rank", 0, "rank of the machine in a multi-node experiment, starting at 0")
 }
 
 // filesShown is how many files a terminal gets; scripts get all.
@@ -57,10 +57,10 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	case ios.JSON:
 		return ios.PrintJSON(all)
 	case len(all.Files) == 0:
-		fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "it has written nothing")))
+		fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "No files yet")))
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, "PATH", "KIND", "SIZE", "CHANGED")
+	t := term.NewTable(ios.Stdout, "PATH", "KIND", "SIZE", "MODIFIED")
 	for _, f := range all.Files {
 		kind := f.Kind
 		if kind == "other" {
@@ -79,19 +79,19 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		fmt.Fprintf(ios.Stdout, "%s, %s\n", term.Count(len(all.Files), "file"), term.Size(sum))
 	}
 	if all.Next != "" {
-		fmt.Fprintf(ios.Stderr, "these are the first %d files, and there are more; --json lists all\n", len(all.Files))
+		fmt.Fprintf(ios.Stderr, "Showing the first %d files. Use --json to list all\n", len(all.Files))
 	}
 	if all.Passed > 0 {
-		fmt.Fprintf(ios.Stderr, "%d links, pipes or devices are not shown\n", all.Passed)
+		fmt.Fprintf(ios.Stderr, "Not shown: %d links, pipes or devices\n", all.Passed)
 	}
 	f := all.Files[0]
 	if all.Source != f.Node {
-		fmt.Fprintf(ios.Stderr, "%s is away; these are the copies on %s\n", term.Plain(f.Node), term.Plain(all.Source))
+		fmt.Fprintf(ios.Stderr, "%s is offline; showing the copies on %s\n", term.Plain(f.Node), term.Plain(all.Source))
 	}
-	copies := "not copied yet"
+	copies := "not replicated yet"
 	if all.Copies > 0 {
 		copies = fmt.Sprintf("copies: %d", all.Copies)
 	}
-	ios.Hint("written by attempt %d on %s (%s); fetch them with: cvlab get %d [PATH]", f.Attempt, term.Plain(f.Node), copies, q.ID)
+	ios.Hint("Written by attempt %d on %s (%s). Download: cvlab get %d [PATH]", f.Attempt, term.Plain(f.Node), copies, q.ID)
 	return nil
 }

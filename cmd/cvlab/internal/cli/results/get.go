@@ -30,23 +30,19 @@ func getCommand(env *cli.Env) *cobra.Command {
 	var dir string
 	c := &cobra.Command{
 		Use:   "get ID [PATH] [-o DIR]",
-		Short: "Fetch what an experiment has written, from any machine",
-		Long: `get fetches one file, one directory, or everything that an experiment has written. Each file appears when it is whole and its
-checksum is right. The same command again goes on with a transfer that was broken off, and leaves alone what is there already.`,
-		Example: `  cvlab get 17                          everything, into ./cvlab-17
-  cvlab get 17 checkpoints -o /data     one directory, as /data/checkpoints
-  cvlab get 17 checkpoints/last.pt      one file, as ./last.pt`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 1 || len(args) > 2 {
-				return cli.ArgError(cmd, "the number of one experiment, and perhaps the path of a file or directory")
-			}
-			return nil
-		},
+		Short: "Download an experiment's files",
+		Long: `Download one file, one directory or all files of an experiment. Each file appears only after it
+is complete and its checksum is verified. Rerun the command to resume an interrupted download;
+files that are up to date are skipped.`,
+		Example: `  cvlab get 17                        # all files, into ./cvlab-17
+  cvlab get 17 checkpoints -o /data   # one directory, as /data/checkpoints
+  cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt`,
+		Args: cli.RangeArgs(1, 2, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			wanted := ""
 			if len(args) == 2 {
 				if wanted = path.Clean(strings.TrimSuffix(args[1], "/")); !fs.ValidPath(wanted) {
-					return exitcode.Usagef("%q is no path below the run directory; cvlab files %d lists them", args[1], id)
+					return exitcode.Usagef("Invalid path %q: expected a path inside the run directory. List files with: cvlab files %d", args[1], id)
 				}
 			}
 			if dir == "" {
@@ -62,14 +58,14 @@ checksum is right. The same command again goes on with a transfer that was broke
 		}),
 	}
 	runFlags(c, &attempt, &rank)
-	c.Flags().StringVarP(&dir, "output", "o", "", "directory to put it into (default: this one, or ./cvlab-ID for everything)")
+	c.Flags().StringVarP(&dir, "output", "o", "", "destination directory (default: the current one, or ./cvlab-ID for all files)")
 	return c
 }
 
 // get fetches the file or directory wanted ("" is all) into a directory, which nothing leaves.
 func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, wanted, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make the directory: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -101,17 +97,17 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
-			return fmt.Errorf("experiment %d has written nothing yet", q.ID)
+			return fmt.Errorf("experiment %d has no files yet", q.ID)
 		}
-		return fmt.Errorf("experiment %d has no file or directory %s; cvlab files %d lists what it has", q.ID, term.Plain(wanted), q.ID)
+		return fmt.Errorf("experiment %d has no file or directory %s\nList its files with: cvlab files %d", q.ID, term.Plain(wanted), q.ID)
 	}
 	if g.passed > 0 && wanted == "" {
-		fmt.Fprintf(ios.Stderr, "%d links, pipes or devices were left out\n", g.passed)
+		fmt.Fprintf(ios.Stderr, "Skipped %d links, pipes or devices\n", g.passed)
 	}
 	answer := map[string]any{"directory": dir, "fetched": g.got, "already_there": g.had, "bytes": g.bytes}
-	text := fmt.Sprintf("%s in %s, %s fetched", term.Count(g.got+g.had, "file"), dir, term.Size(uint64(g.bytes)))
+	text := fmt.Sprintf("%s in %s, %s downloaded", term.Count(g.got+g.had, "file"), dir, term.Size(uint64(g.bytes)))
 	if g.had > 0 {
-		text += fmt.Sprintf("; %d of them there already", g.had)
+		text += fmt.Sprintf("; %d already up to date", g.had)
 	}
 	return ios.Done(answer, "%s", text)
 }
@@ -146,12 +142,12 @@ const (
 	mostSilence  = time.Minute
 )
 
-var errUnsteady = errors.New("it is changed faster than it can be fetched; fetch it again when the run has ended")
+var errUnsteady = errors.New("the file changes faster than it can be downloaded; retry after the run has finished")
 
 // file fetches one file through a temporary name, which is the same each time, so that a later call goes on with it.
 func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 	if !fs.ValidPath(name) {
-		return errors.New("the server gave a name that leads out of the directory")
+		return errors.New("the server returned a path outside the destination directory")
 	}
 	if same, err := g.sameAs(ctx, f, name); same || err != nil {
 		g.had++
@@ -186,7 +182,7 @@ func (g *getter) sameAs(ctx context.Context, f api.RunFile, name string) (bool, 
 	case err != nil:
 		return false, err
 	case !info.Mode().IsRegular():
-		return false, fmt.Errorf("what is in its place, %s, is no file", term.Plain(name))
+		return false, fmt.Errorf("%s exists and is not a regular file", term.Plain(name))
 	case info.Size() != f.Size:
 		return false, nil
 	}
@@ -237,7 +233,7 @@ func brokenOff(err error) bool {
 	return !ok && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errWrite) || ok && no.Status == http.StatusServiceUnavailable
 }
 
-var errWrite = errors.New("the copy could not be written")
+var errWrite = errors.New("cannot write the file")
 
 // more appends what comes after the bytes that are there, and gives the size of the whole.
 func (g *getter) more(ctx context.Context, file string, out *os.File, have int64) (int64, error) {

@@ -16,19 +16,20 @@ func importCommand(env *cli.Env) *cobra.Command {
 	var q api.ImportRequest
 	c := &cobra.Command{
 		Use:   "import DIR",
-		Short: "Take in the logs/ of a cvlab-kit that ran without cvlab",
-		Long: `import makes an ended experiment of each run in a logs/ directory of cvlab-kit: its config, curves, checkpoints, times and
-outcome are shown, compared and copied to other machines like those of any other run.
+		Short: "Import the logs of a standalone cvlab-kit",
+		Long: `Import each run in a cvlab-kit logs/ directory as a finished experiment. Its config, metrics,
+checkpoints, times and outcome are displayed, compared and replicated like those of any other
+run.
 
-DIR is on the machine whose node is asked, which by default is this one. The files there stay as they are. A second import takes
-only what is new.`,
+DIR is a path on the server, which is this machine by default. Its files are not modified.
+Importing the same directory again adds only new runs.`,
 		Example: `  cvlab import ~/cvlab-kit/logs --dry-run
   cvlab import ~/cvlab-kit/logs`,
-		Args: cli.ExactArgs(1, "one directory: the logs of cvlab-kit"),
+		Args: cli.ExactArgs(1, "cvlab-kit logs directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if q.Dir, err = filepath.Abs(args[0]); err != nil {
-				return fmt.Errorf("find %s: %w", args[0], err)
+				return fmt.Errorf("resolve %s: %w", args[0], err)
 			}
 			if real, err := filepath.EvalSymlinks(q.Dir); err == nil {
 				q.Dir = real
@@ -40,8 +41,8 @@ only what is new.`,
 			return importRuns(env.IO, cmd, client, q)
 		},
 	}
-	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only say what would be taken in")
-	c.Flags().StringVar(&q.Project, "project", "", "list all of them under this project")
+	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "show what would be imported without importing it")
+	c.Flags().StringVar(&q.Project, "project", "", "import all runs into this project")
 	return c
 }
 
@@ -68,16 +69,16 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 		return err
 	}
 	if len(lines) == 0 {
-		fmt.Fprintf(ios.Stdout, "there is no run of cvlab-kit in %s: no PROJECT/RUN.csv\n", q.Dir)
+		fmt.Fprintf(ios.Stdout, "No cvlab-kit runs (PROJECT/RUN.csv) found in %s\n", q.Dir)
 		return nil
 	}
-	fmt.Fprintf(ios.Stdout, "\n%d imported, %d known before, %d left out", count[api.ImportNew], count[api.ImportKnown], count[api.ImportLeftOut])
+	fmt.Fprintf(ios.Stdout, "\n%d imported, %d already imported, %d skipped", count[api.ImportNew], count[api.ImportKnown], count[api.ImportLeftOut])
 	if q.DryRun {
-		fmt.Fprintf(ios.Stdout, "; without --dry-run %d would be imported", count[api.ImportWould])
+		fmt.Fprintf(ios.Stdout, "; %d would be imported without --dry-run", count[api.ImportWould])
 	}
 	fmt.Fprintln(ios.Stdout)
 	if count[api.ImportNew] > 0 {
-		ios.Hint("look at them with: cvlab projects")
+		ios.Hint("View them: cvlab projects")
 	}
 	return nil
 }
@@ -86,14 +87,14 @@ func importWords(x api.Imported) string {
 	what := fmt.Sprintf("%s (project %s, %s, %d files, %s)", x.Run, x.Project, x.Outcome, x.Files, term.Size(x.Bytes))
 	switch x.State {
 	case api.ImportNew:
-		return fmt.Sprintf("%s is experiment %d", what, x.Experiment)
+		return fmt.Sprintf("%s imported as experiment %d", what, x.Experiment)
 	case api.ImportKnown:
-		return fmt.Sprintf("%s is known as experiment %d", x.Run, x.Experiment)
+		return fmt.Sprintf("%s already imported as experiment %d", x.Run, x.Experiment)
 	case api.ImportLeftOut:
 		if x.Run != "" {
-			return fmt.Sprintf("left out: %s: %s", x.Run, x.Message)
+			return fmt.Sprintf("skipped: %s: %s", x.Run, x.Message)
 		}
-		return "left out: " + x.Message
+		return "skipped: " + x.Message
 	}
 	return what
 }

@@ -22,13 +22,13 @@ func logsCommand(env *cli.Env) *cobra.Command {
 	var follow, raw bool
 	c := &cobra.Command{
 		Use:   "logs ID",
-		Short: "Show an experiment's output, from any machine",
-		Long: `logs shows what an experiment has printed so far. With --follow it goes on until the experiment ends, also over new
-attempts and over the death of the asked node, and ends with the experiment's own exit code.`,
-		Args: cli.ExactArgs(1, "the number of one experiment"),
+		Short: "Show an experiment's output",
+		Long: `Show an experiment's output so far. With --follow, stream it until the experiment finishes and
+exit with the experiment's exit code. Streaming continues across attempts and node failures.`,
+		Args: cli.ExactArgs(1, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
-				return exitcode.Usagef("--attempt, --rank and --tail cannot be below 0")
+				return exitcode.Usagef("--attempt, --rank and --tail must not be negative")
 			}
 			if !follow {
 				return logs(cmd.Context(), env, id, o, raw)
@@ -40,11 +40,11 @@ attempts and over the death of the asked node, and ends with the experiment's ow
 			return Follow(cmd.Context(), env.IO, c, id, o, raw)
 		}),
 	}
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the experiment ends")
-	c.Flags().IntVar(&o.Attempt, "attempt", 0, "only this attempt (default: the newest)")
-	c.Flags().IntVar(&o.Rank, "rank", 0, "of several machines that run it together, the one with this rank")
-	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "only the last so many lines")
-	c.Flags().BoolVar(&raw, "raw", false, "also on a terminal, print control characters as they are")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream output until the experiment finishes")
+	c.Flags().IntVar(&o.Attempt, "attempt", 0, "attempt number (default: the latest)")
+	c.Flags().IntVar(&o.Rank, "rank", 0, "rank of the machine in a multi-node experiment")
+	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "show only this many lines from the end")
+	c.Flags().BoolVar(&raw, "raw", false, "do not escape control characters on a terminal")
 	return c
 }
 
@@ -66,7 +66,7 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 		return err
 	}
 	if body.Incomplete {
-		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing, because the machine that has them does not answer now; try again once it is back")
+		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing because the machine that stores them is unreachable; retry when it is back online")
 	}
 	return nil
 }

@@ -24,11 +24,11 @@ func mediaCommand(env *cli.Env) *cobra.Command {
 	var step float64
 	c := &cobra.Command{
 		Use:   "media ID",
-		Short: "List the images, videos and tables of an experiment, by step and sample",
+		Short: "List an experiment's images, videos and tables",
 		Example: `  cvlab media 17
   cvlab media 17 --dir samples --step 12
   cvlab media 17 --table predictions.csv`,
-		Args: cli.ExactArgs(1, "the number of one experiment"),
+		Args: cli.ExactArgs(1, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
 			c, err := env.Connect()
 			if err != nil {
@@ -58,7 +58,7 @@ func mediaCommand(env *cli.Env) *cobra.Command {
 		}),
 	}
 	runFlags(c, &q.Attempt, &q.Rank)
-	c.Flags().Lookup("attempt").Usage = "of this attempt only (default: all together)"
+	c.Flags().Lookup("attempt").Usage = "attempt number (default: all attempts)"
 	c.Flags().StringVar(&dir, "dir", "", "list the files of the series in this directory")
 	c.Flags().Float64Var(&step, "step", 0, "list the files of this step or epoch")
 	c.Flags().StringVar(&sample, "sample", "", "list the files of this sample")
@@ -73,10 +73,10 @@ func listSeries(ios *term.IO, all api.Media) error {
 	case ios.JSON:
 		return ios.PrintJSON(all)
 	case len(all.Series) == 0:
-		_, err := fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "it has written no images, videos, audio, HTML or tables")))
+		_, err := fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "No images, videos, audio, HTML or tables yet")))
 		return err
 	}
-	t := term.NewTable(ios.Stdout, "DIR", "KIND", "STEPS", "SAMPLES", "FILES", "NEWEST")
+	t := term.NewTable(ios.Stdout, "DIR", "KIND", "STEPS", "SAMPLES", "FILES", "LATEST")
 	for _, s := range all.Series {
 		steps := "-"
 		if n := len(s.Steps); n > 0 {
@@ -90,7 +90,7 @@ func listSeries(ios *term.IO, all api.Media) error {
 	if all.Note != "" {
 		_, _ = fmt.Fprintln(ios.Stderr, term.Plain(all.Note))
 	}
-	ios.Hint("list the files of one with: cvlab media %d --dir DIR; look at them on the tab Media of the experiment's page", all.Experiment)
+	ios.Hint("List the files of a series: cvlab media %d --dir DIR\nTo view them, open the experiment's Media tab in the web UI", all.Experiment)
 	return nil
 }
 
@@ -122,17 +122,17 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 	}
 	switch found.Total = len(found.Files); {
 	case !known:
-		return fmt.Errorf("experiment %d has no media in %s; list its series with: cvlab media %d", q.ID, term.Plain(dir), q.ID)
+		return fmt.Errorf("experiment %d has no media in %s\nList its series with: cvlab media %d", q.ID, term.Plain(dir), q.ID)
 	case ios.JSON:
 		return ios.PrintJSON(found)
 	case found.Total == 0:
-		_, err := fmt.Fprintf(ios.Stdout, "no file matches; list the series with: cvlab media %d\n", q.ID)
+		_, err := fmt.Fprintf(ios.Stdout, "No matching files. List the series with: cvlab media %d\n", q.ID)
 		return err
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	ios.Hint("fetch one with: cvlab get %d PATH --attempt ATTEMPT", q.ID)
+	ios.Hint("Download a file: cvlab get %d PATH --attempt ATTEMPT", q.ID)
 	return nil
 }
 
@@ -172,7 +172,7 @@ func showTable(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	if err := printRows(ios, append([][]string{got.Columns}, got.Rows...)); err != nil {
 		return err
 	}
-	ios.Hint("%s; fetch the file with: cvlab get %d %s", term.Count(got.Total, "row"), q.ID, term.Plain(file))
+	ios.Hint("%s. Download the file: cvlab get %d %s", term.Count(got.Total, "row"), q.ID, term.Plain(file))
 	return nil
 }
 

@@ -27,14 +27,14 @@ func metricsCommand(env *cli.Env) *cobra.Command {
 	var attempt int
 	c := &cobra.Command{
 		Use:   "metrics ID [KEY...]",
-		Short: "Show what an experiment has measured so far, from any machine",
-		Long: `metrics reads the tables, JSON lines and TensorBoard events of a run, wherever it runs, or else the numbers in the epoch lines that it
-prints: the last value of each series and its extremes. With --csv it prints the series themselves, one column each. A run that was
-interrupted and went on has one curve.`,
-		Args: cli.AtLeastOneArg("the number of one experiment, and perhaps the names of metrics"),
+		Short: "Show an experiment's metrics",
+		Long: `Show the last, minimum and maximum value of each metric, or the full series with --csv. Metrics
+are read from the run's tables, JSON Lines files and TensorBoard events or, if it has none, from
+the epoch lines in its output. A run that was interrupted and resumed has one continuous series.`,
+		Args: cli.RangeArgs(1, math.MaxInt, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if attempt < 0 {
-				return exitcode.Usagef("--attempt cannot be below 0")
+				return exitcode.Usagef("--attempt must not be negative")
 			}
 			c, err := env.Connect()
 			if err != nil {
@@ -54,15 +54,15 @@ interrupted and went on has one curve.`,
 			return showMetrics(env.IO, id, m, args[1:], asCSV)
 		}),
 	}
-	c.Flags().BoolVar(&asCSV, "csv", false, "print the series, one column each")
-	c.Flags().IntVar(&attempt, "attempt", 0, "only of this attempt (default: all that the run went on from, as one curve)")
+	c.Flags().BoolVar(&asCSV, "csv", false, "print the series as CSV, one column per metric")
+	c.Flags().IntVar(&attempt, "attempt", 0, "attempt number (default: all attempts that the run resumed from, as one series)")
 	return c
 }
 
 func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bool) error {
 	for _, k := range keys {
 		if !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return s.Key == k }) {
-			return fmt.Errorf("experiment %d has no metric %q; cvlab metrics %d lists those it has", id, k, id)
+			return fmt.Errorf("experiment %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
 		}
 	}
 	if ios.JSON {
@@ -75,7 +75,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	case m.Error != "":
 		return fmt.Errorf("experiment %d: %s", id, m.Error)
 	case len(m.Series) == 0:
-		fmt.Fprintln(ios.Stderr, "nothing was measured yet: there is no table with steps, metrics.jsonl or TensorBoard events in its run directory, and it prints no epochs with numbers")
+		fmt.Fprintln(ios.Stderr, "No metrics yet: the run has no table with steps, metrics.jsonl or TensorBoard events, and its output has no epoch lines with numbers")
 		return nil
 	case asCSV:
 		return metricsCSV(ios, m)
@@ -89,10 +89,10 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	}
 	for _, s := range m.Series {
 		if s.Diverged != nil {
-			fmt.Fprintf(ios.Stdout, "%s has diverged: no value from step %s on is a number\n", term.Plain(s.Key), display.Number(*s.Diverged))
+			fmt.Fprintf(ios.Stdout, "%s diverged: no numeric values since step %s\n", term.Plain(s.Key), display.Number(*s.Diverged))
 		}
 	}
-	ios.Hint(fmt.Sprintf("the series as a table: cvlab metrics %d --csv", id))
+	ios.Hint(fmt.Sprintf("Export the series: cvlab metrics %d --csv", id))
 	return nil
 }
 
@@ -103,7 +103,7 @@ func metricsCSV(ios *term.IO, m api.Metrics) error {
 	for i, s := range m.Series {
 		header = append(header, s.Key)
 		if s.Min != nil {
-			fmt.Fprintf(ios.Stderr, "%s has %d values; %d of them are printed, the last of each stretch\n", term.Plain(s.Key), s.Count, len(s.Values))
+			fmt.Fprintf(ios.Stderr, "%s has %d values; downsampled to %d (the last of each interval)\n", term.Plain(s.Key), s.Count, len(s.Values))
 		}
 		for j, step := range s.Steps {
 			row := rows[float64(step)]

@@ -22,8 +22,8 @@ func TestShowMetrics(t *testing.T) {
 		csv          bool
 		want, errors string
 	}{
-		{false, "METRIC   LAST  AT STEP  MIN   MAX  VALUES\nacc�[2J  0.5   20       0.25  0.5  2       ▁█\nloss     nan   20       -     -    900     ▁█\nloss has diverged: no value from step 17 on is a number\n", ""},
-		{true, "step,acc\x1b[2J,loss\n10,0.25,3\n15,,123456\n20,0.5,nan\n", "loss has 900 values; 3 of them are printed"},
+		{false, "METRIC   LAST  AT STEP  MIN   MAX  VALUES\nacc�[2J  0.5   20       0.25  0.5  2       ▁█\nloss     nan   20       -     -    900     ▁█\nloss diverged: no numeric values since step 17\n", ""},
+		{true, "step,acc\x1b[2J,loss\n10,0.25,3\n15,,123456\n20,0.5,nan\n", "loss has 900 values; downsampled to 3"},
 	} {
 		var out, errs bytes.Buffer
 		ios := &term.IO{Stdout: &out, Stderr: &errs}
@@ -38,7 +38,7 @@ func TestShowMetrics(t *testing.T) {
 		}
 	}
 	ios := &term.IO{Stdout: new(bytes.Buffer), Stderr: new(bytes.Buffer)}
-	if err := showMetrics(ios, 7, m, []string{"F1"}, false); err == nil || !strings.Contains(err.Error(), `no metric "F1"; cvlab metrics 7`) {
+	if err := showMetrics(ios, 7, m, []string{"F1"}, false); err == nil || !strings.Contains(err.Error(), "no metric \"F1\"\nList its metrics with: cvlab metrics 7") {
 		t.Error(err)
 	}
 	if err := showMetrics(ios, 7, api.Metrics{Error: "its files cannot be reached"}, nil, false); err == nil {

@@ -24,26 +24,26 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	var metric, goal, keep string
 	c := &cobra.Command{
 		Use:   "projects [NAME]",
-		Short: "List the projects with counts and best values, or tell of one",
-		Example: `  cvlab projects digits                                  one project, from its best experiment down
-  cvlab projects digits --metric val_loss --goal min     say what is best in it, for everybody
-  cvlab projects digits --keep 90d                       delete files 90 days after the end of a run, but those of the best one
-  cvlab projects --keep 1y                               the same for all projects without a keep time of their own`,
-		Args: cli.AtMostOneArg("at most the name of one project"),
+		Short: "List projects, or show or configure one",
+		Example: `  cvlab projects digits                                # one project, best experiments first
+  cvlab projects digits --metric val_loss --goal min   # set its ranking metric for all users
+  cvlab projects digits --keep 90d   # delete files 90 days after a run, except the best run's
+  cvlab projects --keep 1y           # default for projects without their own retention period`,
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case goal != "min" && goal != "max":
-				return exitcode.Usagef("--goal is min or max")
+				return exitcode.Usagef("Invalid --goal: expected min or max")
 			case len(args) == 1:
 				return showProject(env, cmd, args[0], patchOf(metric, goal, keep))
 			case metric != "":
-				return cli.ArgError(cmd, "the name of the project whose best --metric tells")
+				return cli.UsageError(cmd, "Missing project name for --metric")
 			}
 			if keep != "" {
 				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.KeepAnswer, error) {
 					return c.PatchKeep(ctx, api.KeepPatch{Keep: keep})
 				}, func(ios *term.IO, now api.KeepAnswer) error {
-					_, err := fmt.Fprintf(ios.Stdout, "files are kept after the end of a run: %s\n", term.Plain(now.Keep))
+					_, err := fmt.Fprintf(ios.Stdout, "Default file retention after a run finishes: %s\n", term.Plain(now.Keep))
 					return err
 				})(cmd, args)
 			}
@@ -52,13 +52,13 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 			}, printProjects)(cmd, args)
 		},
 	}
-	c.Flags().StringVar(&metric, "metric", "", "compare the project's experiments by this metric from now on")
-	c.Flags().StringVar(&goal, "goal", "max", "whether the most or the least of it is best: max or min")
-	c.Flags().StringVar(&keep, "keep", "", "keep files so long after the end of a run: 90d, forever, or default")
+	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
+	c.Flags().StringVar(&goal, "goal", "max", "whether higher or lower values are better: max or min")
+	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	c.AddCommand(&cobra.Command{
 		Use:   "reindex",
-		Short: "Read the files of all runs on all nodes again, and say what was found",
-		Args:  cli.ExactArgs(0, "no argument"),
+		Short: "Rescan the files of all runs on all nodes",
+		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReindexAnswer, error) {
 			return c.Reindex(ctx)
 		}, printReindexed),
@@ -68,7 +68,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 
 func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	list := found.Projects
-	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "NEWEST")
+	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
 			fmt.Sprint(x.Counts[fsm.Completed]), fmt.Sprint(x.Counts[fsm.Failed]), best(x), term.Size(x.DiskBytes), strings.Join(x.Users, ", "), term.Ago(x.LastAt, time.Now()))
@@ -76,7 +76,7 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	if err := t.Flush(); err != nil || len(list) == 0 {
 		return err
 	}
-	ios.Hint("one project's: cvlab projects %s; its experiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
+	ios.Hint("Details: cvlab projects %s\nExperiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
 	return nil
 }
 
@@ -112,7 +112,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if env.JSON {
 		return env.PrintJSON(x)
 	}
-	fmt.Fprintf(env.Stdout, "%s: %d experiments of %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
+	fmt.Fprintf(env.Stdout, "%s: %d experiments by %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
 	display.PrintCounts(env.IO, x.Counts)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
@@ -144,14 +144,14 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return err
 	}
 	if by.Guessed {
-		env.Hint("%s is a guess; say which is best: cvlab projects %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
+		env.Hint("The ranking metric %s is a guess. Set it: cvlab projects %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
 		return nil
 	}
 	if x.Metric == "" && len(x.Metrics) > 0 {
-		env.Hint("say which is best: cvlab projects %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
+		env.Hint("Set the ranking metric: cvlab projects %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
 		return nil
 	}
-	env.Hint("all of them: cvlab queue --all --project %s", term.Plain(name))
+	env.Hint("List all experiments: cvlab queue --all --project %s", term.Plain(name))
 	return nil
 }
 
@@ -169,19 +169,19 @@ func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
 func filesOfProject(x api.Project) string {
 	text := term.Size(x.DiskBytes)
 	if keep := cmp.Or(x.Keep, x.KeepDefault); keep != string(fsm.KeepForever) {
-		text += ", kept for " + keep + " after the end of a run"
+		text += ", retained for " + keep + " after a run finishes"
 	}
 	if next := x.Expiring; next != nil {
-		text += fmt.Sprintf("; from %s on %s of %s go", next.At.Local().Format(time.DateOnly), term.Size(next.Bytes), term.Count(next.Runs, "run"))
+		text += fmt.Sprintf("; starting %s, %s from %s will be deleted", next.At.Local().Format(time.DateOnly), term.Size(next.Bytes), term.Count(next.Runs, "run"))
 	}
 	return text
 }
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
-	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "FILES GONE", "UNKNOWN RUNS", "TROUBLE")
+	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
 	for _, n := range found.Nodes {
 		if n.Away {
-			n.Error = cmp.Or(n.Error, "is away; its runs were read from copies")
+			n.Error = cmp.Or(n.Error, "offline; its runs were read from copies")
 		}
 		t.Row(n.Name, fmt.Sprint(n.Runs), fmt.Sprint(n.Series), fmt.Sprint(n.Changed), fmt.Sprint(n.Missing), fmt.Sprint(n.Strangers), cmp.Or(n.Error, "-"))
 	}

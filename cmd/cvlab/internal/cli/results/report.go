@@ -29,25 +29,25 @@ import (
 
 func reportCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "report", Short: "Write pages of Markdown with live charts, tables and pictures of experiments", Args: cli.ExactArgs(0, "list, show, save, export, rm or restore"),
-		Long: "A report is Markdown with blocks that show experiments. Every node shows it at /reports/ID. More: cvlab help reports",
-		Example: `  cvlab report save week-12.md       make a report; its first heading is the title
-  cvlab report show 3 > week-12.md   get its Markdown
+		Use: "report", Short: "Manage Markdown reports with live charts, tables and images", Args: cli.NoArgs,
+		Long: "A report is a Markdown document with blocks that display experiments. Every node serves it\nat /reports/ID. Learn more: cvlab help reports",
+		Example: `  cvlab report save week-12.md       # create a report; the first heading is its title
+  cvlab report show 3 > week-12.md   # download its Markdown
   cvlab report save week-12.md --id 3
-  cvlab report export 3              one HTML file, for mail or print`,
+  cvlab report export 3              # export one HTML file to email or print`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(reportListCommand(env), reportSaveCommand(env), reportExportCommand(env),
-		numberedCommand(env, "report", "show ID", "Print the Markdown of a report", (*client.Client).Report, printReport),
-		numberedCommand(env, "report", "rm ID", "Delete a report; it can be restored for 30 days", (*client.Client).DeleteReport, cli.PrintMessage),
-		numberedCommand(env, "report", "restore ID", "Bring a deleted report back", (*client.Client).RestoreReport, cli.PrintMessage))
+		numberedCommand(env, "report", "show ID", "Print a report's Markdown", (*client.Client).Report, printReport),
+		numberedCommand(env, "report", "rm ID", "Delete a report (restorable for 30 days)", (*client.Client).DeleteReport, cli.PrintMessage),
+		numberedCommand(env, "report", "restore ID", "Restore a deleted report", (*client.Client).RestoreReport, cli.PrintMessage))
 	return c
 }
 
 // numberedCommand makes a command whose argument is the number of a report or of a view.
 func numberedCommand[T any](env *cli.Env, thing, use, short string, ask func(*client.Client, context.Context, uint64) (T, error), render func(*term.IO, T) error) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Args: cli.ExactArgs(1, fmt.Sprintf("the number of one %s; cvlab %[1]s list shows them", thing)),
+		Use: use, Short: short, Args: cli.ExactArgs(1, fmt.Sprintf("%s ID\nList %[1]ss with: cvlab %[1]s list", thing)),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (none T, _ error) {
 			id, err := numberOfSaved(thing, args[0])
 			if err != nil {
@@ -61,7 +61,7 @@ func numberedCommand[T any](env *cli.Env, thing, use, short string, ask func(*cl
 func numberOfSaved(thing, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, exitcode.Usagef("%q is not the number of a %s; cvlab %[2]s list shows them", text, thing)
+		return 0, exitcode.Usagef("Invalid %[2]s ID %[1]q. List %[2]ss with: cvlab %[2]s list", text, thing)
 	}
 	return id, nil
 }
@@ -70,12 +70,12 @@ func reportListCommand(env *cli.Env) *cobra.Command {
 	var project string
 	var deleted bool
 	c := &cobra.Command{
-		Use: "list", Short: "List the reports, the last edited first", Args: cli.ExactArgs(0, "no argument"),
+		Use: "list", Short: "List reports, most recently edited first", Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReportsAnswer, error) {
 			return c.Reports(ctx, project, deleted)
 		}, func(ios *term.IO, found api.ReportsAnswer) error {
 			if len(found.Reports) == 0 {
-				return ios.Done(found, "no reports; write one on the page Reports, or with: cvlab report save FILE.md")
+				return ios.Done(found, "No reports. Create one under Reports in the web UI, or with: cvlab report save FILE.md")
 			}
 			t := term.NewTable(ios.Stdout, "ID", "AUTHOR", "PROJECT", "REVISION", "EDITED", "BY", "TITLE")
 			for _, r := range found.Reports {
@@ -84,8 +84,8 @@ func reportListCommand(env *cli.Env) *cobra.Command {
 			return t.Flush()
 		}),
 	}
-	c.Flags().StringVar(&project, "project", "", "only those of this project")
-	c.Flags().BoolVar(&deleted, "deleted", false, "the deleted ones that you can restore")
+	c.Flags().StringVar(&project, "project", "", "filter by project")
+	c.Flags().BoolVar(&deleted, "deleted", false, "list deleted reports that you can restore")
 	return c
 }
 
@@ -98,7 +98,7 @@ func printReport(ios *term.IO, r api.Report) error {
 	if _, err := io.WriteString(ios.Stdout, text); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(ios.Stderr, "revision %d by %s; save changes with: cvlab report save FILE --id %d --revision %[1]d\n", r.Revision, term.Plain(r.EditedBy), r.ID)
+	_, err := fmt.Fprintf(ios.Stderr, "Revision %d by %s. Save changes with: cvlab report save FILE --id %d --revision %[1]d\n", r.Revision, term.Plain(r.EditedBy), r.ID)
 	return err
 }
 
@@ -107,10 +107,13 @@ func reportSaveCommand(env *cli.Env) *cobra.Command {
 	var title, project string
 	var shared, dryRun bool
 	c := &cobra.Command{
-		Use: "save FILE", Short: "Save a Markdown file as a new report, or as the next revision of one", Args: cli.ExactArgs(1, "a Markdown file, or - for standard input"),
-		Long: `save stores a Markdown file as a report. A first line "# Title" becomes its title.
-Mistakes in blocks are shown with their lines, and the report is saved with them; --dry-run only checks.
-With --id it replaces the text of that report. If somebody else has saved it last, also name the revision that you have read.`,
+		Use: "save FILE", Short: "Save a Markdown file as a new report or a new revision", Args: cli.ExactArgs(1, "Markdown file, or - for standard input"),
+		Long: `Save a Markdown file as a report. A first line of the form "# Title" sets the title. Errors in
+blocks are printed with their line numbers, but do not prevent saving; use --dry-run to only
+check.
+
+With --id, replace the text of an existing report. If another user saved it last, also pass the
+--revision that your file is based on.`,
 	}
 	c.RunE = env.Connected(func(ctx context.Context, conn *client.Client, args []string) error {
 		whole, err := readMarkdown(env.IO, args[0])
@@ -137,31 +140,31 @@ With --id it replaces the text of that report. If somebody else has saved it las
 		}
 		saved, err := conn.SaveReport(ctx, id, q)
 		if refusal, is := errors.AsType[*api.Error](err); is && refusal.Status == http.StatusPreconditionFailed {
-			refusal.Hint = fmt.Sprintf("cvlab report show %d prints it, with the --revision to use", id)
+			refusal.Hint = fmt.Sprintf("Get the latest text and the --revision to use: cvlab report show %d", id)
 		}
 		if err != nil {
 			return err
 		}
 		return printSavedReport(env.IO, saved, args[0], skipped)
 	})
-	c.Flags().Uint64Var(&id, "id", 0, "the report to change (default: a new one)")
-	c.Flags().Uint64Var(&revision, "revision", 0, "the revision that the file was made from")
-	c.Flags().StringVar(&title, "title", "", "its title (default: the first heading, or the name of the file)")
-	c.Flags().StringVar(&project, "project", "", "the project it belongs to; only the readers of a private project see it")
-	c.Flags().BoolVar(&shared, "shared", false, "let every member who reads it edit it")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check the file, and fail if it has mistakes")
+	c.Flags().Uint64Var(&id, "id", 0, "ID of the report to update (default: create a new one)")
+	c.Flags().Uint64Var(&revision, "revision", 0, "revision that the file is based on")
+	c.Flags().StringVar(&title, "title", "", "title (default: the first heading, or the file name)")
+	c.Flags().StringVar(&project, "project", "", "project of the report; in a private project, only its readers can see the report")
+	c.Flags().BoolVar(&shared, "shared", false, "allow every member who can read the report to edit it")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check the file, and fail if it has errors")
 	return c
 }
 
 func printSavedReport(ios *term.IO, saved api.Report, file string, skipped int) error {
 	notes := problemLines(file, saved.Content.Problems, skipped)
 	if private := saved.Content.PrivateProjects; len(private) > 0 && !saved.Private {
-		notes += fmt.Sprintf("warning: everybody can read the text of this report about the private project %s; to hide it, save it with --id %d --project %[1]q\n", term.Plain(private[0]), saved.ID)
+		notes += fmt.Sprintf("warning: this report refers to the private project %s, but all users can read its text; to restrict it, save it with --id %d --project %[1]q\n", term.Plain(private[0]), saved.ID)
 	}
 	if _, err := io.WriteString(ios.Stderr, notes); err != nil {
 		return err
 	}
-	return ios.Done(saved, "saved report %d, revision %d: %s (/reports/%[1]d)", saved.ID, saved.Revision, saved.Title)
+	return ios.Done(saved, "Saved report %d, revision %d: %s (/reports/%[1]d)", saved.ID, saved.Revision, saved.Title)
 }
 
 func checkReport(ctx context.Context, ios *term.IO, c *client.Client, file, text string, skipped int) error {
@@ -170,9 +173,9 @@ func checkReport(ctx context.Context, ios *term.IO, c *client.Client, file, text
 		return err
 	}
 	if len(content.Problems) > 0 {
-		return exitcode.Usagef("%s%s; nothing was saved", problemLines(file, content.Problems, skipped), term.Count(len(content.Problems), "mistake"))
+		return exitcode.Usagef("%s%s; nothing was saved", problemLines(file, content.Problems, skipped), term.Count(len(content.Problems), "error"))
 	}
-	return ios.Done(content, "no mistakes in %s; nothing was saved", term.Count(len(content.Blocks), "block"))
+	return ios.Done(content, "No errors in %s; nothing was saved", term.Count(len(content.Blocks), "block"))
 }
 
 // problemLines counts lines as the file does, which has some before the report's text.
@@ -190,7 +193,7 @@ func readMarkdown(ios *term.IO, file string) (string, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return "", exitcode.Usagef("cannot read the report: %v", err)
+			return "", exitcode.Usagef("Cannot read the report: %v", err)
 		}
 		defer func() { _ = f.Close() }()
 		in = f
@@ -199,13 +202,13 @@ func readMarkdown(ios *term.IO, file string) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), most+1))
 	switch {
 	case err != nil:
-		return "", exitcode.Usagef("cannot read the report: %v", err)
+		return "", exitcode.Usagef("Cannot read the report: %v", err)
 	case len(data) > most:
-		return "", exitcode.Usagef("%s is larger than the %d KiB that a report may have; split it", file, fsm.MaxReportText>>10)
+		return "", exitcode.Usagef("%s exceeds the report size limit of %d KiB. Split it into several reports", file, fsm.MaxReportText>>10)
 	}
 	for i, line := range bytes.Split(data, []byte("\n")) {
 		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
-			return "", exitcode.Usagef("%s:%d: this is not UTF-8 text; save the file as UTF-8", file, i+1)
+			return "", exitcode.Usagef("%s:%d: invalid UTF-8. Save the file as UTF-8", file, i+1)
 		}
 	}
 	return string(data), nil
@@ -223,8 +226,8 @@ func splitTitle(whole string) (title, text string) {
 func reportExportCommand(env *cli.Env) *cobra.Command {
 	var output, lang string
 	c := &cobra.Command{
-		Use: "export ID", Short: "Write a report as one HTML file with its charts and pictures, which opens without cvlab",
-		Args: cli.ExactArgs(1, "the number of one report; cvlab report list shows them"),
+		Use: "export ID", Short: "Export a report as a self-contained HTML file",
+		Args: cli.ExactArgs(1, "report ID\nList reports with: cvlab report list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			id, err := numberOfSaved("report", args[0])
 			if err != nil {
@@ -247,10 +250,10 @@ func reportExportCommand(env *cli.Env) *cobra.Command {
 			if err := os.WriteFile(file, page, 0o666); err != nil {
 				return fmt.Errorf("write the report: %w", err)
 			}
-			return env.Done(map[string]any{"file": file, "bytes": len(page)}, "wrote %s, %s", file, term.Size(uint64(len(page))))
+			return env.Done(map[string]any{"file": file, "bytes": len(page)}, "Wrote %s (%s)", file, term.Size(uint64(len(page))))
 		}),
 	}
-	c.Flags().StringVarP(&output, "output", "o", "", "the file to write, or - for standard output (default: report-ID.html)")
-	c.Flags().StringVar(&lang, "language", "", "en or ko, for the words that cvlab adds (default: that of the terminal)")
+	c.Flags().StringVarP(&output, "output", "o", "", "output file, or - for standard output (default: report-ID.html)")
+	c.Flags().StringVar(&lang, "language", "", "language of the generated labels: en or ko (default: the terminal's language)")
 	return c
 }

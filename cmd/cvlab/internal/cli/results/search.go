@@ -17,7 +17,7 @@ import (
 )
 
 func searchCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "search", "Show how far a search is and its best trial, by the number of any of its trials",
+	return cli.ExperimentCommand(env, "search", "Show a hyperparameter search's progress and best trial, given any trial's ID",
 		func(ctx context.Context, c *client.Client, id uint64) (api.SearchAnswer, error) {
 			return c.Search(ctx, id)
 		}, printSearch)
@@ -57,7 +57,7 @@ func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 			return err
 		}
 	}
-	ios.Hint("its trials: cvlab queue --sweep %d", s.Sweep)
+	ios.Hint("List its trials: cvlab queue --sweep %d", s.Sweep)
 	return nil
 }
 
@@ -69,10 +69,10 @@ func searchLine(ios *term.IO, key, value string) {
 func PrintSearchPlan(ios *term.IO, s *api.Search) {
 	plan := term.Count(s.Trials, "trial") + " with random values"
 	if s.RandomTrials < s.Trials {
-		plan = fmt.Sprintf("%s by %s, the first %d with random values", term.Count(s.Trials, "trial"), s.Method, s.RandomTrials)
+		plan = fmt.Sprintf("%s using %s, the first %d with random values", term.Count(s.Trials, "trial"), s.Method, s.RandomTrials)
 	}
 	if s.MaxParallel > 0 && s.MaxParallel < s.Trials {
-		plan += fmt.Sprintf(", %d at once", s.MaxParallel)
+		plan += fmt.Sprintf(", %d in parallel", s.MaxParallel)
 	}
 	if s.Seed != nil {
 		plan += fmt.Sprintf(", seed %d", *s.Seed)
@@ -88,7 +88,7 @@ func PrintSearchPlan(ios *term.IO, s *api.Search) {
 	searchLine(ios, "metric", metric)
 	stop := "never"
 	if s.Factor > 0 {
-		stop = fmt.Sprintf("by successive halving: one in %d goes on at each check", s.Factor)
+		stop = fmt.Sprintf("successive halving: 1 in %d trials continues at each check", s.Factor)
 	} else if s.Stop == string(fsm.StopMedian) {
 		stop = "when a trial is worse than the median at a check"
 	}
@@ -104,13 +104,13 @@ func rangeText(r api.SearchRange) string {
 	}
 	text := fmt.Sprintf("%v to %v", r.Min, r.Max)
 	if r.Integer {
-		text = fmt.Sprintf("whole numbers from %.0f to %.0f", r.Min, r.Max)
+		text = fmt.Sprintf("integers from %.0f to %.0f", r.Min, r.Max)
 	}
 	if r.Step > 0 && (!r.Integer || r.Step > 1) {
 		text += fmt.Sprintf(" in steps of %v", r.Step)
 	}
 	if r.Log {
-		text += ", on a log scale"
+		text += ", log scale"
 	}
 	return text
 }

@@ -35,10 +35,10 @@ func sweepCommand(env *cli.Env) *cobra.Command {
 	var active bool
 	c := &cobra.Command{
 		Use:   "sweep [ID]",
-		Short: "List the sweeps, or say what one has found and what to try next",
-		Example: `  cvlab sweep --active --user me     your sweeps that have not ended
-  cvlab sweep 321                    best settings, which of them matter, and the next sweep as a command`,
-		Args: cli.AtMostOneArg("at most the number of one experiment of a sweep"),
+		Short: "List sweeps, or analyze one and suggest the next",
+		Example: `  cvlab sweep --active --user me   # your unfinished sweeps
+  cvlab sweep 321                  # best settings, their importance, and a suggested next sweep`,
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.SweepsAnswer, error) {
@@ -46,7 +46,7 @@ func sweepCommand(env *cli.Env) *cobra.Command {
 				}, printSweeps)(cmd, args)
 			}
 			if project != "" || user != "" || active {
-				return exitcode.Usagef("--project, --user and --active narrow the list; leave them out with an ID")
+				return exitcode.Usagef("--project, --user and --active filter the list and cannot be combined with an ID")
 			}
 			id, err := cli.ParseID(args[0])
 			if err != nil {
@@ -62,18 +62,18 @@ func sweepCommand(env *cli.Env) *cobra.Command {
 			}, printSweep)(cmd, args)
 		},
 	}
-	c.Flags().StringVar(&project, "project", "", "only the sweeps of this project")
-	c.Flags().StringVar(&user, "user", "", "only the sweeps of this person; me is yourself")
-	c.Flags().BoolVar(&active, "active", false, "only the sweeps that have not ended")
+	c.Flags().StringVar(&project, "project", "", "filter by project")
+	c.Flags().StringVar(&user, "user", "", "filter by user; use me for yourself")
+	c.Flags().BoolVar(&active, "active", false, "list only unfinished sweeps")
 	return c
 }
 
 func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 	if len(found.Sweeps) == 0 {
-		ios.Hint("no sweeps; a list in a config makes one: cvlab help sweeps")
+		ios.Hint("No sweeps. A list of values in a config creates one. Learn more: cvlab help sweeps")
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, "SWEEP", "NAME", "PROJECT", "USER", "ENDED", "RUNNING", "FAILED", "BEST", "LEFT", "SUBMITTED")
+	t := term.NewTable(ios.Stdout, "SWEEP", "NAME", "PROJECT", "USER", "FINISHED", "RUNNING", "FAILED", "BEST", "REMAINING", "SUBMITTED")
 	for _, s := range found.Sweeps {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
 		t.Row(term.ID(s.ID), s.Name, s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
@@ -82,7 +82,7 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	ios.Hint("what one has found: cvlab sweep %d", found.Sweeps[0].ID)
+	ios.Hint("Analyze a sweep: cvlab sweep %d", found.Sweeps[0].ID)
 	return nil
 }
 
@@ -104,18 +104,18 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
-	fmt.Fprintf(ios.Stdout, "sweep %d, %s: %s of %s in %s\n", s.ID, term.Plain(s.Name), term.Count(s.Total, "experiment"), term.Plain(s.User), term.Plain(s.Project))
+	fmt.Fprintf(ios.Stdout, "Sweep %d, %s: %s by %s in %s\n", s.ID, term.Plain(s.Name), term.Count(s.Total, "experiment"), term.Plain(s.User), term.Plain(s.Project))
 	display.PrintCounts(ios, s.Counts)
 	if s.Left != nil {
 		fmt.Fprintf(ios.Stdout, "left     about %s\n", leftOfSweep(s))
 	}
 	if a == nil || s.Ranking == nil {
-		ios.Hint("no metric tells what is best yet; choose one: cvlab projects %s --metric NAME --goal max", term.Plain(term.ShellLine([]string{s.Project})))
+		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME --goal max", term.Plain(term.ShellLine([]string{s.Project})))
 		return nil
 	}
 	goal := map[string]string{"min": "lowest", "max": "highest"}[s.Ranking.Goal] + " " + s.Ranking.Metric
 	if s.Ranking.Guessed {
-		goal += " (guessed from its name; cvlab projects changes it)"
+		goal += " (guessed from its name; change it with cvlab projects)"
 	}
 	fmt.Fprintf(ios.Stdout, "goal     %s\nbest     %s\ncounted  %s\n", term.Plain(goal), term.Plain(bestOfSweep(s)), outcomesText(a.Outcomes))
 	if err := printGroups(ios, a); err != nil {
@@ -135,7 +135,7 @@ func outcomesText(o api.Outcomes) string {
 	for _, x := range []struct {
 		n    int
 		text string
-	}{{o.Diverged, "diverged (ranked last)"}, {o.Stopped, "stopped early (not in means)"}, {o.Open, "not finished"}, {o.LeftOut, "without a result"}} {
+	}{{o.Diverged, "diverged (ranked last)"}, {o.Stopped, "stopped early (excluded from means)"}, {o.Open, "unfinished"}, {o.LeftOut, "without a result"}} {
 		if x.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", x.n, x.text))
 		}
@@ -170,7 +170,7 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 		return err
 	}
 	if a.Tied {
-		fmt.Fprintln(ios.Stdout, "the first two are within the noise of their seeds")
+		fmt.Fprintln(ios.Stdout, "The top two differ by less than the variation between seeds")
 	}
 	return nil
 }
@@ -179,9 +179,9 @@ func printEffects(ios *term.IO, a *api.Analysis) error {
 	if len(a.Effects) == 0 {
 		return nil
 	}
-	verdicts := map[string]string{"matters": "matters", "little": "matters little", "unclear": "unclear", "unknown": "too few results"}
+	verdicts := map[string]string{"matters": "matters", "little": "minor effect", "unclear": "unclear", "unknown": "too few results"}
 	fmt.Fprintln(ios.Stdout)
-	t := term.NewTable(ios.Stdout, "SETTING", "EXPLAINS", "90% INTERVAL", "VERDICT", "VALUES")
+	t := term.NewTable(ios.Stdout, "SETTING", "IMPORTANCE", "90% INTERVAL", "VERDICT", "VALUES")
 	for _, e := range a.Effects {
 		share, interval := fmt.Sprintf("%.0f%%", 100*e.Share), fmt.Sprintf("%.0f-%.0f%%", 100*e.Low, 100*e.High)
 		if e.Verdict == "unknown" {
@@ -216,17 +216,17 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 	var parts []string
 	for _, k := range next.Keys {
 		around := k.Key + " " + strconv.FormatFloat(k.Around, 'g', -1, 64)
-		parts = append(parts, map[string]string{"": "refine around ", "low": "go below ", "high": "go above "}[k.Edge]+around)
+		parts = append(parts, map[string]string{"": "refine around ", "low": "try below ", "high": "try above "}[k.Edge]+around)
 	}
 	text := strings.Join(parts, ", ")
 	switch next.Kind {
 	case "repeat":
-		text = "repeat the best with new seeds, since no setting stands out from the noise"
+		text = "repeat the best settings with new seeds, because no setting stands out from the noise"
 	case "extend":
-		text += ", since the best is at the edge of what was tried"
+		text += ", because the best value is at the edge of the tested range"
 	}
 	if open > 0 {
-		text += fmt.Sprintf("; this may change, %d not finished", open)
+		text += fmt.Sprintf("; may change (%d unfinished)", open)
 	}
 	command := []string{"cvlab", "rerun", term.ID(next.Experiment)}
 	for _, set := range next.Set {

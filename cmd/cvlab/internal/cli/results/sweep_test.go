@@ -42,7 +42,7 @@ func TestSweepSaysWhatToRunNext(t *testing.T) {
 	}
 	t.Log("\n" + out.String())
 	for _, want := range []string{
-		"highest val_acc (guessed", "8 completed, 1 diverged", "MEAN OVER SEED", "0.92 ± 0.01", "matters", "go above lr 0.1, since the best is at the edge",
+		"highest val_acc (guessed", "8 completed, 1 diverged", "MEAN OVER SEED", "0.92 ± 0.01", "matters", "try above lr 0.1, because the best value is at the edge",
 		"cvlab rerun 9 --set 'lr=[0.032, 0.1, 1.0, 10.0]' --set 'seed=[1, 2, 3]'",
 	} {
 		if !strings.Contains(out.String(), want) {

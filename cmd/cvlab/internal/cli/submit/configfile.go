@@ -26,7 +26,7 @@ func readConfig(ios *term.IO, file string) (string, error) {
 	if file != "-" {
 		f, err := os.Open(filepath.Clean(file))
 		if err != nil {
-			return "", exitcode.Usagef("read the config: %w", err)
+			return "", exitcode.Usagef("Cannot read the config: %w", err)
 		}
 		defer f.Close()
 		in, name = f, file
@@ -39,18 +39,18 @@ func readConfig(ios *term.IO, file string) (string, error) {
 	line, _, _ := strings.Cut(text, "\n")
 	switch script, is := strings.CutPrefix(line, "#!"); {
 	case strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) == "":
-		return "", exitcode.Usagef("%s is empty; a config is lines of key: value", name)
+		return "", exitcode.Usagef("%s is empty. A config is a YAML file of key: value lines", name)
 	case is && file != "-":
 		return "", isProgram(interpreter(script), file)
 	}
 	if encoding != spec.UTF8 && encoding != spec.UTF16 {
-		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8; it was read as %s: %s\n         if that is wrong, save it as UTF-8\n", name, encoding, term.Plain(foreign(text)))
+		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8 and was decoded as %s: %s\n         If this looks wrong, save the file as UTF-8\n", name, encoding, term.Plain(foreign(text)))
 	}
 	return text, nil
 }
 
 func isProgram(runner, file string) error {
-	return exitcode.Usagef("%s is a program, not a config; run it with: cvlab run -- %s %s", file, runner, file)
+	return exitcode.Usagef("%s is a script, not a config. Run it with: cvlab run -- %s %s", file, runner, file)
 }
 
 // interpreter gives the program that the first line of a script names: "/usr/bin/env -S python3 -u" is python3.

@@ -18,7 +18,7 @@ func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
 	for _, c := range []struct{ name, data, text, said string }{
 		{"a.yaml", "lr: 1\n", "lr: 1\n", ""},
 		{"powershell.yaml", "\xff\xfel\x00r\x00:\x00 \x001\x00\n\x00", "lr: 1\n", ""},
-		{"korean.yaml", "lr: 1\nproject: \xbe\xf3\xb1\xbc\xc0\xce\xbd\xc4\n", "lr: 1\nproject: 얼굴인식\n", "korean.yaml is not UTF-8; it was read as CP949: project: 얼굴인식"},
+		{"korean.yaml", "lr: 1\nproject: \xbe\xf3\xb1\xbc\xc0\xce\xbd\xc4\n", "lr: 1\nproject: 얼굴인식\n", "korean.yaml is not UTF-8 and was decoded as CP949: project: 얼굴인식"},
 		{"empty.yaml", "\ufeff \n", "", "empty.yaml is empty"},
 		{"job.sh", "echo", "", "cvlab run -- bash "},
 		{"train.py", "print()", "", "cvlab run -- python "},

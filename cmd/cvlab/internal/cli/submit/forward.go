@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -24,20 +25,15 @@ import (
 
 func forwardCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "forward ID PORT… | forward ID HERE:PORT…",
-		Short: "Bring a port of a running experiment to this computer",
-		Long: `forward lets programs of this computer reach a server that runs in an experiment: Jupyter, TensorBoard, VS Code. It listens on this computer alone.
-Only ports on which a process of the experiment listens can be reached.`,
-		Example: `  cvlab forward 17 8888           http://127.0.0.1:8888 is port 8888 of experiment 17
-  cvlab forward 17 6006 9000:80   several, the second one under another number here`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return cli.ArgError(cmd, "the number of one experiment and its ports: cvlab forward 17 8888")
-			}
-			id, err := cli.ParseID(args[0])
-			if err != nil {
-				return err
-			}
+		Use:   "forward ID PORT… | forward ID LOCAL:PORT…",
+		Short: "Forward local ports to a running experiment",
+		Long: `Forward local ports to a server that runs in an experiment, such as Jupyter, TensorBoard or VS
+Code. The local ports listen on loopback only. Only ports that a process of the experiment
+listens on can be reached.`,
+		Example: `  cvlab forward 17 8888           # http://127.0.0.1:8888 is port 8888 of experiment 17
+  cvlab forward 17 6006 9000:80   # two ports; local port 9000 is the experiment's port 80`,
+		Args: cli.RangeArgs(2, math.MaxInt, "experiment ID or port"),
+		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			var ports []forwarded
 			for _, text := range args[1:] {
 				f, err := readForwarded(text)
@@ -47,7 +43,7 @@ Only ports on which a process of the experiment listens can be reached.`,
 				ports = append(ports, f)
 			}
 			return forward(cmd.Context(), env, id, ports)
-		},
+		}),
 	}
 }
 
@@ -62,7 +58,7 @@ func readForwarded(text string) (f forwarded, err error) {
 	read := func(text string, least int) int {
 		n, bad := strconv.Atoi(text)
 		if bad != nil || n < least || n > 65535 {
-			err = exitcode.Usagef("%q is not a port; write 8888, or 9000:8888 to have it under another number here", term.Plain(text))
+			err = exitcode.Usagef("Invalid port %q: expected PORT or LOCAL:PORT, such as 8888 or 9000:8888", term.Plain(text))
 		}
 		return n
 	}
@@ -71,7 +67,7 @@ func readForwarded(text string) (f forwarded, err error) {
 }
 
 // errOver ends the forwarding of an experiment that has ended.
-var errOver = errors.New("the experiment has ended")
+var errOver = errors.New("the experiment has finished")
 
 func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) error {
 	c, err := env.ConnectAll(ctx)
@@ -86,7 +82,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 			for _, l := range listeners {
 				l.Close()
 			}
-			return fmt.Errorf("%w; to have it under another number here: cvlab forward %d %d:%d", err, id, f.here+1, f.there)
+			return fmt.Errorf("%w\nChoose another local port: cvlab forward %d %d:%d", err, id, f.here+1, f.there)
 		}
 		context.AfterFunc(ctx, func() { l.Close() })
 		listeners = append(listeners, l)
@@ -96,7 +92,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 			if err := awaitPort(ctx, env.IO, c, id, f.there); err != nil {
 				return err
 			}
-			fmt.Fprintf(env.Stdout, "http://%s is port %d of experiment %d\n", listeners[i].Addr(), f.there, id)
+			fmt.Fprintf(env.Stdout, "Forwarding http://%s to port %d of experiment %d\n", listeners[i].Addr(), f.there, id)
 			return takeConnections(ctx, listeners[i], func(conn net.Conn) { lead(ctx, env.IO, c, id, f.there, conn) })
 		})
 	}
@@ -104,7 +100,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 	if err := g.Wait(); !errors.Is(err, errOver) {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "experiment %d has ended\n", id)
+	fmt.Fprintf(env.Stderr, "Experiment %d has finished\n", id)
 	return nil
 }
 
@@ -118,7 +114,7 @@ func awaitPort(ctx context.Context, ios *term.IO, c *client.Client, id uint64, p
 			return err
 		}
 		if why := term.PlainLines(refusal.Error()); why != said {
-			fmt.Fprintf(ios.Stderr, "%s\nwaiting for it\n", why)
+			fmt.Fprintf(ios.Stderr, "%s\nWaiting for the port…\n", why)
 			said = why
 		}
 		if err := backoff.Sleep(ctx, 200*time.Millisecond); err != nil {
@@ -137,7 +133,7 @@ func takeConnections(ctx context.Context, l net.Listener, serve func(net.Conn)) 
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return fmt.Errorf("take a connection: %w", err)
+			return fmt.Errorf("accept a connection: %w", err)
 		}
 		serving.Go(func() error { serve(conn); return nil })
 	}

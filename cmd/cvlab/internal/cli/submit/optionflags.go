@@ -33,7 +33,7 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 		case *spec.Duration:
 			flags.Var(field, o.Flag, help)
 		case *[]string:
-			flags.StringArrayVar(field, o.Flag, nil, help+"; may be repeated")
+			flags.StringArrayVar(field, o.Flag, nil, help+" (repeatable)")
 		case *[]uint64:
 			flags.Var(textFlag{"IDs", func(text string) error {
 				more, err := cli.ParseIDs([]string{text})
@@ -48,7 +48,7 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 				}
 				maps.Copy(*field, more)
 				return err
-			}}, o.Flag, help+"; may be repeated")
+			}}, o.Flag, help+" (repeatable)")
 		}
 	}
 }

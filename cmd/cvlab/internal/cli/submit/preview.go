@@ -25,7 +25,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 			return err
 		}
 		defer s.Close()
-		fmt.Fprintf(ios.Stderr, "would ship %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
+		fmt.Fprintf(ios.Stderr, "Would upload %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
 	}
 	if ios.JSON {
 		return ios.PrintJSON(made)
@@ -36,7 +36,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	if made.Count > 1 {
 		each = "each "
 	}
-	fmt.Fprintf(ios.Stdout, "would add %s to project %s, %son %s\n", term.Count(made.Count, "experiment"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
+	fmt.Fprintf(ios.Stdout, "Would add %s to project %s, %son %s\n", term.Count(made.Count, "experiment"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
 	if made.Fits != nil {
 		fmt.Fprintln(ios.Stdout, term.Plain(start(*made.Fits, made.Count)))
 	}
@@ -44,7 +44,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 		fmt.Fprintln(ios.Stdout)
 		results.PrintSearchPlan(ios, s)
 		if s.Seed == nil {
-			fmt.Fprint(ios.Stdout, "\nthe values are examples, since the search names no seed:")
+			fmt.Fprint(ios.Stdout, "\nExample values (the search has no seed):")
 		}
 	}
 	if made.Count > 1 {
@@ -66,7 +66,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 func printFirst(ios *term.IO, e api.PreviewItem, count int) {
 	of := ""
 	if count > 1 {
-		of = " of the first"
+		of = " of the first experiment"
 	}
 	if len(e.Command) > 0 {
 		fmt.Fprintf(ios.Stdout, "\ncommand%s: %s\n", of, term.Plain(strings.Join(e.Command, " ")))
@@ -80,26 +80,26 @@ func printFirst(ios *term.IO, e api.PreviewItem, count int) {
 func start(f api.Fits, count int) string {
 	switch {
 	case f.Now >= count && count == 1:
-		return "it could start now"
+		return "It could start now"
 	case f.Now >= count:
-		return "all could start now"
+		return "All could start now"
 	case f.Now > 0:
 		return fmt.Sprintf("%d could start now; %s", f.Now, f.Waiting)
 	}
-	return "would wait: " + f.Waiting
+	return "Would wait: " + f.Waiting
 }
 
 // fill completes a config with what its agent asks for, and says what it has added.
 func fill(ctx context.Context, ios *term.IO, c *client.Client, r *api.AddRequest) error {
 	if r.Config == "" {
-		return exitcode.Usagef("--fill is for configs of cvlab-kit, not for commands")
+		return exitcode.Usagef("--fill applies only to cvlab-kit configs, not to commands")
 	}
 	made, err := c.Preview(ctx, *r)
 	if err != nil {
 		return err
 	}
 	if made.Proposal == nil {
-		fmt.Fprintln(ios.Stderr, "nothing to add: the config has what its agent asks for, or no machine has a cvlab-kit that could tell")
+		fmt.Fprintln(ios.Stderr, "Nothing to fill in: the config has all keys that its agent requires, or no machine has cvlab-kit to check it")
 		return nil
 	}
 	for _, change := range made.Proposal.Changes {

@@ -68,7 +68,7 @@ func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
 		conn, err := s.open(ctx)
 		if err == nil {
 			if said {
-				s.note("connected again")
+				s.note("reconnected")
 			}
 			return conn, nil
 		}
@@ -82,7 +82,7 @@ func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
 		}
 		if !said && time.Since(lost) > quietFor {
 			said = true
-			s.note("the connection is lost; trying again. Enter ~ . leaves")
+			s.note("connection lost, reconnecting (press Enter ~ . to detach)")
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return nil, context.Cause(ctx)
@@ -91,8 +91,8 @@ func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
 }
 
 var (
-	errEnded  = errors.New("the program has ended")
-	errScreen = errors.New("the terminal here is gone")
+	errEnded  = errors.New("the program has exited")
+	errScreen = errors.New("the local terminal is closed")
 )
 
 // talk leads the conversation of one connection.
@@ -111,7 +111,7 @@ func (s *session) talk(ctx context.Context, conn *websocket.Conn) (exit *convers
 			err := conn.Ping(bounded)
 			cancel()
 			if err != nil {
-				return fmt.Errorf("the other end is silent: %w", err)
+				return fmt.Errorf("the connection timed out: %w", err)
 			}
 		}
 		return nil
@@ -126,12 +126,12 @@ func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversati
 	for {
 		kind, data, err := conn.Read(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("read the screen: %w", err)
+			return nil, fmt.Errorf("read terminal output: %w", err)
 		}
 		if kind == websocket.MessageText {
 			var n conversation.Notice
 			if err := json.Unmarshal(data, &n); err != nil { // not strict: a newer machine may say more
-				return nil, fmt.Errorf("read the screen: %w", err)
+				return nil, fmt.Errorf("read terminal output: %w", err)
 			}
 			if n.At != nil {
 				s.from, said = *n.At, *n.At

@@ -32,16 +32,18 @@ func shellCommand(env *cli.Env) *cobra.Command {
 	f := &submitFlags{}
 	c := &cobra.Command{
 		Use:   "shell [flags] [-- CMD ARG…] | shell ID",
-		Short: "Open a terminal on a GPU, through the queue",
-		Long: `shell submits an interactive experiment, waits for its turn, and opens its terminal here. It runs bash, or the command that is given.
+		Short: "Open an interactive shell on a GPU through the queue",
+		Long: `Submit an interactive experiment, wait for it to start, and attach to its terminal. It runs bash
+unless you specify a command.
 
-It goes on when the connection breaks, when this computer sleeps, and when a node is restarted: cvlab shell ID opens it again.
-Enter ~ . leaves it running. It ends with its program, at its time limit, or when nothing has happened in it for 30 minutes.`,
-		Example: `  cvlab shell --gpus 1 --time-limit 2h         a shell on a GPU
-  cvlab shell --gpus 1 --code .                the same, with a copy of this directory
-  cvlab shell --gpus 1 -- python               any program
-  cvlab shell 17                               back to one that runs
-  cvlab forward 17 8888                        bring its port 8888 here, such as Jupyter's`,
+The session survives lost connections, laptop sleep and node restarts. Press Enter ~ . to
+detach, and run "cvlab shell ID" to reattach. The session closes when its program exits, at its
+time limit, or after 30 minutes of inactivity.`,
+		Example: `  cvlab shell --gpus 1 --time-limit 2h   # a shell on one GPU
+  cvlab shell --gpus 1 --code .          # with a copy of this directory
+  cvlab shell --gpus 1 -- python         # any other program
+  cvlab shell 17                         # reattach to a running shell
+  cvlab forward 17 8888                  # forward its port 8888, for example for Jupyter`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() < 0 && len(args) == 1 {
 				id, err := cli.ParseID(args[0])
@@ -51,7 +53,7 @@ Enter ~ . leaves it running. It ends with its program, at its time limit, or whe
 				return attach(cmd.Context(), env, id, false)
 			}
 			if dash := cmd.ArgsLenAtDash(); dash > 0 || dash < 0 && len(args) > 0 {
-				return cli.ArgError(cmd, "the number of one experiment, or -- and a command: cvlab shell --gpus 1 -- python")
+				return cli.UsageError(cmd, "Expected one experiment ID, or -- followed by a command")
 			}
 			return newShell(cmd.Context(), env, f, args)
 		},
@@ -61,9 +63,9 @@ Enter ~ . leaves it running. It ends with its program, at its time limit, or whe
 	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} { // what goes with one terminal is left
 		_ = flags.MarkHidden(name)
 	}
-	flags.StringArrayVar(&f.with, "with", nil, "file or directory that is shipped with the code although git ignores it; may be repeated")
-	flags.StringVar(&f.request.Key, "key", "", "idempotency key; the same key never submits twice")
-	flags.BoolVar(&f.yes, "yes", false, "ask nothing")
+	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
+	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return c
 }
 
@@ -117,7 +119,7 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 			defer cancel()
 			if _, failed := c.Cancel(bounded, id, ""); failed != nil {
-				return fmt.Errorf("experiment %d still waits for its turn: %w\nend it: cvlab cancel %d", id, failed, id)
+				return fmt.Errorf("experiment %d is still queued: %w\nCancel it with: cvlab cancel %d", id, failed, id)
 			}
 			fmt.Fprintf(env.Stderr, "\ncancelled: experiment %d\n", id)
 		}
@@ -134,7 +136,7 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	restore()
 	switch {
 	case errors.Is(err, errLeft), err != nil && ctx.Err() != nil:
-		fmt.Fprintf(env.Stderr, "\nexperiment %d goes on\nback to it: cvlab shell %d\nend it: cvlab cancel %d\n", id, id, id)
+		fmt.Fprintf(env.Stderr, "\nDetached. Experiment %d is still running\nReattach: cvlab shell %d\nCancel: cvlab cancel %d\n", id, id, id)
 		if errors.Is(err, errLeft) {
 			return nil
 		}
@@ -142,7 +144,7 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	case err != nil:
 		return err
 	case exit.Left:
-		fmt.Fprintf(env.Stderr, "processes in its background go on; end them: cvlab cancel %d\n", id)
+		fmt.Fprintf(env.Stderr, "Background processes are still running. Stop them with: cvlab cancel %d\n", id)
 	}
 	if exit.Code != 0 {
 		return &exitcode.Error{Code: exit.Code}
@@ -168,9 +170,9 @@ func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Co
 		if d.Status.Ended() {
 			return nil, ended(d)
 		}
-		why := fmt.Sprintf("experiment %d waits: %s", s.id, d.Reason)
+		why := fmt.Sprintf("Experiment %d is queued: %s", s.id, d.Reason)
 		if d.Position > 1 {
-			why = fmt.Sprintf("experiment %d is number %d of those that wait: %s", s.id, d.Position, d.Reason)
+			why = fmt.Sprintf("Experiment %d is queued at position %d: %s", s.id, d.Position, d.Reason)
 		}
 		if d.Reason != "" && why != said {
 			fmt.Fprintln(ios.Stderr, term.Plain(why))
@@ -197,7 +199,7 @@ func ended(d api.Detail) error {
 	if n := len(d.Attempts); n > 0 {
 		why = cmp.Or(why, d.Attempts[n-1].Sentence)
 	}
-	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d is %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "it has ended")))}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "no longer running")))}
 }
 
 // screenSize gives the size of the terminal here, zero for none.
@@ -216,7 +218,7 @@ func rawTerminal(ios *term.IO) (restore func(), err error) {
 	}
 	before, err := xterm.MakeRaw(int(f.Fd()))
 	if err != nil {
-		return nil, fmt.Errorf("take the keyboard: %w", err)
+		return nil, fmt.Errorf("set up the terminal: %w", err)
 	}
 	return func() { _ = xterm.Restore(int(f.Fd()), before) }, nil // there is nobody left to tell
 }

@@ -31,24 +31,24 @@ func runCommand(env *cli.Env) *cobra.Command {
 	f := &submitFlags{}
 	c := &cobra.Command{
 		Use:   "run FILE.yaml | run [flags] -- CMD ARG…",
-		Short: "Submit an experiment, or a sweep of them",
-		Example: `  cvlab run config.yaml                        a cvlab-kit config; lists in it are swept
-  cvlab run config.yaml --set lr='[0.1, 0.01]' sweep a key from here
-  cvlab run --gpus 2 -- python train.py        any command
-  cvlab run --nodes 2 --gpus 4 -- torchrun train.py    eight ranks that train one model on two machines
-  cvlab run config.yaml --dry-run              show what would be made
-  cvlab run config.yaml --follow               and show its output until it ends`,
+		Short: "Submit an experiment or a sweep",
+		Example: `  cvlab run config.yaml                          # a cvlab-kit config; lists in it are swept
+  cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key from the command line
+  cvlab run --gpus 2 -- python train.py          # any command
+  cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
+  cvlab run config.yaml --dry-run                # preview without submitting
+  cvlab run config.yaml --follow                 # stream the output until it finishes`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runSubmit(env, cmd, f, args) },
 	}
 	flags := c.Flags()
 	optionFlags(flags, &f.request)
-	flags.StringVar(&f.request.Key, "key", "", "idempotency key; the same key never submits twice")
-	flags.BoolVar(&f.noCode, "no-code", false, "ship no code")
-	flags.StringArrayVar(&f.with, "with", nil, "file or directory that is shipped with the code although git ignores it; may be repeated")
-	flags.BoolVar(&f.yes, "yes", false, "ask nothing: add them, however many, and whatever is wrong with them")
-	flags.BoolVar(&f.fill, "fill", false, "add what the config's agent asks for and the config does not have")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be made, and make nothing")
-	flags.BoolVarP(&f.follow, "follow", "f", false, "show its output, and end with its exit code; of a sweep one after another")
+	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
+	flags.BoolVar(&f.noCode, "no-code", false, "do not upload any code")
+	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
+	flags.BoolVar(&f.yes, "yes", false, "submit without confirmation, even if the sweep is large or cannot start")
+	flags.BoolVar(&f.fill, "fill", false, "add missing keys that the config's agent requires")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the experiments without submitting them")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the experiment's exit code; a sweep is shown one run at a time")
 	return c
 }
 
@@ -113,7 +113,7 @@ func underKey(key *string, submit func() (api.Added, error)) (api.Added, error) 
 	}
 	added, err := submit()
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.OutcomeUnknown() {
-		return added, &exitcode.Error{Code: exitcode.Unknown, Err: fmt.Errorf("%w\nrepeat the same command with --key %s", err, *key)}
+		return added, &exitcode.Error{Code: exitcode.Unknown, Err: fmt.Errorf("%w\nTo retry safely, repeat the command with --key %s", err, *key)}
 	}
 	return added, err
 }
@@ -127,10 +127,10 @@ func shipDir(ctx context.Context, ios *term.IO, c *client.Client, dir string, h 
 	defer s.Close()
 	sent, err := c.ShipCode(ctx, s.CodeSnapshot, s.Open)
 	if err != nil {
-		return "", fmt.Errorf("ship the code: %w", err)
+		return "", fmt.Errorf("upload the code: %w", err)
 	}
 	if !ios.JSON {
-		fmt.Fprintf(ios.Stderr, "shipped %s: %s; %s were new\n", term.Plain(dir), term.Plain(s.Summary()), term.Size(uint64(sent.Bytes)))
+		fmt.Fprintf(ios.Stderr, "Uploaded %s: %s; %s new\n", term.Plain(dir), term.Plain(s.Summary()), term.Size(uint64(sent.Bytes)))
 	}
 	return sent.Digest, nil
 }
@@ -149,7 +149,7 @@ func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []strin
 	case dash < 0 && len(args) == 1:
 		r.Config, err = readConfig(ios, args[0])
 	default:
-		err = cli.ArgError(cmd, "one FILE.yaml, or -- and a command: cvlab run -- python train.py")
+		err = cli.UsageError(cmd, "Expected one FILE.yaml, or -- followed by a command")
 	}
 	return api.AddRequest(r), err
 }
@@ -166,10 +166,10 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 	switch n := len(a.Experiments); {
 	case n == 1:
 		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
-		ios.Hint("follow it with: cvlab logs -f %d", a.Experiments[0].ID)
+		ios.Hint("Follow its output: cvlab logs -f %d", a.Experiments[0].ID)
 	case n > 1:
-		fmt.Fprintf(ios.Stdout, "experiments %d-%d added to the queue, %d of them\n", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
-		ios.Hint("watch them with: cvlab queue")
+		fmt.Fprintf(ios.Stdout, "experiments %d-%d added to the queue (%d total)\n", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
+		ios.Hint("View the queue: cvlab queue")
 	}
 	return nil
 }
@@ -195,10 +195,10 @@ func add(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, 
 		return added, err
 	}
 	if !term.IsTerminal(ios.Stdin) {
-		return added, fmt.Errorf("%w\nnothing was added; to add it all the same: --yes", err)
+		return added, fmt.Errorf("%w\nNothing was submitted. To submit anyway, pass --yes", err)
 	}
-	if yes, err := ios.Confirm(ctx, term.Plain(question.Error())+"\nAdd all of it to the queue?"); err != nil || !yes {
-		return added, cmp.Or(err, error(&exitcode.Error{Code: exitcode.Failed, Err: errors.New("nothing was added")}))
+	if yes, err := ios.Confirm(ctx, term.Plain(question.Error())+"\nSubmit anyway?"); err != nil || !yes {
+		return added, cmp.Or(err, error(&exitcode.Error{Code: exitcode.Failed, Err: errors.New("nothing was submitted")}))
 	}
 	r.Ask = ""
 	return c.Add(ctx, r)
@@ -208,8 +208,8 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 	var q spec.Request
 	c := &cobra.Command{
 		Use:   "rerun ID [flags]",
-		Short: "Run an experiment again, with the same config and code, as a new one",
-		Args:  cli.ExactArgs(1, "the number of one experiment"),
+		Short: "Submit a new experiment with the config and code of an earlier one",
+		Args:  cli.ExactArgs(1, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
@@ -225,7 +225,7 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 		}),
 	}
 	optionFlags(c.Flags(), &q)
-	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; the same key never submits twice")
+	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	return c
 }
 
@@ -246,7 +246,7 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 			all = append(all, e.ID)
 		}
 		which := display.Ranges(all)
-		fmt.Fprintf(env.Stderr, "\nexperiment %s goes on; to end it: cvlab cancel %s\n", which, strings.ReplaceAll(which, ", ", " "))
+		fmt.Fprintf(env.Stderr, "\nStopped following experiment %s. To cancel it: cvlab cancel %s\n", which, strings.ReplaceAll(which, ", ", " "))
 	}()
 	c, err := env.ConnectAll(ctx)
 	if err != nil {

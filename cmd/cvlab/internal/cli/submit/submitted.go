@@ -119,10 +119,10 @@ func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	}
 	dir, err := os.Getwd()
 	if err != nil {
-		return "", fmt.Errorf("find the present directory: %w", err)
+		return "", fmt.Errorf("get the working directory: %w", err)
 	}
 	if home, err := os.UserHomeDir(); err == nil && filepath.Clean(home) == dir || dir == "/" {
-		return "", exitcode.Usagef("%s is in %s, all of which would be shipped with it; put it into a directory of its own, or give its whole path: %s", file, dir, filepath.Join(dir, file))
+		return "", exitcode.Usagef("%s is in %s, which would be uploaded in full. Move it to its own directory, or use its absolute path: %s", file, dir, filepath.Join(dir, file))
 	}
 	return ".", nil
 }
@@ -142,12 +142,12 @@ func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedComman
 		dir := os.Getenv(variable)
 		if dir != "" && h.runsFrom(filepath.Join(dir, "bin")) {
 			r.Environment = dir
-			fmt.Fprintf(ios.Stderr, "runs in the Python environment that is active here, %s; --environment none runs it without\n", term.Plain(dir))
+			fmt.Fprintf(ios.Stderr, "Using the active Python environment %s (pass --environment none to disable)\n", term.Plain(dir))
 			return
 		}
 	}
 	if modules := os.Getenv("LOADEDMODULES"); modules != "" {
-		fmt.Fprintf(ios.Stderr, "the modules that are loaded here are not loaded there; if it needs them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
+		fmt.Fprintf(ios.Stderr, "note: loaded environment modules are not passed to the experiment. To load them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
 	}
 }
 
