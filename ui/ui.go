@@ -45,7 +45,7 @@ func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		pages, err := built()
 		if err != nil {
-			http.Error(w, "the pages are damaged: build cvlab again", http.StatusInternalServerError)
+			http.Error(w, "the embedded web UI is corrupt; rebuild cvlab", http.StatusInternalServerError)
 			return
 		}
 		h := w.Header()
@@ -59,14 +59,14 @@ func Handler() http.Handler {
 		case strings.HasPrefix(name, "help/") && path.Ext(name) != "":
 			files, err := manual()
 			if p, found = files[name]; err != nil || !found {
-				http.Error(w, "there is no such page of the manual; begin at /help", http.StatusNotFound)
+				http.Error(w, "manual page not found; see /help", http.StatusNotFound)
 				return
 			}
 			p.serve(w, r)
 		case path.Ext(name) == "" || strings.HasPrefix(name, "projects/") || name == "index.html": // a project may be called v1.5
 			document(w, r, pages["index.html"])
 		default:
-			http.Error(w, "there is no such file; begin at /", http.StatusNotFound)
+			http.Error(w, "file not found; the web UI is at /", http.StatusNotFound)
 		}
 	})
 }

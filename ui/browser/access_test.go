@@ -77,13 +77,13 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/", shows: "outside cvlab", within: ".gpu"},
 			{path: "/", shows: "Temperature", within: "dialog", open: clicks(".gpu[data-gpu='gpu-1:0'] .acts button")},
 			{path: "/queue", shows: "needs 1 GPU", within: ".table"},
-			{path: "/queue", shows: "Start earlier", within: "dialog", open: func(x *tab) { x.press("?") }},
+			{path: "/queue", shows: "Move up in the queue", within: "dialog", open: func(x *tab) { x.press("?") }},
 			{path: "/queue", shows: "gpu-3", within: "dialog .reasons", open: clicks(".why", "needs 1 GPU")},
 			{path: "/queue?state=failed", shows: "CUDA out of memory", within: ".table"},
 			{path: "/execute?template=sweep", shows: "6 experiments", within: ".plan"},
 			{path: "/execute?template=sweep", shows: "gpu-2", within: "dialog", open: func(x *tab) {
 				x.click(".submit label button")
-				x.click(".menu button", "Choose GPUs")
+				x.click(".menu button", "Select GPUs")
 			}},
 		})
 	})
@@ -115,14 +115,14 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/usage", shows: "minji", within: ".box"},
 			{path: "/settings/tokens", shows: "Join codes", within: ".box"},
 			{path: "/settings/tokens", shows: "Role", within: "dialog", open: clicks("button", "New token")},
-			{path: "/settings/tokens", shows: "shown only once", within: "dialog", open: func(x *tab) {
+			{path: "/settings/tokens", shows: "will not be shown again", within: "dialog", open: func(x *tab) {
 				x.click("button", "New token")
 				x.see("dialog[open] input")
 				x.write("sua")
 				x.press("Enter")
 			}},
 			{path: "/settings/about", shows: "1.0.0", within: ".box"},
-			{path: "/add-machine", shows: "cvlab join", within: ".command", open: clicks("button", "Make the command")},
+			{path: "/add-machine", shows: "cvlab join", within: ".command", open: clicks("button", "Generate command")},
 		})
 	})
 }

@@ -37,7 +37,7 @@ func TestClone(t *testing.T) {
 
 	t.Run("one experiment of a sweep comes with all that it had, and the draft before is kept", func(t *testing.T) {
 		x.walk(fmt.Sprintf("/execute?from=%d", sweep[1]))
-		x.read("Your previous text is kept", ".toasts")
+		x.read("Previous config saved to Drafts", ".toasts")
 		x.read("python train.py --lr 0.01 --api-key hidden_value", ".plan .command")
 		x.read("1 experiment", ".plan")
 		x.until(`document.querySelector(".submit select").value === "high" && document.querySelector("[name=preemptible]").checked`)
@@ -61,14 +61,14 @@ func TestClone(t *testing.T) {
 	t.Run("a link changes values, and a list makes a sweep", func(t *testing.T) {
 		x.walk("/execute?" + url.Values{"from": {"2"}, "set": {"lr=[0.003, 0.03]", "sed=1"}}.Encode())
 		x.read("2 experiments", ".plan")
-		x.read("The original config has no sed", ".origin")
+		x.read("Not in the original config: sed", ".origin")
 		x.click("[name=preemptible]")
 		x.add("2 experiments queued")
 		if got := l.asked(6); got.Preemptible || string(got.Params(1)[0].Value) != "0.03" {
 			t.Errorf("the sweep asks for %+v", got)
 		}
 		x.see(".toast a[href='/projects/cats?sweep=5']")
-		x.click(".origin a", "whole sweep")
+		x.click(".origin a", "entire sweep")
 		x.read("Clone of sweep #1", ".origin")
 	})
 	t.Run("a link that cannot work says why, and leaves the draft", func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestClone(t *testing.T) {
 	})
 	t.Run("another member is told which values to give", func(t *testing.T) {
 		y := l.openAs("jun", fsm.Member, "/execute?from=1")
-		y.read("Not copied, because the values belong to minji: DEBUG, MODE", ".origin")
+		y.read("Not copied because the values belong to minji: DEBUG, MODE", ".origin")
 		y.read("Replace each hidden_value with your own", ".origin")
 		y.allow("403")
 		y.add("has secrets of minji")

@@ -30,7 +30,7 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Run("the sum says how many are free, when the next one ends, and who has the rest", func(t *testing.T) {
-		for _, text := range []string{"1 of 7 GPUs free", "Next ends in about 1", "waiting", "In use 5", "Outside cvlab 1", "minji 4"} {
+		for _, text := range []string{"1 of 7 GPUs free", "Next GPU free in about 1", "pending", "In use 5", "Outside cvlab 1", "minji 4"} {
 			x.read(text, ".gpu-sum")
 		}
 		x.pictures("cluster")
@@ -63,11 +63,11 @@ func TestCluster(t *testing.T) {
 	})
 	t.Run("a double click drains one machine, all cards keep their places, and it is taken back", func(t *testing.T) {
 		const places = `[...document.querySelectorAll(".machine")].map((e) => e.ariaLabel + " " + e.getBoundingClientRect().top).join()`
-		x.read("waiting", ".gpu-sum")
+		x.read("pending", ".gpu-sum")
 		before := eval[string](x, places)
 		at := eval[[]float64](x, `((r) => [r.x + r.width / 2, r.y + r.height / 2])(document.querySelector("[aria-label='gpu-1'] header button").getBoundingClientRect())`)
 		x.steps(chromedp.MouseClickXY(at[0], at[1]))
-		x.read("drained: gets no new work", "[aria-label='gpu-1']")
+		x.read("Drained: not accepting new experiments", "[aria-label='gpu-1']")
 		x.steps(chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(2)))
 		if after := eval[string](x, places); after != before || eval[bool](x, `!!document.querySelector(".machine [aria-busy=true]")`) {
 			t.Errorf("the cards were at %s, and are at %s", before, after)
@@ -77,10 +77,10 @@ func TestCluster(t *testing.T) {
 		x.goTo(clusterPage)
 		x.click("[aria-label='gpu-1'] header button", "Resume")
 		x.click("[aria-label='gpu-3'] header button", "Drain")
-		x.read("drained: gets no new work", "[aria-label='gpu-3']")
-		x.read("gpu-3 gets no new work", ".toasts")
+		x.read("Drained: not accepting new experiments", "[aria-label='gpu-3']")
+		x.read("Drained gpu-3: no new experiments", ".toasts")
 		x.press("Ctrl+z")
-		x.until(`!document.querySelector("[aria-label='gpu-3']").innerText.includes("drained")`)
+		x.until(`!document.querySelector("[aria-label='gpu-3']").innerText.includes("Drained")`)
 	})
 	t.Run("a machine that is not heard says since when, and what becomes of its experiments", func(t *testing.T) {
 		id := l.state.View().FindNode("gpu-3").ID
@@ -90,14 +90,14 @@ func TestCluster(t *testing.T) {
 			d.State, d.LastHeard = "stale", &silent
 			l.devices[id] = d
 		})
-		x.read("No response for 4", ".machine.away")
-		x.read("continue on another machine", ".machine.away")
+		x.read("Unreachable for 4", ".machine.away")
+		x.read("resume on another machine", ".machine.away")
 		x.until(`getComputedStyle(document.querySelector(".machine.away")).borderStyle === "dashed"`)
 		x.goTo("/queue?sweep=7")
 		x.read("gpu-3 is silent, and may still run it", ".table tbody")
 		x.goTo(clusterPage)
 		x.click(row("gpu-3:0") + " .acts button")
-		x.read("Since this page was opened", "dialog")
+		x.read("Since page load", "dialog")
 		x.until(`performance.getEntriesByType("resource").some((e) => e.name.includes("/history"))`)
 		if eval[bool](x, `performance.getEntriesByType("resource").some((e) => e.name.includes(`+quoted(id+"/history")+`))`) {
 			t.Error("a machine that does not answer was asked for its history")
@@ -121,12 +121,12 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 	l.plan()
 	x := l.open(clusterPage)
 	x.read("0 of 8 GPUs free", ".gpu-sum")
-	x.read("Kept 5", ".gpu-sum")
-	x.read(fmt.Sprintf("kept for tom #%d", gang), ".gpu[data-gpu='gpu-1:3']")
+	x.read("Reserved 5", ".gpu-sum")
+	x.read(fmt.Sprintf("reserved for tom #%d", gang), ".gpu[data-gpu='gpu-1:3']")
 	x.read("vit large 3 GPUs", ".gpu")
 	x.read("left", ".gpu") // by its time limit
 	x.pictures("cluster-kept")
-	if eval[bool](x, `/Run here|Next (in|ends)/.test(document.querySelector(".body").innerText)`) {
+	if eval[bool](x, `/Run here|Next GPU/.test(document.querySelector(".body").innerText)`) {
 		t.Error("a kept GPU is offered")
 	}
 	if n := eval[int](x, fmt.Sprintf(`document.querySelectorAll(".gpu a[href='/runs/%d']").length`, long)); n != 1 {
@@ -175,9 +175,9 @@ func TestFirstStart(t *testing.T) {
 		}
 	})
 	x := l.open(clusterPage)
-	x.read("Run a first experiment")
+	x.read("Run your first experiment")
 	x.read("No GPUs")
-	x.click(".firsts a", "Open the sample")
+	x.click(".firsts a", "Open example")
 	x.read("6 experiments", ".plan")
 	x.click(".submit .main")
 	x.read("6 experiments queued", ".toasts")

@@ -16,7 +16,7 @@ import (
 func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
 	x := furnished(t).open("/help")
 	x.size(390, 800)
-	for path, last := range map[string][]string{clusterPage: {"vit lr=", "left", "3 waiting"}, "/execute?from=7": {"Clone of #7", "1 experiment", "vit(depth=12)"}} {
+	for path, last := range map[string][]string{clusterPage: {"vit lr=", "left", "3 pending"}, "/execute?from=7": {"Clone of #7", "1 experiment", "vit(depth=12)"}} {
 		x.goTo(path)
 		for _, text := range last {
 			x.read(text, ".body")
@@ -52,7 +52,7 @@ func TestClusterOf100Machines(t *testing.T) {
 	x.until(`document.querySelectorAll(".machine-grid a").length === 100`)
 	t.Logf("100 machines of 8 GPUs are shown after %s", time.Since(began).Round(10*time.Millisecond))
 	x.read(fmt.Sprintf("%d of 800 GPUs free", 800-busy), ".gpu-sum")
-	x.read("Next in about 4m", ".gpu-sum")
+	x.read("Next GPU in about 4m", ".gpu-sum")
 	x.until(`document.querySelectorAll(".machine-grid .is-busy").length >= 216 && document.querySelectorAll(".machine-grid .is-free").length === ` + fmt.Sprint(800-busy))
 	if !eval[bool](x, `document.querySelector(".machine-grid").getBoundingClientRect().bottom <= innerHeight`) {
 		t.Error("the lab does not fit on one screen")

@@ -60,7 +60,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.read("Compare 12 experiments", "h1")
 	x.until(`document.querySelectorAll(".runs tbody tr").length === 12`)
 	// Only what differs is a column; what is the same is folded away.
-	x.until(`[...document.querySelectorAll(".runs th")].map((e) => e.innerText.trim()).join("|").includes("val_acc, highest|lr|wd|seed|")`)
+	x.until(`[...document.querySelectorAll(".runs th")].map((e) => e.innerText.trim()).join("|").includes("val_acc (max)|lr|wd|seed|")`)
 	if head := eval[string](x, `document.querySelector(".runs thead").innerText`); strings.Contains(head, "image") || strings.Contains(head, "epochs") || strings.Contains(head, "command") {
 		t.Errorf("columns %q: what all have alike tells nothing", head)
 	}
@@ -93,7 +93,7 @@ func TestChartSettingsSurvive(t *testing.T) {
 	l := study(t)
 	x := l.open("/compare?id=31,32")
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "2"`)
-	x.click("button", "log y")
+	x.click("button", "Log Y")
 	x.steps(chromedp.Focus(`input[type="range"]`))
 	for range 30 {
 		x.press("ArrowUp")
@@ -111,7 +111,7 @@ func TestChartSettingsSurvive(t *testing.T) {
 
 	x.steps(chromedp.Reload())
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "2"`)
-	x.until(`document.querySelector('.flips [aria-pressed="true"]').innerText === "log y" && document.querySelector('input[type="range"]').value > 25`)
+	x.until(`document.querySelector('.flips [aria-pressed="true"]').innerText === "Log Y" && document.querySelector('input[type="range"]').value > 25`)
 	if got := eval[string](x, same); got != zoom {
 		t.Errorf("after a reload the chart shows %s, not %s", got, zoom)
 	}
@@ -120,7 +120,7 @@ func TestChartSettingsSurvive(t *testing.T) {
 	l.measure(token, 6000, time.Now().Add(-6*time.Hour), []string{"val_acc"}, func(_, step int) float64 { return 1 + math.Sin(float64(step)/50) })
 	x.until(`[...document.querySelectorAll("output, .chart")].length && performance.getEntriesByType("resource").filter((r) => r.name.includes("key=val_acc")).length >= 2`)
 	x.until(same + `=== ` + quoted(zoom))
-	x.click("button", "Show all")
+	x.click("button", "Reset zoom")
 	x.until(`document.querySelector(".plot .u-over").dataset.to === "6000"`)
 
 	// What is seen can be taken along.
@@ -159,7 +159,7 @@ func TestManyRunsAreCounted(t *testing.T) {
 	ids := l.submit("minji", "project: wide\nseed: ["+joined(340)+"]\ncvlab: {command: train}\n", spec.Request{})
 	x := l.open("/projects/wide")
 	x.click("footer button", "Compare 100")
-	x.read(fmt.Sprintf("Showing the newest 100 of %d", len(ids)))
+	x.read(fmt.Sprintf("Showing the latest 100 of %d", len(ids)))
 }
 
 func joined(n int) string {
@@ -189,7 +189,7 @@ func TestProjects(t *testing.T) {
 	// Marking a part of an axis leaves the other runs out of the table.
 	x.goTo("/projects/vit-small?view=parallel")
 	x.until(`document.querySelectorAll(".parallel .run").length === 24`)
-	x.steps(chromedp.Focus(`[aria-label="lr, upper limit"]`))
+	x.steps(chromedp.Focus(`[aria-label="lr, upper bound"]`))
 	x.press("ArrowDown")
 	x.until(`document.querySelectorAll(".parallel .run.out").length === 8`)
 	x.read("Showing 16 of 24 experiments")

@@ -35,18 +35,18 @@ func TestExecute(t *testing.T) {
 		x.click(".cm-content")
 		x.write("project: vit\nlr: [0.1, 0.01\n")
 		x.see(".cm-lint-marker-error")
-		x.read("The config has an error", ".plan")
+		x.read("Invalid config", ".plan")
 		x.read("Line", ".plan")
 		before := l.count()
 		x.press("Ctrl+Enter")
-		x.read("The config has an error", ".toasts")
+		x.read("Invalid config", ".toasts")
 		if l.count() != before {
 			t.Error("a config with a mistake was queued")
 		}
 	})
 	t.Run("the plan has as many as are made; Enter while Hangul is composed adds none, Ctrl+Enter does", func(t *testing.T) {
 		x.click("button", "Templates")
-		x.click(".menu button", "Sweep")
+		x.click(".menu button", "learning rate sweep")
 		x.read("6 experiments", ".plan")
 		before := l.count()
 		eval[bool](x, `document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ctrlKey: true, isComposing: true, bubbles: true })), true`)
@@ -57,7 +57,7 @@ func TestExecute(t *testing.T) {
 			t.Errorf("%d experiments were made, the plan said 6", n)
 		}
 		x.click(".toast button", "Undo")
-		x.read("Cancelled: 6", ".toasts")
+		x.read("Cancelled 6 experiments", ".toasts")
 	})
 	t.Run("Run here chooses exactly that GPU, and no option outlives its submission", func(t *testing.T) {
 		x.goTo(clusterPage)
@@ -128,7 +128,7 @@ func TestKeysAreCompleted(t *testing.T) {
 	x.click(".cm-content")
 	x.press("Ctrl+a")
 	x.write("lr: [0.1,")
-	x.read("The config has an error", ".plan")
+	x.read("Invalid config", ".plan")
 	x.press("Ctrl+a")
 	x.do(func(ctx context.Context) error {
 		if _, err := chromedp.Call(ctx, input.ImeSetComposition, input.ImeSetCompositionParams{Text: "하", SelectionStart: 1, SelectionEnd: 1}); err != nil {
@@ -144,7 +144,7 @@ func TestSearchFromItsTemplate(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/execute")
 	x.click("button", "Templates")
-	x.click(".menu button", "Search with early stopping")
+	x.click(".menu button", "search with early stopping")
 	x.read("16 experiments", ".plan")
 	x.read("adam, sgd", ".plan .search-plan")
 	x.pictures("execute-search")

@@ -17,7 +17,7 @@ func TestMissingLinesAreOneClickAway(t *testing.T) {
 	x.see(".cm-content")
 	x.click(".cm-content")
 	x.write("# mine\nmodel: resnet18\nepochs: 2\n")
-	x.read("This will fail to start", ".plan")
+	x.read("This config will fail to start", ".plan")
 	x.picture("fill")
 	x.click("#execute-fill button", "Fix")
 	x.read("agent: supervised", ".cm-content")

@@ -35,7 +35,7 @@ func TestCtrlKFindsEverything(t *testing.T) {
 		x.click(".bar-top input")
 		find("#7 retry")
 		x.press("Enter")
-		x.read("Back in the queue: 1", ".toasts")
+		x.read("Requeued 1 experiment", ".toasts")
 		if status := l.state.View().Experiment(nightFailed).Status; status != fsm.Pending {
 			t.Errorf("it is %s", status)
 		}
@@ -56,8 +56,8 @@ func TestCtrlKFindsEverything(t *testing.T) {
 		x.speak("ko")
 		x.click(".rail .find")
 		x.see("dialog.finder input:focus")
-		x.write("어둡")
-		x.click("#found li", "어둡게")
+		x.write("다크")
+		x.click("#found li", "테마: 다크")
 		x.until(`document.documentElement.dataset.theme === "dark"`)
 	})
 }

@@ -26,8 +26,15 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 	x.allow("502", "ERR_")
 
 	t.Run("healthy, with a machine of another version", func(t *testing.T) {
-		x.read("gpu-1 leads · 3/3", ".pill")
+		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 		x.read("gpu-3 runs 0.9.9", ".pill[href='/settings/about']")
+	})
+	t.Run("an offline machine is counted", func(t *testing.T) {
+		id := l.state.View().FindNode("gpu-2").ID
+		l.change(func() { l.silent[id] = true })
+		x.healthy("2 of 3 machines online", "Leader: gpu-1 · 2/3 voters")
+		l.change(func() { clear(l.silent) })
+		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 	})
 	t.Run("changes hang", func(t *testing.T) {
 		l.change(func() { l.trouble = "nothing was committed for 4s: gpu-2 takes no entries" })
@@ -41,7 +48,7 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 				l.silent[n.ID] = n.Name != "gpu-1"
 			}
 		})
-		x.read("Read-only · 1 of 3 voters answer", ".pill")
+		x.read("Read-only · 1 of 3 voters reachable", ".pill")
 		x.read("gpu-2 and gpu-3 do not answer", ".banner")
 		x.until(`document.querySelector(".banner a[href='http://gpu-2.lab:8000/']") && document.querySelector(".pill[data-health='cut_off']")`)
 		x.until(`[...document.querySelectorAll("button[aria-disabled=true]")].some((e) => e.innerText === "Drain" && e.title.includes("do not answer"))`)
@@ -54,14 +61,21 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 		l.change(func() { l.line.dead = true })
 		l.http.CloseClientConnections()
 		x.read("Reconnecting (2)", ".pill")
-		x.read("last heard at", ".banner")
+		x.read("Last seen", ".banner")
 		l.change(func() {
 			l.line.dead, l.leader, l.trouble = false, l.state.View().FindNode("gpu-1").ID, ""
 			clear(l.silent)
 		})
-		x.read("gpu-1 leads · 3/3", ".pill")
+		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 		x.until(`!document.querySelector(".banner")`)
 	})
+}
+
+// healthy waits until the header shows a healthy cluster with the given label and tooltip details.
+func (x *tab) healthy(label, details string) {
+	x.t.Helper()
+	x.until(fmt.Sprintf(`((e) => e.checkVisibility() && e.innerText.trim() === %s && e.title.includes(%s))(document.querySelector(".pill[data-health='healthy']"))`,
+		quoted(label), quoted(details)))
 }
 
 // worker looks into the shared worker of the tab's browser.
@@ -128,7 +142,7 @@ func (x *tab) retained() (n int) {
 func TestLaptopWakes(t *testing.T) {
 	l := three(t)
 	x := l.open("/queue")
-	x.read("No running or waiting experiments")
+	x.read("No running or pending experiments")
 	const jump = `(() => { const now = Date.now; Date.now = () => now() + 600_000; return true })()`
 	for _, n := range l.streams() {
 		n.hush()
@@ -139,10 +153,10 @@ func TestLaptopWakes(t *testing.T) {
 	eval[bool](x, jump)
 	eval[bool](x.worker(), jump)
 	began := time.Now()
-	x.read("Now 3", ".tabs")
+	x.read("Active 3", ".tabs")
 	x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']").length === 3`)
 	t.Logf("right after %s", time.Since(began).Round(10*time.Millisecond))
-	x.read("gpu-1 leads · 3/3", ".pill")
+	x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 }
 
 // Fifty machines tell their figures each second, over a line that hardly takes them. The newest are seen, and the 15,000 of five

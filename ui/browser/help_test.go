@@ -37,7 +37,7 @@ func TestHelp(t *testing.T) {
 	x.read("ufw allow", "article")
 	x.until(`!document.querySelector(".found")`)
 	x.goTo("/help/nothing-of-the-kind")
-	x.read("There is no such page")
+	x.read("Page not found")
 }
 
 // Who cannot sign in finds out how.

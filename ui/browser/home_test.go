@@ -100,8 +100,8 @@ func (x *tab) back() {
 // A morning's look at what happened over night: what has ended and how, why one failed, which was best, what still runs, and whether there is room.
 func TestMorningLook(t *testing.T) {
 	for _, c := range []struct{ language, counts, best, left, next, free, read, none string }{
-		{"en", "4 completed · 2 failed", "best val_acc", "1h 20m left", "about", "Free 1 RTX A6000", "Mark as read", "None of your experiments has ended"},
-		{"ko", "완료 4 · 실패 2", "최적 val_acc", "1시간 20분 남음", "쯤", "비어 있음 1 RTX A6000", "읽음으로 표시", "끝난 실험이 없습니다"},
+		{"en", "4 completed · 2 failed", "best val_acc", "1h 20m left", "about", "Free 1 RTX A6000", "Mark as read", "None of your experiments have finished"},
+		{"ko", "완료 4 · 실패 2", "최고 val_acc", "1시간 20분 남음", "쯤", "비어 있음 1 RTX A6000", "읽음으로 표시", "끝난 실험이 없습니다"},
 	} {
 		for _, hands := range []string{"mouse", "keyboard"} {
 			t.Run(c.language+" by "+hands, func(t *testing.T) {
@@ -174,7 +174,7 @@ func TestHomeIsLiveAndRemembers(t *testing.T) {
 	t.Run("a GPU that is kept is not free", func(t *testing.T) {
 		x.read("RTX A6000", ".holders")
 		l.apply("minji", &fsm.Reserve{Nodes: []string{l.state.View().FindNode("gpu-3").ID}, For: "tom", From: time.Now().Add(-time.Second), To: time.Now().Add(time.Hour)})
-		x.read("kept for tom", ".holders")
+		x.read("reserved for tom", ".holders")
 		x.until(`!document.querySelector(".holders").innerText.includes("RTX A6000")`)
 	})
 	t.Run("a glance is no look; ten seconds are one, and after a pause the news begin there", func(t *testing.T) {
@@ -215,7 +215,7 @@ func TestHomeNotifies(t *testing.T) {
 	}, window.answer = "denied", true)`)
 	x.see(".running li")
 	x.click(".notify")
-	x.read("blocks notifications", ".toasts")
+	x.read("Notifications are blocked", ".toasts")
 	eval[bool](x, `window.answer = "granted", true`)
 	x.click(".notify")
 	x.see(".notify[aria-pressed='true']")
@@ -230,7 +230,7 @@ func TestHomeNotifies(t *testing.T) {
 			}
 		}
 	}
-	x.until(`window.told?.some((s) => s.includes("Sweep #12 vit seeds has ended|10 completed · 2 failed · best val_acc"))`)
+	x.until(`window.told?.some((s) => s.includes("Sweep #12 vit seeds finished|10 completed · 2 failed · best val_acc"))`)
 	if told := slices.Compact(eval[[]string](x, `told`)); len(told) != 2 || !strings.Contains(told[0], "Failed|KeyError") {
 		t.Errorf("the browser told %q", told)
 	}

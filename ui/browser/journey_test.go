@@ -20,7 +20,7 @@ func TestJourneyByKeyboard(t *testing.T) {
 	x.write(text)
 	x.press("Enter")
 	x.arrive("/")
-	x.read("리더 gpu-1", ".pill")
+	x.healthy("머신 1대 온라인", "리더 gpu-1")
 
 	x.press("g", "e")
 	x.see(".cm-content")

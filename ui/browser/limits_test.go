@@ -12,7 +12,7 @@ func TestLimitsOnAPage(t *testing.T) {
 	x := l.open("/settings")
 	x.click(".tabs a", "Limits")
 	x.read("unlimited", "[data-limit=everyone] td")
-	x.click("[data-limit=everyone] button", "Change")
+	x.click("[data-limit=everyone] button", "Edit")
 	x.see("dialog[open] input")
 	x.write("4")
 	x.press("Enter")

@@ -13,14 +13,14 @@ func TestNotificationsOnAPage(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib))
 	x := l.open("/settings/notifications")
 
-	x.click("button", "Add an address")
+	x.click("button", "Add destination")
 	x.see("dialog[open] input")
 	x.write("ana@uni.example")
-	x.click("dialog[open] .choice", "an experiment ends")
+	x.click("dialog[open] .choice", "experiment finished")
 	x.picture("notifications-add")
-	x.click("dialog[open] button", "Add an address")
+	x.click("dialog[open] button", "Add destination")
 	x.read("ana@uni.example", "td")
-	x.read("an experiment fails, GPUs are held idle, a machine stops responding", "td")
+	x.read("experiment failed, GPUs idle, machine offline", "td")
 	x.picture("notifications")
 
 	// The browser's own notifications are played, since a test has no desktop to show them on.
@@ -28,7 +28,7 @@ func TestNotificationsOnAPage(t *testing.T) {
 		static requestPermission() { return Promise.resolve("granted") }
 		constructor(title, more) { (window.told ??= []).push([title, more.body, more.tag].join("|")) }
 	}, true)`)
-	x.click(".choice", "Notify me when my experiments end")
+	x.click(".choice", "Notify me when my experiments finish")
 	x.until(`localStorage.getItem("cvlab.telling") === "true"`)
 	one := vitConfig[:strings.Index(vitConfig, "lr:")]
 	l.submit("minji", one, spec.Request{Name: "mine"})

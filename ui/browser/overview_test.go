@@ -87,7 +87,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 		eval[bool](x, `((e) => { e.value = `+text+`; return e.dispatchEvent(new Event("input", { bubbles: true })) })(document.querySelector(".words textarea"))`)
 	}
 	set(`"가".repeat(700)`) // too long to be saved, so the edit stays open
-	x.read("100 bytes too long", ".words")
+	x.read("100 bytes over the limit", ".words")
 	l.apply("sua", &fsm.Annotate{Experiments: []uint64{id}, Notes: new("theirs")})
 	set(`"mine"`)
 	x.read("theirs", ".conflict")

@@ -51,7 +51,7 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 		t.Fatal("nothing runs on gpu-1")
 	}
 	drain()
-	x.read("These have no checkpoint and would start over", "dialog")
+	x.read("These experiments have no checkpoint and will restart from the beginning", "dialog")
 	for _, id := range lost {
 		x.read(id, "dialog")
 	}
@@ -61,8 +61,8 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 		t.Fatal("it was drained without a yes")
 	}
 	drain()
-	x.click("dialog button", "Stop them")
-	x.read("drained: gets no new work", "[aria-label='gpu-1']")
+	x.click("dialog button", "Stop experiments")
+	x.read("Drained: not accepting new experiments", "[aria-label='gpu-1']")
 	for a := range l.state.View().Open(node.ID) {
 		if a.State == fsm.AttemptStarted && a.Preempting.IsZero() {
 			t.Errorf("%d was not asked to move", a.Experiment)

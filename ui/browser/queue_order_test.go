@@ -130,14 +130,14 @@ func TestQueueIsOrdered(t *testing.T) {
 		x.press("j", "j", "j", "j", "j", "j")
 		sent := l.changes()
 		x.alt(func() {
-			x.read("#5 to place 3, before #2, #3, #4", ".lifted")
+			x.read("#5 to position 3, before #2, #3, #4", ".lifted")
 			x.until(`document.querySelector("p[role=status]").textContent.includes("before #2, #3, #4")`)
 			x.picture("queue-lifted")
 			if n := l.changes() - sent; n != 0 {
 				t.Errorf("%d changes were sent before Alt was let go", n)
 			}
 		}, "ArrowUp", "ArrowUp", "ArrowUp")
-		x.read("#5 (jun) moved ahead of 3", ".toasts")
+		x.read("Moved #5 (jun) ahead of 3", ".toasts")
 		x.stand(6, 1, 5, 2, 3, 4)
 		if n := l.changes() - sent; n != 1 {
 			t.Errorf("one move was sent as %d changes", n)
@@ -147,13 +147,13 @@ func TestQueueIsOrdered(t *testing.T) {
 	t.Run("it is undone by a key, and said", func(t *testing.T) {
 		x.press("Ctrl+z")
 		x.stand(6, 1, 2, 3, 4, 5)
-		x.until(`document.querySelector("p[role=status]").textContent.includes("The order is as it was")`)
+		x.until(`document.querySelector("p[role=status]").textContent.includes("Queue order restored")`)
 	})
 	t.Run("with Escape it stays where it was, and no priority is passed", func(t *testing.T) {
 		sent := l.changes()
 		x.alt(nothing, "ArrowUp", "Escape")
 		x.press("k", "k", "k", "k")
-		x.alt(func() { x.read("#1 stays here", ".lifted") }, "ArrowUp")
+		x.alt(func() { x.read("#1 not moved", ".lifted") }, "ArrowUp")
 		x.until(`!document.querySelector(".lifted")`)
 		x.stand(6, 1, 2, 3, 4, 5)
 		if n := l.changes() - sent; n != 0 {
@@ -162,21 +162,21 @@ func TestQueueIsOrdered(t *testing.T) {
 	})
 	t.Run("by menu", func(t *testing.T) {
 		x.press("j", "j", ".")
-		x.read("Move up, before #2", ".menu")
-		x.click(".menu button", "Move to the top, before #1, #2")
+		x.read("Move up (before #2", ".menu")
+		x.click(".menu button", "Move to top (before #1, #2")
 		x.stand(6, 3, 1, 2, 4, 5)
 	})
 	t.Run("by mouse", func(t *testing.T) {
-		x.drag(4, 1, false, func() { x.read("#4 to place 3, before #1, #2", ".lifted") })
+		x.drag(4, 1, false, func() { x.read("#4 to position 3, before #1, #2", ".lifted") })
 		x.stand(6, 3, 4, 1, 2, 5)
-		x.drag(3, 5, false, func() { x.read("#3 to place 6, behind #4, #1, #2 and 1 more", ".lifted") })
+		x.drag(3, 5, false, func() { x.read("#3 to position 6, after #4, #1, #2 and 1 more", ".lifted") })
 		x.stand(6, 4, 1, 2, 5, 3)
 	})
 	t.Run("by finger", func(t *testing.T) {
 		x.size(390, 800)
 		x.until("innerWidth === 390")
 		x.drag(2, 6, true, func() {
-			x.read("#2 to place 2, before #4, #1", ".lifted")
+			x.read("#2 to position 2, before #4, #1", ".lifted")
 			x.picture("queue-lifted-phone")
 		})
 		x.stand(6, 2, 4, 1, 5, 3)
@@ -196,7 +196,7 @@ func TestQueueIsOrdered(t *testing.T) {
 	t.Run("among those that a filter shows", func(t *testing.T) {
 		x.goTo("/queue?find=wait")
 		x.until(`[...document.querySelectorAll(".table tr:has(.grip) a[href^='/runs/']")].map((a) => a.pathname).join("") === "/runs/2/runs/4/runs/1/runs/3"`)
-		x.drag(3, 1, false, func() { x.read("#3 to place 4, before #1, #5 (jun)", ".lifted") })
+		x.drag(3, 1, false, func() { x.read("#3 to position 4, before #1, #5 (jun)", ".lifted") })
 		x.goTo("/queue")
 		x.stand(6, 2, 4, 3, 1, 5)
 	})
@@ -238,7 +238,7 @@ func TestQueueOrderIsForOwners(t *testing.T) {
 	x.until(`document.querySelectorAll(".table .grip").length === 1`)
 	x.press("j")
 	x.alt(func() {}, "ArrowDown")
-	x.read("Only its owner or an administrator", ".toasts")
+	x.read("Only the owner or an administrator", ".toasts")
 	x.stand(1, 3, 2)
 	x.press("j")
 	x.alt(func() {}, "ArrowUp")

@@ -22,11 +22,11 @@ func TestQueueFoldsASweep(t *testing.T) {
 	x.rows("10 11 24 s12 25")
 	x.read("Sweep #12 vit seeds", ".table")
 	x.read("best val_acc 0.85", ".table")
-	x.read("left · 4 running · 8 waiting", ".table")
+	x.read("left · 4 running · 8 pending", ".table")
 	x.read("0/12", ".statebar")
 	x.read("about ", ".why b")
-	x.read("GPU 0 of gpu-2 is in use · 1st in line", ".why")
-	x.read("All 4 GPUs of gpu-1 busy · 2nd in line", ".why")
+	x.read("GPU 0 on gpu-2 busy · 1st in line", ".why")
+	x.read("All 4 GPUs on gpu-1 busy · 2nd in line", ".why")
 	x.read("High", ".priority")
 	x.read("Low", ".priority")
 	x.accessible()
@@ -44,12 +44,12 @@ func TestQueueFoldsASweep(t *testing.T) {
 	})
 	t.Run("actions are for all of it, and can be undone", func(t *testing.T) {
 		x.press(".")
-		x.click(".menu button", "Cancel only the waiting (8)")
+		x.click(".menu button", "Cancel pending only (8)")
 		x.read("8/12", ".statebar")
 		x.press("Ctrl+z")
 		x.read("0/12", ".statebar")
 		x.click("tr:has(.fold) input")
-		x.read("Selected: 12", ".picked")
+		x.read("12 selected", ".picked")
 		x.click(".picked button", "Priority")
 		x.click(".menu button", "Urgent")
 		x.rows("10 11 s12 24 25")
@@ -67,7 +67,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 		x.press("/")
 		x.write("val_acc>0.9")
 		x.rows("8 3")
-		x.click(".tabs a", "Now")
+		x.click(".tabs a", "Active")
 		x.click(".empty a", "2 completed")
 		x.rows("8 3")
 	})
@@ -78,9 +78,9 @@ func TestQueueFoldsASweep(t *testing.T) {
 		x.read("val_acc 0.871", ".table")
 		x.pictures("queue-sweep")
 		x.click(".sweephead button")
-		x.click(".menu button", "Retry the failed (2)")
+		x.click(".menu button", "Retry failed (2)")
 		x.read("4/6", ".sweephead")
-		x.click(".sweephead a", "whole queue")
+		x.click(".sweephead a", "full queue")
 		x.read("Sweep #12", ".table")
 	})
 }
@@ -100,7 +100,7 @@ func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	x.read("Stopped early", ".table .state")
 	x.click("tr:has(a[href='/runs/1']) td:last-child button")
 	x.click(".menu button", "Continue")
-	x.read("Back in the queue: 1", ".toasts")
+	x.read("Requeued 1 experiment", ".toasts")
 }
 
 // Of more experiments than a comparison takes it gets the best, not the first of the list.
@@ -120,7 +120,7 @@ func TestQueueComparesTheBest(t *testing.T) {
 	x := l.open("/queue?state=completed")
 	x.read("105/105", ".table")
 	x.press("j", "x", "v")
-	x.read("Comparing the best 100 of 105 by val_acc", ".toasts")
+	x.read("Comparing the top 100 of 105 by val_acc", ".toasts")
 	x.until(`location.pathname === "/compare" && Math.max(...new URLSearchParams(location.search).getAll("id").flatMap((s) => s.split(","))) === 100`)
 }
 
@@ -135,7 +135,7 @@ func TestQueueAndFrameFitTheWindow(t *testing.T) {
 	x.until(`document.querySelector("td:has(.why)").clientWidth > 220`)
 
 	x.press("j", "c") // the toast is there before the bar of the selection
-	x.read("Cancelled: 1", ".toasts")
+	x.read("Cancelled 1 experiment", ".toasts")
 	x.press("j", "x")
 	x.until(`document.querySelector(".toast").getBoundingClientRect().bottom <= document.querySelector(".picked").getBoundingClientRect().top`)
 
@@ -160,16 +160,16 @@ func TestQueueMovesASweep(t *testing.T) {
 	x.rows("1 2 s3 6")
 	x.until(`document.querySelectorAll(".grip").length === 4`)
 	x.press("j", "j", "j")
-	x.alt(func() { x.read("Sweep #3 to place 2, before #2, #6", ".lifted") }, "ArrowUp")
+	x.alt(func() { x.read("Sweep #3 to position 2, before #2, #6", ".lifted") }, "ArrowUp")
 	x.rows("1 s3 2 6")
 	queued(1, 3, 4, 5, 2, 6)
-	x.read("moved ahead", ".toasts")
+	x.read("ahead of", ".toasts")
 	x.press("Ctrl+z")
 	queued(1, 2, 3, 4, 6, 5)
 
 	x.click(".fold")
 	x.rows("1 2 s3 3 4 5 6")
-	x.drag(1, 4, false, func() { x.read("#1 to place 4, behind #2, #3, #4", ".lifted") }) // past the unfolded sweep
+	x.drag(1, 4, false, func() { x.read("#1 to position 4, after #2, #3, #4", ".lifted") }) // past the unfolded sweep
 	x.rows("2 s3 3 4 5 1 6")
 	queued(2, 3, 4, 1, 6, 5)
 	x.drag(5, 3, false, func() {}) // within it
@@ -189,7 +189,7 @@ func TestTablesByKeyboardAlone(t *testing.T) {
 		t.Helper()
 		x.until(fmt.Sprintf(`document.activeElement.matches("tr:has(a[href='/runs/%d'])")`, id))
 	}
-	x.read("Now 201", ".tabs")
+	x.read("Active 201", ".tabs")
 	for _, key := range []string{"Enter", "ArrowDown", "Escape"} {
 		x.press("/")
 		eval[bool](x, `document.activeElement.select(), true`)
@@ -199,11 +199,11 @@ func TestTablesByKeyboardAlone(t *testing.T) {
 		x.until(`document.querySelector(".bar-top input").value === "many"`)
 	}
 	x.press("Ctrl+a")
-	x.read("Selected: 200", ".picked")
+	x.read("200 selected", ".picked")
 	x.press("Escape")
 	x.until(`!document.querySelector(".picked")`)
 	x.press("Shift+ArrowDown", "Shift+ArrowDown", "Shift+ArrowDown", "Shift+ArrowUp")
-	x.read("Selected: 3", ".picked")
+	x.read("3 selected", ".picked")
 	x.press("v")
 	x.until(`location.pathname === "/compare" && location.search === "?id=2&id=3&id=4" && !document.querySelector(".queue-top")`)
 	x.back()

@@ -15,7 +15,7 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	l.plan()
 	l.finish(1, fsm.ClassUserError, 1, "no idea")
 	x := l.openAs("minji", fsm.Member, "/projects/thesis")
-	x.click("button", "Readers")
+	x.click("button", "Visibility")
 	x.see("dialog[open] select")
 	x.until(`(s => { s.value = "private"; return s.dispatchEvent(new Event("change")) })(document.querySelector("dialog[open] select"))`)
 	x.click("dialog[open] input")
@@ -35,7 +35,7 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	x.read("Disk")
 	x.picture("readers-usage")
 	x.goTo("/runs/1")
-	x.read("Only the readers")
+	x.read("in a private project")
 	l.apply("minji", &fsm.SetReaders{Project: "thesis", Public: true})
 	x.read("idea")
 }

@@ -225,10 +225,10 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 		x.click(".menu button", item)
 	}
 	saveForLab := func(name string) {
-		menu("Save this view")
+		menu("Save view")
 		x.see("dialog input:focus")
 		x.write(name)
-		x.click("dialog label", "The lab")
+		x.click("dialog label", "Everyone in the lab")
 		x.picture("view-for-the-lab")
 		x.press("Enter")
 	}
@@ -251,19 +251,19 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 	x.read("minji has saved a view named 고양이", "dialog")
 	x.accessible()
 	x.press("Escape")
-	menu("고양이 (lab, minji)")
+	menu("고양이 (shared by minji)")
 	x.until(`location.search.includes("find=cats")`)
 
 	// A view of one's own goes to the lab later; it can be removed there, and brought back.
-	menu("Save this view")
+	menu("Save view")
 	x.see("dialog input:focus")
 	x.write("mine")
 	x.press("Enter")
-	menu("Save for the lab: mine")
-	x.read("Saved for the lab", ".toasts")
+	menu("Share with the lab: mine")
+	x.read("Shared with the lab", ".toasts")
 	x.goTo("/queue?find=cats")
 	x.read("mine", ".viewname")
-	menu("Remove mine")
+	menu("Delete mine")
 	x.read("고양이", ".viewname")
 	x.press("Ctrl+z")
 	x.read("mine", ".viewname")

@@ -209,7 +209,7 @@ func TestHostileLog(t *testing.T) {
 	x.see(".log .wrap")
 	x.press("w")
 	eval[bool](x, `document.querySelector(".log .lines").scrollTop = 0, true`)
-	x.read("1,016 KiB more in this line")
+	x.read("1,016 KiB truncated")
 	x.read("<img src=x onerror=")
 	if title, n := eval[string](x, "document.title"), eval[int](x, `document.querySelectorAll(".log *").length`); strings.Contains(title, "owned") || n > 20_000 {
 		t.Errorf("title %q, %d elements", title, n)
@@ -272,7 +272,7 @@ func TestRun(t *testing.T) {
 	l, id := story(t)
 	x := l.open(fmt.Sprintf("/runs/%d", id))
 	x.read("about 1h 10m left", ".about")
-	x.read("lost together with its machine after 1h 10m", ".timeline")
+	x.read("Machine went offline after 1h 10m", ".timeline")
 	x.read("resumed from epoch 29 of attempt 1", ".timeline")
 	x.picture("run-overview")
 

@@ -25,7 +25,7 @@ func TestSecretsOnAPage(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/settings")
 	x.click(".tabs a", "Secrets")
-	x.click("button", "Set a secret")
+	x.click("button", "Set secret")
 	x.see("dialog[open] input")
 	x.write("WANDB_API_KEY")
 	x.press("Tab")
@@ -56,7 +56,7 @@ func TestReceivedSecretsAreListed(t *testing.T) {
 	x := l.openAs("minji", fsm.Member, "/queue")
 	for _, page := range []string{"/runs/%d?tab=overview", "/execute?from=%d"} {
 		x.goTo(fmt.Sprintf(page, id))
-		x.read("HF_TOKEN your own", "[data-secret]")
+		x.read("HF_TOKEN personal", "[data-secret]")
 		x.read("TEAM_KEY project cats, set by ana", "[data-secret]")
 	}
 }

@@ -21,14 +21,14 @@ func TestSettings(t *testing.T) {
 	x := l.open("/settings")
 	x.read("minji")
 
-	// A token is shown only once, and works.
+	// A token is will not be shown again, and works.
 	x.click(".tabs a", "Access")
 	x.read("Join codes") // the tab before has a button of the same name
 	x.click("button", "New token")
 	x.see("dialog[open] input")
 	x.write("sua")
 	x.press("Enter")
-	x.read("shown only once", "dialog[open]")
+	x.read("will not be shown again", "dialog[open]")
 	text := eval[string](x, `document.querySelector(".secret code").innerText`)
 	if c := signIn(t, l.url, text); c.Value == "" {
 		t.Error("the new token signs nobody in")
@@ -48,7 +48,7 @@ func TestSettings(t *testing.T) {
 		t.Error("gpu-2 was not drained")
 	}
 	x.picture("machines")
-	x.click(".tabs a", "People")
+	x.click(".tabs a", "Users")
 	x.read("gpu-2", ".audit") // who did what
 	x.click(".tabs a", "About")
 	x.read("1.0.0", "dt")
@@ -67,7 +67,7 @@ func TestAddMachine(t *testing.T) {
 	x.click(".steps input")
 	x.write("ana@gpu4")
 	x.read(`scp "$(command -v cvlab)" ana@gpu4:`, ".command")
-	x.click("button", "Make the command")
+	x.click("button", "Generate command")
 	x.read("CVLAB_JOIN_TOKEN=cvj1_join2_7kq492fd_check cvlab join ", ".command")
 	x.read("Waiting for", ".steps .current")
 	if eval[bool](x, `!!document.querySelector(".steps .done")`) {
@@ -79,14 +79,14 @@ func TestAddMachine(t *testing.T) {
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
 	l.apply("machinery", &fsm.Admit{Node: n, Access: "join2"})
 	l.change(func() { l.devices[n.ID] = felt(n) })
-	x.read("gpu-4 has joined")
+	x.read("gpu-4 joined the cluster")
 	x.read("gpu-4 has 2 × NVIDIA GeForce RTX 4090, 24 GiB each")
-	x.click("button", "Run a test experiment")
+	x.click("button", "Run test experiment")
 	x.read("Pending", ".trial")
 	l.plan()
 	x.read("Running", ".trial")
 	l.finish(1, fsm.ClassCompleted, 0, "")
-	x.read("gpu-4 works", ".trial")
+	x.read("gpu-4 is ready", ".trial")
 	x.picture("add-machine")
 	if v := l.state.View(); v.Attempt(v.Experiment(1).Token).Node != n.ID {
 		t.Error("the test ran on another machine")
@@ -101,14 +101,14 @@ func TestAddMachineToABusyLab(t *testing.T) {
 	l := newLab(t)
 	l.submit("sua", "cvlab: {command: train, preemptible: true}\nseed: "+seedList(12), spec.Request{})
 	x := l.open("/add-machine")
-	x.click("button", "Make the command")
+	x.click("button", "Generate command")
 	x.read("Waiting for", ".steps .current")
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
 	l.apply("machinery", &fsm.Admit{Node: n, Access: "join2"})
 	l.change(func() { l.devices[n.ID] = felt(n) })
 	l.plan()
-	x.read("runs on a CPU slot", ".trial")
-	x.click("button", "Run a test experiment")
+	x.read("runs in a CPU slot", ".trial")
+	x.click("button", "Run test experiment")
 	x.read("Pending", ".trial")
 	l.plan()
 	x.read("Running", ".trial")
@@ -196,7 +196,7 @@ func TestUsagePage(t *testing.T) {
 	x := l.open("/projects")
 	x.click(".top a", "Usage")
 	x.read("minji", ".usage tbody")
-	x.read("0.3", ".usage tbody td[title*='held but idle']")
+	x.read("0.3", ".usage tbody td[title*='allocated but idle']")
 	x.read("unknown", ".usage tbody") // nobody has measured the others' cards
 	x.picture("usage")
 	x.dress(look{"ko", "light", 390})
@@ -209,5 +209,5 @@ func TestUsagePage(t *testing.T) {
 	}
 	x.accessible()
 	x.walk(fmt.Sprint("/runs/", run))
-	x.read("0.3 of them idle", ".overview")
+	x.read("(0.3 idle)", ".overview")
 }

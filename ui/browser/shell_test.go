@@ -18,7 +18,7 @@ func three(t *testing.T) *lab {
 func TestFirstLoad(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/")
-	x.read("gpu-1 leads · 1/1", ".pill")
+	x.healthy("1 machine online", "Leader: gpu-1 · 1/1 voters")
 	files := eval[[]string](x, `performance.getEntriesByType("resource").filter((e) => !new URL(e.name).pathname.startsWith("/api/") && !e.name.endsWith("/healthz")).map((e) => e.name)`)
 	if len(files) > 6 { // and the document itself
 		t.Errorf("%d files for the first page: %v", len(files), files)
@@ -61,9 +61,9 @@ func TestKeyboard(t *testing.T) {
 	x.until(`document.activeElement.matches(".cm-content")`)
 	eval[bool](x, `document.activeElement.blur(), true`)
 	x.press("g", "q")
-	x.read("No running or waiting experiments")
+	x.read("No running or pending experiments")
 	x.press("?")
-	x.read("Start earlier", "dialog")
+	x.read("Move up in the queue", "dialog")
 	x.press("Escape")
 	x.until(`!document.querySelector("dialog")`)
 	x.press("/")
@@ -87,7 +87,7 @@ func TestElection(t *testing.T) {
 	x.read("6 experiments", ".plan")
 	old := l.leader
 	l.change(func() { l.leader = "" })
-	x.read("Choosing a leader…", ".pill")
+	x.read("Electing a leader…", ".pill")
 	x.click(".submit .main")
 	x.read("Waiting for a leader", ".toasts")
 	if l.count() != 0 {
@@ -95,7 +95,7 @@ func TestElection(t *testing.T) {
 	}
 	x.see(".cm-content")
 	l.change(func() { l.leader, l.term = l.state.View().FindNode("gpu-2").ID, 8 })
-	x.read("gpu-2 leads · 3/3", ".pill")
+	x.healthy("3 machines online", "Leader: gpu-2 · 3/3 voters")
 	x.read("6 experiments queued", ".toasts")
 	if n := l.count(); n != 6 {
 		t.Errorf("one click made %d experiments, want 6", n)
@@ -108,7 +108,7 @@ func TestElection(t *testing.T) {
 			l.silent[n.ID] = n.ID != old
 		}
 	})
-	x.read("Read-only · 1 of 3 voters answer", ".pill")
+	x.read("Read-only · 1 of 3 voters reachable", ".pill")
 	x.read("gpu-2 and gpu-3 do not answer", ".banner")
 	x.read("Running experiments continue", ".banner")
 	x.until(`document.querySelector(".submit .main").getAttribute("aria-disabled") === "true" && document.querySelector(".submit .main").title.includes("gpu-2 and gpu-3")`)
@@ -119,21 +119,21 @@ func TestNodeOfThePageDies(t *testing.T) {
 	l := three(t)
 	x := l.open("/queue")
 	x.allow("ERR_", "Failed to fetch", "net::")
-	x.read("No running or waiting experiments")
-	x.read("gpu-1 leads · 3/3", ".pill") // it knows the other machines from now on
+	x.read("No running or pending experiments")
+	x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters") // it knows the other machines from now on
 	addr := l.http.Listener.Addr().String()
 	l.stop()
 	began := time.Now()
 	x.read("Reconnecting", ".pill")
-	x.read("This page is", ".banner")
+	x.read("Data was last updated", ".banner")
 	t.Logf("said after %s", time.Since(began).Round(100*time.Millisecond))
 	x.until(`document.querySelector(".banner a[href='http://gpu-2.lab:8000/queue']")`)
 	for i := range 3 {
 		l.submit("minji", cpuConfig+fmt.Sprintf("n: %d\n", i), noOptions())
 	}
 	l.serve(addr)
-	x.read("gpu-1 leads · 3/3", ".pill")
-	x.read("Now 3", ".tabs")
+	x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
+	x.read("Active 3", ".tabs")
 	x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']").length === 3`)
 }
 
@@ -142,20 +142,20 @@ func TestNodeOfThePageDies(t *testing.T) {
 func TestManyTabs(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/queue")
-	x.read("No running or waiting experiments")
+	x.read("No running or pending experiments")
 	tabs := func() {
 		t.Helper()
 		before := l.count()
 		eval[bool](x, `window.tabs = Array.from({ length: 9 }, () => open("/queue")), true`)
 		tenth := `tabs[8].document.querySelector(".tabs [aria-current]")?.innerText.replace(/\s+/g, " ")`
-		x.until(fmt.Sprintf(`%s === "Now %d"`, tenth, before))
+		x.until(fmt.Sprintf(`%s === "Active %d"`, tenth, before))
 		l.submit("minji", cpuConfig, noOptions())
-		x.until(fmt.Sprintf(`%s === "Now %d"`, tenth, before+1))
+		x.until(fmt.Sprintf(`%s === "Active %d"`, tenth, before+1))
 		if n := len(l.streams()); n != 1 {
 			t.Errorf("ten tabs hold %d streams, want 1", n)
 		}
 		eval[bool](x, `tabs.forEach((w) => w.close()), true`)
-		x.read(fmt.Sprintf("Now %d", before+1), ".tabs") // is looked at again
+		x.read(fmt.Sprintf("Active %d", before+1), ".tabs") // is looked at again
 	}
 	tabs()
 	l.change(func() { l.line.workerless = true })

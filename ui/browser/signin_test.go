@@ -9,7 +9,7 @@ func TestSignInSettings(t *testing.T) {
 	x.read("/login/callback", "[data-kind=provider] code")
 	x.picture("sign-in-settings")
 
-	x.click("a", "You")
+	x.click(".tabs a", "Account")
 	x.click("[data-kind=own-tokens] button", "New token")
 	x.read("CVLAB_TOKEN=cvu_", "[data-kind=own-tokens] code")
 	x.see("[data-kind=own-tokens] .choice")

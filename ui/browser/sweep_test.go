@@ -90,7 +90,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 	l := sweepOf300(t)
 	x := l.open("/projects")
 	for _, c := range []struct{ language, left, next, matters, diverged, seeds, best100 string }{
-		{"en", "left", "Next: refine around lr 0.003", "matters", "12 diverged", "Mean over seeds", "Showing the best 100 of 300 by val_acc"},
+		{"en", "left", "Next: refine around lr 0.003", "major", "12 diverged", "Mean over seeds", "Showing the top 100 of 300 by val_acc"},
 		{"ko", "남음", "다음: lr 0.003 근처", "중요", "발산 12개", "시드 평균", "300개 중 상위 100개"},
 	} {
 		x.dress(look{c.language, "light", 1440})
@@ -176,7 +176,7 @@ func TestCompareTakesOneRequest(t *testing.T) {
 func TestGoalAndActionsOfASweep(t *testing.T) {
 	l := sweepOf300(t)
 	x := l.open("/projects/cifar?sweep=1&sort=id")
-	x.read("Goal: val_acc ↑ (guessed)", ".sieve")
+	x.read("Goal: val_acc ↑ (inferred)", ".sieve")
 	x.click(".table th button", "val_acc")
 	x.until(firstRow + `.innerText.includes("★")`)
 	x.accessible()
@@ -189,15 +189,15 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 
 	x.goTo("/projects/cifar?sweep=1")
 	x.click(".sieve button", "Goal")
-	x.click(".menu button", "val_acc, lowest")
+	x.click(".menu button", "val_acc (min)")
 	x.read("Goal: val_acc ↓", ".sieve")
 	x.read("try lr below", ".nextsweep")
 	x.click(".sieve button", "Goal")
-	x.click(".menu button", "Guess")
+	x.click(".menu button", "Infer")
 	x.read("refine around lr 0.003", ".nextsweep")
 
 	x.click(".sweepbar button")
-	x.click(".menu button", "Cancel 10 waiting")
+	x.click(".menu button", "Cancel 10 pending")
 	x.read("292/300", ".sweepbar")
 	x.read("10 without a result", ".winner")
 	x.click(".toast button")
@@ -240,7 +240,7 @@ func TestWhatASearchHasFound(t *testing.T) {
 	}
 	x := l.open("/projects/det?sweep=1")
 	x.read("Goal: val_loss ↓", ".sieve")
-	x.read("stopped early · 4 not finished", ".winner")
+	x.read("stopped early · 4 unfinished", ".winner")
 	x.until(`/^Next: refine around lr 0\.00[23]\d*$/.test(document.querySelector(".nextsweep b").innerText)`)
 	x.see(".sweepbar .search-status")
 	x.drawn(8)

@@ -27,7 +27,7 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.accessible()
 	x.goTo("/")
 	x.read("0 of 5 GPUs free")
-	x.read("kept for maintenance until")
+	x.read("reserved for maintenance until")
 	x.picture("kept")
 	x.goTo("/runs/2")
 	x.read("in line · about", "#run-waiting")
@@ -37,7 +37,7 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.goTo("/timeline")
 	x.click("#reservations td button", "End")
 	x.click("dialog button.bad")
-	x.read("Nothing is reserved")
+	x.read("No reservations")
 }
 
 func TestSchedulingOnAPage(t *testing.T) {

@@ -45,7 +45,7 @@ func TestASearchOnItsPages(t *testing.T) {
 		l.trial(uint64(i+1), accuracy)
 	}
 	x := l.open("/projects/tuned?sweep=1")
-	x.read("3 of 6 trials done · 1 stopped early · seed 3", ".search-status")
+	x.read("3 of 6 trials finished · 1 stopped early · seed 3", ".search-status")
 	x.click(".search-status summary")
 	x.read("0.0001 to 0.1, log scale", ".search-plan")
 	x.read("Best so far: #2", ".search-status")
@@ -56,7 +56,7 @@ func TestASearchOnItsPages(t *testing.T) {
 	x.read("rank 3 of 3 trials")
 	x.click("button", "Continue")
 	x.goTo("/projects/tuned?sweep=1")
-	x.read("2 of 6 trials done · 0 stopped early", ".search-status")
+	x.read("2 of 6 trials finished · 0 stopped early", ".search-status")
 
 	x.goTo("/execute?from=4")
 	x.read("trials: 6", ".cm-content")

@@ -54,7 +54,7 @@ func (x *tab) enter(selector string) {
 // Steps 3 and 4 of cvlab-kit's tutorial: paste the config, add it, see which GPU it got, follow it in the queue and in its log.
 func TestTutorialSteps3And4(t *testing.T) {
 	words := map[string]struct{ refused, one, queued, free, pending, running, completed string }{
-		"en": {"This will fail to start", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
+		"en": {"This config will fail to start", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
 		"ko": {"이대로는 시작하지 못합니다", "실험 1개", "#1 추가됨", "빈 GPU 5 / 6개", "대기", "실행 중", "완료"},
 	}
 	for language, w := range words {

@@ -15,13 +15,13 @@ func TestBindAndRemoveAUser(t *testing.T) {
 	x := l.open("/settings/people")
 	x.read("aaron", row)
 
-	x.click(row+" button", "Bind")
+	x.click(row+" button", "Link")
 	x.click(`dialog input[name="value"]`)
 	x.write("aaron@uni.example")
-	x.click("dialog button.main", "Bind")
+	x.click("dialog button.main", "Link")
 	x.read("aaron@uni.example", row)
-	x.click(row+" button", "Unbind")
-	x.read("Bind", row)
+	x.click(row+" button", "Unlink")
+	x.read("Link", row)
 	if p := l.state.View().Person("aaron"); p.SignsInAs != "" {
 		t.Errorf("after unbinding: %+v", p)
 	}

@@ -91,13 +91,13 @@ run_name: digits_{{optimizer}}_lr{{lr}}
 epochs: 20
 epoch_seconds: 0.5
 lr: 0.01
-optimizer: [adam, sgd]  # in a search, a list gives the choices
+optimizer: [adam, sgd]  # in a search, a list defines the choices
 cvlab:
   command: cvlab example --config config.yaml
   search:
     trials: 16
     metric: accuracy
-    stop: halving  # stop trials that fall behind; or median, none
+    stop: halving  # stops underperforming trials; alternatives: median, none
     ranges:
       lr: {min: 0.0001, max: 0.3, log: true}
 device: cpu

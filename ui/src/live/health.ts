@@ -7,6 +7,8 @@ export interface Health {
   state: "unknown" | "healthy" | "electing" | "no_quorum" | "stuck" | "cut_off" | "lost" | "refused";
   /** What the head shows, in a few words. */
   words: string;
+  /** The leader and the number of reachable voters, for the tooltip. Set only while healthy. */
+  details?: string;
   /** A sentence for the page, "" when all is well. */
   sentence: string;
   /** Why nothing can be changed now, "" when it can. While a leader is chosen, changes wait and then happen. */
@@ -26,7 +28,9 @@ export const health = computed<Health>(() => {
   }
   if (!c) return make("unknown", t("health.unknown"));
   const word = c.health || (c.trouble ? "no_quorum" : c.leader ? "healthy" : "electing");
-  const answering = (c.nodes ?? []).filter((n) => n.role !== "learner" && (n.state === "alive" || n.id === c.answered.id)).length;
+  const nodes = c.nodes ?? [];
+  const online = nodes.filter((n) => n.state === "alive" || n.id === c.answered.id);
+  const answering = online.filter((n) => n.role !== "learner").length;
   switch (word) {
     case "electing":
       return make("electing", t("health.electing"));
@@ -37,5 +41,6 @@ export const health = computed<Health>(() => {
     case "stuck":
       return make("stuck", t("health.stuck"), said(c, "trouble"), said(c, "trouble") || t("health.stuck"));
   }
-  return make("healthy", t("health.leads", { leader: c.leader?.name ?? "", answering, voters: c.voters }));
+  const words = t(online.length < nodes.length ? "health.online.some" : "health.online", { n: online.length, all: nodes.length });
+  return { ...make("healthy", words), details: t("health.leads", { leader: c.leader?.name ?? "", answering, voters: c.voters }) };
 });

@@ -3,7 +3,7 @@ import type { usage as en } from "../en/usage";
 export const usage = {
   "usage": "사용량",
   "usage.month": "월",
-  "usage.group": "묶음 기준",
+  "usage.group": "그룹화",
   "usage.person": "사용자별",
   "usage.project": "프로젝트별",
   "usage.runs": "실험",
@@ -11,7 +11,7 @@ export const usage = {
   "usage.hours": "GPU 시간",
   "usage.share": "비율",
   "usage.idle": "유휴",
-  "usage.idle.what": "GPU를 잡아 둔 채 아무것도 하지 않은 시간",
+  "usage.idle.what": "GPU를 할당받고 사용하지 않은 시간",
   "usage.unknown": "알 수 없음",
   "usage.unknown.what": "이 GPU의 사용률은 측정되지 않았습니다",
   "usage.waited": "평균 대기",

@@ -111,6 +111,8 @@ function Mine({ user }: { user: string }) {
   const free = cards.filter((c) => c.kind === "free").length;
   const count = (status: Experiment["status"]) => lists.news.filter((e) => e.status === status).length;
   const failedFirst = grouped(lists.news).sort((a, b) => Number(b.every((e) => e.status === "failed")) - Number(a.every((e) => e.status === "failed")));
+  const sinceTime = clock(since.at, false);
+  const newsTitle = since.at === since.upTo ? t("home.news.first", { time: sinceTime }) : <>{t("home.news")} <span class="muted">{sinceTime}</span></>;
   const endedSince = (state: string) => `/queue?mine=1&state=${state}&find=${encodeURIComponent(`ended>${new Date(since.upTo + 1).toISOString()}`)}`;
   const explained = why === null ? undefined : all.get(why);
   const tile = (href: string, n: string, text: string, look = "") => <a href={href}><b class={look}>{n}</b><span class="clip">{text}</span></a>;
@@ -125,7 +127,7 @@ function Mine({ user }: { user: string }) {
       </nav>
       <div class="panels">
         <div>
-          <Panel id="news" title={<>{t(since.at === since.upTo ? "home.news.first" : "home.news")} <span class="muted">{clock(since.at, false)}</span></>} groups={failedFirst} most={8} none={t("home.news.none")}
+          <Panel id="news" title={newsTitle} groups={failedFirst} most={8} none={t("home.news.none")}
             more={lists.news.length > 0 && <button type="button" class="bare" onClick={() => toast(t("home.read"), { undo: markRead() })}>{t("home.markread")}</button>}
             line={(g) => <Result key={key(g)} group={g} ranking={ranking(g)} />} />
           <Panel id="running" title={t("status.running")} groups={grouped(lists.running)} most={12} line={(g) => <Running key={key(g)} group={g} ranking={ranking(g)} />}
