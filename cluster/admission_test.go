@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
@@ -60,7 +62,7 @@ func TestAJoinThatIsRefusedSaysWhy(t *testing.T) {
 			}
 		})
 	}
-	if n := len(first.member.contacts.registered()); n != 2 {
+	if n := len(first.member.contacts.Registered()); n != 2 {
 		t.Errorf("the cluster has %d members after all the refusals, want 2", n)
 	}
 }
@@ -197,8 +199,8 @@ func TestAnImpostorIsNotBelieved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ln := wire.Accept(protocolJoin)
-	wire.Open(protocolJoin)
+	ln := wire.Accept(joinproto.Protocol)
+	wire.Open(joinproto.Protocol)
 	ctx, cancel := context.WithCancel(t.Context())
 	m.off = cancel
 	m.group = &sync.WaitGroup{}
@@ -209,9 +211,9 @@ func TestAnImpostorIsNotBelieved(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		var r joinRequest
-		if mesh.ReadFrame(conn, maxJoin, &r) == nil {
-			_ = mesh.WriteFrame(conn, joinAnswer{Status: joinOK, ID: "x", Name: "trap", Epoch: 1, Proof: make([]byte, 32), GossipKeys: [][]byte{make([]byte, 32)}})
+		var r joinproto.Request
+		if mesh.ReadFrame(conn, joinproto.MaxRequest, &r) == nil {
+			_ = mesh.WriteFrame(conn, joinproto.Response{Status: joinproto.StatusOK, ID: "x", Name: "trap", Epoch: 1, Proof: make([]byte, 32), GossipKeys: [][]byte{make([]byte, 32)}})
 		}
 	})
 	token, err := mesh.NewJoinToken()
@@ -244,13 +246,13 @@ func TestAWipedMachineJoinsAgainAsSomebodyElse(t *testing.T) {
 		t.Fatal("a wiped machine has its old ID")
 	}
 	// It answers at the old address, but never for its old self.
-	conn, err := leader.mesh.Dial(t.Context(), old, reborn.addr, protocolLiveness)
+	conn, err := leader.mesh.Dial(t.Context(), old, reborn.addr, consensus.ProtocolLiveness)
 	if _, other := errors.AsType[*mesh.WrongPeerError](err); !other {
 		t.Errorf("a dial for the old ID gave %v, %v; want WrongPeerError", conn, err)
 	}
 	// The new self takes over the vote without anybody's help, long before VoterAway.
 	eventually(t, "the new self votes and the old one does not", func() bool {
-		v := voters(leader.member.raft.servers())
+		v := leader.member.raft.Voters()
 		return len(v) == 3 && slices.Contains(v, reborn.member.ID()) && !slices.Contains(v, old)
 	})
 	// The old ID is not needed: another machine may fail now.
@@ -262,8 +264,8 @@ func TestAWipedMachineJoinsAgainAsSomebodyElse(t *testing.T) {
 		t.Fatalf("remove: %+v, %v", r, err)
 	}
 	eventually(t, "the old server is out of the consensus", func() bool {
-		for _, s := range leader.member.raft.servers() {
-			if string(s.ID) == old {
+		for _, s := range leader.member.raft.Servers() {
+			if s.ID == old {
 				return false
 			}
 		}
@@ -273,7 +275,7 @@ func TestAWipedMachineJoinsAgainAsSomebodyElse(t *testing.T) {
 
 func TestARemovedNodeStops(t *testing.T) {
 	all := lab(t, 2)
-	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.servers()) == 2 })
+	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.Servers()) == 2 })
 	gone := all[1]
 	submit(t, gone, "a")
 	id := gone.member.ID()
@@ -311,8 +313,8 @@ func TestTheRemovedLeaderHandsOverFirst(t *testing.T) {
 	submit(t, followers[0], "a")
 	// Two members are left: one vote, not two.
 	eventually(t, "one voter is left", func() bool {
-		servers := followers[0].member.raft.servers()
-		return len(servers) == 2 && len(voters(servers)) == 1
+		servers := followers[0].member.raft.Servers()
+		return len(servers) == 2 && countVoters(servers) == 1
 	})
 	submit(t, followers[1], "b")
 }

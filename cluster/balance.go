@@ -4,37 +4,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
+	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/fsm"
 )
-
-// heardLately is how old a node's last word may be for it to count as alive.
-const heardLately = 3 * time.Second
 
 // balancer is one leader's memory of how its servers do. It lives for one term.
 type balancer struct {
-	core
-	departures *departures
-	location   *location
-	proposals  *proposals
+	id         string
+	log        *slog.Logger
+	tuning     Tuning
+	mesh       *mesh.Mesh
+	gossip     *membership.Gossip
+	state      *fsm.State
+	raft       *consensus.Node
+	location   *discovery.Locator
 	reach      *reachability
+	departures *departures
+	proposals  *proposals
 
-	rule     voterRule
+	rule     voters.Rule
 	away     map[string]time.Time // since when a node is not heard, or takes no entries
 	steady   map[string]time.Time // since when it is alive and has this leader's entries
 	replaced map[string]bool      // proved to be gone from its address for good
-}
-
-func (m *Member) newBalancer() *balancer {
-	return &balancer{
-		core: m.core, departures: m.departures, location: m.location, proposals: m.proposals, reach: m.reachability,
-		rule: voterRule{Steady: m.tuning.VoterSteady, Away: m.tuning.VoterAway},
-		away: map[string]time.Time{}, steady: map[string]time.Time{}, replaced: map[string]bool{},
-	}
 }
 
 // run keeps the right number of voters while this node leads.
@@ -42,7 +41,7 @@ func (b *balancer) run(ctx context.Context) error {
 	tick := time.NewTicker(b.tuning.Balance)
 	defer tick.Stop()
 	for {
-		members := b.replica.state.MembersChanged()
+		members := b.state.MembersChanged()
 		b.step(ctx, time.Now())
 		b.reach.noteMissing(time.Now())
 		b.forgetReinstalled(ctx)
@@ -60,10 +59,10 @@ func (b *balancer) run(ctx context.Context) error {
 // strangers gives the channel only while all members are servers; else the tick is soon enough to try again.
 func (b *balancer) strangers(changed <-chan struct{}) <-chan struct{} {
 	servers := map[string]bool{}
-	for _, s := range b.raft.servers() {
-		servers[string(s.ID)] = true
+	for _, s := range b.raft.Servers() {
+		servers[s.ID] = true
 	}
-	for n := range b.replica.state.View().Nodes() {
+	for n := range b.state.View().Nodes() {
 		if !servers[n.ID] {
 			return nil
 		}
@@ -73,7 +72,7 @@ func (b *balancer) strangers(changed <-chan struct{}) <-chan struct{} {
 
 func (b *balancer) step(ctx context.Context, now time.Time) {
 	all := b.standings(ctx, now)
-	changes := b.rule.chooseVoters(all)
+	changes := b.rule.Choose(all)
 	for i, c := range changes {
 		err := b.carryOut(ctx, c)
 		if err == nil {
@@ -81,10 +80,10 @@ func (b *balancer) step(ctx context.Context, now time.Time) {
 			continue
 		}
 		b.log.Warn("consensus membership", "change", c.Do, "node", c.ID, "error", err)
-		if i > 0 && c.Do == promote {
+		if i > 0 && c.Do == voters.Promote {
 			// Never stay at two voters: the first of the pair gives its vote back.
-			if err := b.carryOut(ctx, change{demote, changes[0].ID}); err != nil {
-				b.log.Warn("consensus membership", "change", demote, "node", changes[0].ID, "error", err)
+			if err := b.carryOut(ctx, voters.Change{Do: voters.Demote, ID: changes[0].ID}); err != nil {
+				b.log.Warn("consensus membership", "change", voters.Demote, "node", changes[0].ID, "error", err)
 			}
 		}
 		return
@@ -92,20 +91,20 @@ func (b *balancer) step(ctx context.Context, now time.Time) {
 }
 
 // standings joins what the registry, the consensus and gossip say.
-func (b *balancer) standings(ctx context.Context, now time.Time) []standing {
-	all := map[string]*standing{}
-	for n := range b.replica.state.View().Nodes() {
-		all[n.ID] = &standing{ID: n.ID, Member: true, Room: n.Labels[RoomLabel]}
+func (b *balancer) standings(ctx context.Context, now time.Time) []voters.Standing {
+	all := map[string]*voters.Standing{}
+	for n := range b.state.View().Nodes() {
+		all[n.ID] = &voters.Standing{ID: n.ID, Member: true, Room: n.Labels[voters.RoomLabel]}
 	}
-	for _, server := range b.raft.servers() {
-		id := string(server.ID)
+	for _, server := range b.raft.Servers() {
+		id := server.ID
 		if all[id] == nil {
-			all[id] = &standing{ID: id}
+			all[id] = &voters.Standing{ID: id}
 		}
-		all[id].Server, all[id].Voter, all[id].Leader = true, server.Suffrage == raft.Voter, id == b.id
+		all[id].Server, all[id].Voter, all[id].Leader = true, server.Voter, id == b.id
 	}
 	last := b.raft.LastIndex()
-	list := make([]standing, 0, len(all))
+	list := make([]voters.Standing, 0, len(all))
 	for id, st := range all {
 		b.observe(st, last, now)
 		if !st.Alive && !b.replaced[id] && b.addressTaken(ctx, id) {
@@ -117,12 +116,12 @@ func (b *balancer) standings(ctx context.Context, now time.Time) []standing {
 	return list
 }
 
-func (b *balancer) observe(st *standing, last uint64, now time.Time) {
+func (b *balancer) observe(st *voters.Standing, last uint64, now time.Time) {
 	_, ago, known := b.gossip.Health.Progress(st.ID, now)
 	m, _ := b.gossip.Member(st.ID)
-	c, talks, self := b.reach.contact(st.ID, now), known && ago < heardLately, st.ID == b.id
+	c, talks, self := b.reach.contact(st.ID, now), known && ago < voters.HeardLately, st.ID == b.id
 	var ready bool
-	st.Alive, ready = c.counts(m.Alive, talks, last)
+	st.Alive, ready = c.Counts(m.Alive, talks, last)
 	st.Alive, ready = st.Alive || self, ready || self
 	mark(b.away, st.ID, !st.Alive, now)
 	mark(b.steady, st.ID, ready, now)
@@ -150,12 +149,12 @@ func span(since map[string]time.Time, id string, now time.Time) time.Duration {
 // addressTaken proves that a silent voter was replaced: another member is registered at its address, and the key that
 // answers there is not the voter's. A wiped machine that joined again is this case; its old self will not come back.
 func (b *balancer) addressTaken(ctx context.Context, id string) bool {
-	old := b.replica.state.View().Node(id)
+	old := b.state.View().Node(id)
 	if old == nil {
 		return false
 	}
 	taken := false
-	for n := range b.replica.state.View().Nodes() {
+	for n := range b.state.View().Nodes() {
 		taken = taken || n.ID != id && n.Mesh == old.Mesh && maybeOneMachine(old, n)
 	}
 	if !taken {
@@ -163,7 +162,7 @@ func (b *balancer) addressTaken(ctx context.Context, id string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := b.mesh.Dial(ctx, id, old.Mesh, protocolLiveness)
+	conn, err := b.mesh.Dial(ctx, id, old.Mesh, consensus.ProtocolLiveness)
 	if err == nil {
 		conn.Close()
 		return false
@@ -174,27 +173,21 @@ func (b *balancer) addressTaken(ctx context.Context, id string) bool {
 
 // carryOut makes one change. Only the balancer of the current term changes the configuration, so
 // the change needs no precondition.
-func (b *balancer) carryOut(ctx context.Context, c change) error {
-	r, id := b.raft, raft.ServerID(c.ID)
-	if c.Do == handOff {
-		return r.transferTo(ctx, c.ID)
-	}
-	var f raft.IndexFuture
+func (b *balancer) carryOut(ctx context.Context, c voters.Change) error {
 	switch c.Do {
-	case demote:
-		f = r.DemoteVoter(id, 0, enqueueLimit)
-	case removeServer:
-		f = r.RemoveServer(id, 0, enqueueLimit)
-	default:
-		hostport, ok := b.location.meshAddress(c.ID)
-		if _, _, err := net.SplitHostPort(hostport); !ok || err != nil {
-			return fmt.Errorf("node %s has no mesh address", c.ID)
-		}
-		if c.Do == promote {
-			f = r.AddVoter(id, address(c.ID, hostport), 0, enqueueLimit)
-		} else {
-			f = r.AddNonvoter(id, address(c.ID, hostport), 0, enqueueLimit)
-		}
+	case voters.HandOff:
+		return b.raft.TransferTo(ctx, c.ID)
+	case voters.Demote:
+		return b.raft.DemoteVoter(ctx, c.ID)
+	case voters.RemoveServer:
+		return b.raft.RemoveServer(ctx, c.ID)
 	}
-	return r.await(ctx, f)
+	hostport, ok := b.location.MeshAddress(c.ID)
+	if _, _, err := net.SplitHostPort(hostport); !ok || err != nil {
+		return fmt.Errorf("node %s has no mesh address", c.ID)
+	}
+	if c.Do == voters.Promote {
+		return b.raft.AddVoter(ctx, c.ID, hostport)
+	}
+	return b.raft.AddNonvoter(ctx, c.ID, hostport)
 }

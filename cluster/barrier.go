@@ -7,33 +7,47 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 )
+
+// reads makes reads of the local replica linearizable.
+type reads struct {
+	id        string
+	life      *life
+	replica   *consensus.Replica
+	stall     *stall
+	barriers  *barriers
+	forward   *forwarder
+	leader    *consensus.Leadership
+	diagnosis *diagnosis
+}
 
 // Barrier returns once this node's replica has everything that was committed, by anybody, before the call: a View taken
 // afterwards is linearizable. It works on any node while there is a leader; errors are those of Propose.
 //
 // The leader proves that it still leads by committing an entry of its term. Raft's VerifyLeader would be cheaper, but
 // it counts the answers of non-voters.
-func (p *proposals) Barrier(ctx context.Context) error {
+func (re *reads) Barrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeLimit)
 	defer cancel()
 	began := time.Now()
 	for {
-		news := p.leader.changed()
-		index, err := p.readIndex(ctx, 0)
+		news := re.leader.Changed()
+		index, err := re.readIndex(ctx, 0)
 		if err == nil {
-			return p.WaitIndex(ctx, index)
+			return re.replica.WaitIndex(ctx, index)
 		}
 		if errors.Is(err, ErrStopped) || errors.Is(err, ErrStalled) {
 			return err
 		}
-		if gone := p.givesUp(err, began); gone != nil {
+		if gone := re.diagnosis.givesUp(err, began); gone != nil {
 			return gone
 		}
 		select {
 		case <-ctx.Done():
 			return err
-		case <-p.life.stopping:
+		case <-re.life.stopping:
 			return ErrStopped
 		case <-news:
 		case <-time.After(longestPause):
@@ -42,26 +56,26 @@ func (p *proposals) Barrier(ctx context.Context) error {
 }
 
 // readIndex gives a log index that covers every change answered before the call.
-func (p *proposals) readIndex(ctx context.Context, hops int) (uint64, error) {
+func (re *reads) readIndex(ctx context.Context, hops int) (uint64, error) {
 	if ctx.Err() != nil {
 		return 0, ErrNoLeader
 	}
-	if p.leader.IsLeader() {
-		if err := p.stall.reason(); err != nil {
+	if re.leader.IsLeader() {
+		if err := re.stall.reason(); err != nil {
 			return 0, err // a barrier would only add to the entries that wait
 		}
-		bound, unbind := p.stall.bind(ctx)
+		bound, unbind := re.stall.bind(ctx)
 		defer unbind()
-		if err := p.barriers.wait(bound); err != nil {
-			return 0, cmp.Or(p.stall.reason(), err)
+		if err := re.barriers.wait(bound); err != nil {
+			return 0, cmp.Or(re.stall.reason(), err)
 		}
-		return p.replica.state.Index(), nil
+		return re.replica.State.Index(), nil
 	}
-	leader, known := p.leader.Leader()
-	if !known || leader == p.id || hops >= maxHops {
+	leader, known := re.leader.Leader()
+	if !known || leader == re.id || hops >= maxHops {
 		return 0, ErrNoLeader
 	}
-	a, err := p.forward.call(ctx, leader, forwardRequest{Op: opBarrier, Hops: hops + 1})
+	a, err := re.forward.call(ctx, leader, forwardRequest{Op: opBarrier, Hops: hops + 1})
 	return a.Index, err
 }
 
@@ -136,15 +150,15 @@ func (b *barriers) wait(ctx context.Context) error {
 }
 
 // commitBarrier commits one entry that changes nothing.
-func (p *proposals) commitBarrier() error {
-	if p.life.isStopping() {
+func commitBarrier(node *consensus.Node, stall *stall, life *life) error {
+	if life.isStopping() {
 		return ErrStopped
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), proposeLimit)
 	defer cancel()
-	p.stall.applying.Add(1)
-	defer p.stall.applying.Add(-1)
-	if err := p.raft.await(ctx, p.raft.Barrier(enqueueLimit)); err != nil {
+	stall.applying.Add(1)
+	defer stall.applying.Add(-1)
+	if err := node.Barrier(ctx); err != nil {
 		return fmt.Errorf("%w: barrier: %w", ErrNotApplied, err)
 	}
 	return nil

@@ -6,27 +6,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// opReach asks a member whether the leader reaches the asker, or the member named in joinRequest.For.
-const opReach = "reach"
-
-// BlockedPort is what another member found when it tried the ports of this one.
-type BlockedPort struct {
-	By string `json:"by"` // its name
-	// Address is the port that did not answer, such as 10.0.0.3:8001/tcp, and Why what came instead.
-	Address string `json:"address"`
-	Why     string `json:"why"`
-	// Open is the command that opens all ports of this node.
-	Open string `json:"-"`
-}
-
-// Message says it, with the way out.
-func (s BlockedPort) Message() message.Message {
-	return message.New("cluster.not_reached", "by", s.By, "address", s.Address, "why", s.Why, "command", s.Open)
-}
+// BlockedPort describes a port of this node that another member could not reach.
+type BlockedPort = joinproto.BlockedPort
 
 // shut keeps that for a node without a leader; nil while nothing is known to be wrong.
 type shut struct {
@@ -55,8 +42,8 @@ func (re *reachability) BlockedPort() *BlockedPort { return re.shut.get() }
 // a firewall that lets nothing in.
 func (re *reachability) askWhetherReached(ctx context.Context) error {
 	for {
-		news, pause := re.leader.changed(), leaderless*re.tuning.Heartbeat
-		missing := re.leader.missing(time.Now())
+		news, pause := re.leader.Changed(), discovery.Leaderless*re.tuning.Heartbeat
+		missing := re.leader.Missing(time.Now())
 		switch {
 		case missing == 0:
 			re.tellShut(nil)
@@ -81,16 +68,16 @@ func (re *reachability) askWhetherReached(ctx context.Context) error {
 
 func (re *reachability) tellShut(now *BlockedPort) {
 	if re.shut.set(now) {
-		re.leader.wake()
+		re.leader.Wake()
 	}
 }
 
 // askReached asks members until one gives an answer; nil means that this node is reached, or that nobody answers.
 func (re *reachability) askReached(ctx context.Context) *BlockedPort {
-	others := re.contacts.others()
-	for _, p := range others[:min(rejoinTries, len(others))] {
-		a, err := re.contacts.askMemberFor(ctx, p.ID, joinRequest{Op: opReach})
-		if err != nil || a.Status != joinOK {
+	others := re.contacts.Others()
+	for _, p := range others[:min(discovery.RejoinTries, len(others))] {
+		a, err := re.contacts.AskMemberFor(ctx, p.ID, joinproto.Request{Op: joinproto.OpReach})
+		if err != nil || a.Status != joinproto.StatusOK {
 			continue
 		}
 		if a.Shut != nil {
@@ -103,7 +90,7 @@ func (re *reachability) askReached(ctx context.Context) *BlockedPort {
 
 // openAll gives the command that opens the ports of this node.
 func (re *reachability) openAll() string {
-	self := re.registration.self()
+	self := re.location.Self()
 	return openNode(self.HTTP, self.Mesh, self.Gossip)
 }
 
@@ -127,24 +114,24 @@ func Firewalled(name string, closed []string, http, mesh, gossip string) message
 }
 
 // reaches answers opReach: the leader tries the port, since it is the leader that must get through. Whoever knows none tries it itself.
-func (re *reachability) reaches(ctx context.Context, asker string, r joinRequest) joinAnswer {
+func (re *reachability) reaches(ctx context.Context, asker string, r joinproto.Request) joinproto.Response {
 	if !re.peers.IsMember(asker) {
-		return joinAnswer{Status: joinRefused, Error: "not a member"}
+		return joinproto.Response{Status: joinproto.StatusRefused, Error: "not a member"}
 	}
 	node := asker
 	if r.For != "" {
 		node = r.For
 	} else if leader, known := re.leader.Leader(); known && leader != re.id && leader != asker {
-		if a, err := re.contacts.askMemberFor(ctx, leader, joinRequest{Op: opReach, For: asker}); err == nil && a.Status == joinOK {
+		if a, err := re.contacts.AskMemberFor(ctx, leader, joinproto.Request{Op: joinproto.OpReach, For: asker}); err == nil && a.Status == joinproto.StatusOK {
 			return a
 		}
 	}
-	addr, known := re.location.meshAddress(node)
+	addr, known := re.location.MeshAddress(node)
 	if !known || !re.peers.IsMember(node) {
-		return joinAnswer{Status: joinRefused, Error: "not a member"}
+		return joinproto.Response{Status: joinproto.StatusRefused, Error: "not a member"}
 	}
 	if err := reachTCP(ctx, addr); err != nil {
-		return joinAnswer{Status: joinOK, Shut: &BlockedPort{By: re.diagnosis.names([]string{re.id})[0], Address: addr + "/tcp", Why: plainReason(err)}}
+		return joinproto.Response{Status: joinproto.StatusOK, Shut: &BlockedPort{By: re.location.Names([]string{re.id})[0], Address: addr + "/tcp", Why: plainReason(err)}}
 	}
-	return joinAnswer{Status: joinOK}
+	return joinproto.Response{Status: joinproto.StatusOK}
 }

@@ -6,8 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -105,8 +103,7 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		to := m[2].member
-		_ = leader.member.raft.await(ctx, leader.member.raft.LeadershipTransferToServer(raft.ServerID(to.id), address(to.id, to.meshAddr()))) // tried again
+		_ = leader.member.raft.TransferTo(ctx, m[2].member.id) // tried again
 		return false
 	})
 	check(m[2], "it leads")
@@ -135,7 +132,7 @@ func TestFactsFindBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := leader.member.raft.Apply(data, time.Second).Error(); err != nil {
+	if err := leader.probe().Apply(data, time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range all {

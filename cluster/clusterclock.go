@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -15,10 +16,13 @@ const clockWait = time.Second
 
 // clusterClock gives the cluster's time, whatever this machine's own clock says.
 type clusterClock struct {
-	core
-	clocks    *membership.Clocks
-	proposals *proposals
-	compared  atomic.Bool // with the clocks of most members, or that took too long
+	id       string
+	log      *slog.Logger
+	tuning   Tuning
+	gossip   *membership.Gossip
+	state    *fsm.State
+	clocks   *membership.Clocks
+	compared atomic.Bool // with the clocks of most members, or that took too long
 }
 
 // Now is the cluster's time, whatever this machine's own clock says.
@@ -27,7 +31,7 @@ func (c *clusterClock) Now() time.Time { return c.clocks.Now(c.clockState()).UTC
 // Ends is when something ends that is good for a time from now on. State that is dated ahead would else say that it has ended already.
 func (c *clusterClock) Ends(life time.Duration) time.Time {
 	now := c.Now()
-	if dated := c.replica.state.View().Time(); dated.After(now) {
+	if dated := c.state.View().Time(); dated.After(now) {
 		now = dated
 	}
 	return now.Add(life).UTC()
@@ -37,7 +41,7 @@ func (c *clusterClock) readClocks() membership.Reading { return c.clocks.Read(c.
 
 // clockState gives how many members there are, and the state's time.
 func (c *clusterClock) clockState() (members int, dated time.Time) {
-	v := c.replica.state.View()
+	v := c.state.View()
 	for range v.Nodes() {
 		members++
 	}
@@ -45,12 +49,6 @@ func (c *clusterClock) clockState() (members int, dated time.Time) {
 		dated = v.Time()
 	}
 	return members, dated
-}
-
-// stamp dates an entry. No other machine's clock, and not this one's alone, says when something happens in the cluster.
-func (p *proposals) stamp(ctx context.Context, data []byte) ([]byte, error) {
-	p.clock.compareClocks(ctx)
-	return fsm.Stamp(data, p.clock.Now())
 }
 
 // compareClocks waits until the clocks of most members are known, once after a start.
@@ -82,7 +80,7 @@ func (c *clusterClock) compareClocks(ctx context.Context) {
 // knowsClocks says whether most members have told their clocks, or run a program that does not.
 func (c *clusterClock) knowsClocks() bool {
 	members, known := 0, 0
-	for n := range c.replica.state.View().Nodes() {
+	for n := range c.state.View().Nodes() {
 		members++
 		m, met := c.gossip.Member(n.ID)
 		if n.ID == c.id || c.clocks.Knows(n.ID) || met && m.About.State.OrFirst()[1] < fsm.VersionOfClock {
@@ -117,20 +115,20 @@ func (c *clusterClock) watchClock(ctx context.Context) error {
 
 // keepClock sets State that is dated ahead back to what most clocks show, once they have shown it for long enough: after a power cut
 // some are wrong until they have asked a time server.
-func (c *clusterClock) keepClock(ctx context.Context) error {
+func (c *clusterClock) keepClock(ctx context.Context, commit func(context.Context, fsm.Entry) (fsm.Result, error)) error {
 	tick := time.NewTicker(c.tuning.ClockSteady / 4)
 	defer tick.Stop()
 	var since time.Time
 	for {
 		now, r := time.Now(), c.readClocks()
 		switch {
-		case !r.Certain || !c.replica.state.View().DatedAhead(r.Now):
+		case !r.Certain || !c.state.View().DatedAhead(r.Now):
 			since = time.Time{}
 		case since.IsZero():
 			since = now
 		case now.Sub(since) >= c.tuning.ClockSteady:
 			since = time.Time{}
-			if r, err := c.proposals.Commit(ctx, fsm.Entry{By: c.id, Command: &fsm.SetClock{}}); err != nil || r.Refused() {
+			if r, err := commit(ctx, fsm.Entry{By: c.id, Command: &fsm.SetClock{}}); err != nil || r.Refused() {
 				c.log.Warn("the cluster's clock is ahead and was not set back; trying again", "error", err, "why", r.Message)
 			}
 		}
@@ -151,7 +149,7 @@ type WrongClock struct {
 // WrongClocks gives those of the members that are heard, by ID.
 func (c *clusterClock) WrongClocks() map[string]WrongClock {
 	r, wrong := c.readClocks(), map[string]WrongClock{}
-	for n := range c.replica.state.View().Nodes() {
+	for n := range c.state.View().Nodes() {
 		key := n.ID
 		if n.ID == c.id {
 			key = ""

@@ -29,7 +29,7 @@ func worn(t *testing.T) *machine {
 		for j := range 8 {
 			bulk(t, m, fmt.Sprintf("%d-%d", i, j), 700*j)
 		}
-		if err := m.member.raft.Snapshot().Error(); err != nil {
+		if err := m.probe().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		if i == 2 {
@@ -208,7 +208,7 @@ func TestAnEntryThatIsDamagedWhileTheNodeRunsEndsItWithASentence(t *testing.T) {
 		t.Fatal(err)
 	}
 	var reader sync.WaitGroup // it stays until the process ends, as raft's own would
-	reader.Go(func() { _ = m.member.raft.log.Entries.GetLog(last, &raft.Log{}) })
+	reader.Go(func() { _ = m.member.raft.Log.Entries.GetLog(last, &raft.Log{}) })
 	m.group.Wait()
 	m.group = nil
 	if !errors.Is(m.err, raftlog.ErrDamaged) || !strings.Contains(m.err.Error(), fmt.Sprintf("entry %d", last)) {

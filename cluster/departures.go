@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -30,19 +31,17 @@ var ErrVoteNeeded = fmt.Errorf("this machine's part in the decisions of the clus
 
 // departures are the nodes that want to go, as this node, if it leads, heard of them.
 type departures struct {
-	core
-	leader    *leadership
-	forward   *forwarder
-	proposals *proposals
-	life      *life
+	id      string
+	life    *life
+	state   *fsm.State
+	raft    *consensus.Node
+	forward *forwarder
+	leader  *consensus.Leadership
+	reads   *reads
 
 	mu    sync.Mutex
 	until map[string]time.Time
 	wake  chan struct{}
-}
-
-func newDepartures() *departures {
-	return &departures{until: map[string]time.Time{}, wake: make(chan struct{}, 1)}
 }
 
 func (d *departures) note(id string, now time.Time) {
@@ -73,12 +72,12 @@ func (d *departures) wanted(id string, now time.Time) bool {
 // retire makes the cluster ready to do without a node before its removal is proposed: afterwards no member talks to it any
 // more, so whatever vote it then had would be missing. It gives a refusal where the node must stay.
 func (d *departures) retire(ctx context.Context, c *fsm.Remove) (fsm.Result, error) {
-	v := d.replica.state.View()
+	v := d.state.View()
 	if v.Node(c.Node) == nil { // this replica may be behind
-		if err := d.proposals.Barrier(ctx); err != nil {
+		if err := d.reads.Barrier(ctx); err != nil {
 			return fsm.Result{Code: fsm.OK}, err
 		}
-		v = d.replica.state.View()
+		v = d.state.View()
 	}
 	n := v.Node(c.Node)
 	if n == nil || n.Removed {
@@ -111,7 +110,7 @@ func (d *departures) retire(ctx context.Context, c *fsm.Remove) (fsm.Result, err
 
 func (d *departures) untilRetired(ctx context.Context, id string) error {
 	for {
-		news := d.leader.changed()
+		news := d.leader.Changed()
 		ready, err := d.mayGo(ctx, id, 0)
 		if ready && err == nil || errors.Is(err, ErrStopped) || errors.Is(err, ErrNotUnderstood) {
 			return err
@@ -137,16 +136,11 @@ func (d *departures) mayGo(ctx context.Context, id string, hops int) (bool, erro
 	}
 	if d.leader.IsLeader() {
 		d.note(id, time.Now())
-		config := d.raft.GetConfiguration()
-		if err := config.Error(); err != nil {
-			return false, fmt.Errorf("%w: read configuration: %w", ErrNotApplied, err)
+		released, err := d.raft.VoteReleased(id)
+		if err != nil {
+			return false, fmt.Errorf("%w: %w", ErrNotApplied, err)
 		}
-		for _, v := range voters(config.Configuration().Servers) {
-			if v == id {
-				return false, nil
-			}
-		}
-		return config.Index() <= d.raft.CommitIndex(), nil
+		return released, nil
 	}
 	leader, known := d.leader.Leader()
 	if !known || leader == d.id || hops >= maxHops {

@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -36,19 +37,23 @@ func (m *machine) over() error {
 	return m.err
 }
 
+func countVoters(all []consensus.Server) int {
+	return len(slices.DeleteFunc(slices.Clone(all), func(s consensus.Server) bool { return !s.Voter }))
+}
+
 // settled waits until a machine that stays sees so many servers and V(n) voters, and can still decide.
 func settled(t *testing.T, m *machine, n int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%d machines have %d voters", n, wantedVoters(n)), func() bool {
-		all := m.member.raft.servers()
-		return len(all) == n && len(voters(all)) == wantedVoters(n)
+	eventually(t, fmt.Sprintf("%d machines have %d voters", n, voters.Wanted(n)), func() bool {
+		all := m.member.raft.Servers()
+		return len(all) == n && countVoters(all) == voters.Wanted(n)
 	})
 	submit(t, m, fmt.Sprintf("with %d machines", n))
 	// I17: who votes or stands by is in the registry.
 	eventually(t, "all of consensus is registered", func() bool {
 		v := m.member.State().View()
-		return !slices.ContainsFunc(m.member.raft.servers(), func(s raft.Server) bool {
-			node := v.Node(string(s.ID))
+		return !slices.ContainsFunc(m.member.raft.Servers(), func(s consensus.Server) bool {
+			node := v.Node(s.ID)
 			return node == nil || node.Removed
 		})
 	})
@@ -91,7 +96,7 @@ func TestTheOnlyMachineCannotLeave(t *testing.T) {
 func TestNobodyLeavesOnWhomTheOthersDepend(t *testing.T) {
 	t.Parallel()
 	all := lab(t, 2)
-	eventually(t, "the second follows", func() bool { return len(all[0].member.raft.servers()) == 2 })
+	eventually(t, "the second follows", func() bool { return len(all[0].member.raft.Servers()) == 2 })
 	all[1].kill()
 	eventually(t, "its absence is noticed", func() bool {
 		return slices.ContainsFunc(all[0].member.Members(), func(m MemberStatus) bool { return m.ID == all[1].member.ID() && m.Alive != Alive })
@@ -116,7 +121,7 @@ func TestOneLeavesWhileAnotherIsAway(t *testing.T) {
 	if err := leader.over(); !errors.Is(err, ErrRemoved) {
 		t.Fatalf("it ended with %v, want ErrRemoved", err)
 	}
-	eventually(t, "the one that stays decides alone", func() bool { return len(voters(others[0].member.raft.servers())) == 1 })
+	eventually(t, "the one that stays decides alone", func() bool { return len(others[0].member.raft.Voters()) == 1 })
 	submit(t, others[0], "alone")
 	others[1].start(again)
 	submit(t, others[1], "and the absent one is back")
@@ -175,7 +180,7 @@ func TestTheLeaderDiesDuringAChange(t *testing.T) {
 		token := newToken(t, all[0], 2)
 		all[1].start(joining(all[0].addr, token))
 		all[2].start(joining(all[0].addr, token))
-		eventually(t, "a promotion is under way", func() bool { return len(voters(all[0].member.raft.servers())) > 1 })
+		eventually(t, "a promotion is under way", func() bool { return len(all[0].member.raft.Voters()) > 1 })
 		all[0].kill()
 		all[0].start(again)
 		settled(t, all[1], 3)
@@ -190,7 +195,7 @@ func TestTheLeaderDiesDuringAChange(t *testing.T) {
 			defer cancel()
 			_, _ = others[1].member.Propose(ctx, fsm.Entry{By: "ana", Command: &fsm.Remove{Node: others[0].member.ID()}})
 		})
-		eventually(t, "a demotion is under way", func() bool { return len(voters(leader.member.raft.servers())) < 3 })
+		eventually(t, "a demotion is under way", func() bool { return len(leader.member.raft.Voters()) < 3 })
 		leader.kill()
 		leader.start(again)
 		first.Wait()
@@ -210,7 +215,7 @@ func TestTheLeaderDiesDuringAChange(t *testing.T) {
 			_, _ = others[1].member.Propose(ctx, fsm.Entry{By: "ana", Command: &fsm.Remove{Node: id}})
 		})
 		eventually(t, "a removal is under way", func() bool {
-			return !slices.Contains(voters(leader.member.raft.servers()), id) || leader.member.State().View().Node(id).Removed
+			return !slices.Contains(leader.member.raft.Voters(), id) || leader.member.State().View().Node(id).Removed
 		})
 		leader.kill()
 		first.Wait()
@@ -242,14 +247,14 @@ func TestTheOldSelfIsForgotten(t *testing.T) {
 			reborn.addr, reborn.gossip = wiped.addr, wiped.gossip
 			reborn.start(joining(leader.addr, newToken(t, leader, 1)))
 			eventually(t, "the new self votes", func() bool {
-				v := voters(leader.member.raft.servers())
+				v := leader.member.raft.Voters()
 				return len(v) == 3 && slices.Contains(v, reborn.member.ID())
 			})
 			if runs {
 				// One pass of the balancer after the other: a machine that joins now is added by a later one.
 				later := newMachine(t, "later")
 				later.start(joining(leader.addr, newToken(t, leader, 1)))
-				eventually(t, "a later pass is over", func() bool { return len(leader.member.raft.servers()) == 5 })
+				eventually(t, "a later pass is over", func() bool { return len(leader.member.raft.Servers()) == 5 })
 				if n := leader.member.State().View().Node(old); n.Removed {
 					t.Fatal("the old self was forgotten, and with it an experiment that may still run")
 				}
@@ -257,7 +262,7 @@ func TestTheOldSelfIsForgotten(t *testing.T) {
 			}
 			eventually(t, "the old self is out and its name is taken over", func() bool {
 				v := leader.member.State().View()
-				return v.Node(old).Removed && v.Node(reborn.member.ID()).Name == wiped.name && len(leader.member.raft.servers()) == 3
+				return v.Node(old).Removed && v.Node(reborn.member.ID()).Name == wiped.name && len(leader.member.raft.Servers()) == 3
 			})
 		})
 	}

@@ -2,50 +2,37 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
+	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// leaderlessLimit is how long there is no leader before a proposal gives up early. A client is to have the reason within 5 s of
-// the cut, and a node that is cut off with its leader believes in it for up to 1.8 s more: the leader's lease (0.5 s), then up to
-// two heartbeat times. For the others an election takes 1.4 s from the cut, of which they know for less than a second that
-// nobody leads, and its votes may be split once.
-const leaderlessLimit = 2500 * time.Millisecond
-
-// withoutLeader is leaderlessLimit, or more where an election takes longer.
-func (l *leadership) withoutLeader() time.Duration { return max(leaderlessLimit, 4*l.tuning.Heartbeat) }
-
 // diagnosis says in sentences what is wrong with the cluster, naming the machines.
 type diagnosis struct {
-	core
-	leader   *leadership
-	guard    *diskGuard
-	location *location
-	reach    *reachability
+	id       string
+	gossip   *membership.Gossip
+	state    *fsm.State
+	raft     *consensus.Node
 	stall    *stall
-	shut     *shut
-	selfNode func() fsm.Node // see Options.Self
-}
-
-// names gives what people call these nodes.
-func (d *diagnosis) names(ids []string) []string {
-	list := make([]string, len(ids))
-	for i, id := range ids {
-		list[i] = d.nameOf(id)
-	}
-	slices.Sort(list)
-	return list
+	leader   *consensus.Leadership
+	location *discovery.Locator
+	reach    *reachability
+	diskOf   func(id string) raftlog.DiskState
 }
 
 // diskNote says which of these nodes have no room; nothing if all have.
 func (d *diagnosis) diskNote(ids []string) message.Message {
 	var full, low []string
 	for _, id := range ids {
-		switch d.guard.diskOf(id) {
+		switch d.diskOf(id) {
 		case raftlog.DiskFull:
 			full = append(full, id)
 		case raftlog.DiskLow:
@@ -54,10 +41,10 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 	}
 	var parts []message.Message
 	if len(full) > 0 {
-		parts = append(parts, message.New("cluster.disk_full", "nodes", d.names(full)))
+		parts = append(parts, message.New("cluster.disk_full", "nodes", d.location.Names(full)))
 	}
 	if len(low) > 0 {
-		parts = append(parts, message.New("cluster.disk_low", "nodes", d.names(low)))
+		parts = append(parts, message.New("cluster.disk_low", "nodes", d.location.Names(low)))
 	}
 	if len(parts) == 0 {
 		return message.Message{}
@@ -68,9 +55,9 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 // OutOfSpace says why no new experiments are taken now, naming the machines: too few voters have disk space for them. It says nothing when
 // enough have.
 func (d *diagnosis) OutOfSpace() message.Message {
-	all, short := voters(d.raft.servers()), 0
+	all, short := d.raft.Voters(), 0
 	for _, id := range all {
-		if d.guard.diskOf(id).Short() {
+		if d.diskOf(id).Short() {
 			short++
 		}
 	}
@@ -83,7 +70,7 @@ func (d *diagnosis) OutOfSpace() message.Message {
 // DiskNote names the members that have no room; it says nothing when all have.
 func (d *diagnosis) DiskNote() message.Message {
 	var ids []string
-	for n := range d.replica.state.View().Nodes() {
+	for n := range d.state.View().Nodes() {
 		ids = append(ids, n.ID)
 	}
 	return d.diskNote(ids)
@@ -102,7 +89,7 @@ func (d *diagnosis) Trouble() message.Message {
 
 // leaderless says why there is no leader, or why this node hears of none.
 func (d *diagnosis) leaderless() message.Message {
-	if shut := d.shut.get(); shut != nil {
+	if shut := d.reach.BlockedPort(); shut != nil {
 		return shut.Message()
 	}
 	return d.because(message.New("cluster.no_leader"), message.New("cluster.need_majority"))
@@ -114,7 +101,7 @@ func (d *diagnosis) stalled() message.Message {
 
 // because adds to what happened who is the reason: who has no room, who does not answer, who answers and takes nothing.
 func (d *diagnosis) because(what, otherwise message.Message) message.Message {
-	all := voters(d.raft.servers())
+	all := d.raft.Voters()
 	var silent, stuck, rest []string
 	var reasons []message.Message
 	if note := d.diskNote(all); !note.IsZero() {
@@ -122,7 +109,7 @@ func (d *diagnosis) because(what, otherwise message.Message) message.Message {
 	}
 	for _, m := range d.Members() {
 		switch {
-		case !slices.Contains(all, m.ID) || m.ID == d.id || d.guard.diskOf(m.ID).Short():
+		case !slices.Contains(all, m.ID) || m.ID == d.id || d.diskOf(m.ID).Short():
 		case m.Alive == Unreachable:
 			reasons = append(reasons, m.closed())
 		case m.Alive != Alive:
@@ -134,13 +121,13 @@ func (d *diagnosis) because(what, otherwise message.Message) message.Message {
 		}
 	}
 	if len(silent) > 0 {
-		reasons = append(reasons, message.New("cluster.not_answering", "nodes", d.names(silent)))
+		reasons = append(reasons, message.New("cluster.not_answering", "nodes", d.location.Names(silent)))
 	}
 	if len(stuck) > 0 {
-		reasons = append(reasons, message.New("cluster.not_replicating", "nodes", d.names(stuck)))
+		reasons = append(reasons, message.New("cluster.not_replicating", "nodes", d.location.Names(stuck)))
 	}
 	if len(reasons) == 0 && otherwise.IsZero() && len(rest) > 0 {
-		otherwise = message.New("cluster.not_confirming", "nodes", d.names(rest))
+		otherwise = message.New("cluster.not_confirming", "nodes", d.location.Names(rest))
 	}
 	if len(reasons) == 0 && !otherwise.IsZero() {
 		reasons = append(reasons, otherwise)
@@ -159,26 +146,30 @@ func (m MemberStatus) closed() message.Message {
 	return message.New("cluster.unreachable_ports", "node", cmp.Or(m.Name, m.ID), "ports", m.Closed)
 }
 
-// refusesForRoom refuses a new experiment while too few voters have room for what follows from it. Starts, ends and cancels
-// go through as long as anything does. A repeat of a submission that was taken gets its answer.
-func (p *proposals) refusesForRoom(e fsm.Entry) error {
-	why := p.diagnosis.OutOfSpace()
-	if why.IsZero() || !addsExperiments(p.replica.state.View(), e) {
-		return nil
+// MajorityRoom gives the room whose loss alone would take the majority away, and how many of the voters are there; "" if there is none.
+func MajorityRoom(v fsm.View, ids []string) (room string, count int) {
+	votes := map[string]int{}
+	for _, id := range ids {
+		if n := v.Node(id); n != nil && n.Labels[voters.RoomLabel] != "" {
+			votes[n.Labels[voters.RoomLabel]]++
+		}
 	}
-	if _, known := p.leader.Leader(); !known {
-		return &TroubleError{Kind: ErrNoLeader, Sentence: p.diagnosis.leaderless()}
+	for name, n := range votes {
+		if len(ids) > 2 && 2*n > len(ids) {
+			return name, n
+		}
 	}
-	return &TroubleError{Kind: ErrNoRoom, Sentence: why}
+	return "", 0
 }
 
-// addsExperiments says whether an entry has a submission that is no repeat.
-func addsExperiments(v fsm.View, e fsm.Entry) bool {
-	switch c := e.Command.(type) {
-	case *fsm.Submit:
-		return !v.Answered(e.By, e.Key)
-	case *fsm.Group:
-		return slices.ContainsFunc(c.Submissions, func(s fsm.Grouped) bool { return !v.Answered(s.By, s.Key) })
+// patience is how long a call tries at least, so that callers that try again by themselves do so calmly.
+const patience = time.Second
+
+// givesUp ends the search for a leader early when there has been none for longer than an election takes.
+func (d *diagnosis) givesUp(err error, began time.Time) error {
+	now := time.Now()
+	if !errors.Is(err, ErrNoLeader) || d.leader.Missing(now) < d.leader.WithoutLeader() || now.Sub(began) < patience {
+		return nil
 	}
-	return false
+	return &TroubleError{Kind: ErrNoLeader, Sentence: d.leaderless()}
 }

@@ -75,9 +75,9 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	release()
 	submit(t, followers[0], "when it answers again")
 	eventually(t, "it has caught up", func() bool {
-		return leader.member.replica.state.Index() == followers[0].member.replica.state.Index()
+		return leader.member.State().Index() == followers[0].member.State().Index()
 	})
-	eventually(t, "it relies on raft again", func() bool { return leader.member.successor.Load() == nil })
+	eventually(t, "it relies on raft again", func() bool { return !leader.probe().HasSuccessor(leader.member.leader) })
 }
 
 func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
@@ -99,7 +99,7 @@ func TestASuccessorIsNamedPastTheLoopThatHangs(t *testing.T) {
 	// Nothing closes here, so that no other way to a new leader is quicker than the timers.
 	leader, followers := votingLab(t, func(tuning *Tuning) { noElectionTimer(tuning); tuning.SlowDisk = time.Hour })
 	defer leader.disk.Hang()()
-	leader.member.passOn(t.Context())
+	leader.member.guard.PassOn(t.Context())
 	submit(t, followers[0], "to the successor")
 	if id, known := followers[1].member.Leader(); !known || id == leader.member.ID() {
 		t.Error("the old leader is still taken for the leader")

@@ -3,18 +3,19 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
-
-// opWho asks which process answers.
-const opWho = "who"
 
 const (
 	// duplicateLimit bounds what a starting node spends on looking for another process with its key. Members that are off must
@@ -30,11 +31,16 @@ var ErrDuplicate = errors.New("another machine uses this node's key")
 
 // duplicates finds other processes that use the key of a node.
 type duplicates struct {
-	core
+	id       string
+	log      *slog.Logger
+	tuning   Tuning
+	mesh     *mesh.Mesh
+	peers    *membership.PeerList
+	gossip   *membership.Gossip
+	state    *fsm.State
+	location *discovery.Locator
 	// instance names this process: two that answer with one key and different instances are two machines with one key.
 	instance        string
-	epochs          *epochs
-	location        *location
 	trustDuplicates bool // for tests
 }
 
@@ -51,9 +57,9 @@ func (d *duplicates) checkDuplicate(ctx context.Context, f membership.ClusterFil
 		places[addr] = true
 	}
 	delete(places, "")
-	delete(places, d.location.meshAddr())
+	delete(places, d.location.MeshAddr())
 	for _, addr := range slices.Sorted(maps.Keys(places)) {
-		conn, err := d.mesh.Dial(ctx, d.id, addr, protocolJoin)
+		conn, err := d.mesh.Dial(ctx, d.id, addr, joinproto.Protocol)
 		if err != nil {
 			continue
 		}
@@ -71,9 +77,9 @@ func sameKey(address string) error {
 // duplicateOf gives where another process answers with the key of a machine that wants to join, "" if none does.
 func (d *duplicates) duplicateOf(ctx context.Context, joins fsm.Node) string {
 	if joins.ID == d.id {
-		return d.location.meshAddr()
+		return d.location.MeshAddr()
 	}
-	n := d.replica.state.View().Node(joins.ID)
+	n := d.state.View().Node(joins.ID)
 	if n == nil || n.Mesh == "" || n.Mesh == joins.Mesh {
 		return ""
 	}
@@ -95,13 +101,13 @@ func (d *duplicates) askWhereabouts(ctx context.Context, f membership.ClusterFil
 	var asking sync.WaitGroup
 	for _, p := range peers[:min(3, len(peers))] {
 		asking.Go(func() {
-			conn, err := d.mesh.Dial(ctx, p.ID, p.Mesh, protocolJoin)
+			conn, err := d.mesh.Dial(ctx, p.ID, p.Mesh, joinproto.Protocol)
 			if err != nil {
 				return
 			}
 			defer conn.Close()
-			a, err := ask(ctx, conn, joinRequest{Op: opRefresh})
-			if err != nil || a.Status != joinOK {
+			a, err := joinproto.Ask(ctx, conn, joinproto.Request{Op: joinproto.OpRefresh})
+			if err != nil || a.Status != joinproto.StatusOK {
 				return
 			}
 			mu.Lock()
@@ -130,8 +136,8 @@ func (d *duplicates) watchDuplicates(ctx context.Context) error {
 			d.proveDuplicate(ctx, c)
 		case <-tick.C:
 			// A copy writes its own address into the registry when it is up.
-			if n := d.replica.state.View().Node(d.id); n != nil && n.Mesh != d.location.meshAddr() && n.Mesh != "" {
-				d.proveDuplicate(ctx, membership.Conflict{Node: d.id, Mesh: [2]string{d.location.meshAddr(), n.Mesh}})
+			if n := d.state.View().Node(d.id); n != nil && n.Mesh != d.location.MeshAddr() && n.Mesh != "" {
+				d.proveDuplicate(ctx, membership.Conflict{Node: d.id, Mesh: [2]string{d.location.MeshAddr(), n.Mesh}})
 			}
 		}
 	}
@@ -146,7 +152,7 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 	defer cancel()
 	var who [2]string
 	for i, addr := range c.Mesh {
-		if c.Node == d.id && addr == d.location.meshAddr() {
+		if c.Node == d.id && addr == d.location.MeshAddr() {
 			who[i] = d.instance
 			continue
 		}
@@ -158,7 +164,7 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 		return
 	}
 	name := c.Node
-	if n := d.replica.state.View().Node(c.Node); n != nil {
+	if n := d.state.View().Node(c.Node); n != nil {
 		name = n.Name
 	}
 	alarm := message.New("cluster.duplicate_node", "node", name, "first", c.Mesh[0], "second", c.Mesh[1])
@@ -168,7 +174,7 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 	d.log.Error("two machines use one key", "node", c.Node, "problem", alarm)
 	// Neither of the two hears of the other by gossip: a node's own name is nothing that others can tell it.
 	for i, addr := range c.Mesh {
-		if c.Node != d.id || addr != d.location.meshAddr() {
+		if c.Node != d.id || addr != d.location.MeshAddr() {
 			d.askWho(ctx, c.Node, addr, c.Mesh[1-i])
 		}
 	}
@@ -176,29 +182,23 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 
 // askWho gives the process that answers as a node at an address, "" if none does; duplicate is told to it.
 func (d *duplicates) askWho(ctx context.Context, id, addr, other string) string {
-	conn, err := d.mesh.Dial(ctx, id, addr, protocolJoin)
+	conn, err := d.mesh.Dial(ctx, id, addr, joinproto.Protocol)
 	if err != nil {
 		return ""
 	}
 	defer conn.Close()
-	a, err := ask(ctx, conn, joinRequest{Op: opWho, Duplicate: other})
+	a, err := joinproto.Ask(ctx, conn, joinproto.Request{Op: joinproto.OpWho, Duplicate: other})
 	if err != nil {
 		return ""
 	}
 	return a.Instance
 }
 
-// Problems says what is wrong with the cluster that somebody must look after.
-func (d *duplicates) Problems() []message.Message {
-	now := time.Now()
-	return append(d.epochs.epochProblems(now), d.gossip.Duplicates.Present(now)...)
-}
-
 // who answers opWho to anybody: it tells nothing but that this is one process and not another. A member may add where it
 // has found a duplicate, which is proven before it is believed.
-func (d *duplicates) who(asker, other string) joinAnswer {
+func (d *duplicates) who(asker, other string) joinproto.Response {
 	if other != "" && d.peers.IsMember(asker) {
-		d.gossip.Duplicates.Suspect(membership.Conflict{Node: d.id, Mesh: [2]string{d.location.meshAddr(), other}})
+		d.gossip.Duplicates.Suspect(membership.Conflict{Node: d.id, Mesh: [2]string{d.location.MeshAddr(), other}})
 	}
-	return joinAnswer{Status: joinOK, Instance: d.instance}
+	return joinproto.Response{Status: joinproto.StatusOK, Instance: d.instance}
 }

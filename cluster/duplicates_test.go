@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
 // clone is a copy of a machine's disk on another machine.
@@ -51,7 +53,7 @@ func TestACopyOfALiveNodeNeverOpensItsLog(t *testing.T) {
 
 func TestTwoMachinesWithOneKeyAreNoticedByAll(t *testing.T) {
 	all := lab(t, 2)
-	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.servers()) == 2 })
+	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.Servers()) == 2 })
 	original := all[1]
 	original.stop()
 	copied := original.clone()
@@ -71,7 +73,7 @@ func TestTwoMachinesWithOneKeyAreNoticedByAll(t *testing.T) {
 
 func TestANodeThatMovedIsNoTwin(t *testing.T) {
 	all := lab(t, 2)
-	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.servers()) == 2 })
+	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.Servers()) == 2 })
 	moved := all[1]
 	moved.kill()
 	moved.addr, moved.gossip = "127.0.0.1:0", "127.0.0.1:0"
@@ -97,7 +99,7 @@ func TestACopyCannotJoinItsOriginal(t *testing.T) {
 	if err := copied.tryStart(joining(first.addr, newToken(t, first, 1))); !errors.Is(err, ErrDuplicate) || !strings.Contains(err.Error(), "cvlab reset-identity") {
 		t.Fatalf("with its own cluster it joins its original: %v", err)
 	}
-	if _, err := SetAsideCluster(copied.dir); err != nil {
+	if _, err := recovery.SetAsideCluster(copied.dir); err != nil {
 		t.Fatal(err)
 	}
 	for _, peer := range []*machine{first, second} {

@@ -15,7 +15,7 @@ func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
 		calm(tuning)
 		tuning.SlowDisk, tuning.SuccessionStep = time.Hour, 2*time.Second
 	})
-	if turn, _ := turnOf(followers[0].member.ID(), leader.member.ID(), voters(leader.member.raft.servers())); turn != 0 {
+	if followers[0].member.ID() > followers[1].member.ID() { // voters stand in the order of their IDs
 		slices.Reverse(followers)
 	}
 	first, second := followers[0], followers[1]
@@ -37,11 +37,12 @@ func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
 func TestAVoteRequestReachesAVoterThatWasRestarted(t *testing.T) {
 	t.Parallel()
 	_, followers := votingLab(t, steady)
-	from, to := followers[0].member, followers[1]
+	from, to := followers[0].probe(), followers[1]
+	id, addr := to.server()
 	ask := func() {
 		t.Helper()
-		request := &raft.RequestVoteRequest{RPCHeader: from.raft.trans.header(from.ID())} // of term 0, so it changes nothing
-		if err := from.raft.trans.RequestVote(raft.ServerID(to.id.ID()), address(to.id.ID(), to.addr), request, &raft.RequestVoteResponse{}); err != nil {
+		request := &raft.RequestVoteRequest{RPCHeader: from.Header()} // of term 0, so it changes nothing
+		if err := from.Transport.RequestVote(id, addr, request, &raft.RequestVoteResponse{}); err != nil {
 			t.Fatal(err)
 		}
 	}

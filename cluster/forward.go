@@ -278,7 +278,7 @@ func (p *proposals) answerForward(ctx context.Context, from string, r forwardReq
 	case opPropose:
 		a.Result, err = p.proposeForwarded(ctx, from, r)
 	case opBarrier:
-		a.Index, err = p.readIndex(ctx, r.Hops)
+		a.Index, err = p.reads.readIndex(ctx, r.Hops)
 	case opDepart:
 		a.Ready, err = p.departures.mayGo(ctx, r.Node, r.Hops)
 	default:

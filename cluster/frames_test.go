@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
 // Frames come from strangers: reading one must never panic, whatever it holds.
 func FuzzFrames(f *testing.F) {
 	for _, v := range []any{
-		joinRequest{Op: opJoin, Token: "t", Proof: []byte("p")}, joinAnswer{Status: joinOK, ID: "x"},
+		joinproto.Request{Op: joinproto.OpJoin, Token: "t", Proof: []byte("p")}, joinproto.Response{Status: joinproto.StatusOK, ID: "x"},
 		forwardRequest{Op: opPropose, Entry: []byte(`{}`)}, forwardAnswer{Status: statusOK},
 	} {
 		var b bytes.Buffer
@@ -20,10 +21,10 @@ func FuzzFrames(f *testing.F) {
 		f.Add(b.Bytes())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var jr joinRequest
-		_ = mesh.ReadFrame(bytes.NewReader(b), maxJoin, &jr)
-		var ja joinAnswer
-		_ = mesh.ReadFrame(bytes.NewReader(b), maxAdmitted, &ja)
+		var jr joinproto.Request
+		_ = mesh.ReadFrame(bytes.NewReader(b), joinproto.MaxRequest, &jr)
+		var ja joinproto.Response
+		_ = mesh.ReadFrame(bytes.NewReader(b), joinproto.MaxResponse, &ja)
 		var fr forwardRequest
 		_ = mesh.ReadFrame(bytes.NewReader(b), maxForward, &fr)
 		var fa forwardAnswer

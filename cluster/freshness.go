@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 )
 
 // Freshness is how far a node's replica can be believed now.
@@ -24,12 +26,6 @@ const (
 
 // freshness is a Freshness that can be waited for. Safe for concurrent use.
 type freshness struct {
-	core
-	leader    *leadership
-	proposals *proposals
-	clock     *clusterClock
-	diagnosis *diagnosis
-
 	mu      sync.Mutex
 	now     Freshness
 	changed chan struct{}
@@ -68,14 +64,29 @@ func (f *freshness) set(now Freshness) {
 	f.changed = make(chan struct{})
 }
 
-// Age is how long ago this node's replica was the newest state; 0 on the leader.
-func (f *freshness) Age() time.Duration {
+func (f *freshness) isFresh() bool {
 	now, _ := f.get()
-	if contact := f.diagnosis.Stats().LastContact; now == Fresh && contact >= 0 {
+	return now == Fresh
+}
+
+// freshnessTracker keeps a freshness up to date, and records it for the next start.
+type freshnessTracker struct {
+	fresh   *freshness
+	replica *consensus.Replica
+	raft    *consensus.Node
+	leader  *consensus.Leadership
+	clock   *clusterClock
+	reads   *reads
+}
+
+// Age is how long ago this node's replica was the newest state; 0 on the leader.
+func (f *freshnessTracker) Age() time.Duration {
+	now, _ := f.fresh.get()
+	if contact := f.leader.LastContact(); now == Fresh && contact >= 0 {
 		return contact
 	}
-	at := f.asOf()
-	if last := f.replica.state.View().Time(); last.After(at) {
+	at := f.fresh.asOf()
+	if last := f.replica.State.View().Time(); last.After(at) {
 		at = last
 	}
 	if at.IsZero() {
@@ -85,45 +96,40 @@ func (f *freshness) Age() time.Duration {
 }
 
 // Freshness says how far this node's replica can be believed, and gives a channel that is closed when that changes.
-func (f *freshness) Freshness() (now Freshness, changed <-chan struct{}) { return f.get() }
-
-func (f *freshness) isFresh() bool {
-	now, _ := f.get()
-	return now == Fresh
-}
+func (f *freshnessTracker) Freshness() (now Freshness, changed <-chan struct{}) { return f.fresh.get() }
 
 // keepFresh finds out whenever this node finds a leader, after its start or after a time without one, whether its replica has
 // everything. It wakes only on news of a leader.
-func (f *freshness) keepFresh(ctx context.Context) error {
+func (f *freshnessTracker) keepFresh(ctx context.Context) error {
 	// After a power cut all machines start at once, and their first election takes longer than others.
-	patience := time.Now().Add(2 * f.leader.withoutLeader())
+	patience := time.Now().Add(2 * f.leader.WithoutLeader())
 	stalled := false
 	for {
-		news := f.leader.changed()
-		now, _ := f.get()
+		news := f.leader.Changed()
+		now, _ := f.fresh.get()
 		var again <-chan time.Time
 		if _, led := f.leader.Leader(); !led {
-			left := max(f.leader.withoutLeader()-f.leader.missing(time.Now()), time.Until(patience))
+			left := max(f.leader.WithoutLeader()-f.leader.Missing(time.Now()), time.Until(patience))
 			if again = time.After(left); left <= 0 {
 				if now == Fresh {
-					f.since(f.clock.Now().Add(-f.leader.missing(time.Now())))
+					f.fresh.since(f.clock.Now().Add(-f.leader.Missing(time.Now())))
 				}
-				f.set(f.lastKnown())
+				f.fresh.set(f.lastKnown())
 				again = nil
 			}
 			stalled = false
 		} else if now != Fresh {
 			if !stalled {
-				f.set(CatchingUp)
+				f.fresh.set(CatchingUp)
 			}
-			err := f.proposals.Barrier(ctx)
+			err := f.reads.Barrier(ctx)
 			if err == nil {
 				f.clock.compareClocks(ctx) // who signs in here is judged by the cluster's time
-				f.set(Fresh)
+				f.fresh.set(Fresh)
 				continue
 			}
 			if stalled = errors.Is(err, ErrStalled); stalled {
-				f.set(f.lastKnown()) // the leader itself cannot say what the newest state is
+				f.fresh.set(f.lastKnown()) // the leader itself cannot say what the newest state is
 			}
 			again = time.After(retryFresh)
 		}
@@ -140,8 +146,8 @@ func (f *freshness) keepFresh(ctx context.Context) error {
 const retryFresh = 200 * time.Millisecond
 
 // lastKnown is what the replica is worth without a leader.
-func (f *freshness) lastKnown() Freshness {
-	if id, _, _ := f.replica.state.View().Cluster(); id == "" {
+func (f *freshnessTracker) lastKnown() Freshness {
+	if id, _, _ := f.replica.State.View().Cluster(); id == "" {
 		return Empty
 	}
 	return Stale

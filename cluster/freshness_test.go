@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -26,7 +24,7 @@ func TestTheLastKnownStateOutlivesAPowerCut(t *testing.T) {
 		waitFresh(t, m, Fresh)
 		eventually(t, m.name+" has noted all", func() bool {
 			index := all[0].member.State().Index()
-			return m.member.State().Index() == index && m.member.raft.log.Last.Get().Applied == index
+			return m.member.State().Index() == index && m.member.raft.Log.Last.Get().Applied == index
 		})
 	}
 	want := all[0].member.State().View().Digest()
@@ -51,44 +49,6 @@ func TestTheLastKnownStateOutlivesAPowerCut(t *testing.T) {
 	eventually(t, "both have the same", func() bool {
 		return one.member.State().View().Digest() == all[2].member.State().View().Digest()
 	})
-}
-
-// Raft comes to the replayed entries later, and must neither apply them twice nor write them down under an older index.
-func TestReplayedEntriesAreAppliedOnce(t *testing.T) {
-	entries := map[uint64]*raft.Log{1: {Index: 1, Type: raft.LogConfiguration}}
-	for i, c := range []fsm.Command{
-		&fsm.Found{Cluster: "c", Name: "lab", Node: fsm.Node{ID: "n", Name: "gpu1"}}, submission("a").Command, submission("b").Command,
-	} {
-		data, err := fsm.Encode(fsm.Entry{By: "ana", At: time.Unix(int64(i), 0), Command: c})
-		if err != nil {
-			t.Fatal(err)
-		}
-		entries[uint64(i)+2] = &raft.Log{Index: uint64(i) + 2, Type: raft.LogCommand, Data: data}
-	}
-	read := func(index uint64, l *raft.Log) error {
-		if entries[index] == nil {
-			return raft.ErrLogNotFound
-		}
-		*l = *entries[index]
-		return nil
-	}
-	r := newReplica()
-	r.replay(read, 0, 3)
-	if got := r.state.View().Counts()[fsm.Pending]; got != 1 || r.state.Index() != 3 {
-		t.Fatalf("%d experiments at %d, want what is known to be committed", got, r.state.Index())
-	}
-	r.Apply(entries[2])
-	if _, err := r.Snapshot(); err == nil {
-		t.Error("a snapshot at entry 2 holds entry 3")
-	}
-	r.Apply(entries[3])
-	r.Apply(entries[4])
-	if got := r.state.View().Counts()[fsm.Pending]; got != 2 {
-		t.Errorf("%d experiments, want 2", got)
-	}
-	if _, err := r.Snapshot(); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestWaitsFor(t *testing.T) {

@@ -96,7 +96,7 @@ func TestAMemberForgottenByGossipIsFoundAgain(t *testing.T) {
 		eventually(t, "both are alive", allAlive(m, 2))
 	}
 	all[1].kill()
-	eventually(t, "it is missed", func() bool { return len(all[0].member.contacts.missing()) == 1 })
+	eventually(t, "it is missed", func() bool { return len(all[0].member.contacts.Missing()) == 1 })
 	eventually(t, "it is dead for long enough to be forgotten", func() bool {
 		m, _ := all[0].member.gossip.Member(all[1].member.ID())
 		return !m.Alive && time.Since(m.Since) > 3*all[0].tuning.Gossip.ForgetDead

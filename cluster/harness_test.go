@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
@@ -180,8 +182,7 @@ func (m *machine) stop() error {
 func (m *machine) kill() {
 	m.t.Helper()
 	m.mesh.Close()
-	m.member.raft.waits.settle(settleLimit) // raft forgets what is on its way to the replica, and who waits for it would wait for ever
-	_ = m.member.raft.Shutdown()            // so that the dying leader does not go on in its own world
+	m.probe().Crash()
 	m.stop()
 }
 
@@ -240,7 +241,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 
 func waitVoters(t *testing.T, m *machine, n int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("there are %d voters", n), func() bool { return len(voters(m.member.raft.servers())) == n })
+	eventually(t, fmt.Sprintf("there are %d voters", n), func() bool { return len(m.member.raft.Voters()) == n })
 }
 
 func leaderOf(t *testing.T, all []*machine) (leader *machine, others []*machine) {
@@ -280,4 +281,12 @@ func freeAddr(t *testing.T) string {
 	}
 	defer ln.Close()
 	return ln.Addr().String()
+}
+
+// probe returns the raft internals of a machine's member.
+func (m *machine) probe() consensus.Probe { return consensus.NewProbe(m.member.raft) }
+
+// server returns the ID and the address under which raft knows a machine.
+func (m *machine) server() (raft.ServerID, raft.ServerAddress) {
+	return raft.ServerID(m.id.ID()), raft.ServerAddress(m.id.ID() + "@" + m.addr)
 }

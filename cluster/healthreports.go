@@ -3,27 +3,32 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // outbox holds what is to be said, newest only: a health report that could not be sent in time is replaced by the next.
 type outbox struct {
-	core
-	leader *leadership
+	id     string
+	log    *slog.Logger
+	tuning Tuning
+	gossip *membership.Gossip
+	state  *fsm.State
+	raft   *consensus.Node
+	leader *consensus.Leadership
+	health func() []byte // see Options.Health
 
 	mu    sync.Mutex
 	start uint64
 	seq   uint64
 	last  []byte // last payload, sent again to a new leader
-	state []byte // published, too large for a broadcast, not sent yet
+	large []byte // published, too large for a broadcast, not sent yet
 	wake  chan struct{}
-}
-
-func newOutbox(now time.Time) *outbox {
-	return &outbox{start: uint64(now.UnixNano()), wake: make(chan struct{}, 1)}
 }
 
 // outlive makes this life of the node later than a report that others know and that it has not made: the clock of an earlier life may have
@@ -75,7 +80,7 @@ func (b *outbox) PublishHealth(payload []byte) {
 	if b.gossip.Broadcast(b.report(membership.KindState, payload)) {
 		return
 	}
-	b.put(func(o *outbox) { o.state = payload })
+	b.put(func(o *outbox) { o.large = payload })
 }
 
 // say puts a payload into the own table.
@@ -100,10 +105,10 @@ const restReport = 4
 // health reports sends what waits in the outbox, the last health report to each new leader, and how far the own replica is.
 func (b *outbox) reportHealth(ctx context.Context) error {
 	last := ""
-	changed := b.replica.state.Changed()
+	changed := b.state.Changed()
 	due := time.After(b.tuning.Balance)
 	for {
-		news := b.leader.changed()
+		news := b.leader.Changed()
 		leader, _ := b.leader.Leader()
 		if leader != last {
 			last = leader
@@ -121,7 +126,7 @@ func (b *outbox) reportHealth(ctx context.Context) error {
 		case <-changed: // there may be more, so it is told a little later
 			changed, due = nil, time.After(b.tuning.Balance)
 		case <-due:
-			changed, due = b.replica.state.Changed(), time.After(restReport*b.tuning.Balance)
+			changed, due = b.state.Changed(), time.After(restReport*b.tuning.Balance)
 			b.send(leader, b.report(membership.KindReport, nil))
 		case <-news:
 		}
@@ -140,14 +145,14 @@ func (b *outbox) sendLast(leader string) {
 // sendState carries news that is too large for a broadcast to each node by itself.
 func (b *outbox) sendState() {
 	b.mu.Lock()
-	payload := b.state
-	b.state = nil
+	payload := b.large
+	b.large = nil
 	b.mu.Unlock()
 	if payload == nil {
 		return
 	}
 	r := b.report(membership.KindState, payload)
-	for n := range b.replica.state.View().Nodes() {
+	for n := range b.state.View().Nodes() {
 		b.send(n.ID, r)
 	}
 }
@@ -159,5 +164,16 @@ func (b *outbox) send(node string, r membership.Report) {
 	}
 	if err := b.gossip.Send(node, r); err != nil {
 		b.log.Debug("send report", "to", node, "error", err)
+	}
+}
+
+// lastWord tells all nodes how this one feels, so that they can name it when it is gone.
+func (b *outbox) lastWord() {
+	if b.health == nil {
+		return
+	}
+	r := b.report(membership.KindState, b.health())
+	for n := range b.state.View().Nodes() {
+		b.send(n.ID, r)
 	}
 }

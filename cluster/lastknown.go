@@ -17,11 +17,11 @@ const (
 )
 
 // noteKnown keeps beside the log how far the replica is, so that this node knows the state again after a start without a leader.
-func (f *freshness) noteKnown(ctx context.Context) error {
+func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 	var sync <-chan time.Time
 	noted := uint64(0)
 	for {
-		changed := f.replica.state.Changed()
+		changed := f.replica.State.Changed()
 		_, turned := f.Freshness()
 		if index := f.note(); index != noted && sync == nil {
 			noted, sync = index, time.After(knownSync)
@@ -37,14 +37,14 @@ func (f *freshness) noteKnown(ctx context.Context) error {
 		case <-time.After(knownTick):
 		case <-sync:
 			sync = nil
-			f.raft.log.Flush()
+			f.raft.Log.Flush()
 		}
 	}
 }
 
 // note gives the index that it has noted.
-func (f *freshness) note() uint64 {
-	v, at := f.replica.state.View(), f.clock.Now()
+func (f *freshnessTracker) note() uint64 {
+	v, at := f.replica.State.View(), f.clock.Now()
 	switch fresh, _ := f.Freshness(); {
 	case v.Index() == 0:
 		return 0
@@ -52,7 +52,7 @@ func (f *freshness) note() uint64 {
 		at = v.Time() // it may have been the newest state later, too
 	}
 	// What raft has handed over is in this node's own log. The state may have more, if it was taken from another node.
-	index := f.replica.handedOver()
-	f.raft.log.Last.NoteApplied(index, at)
+	index := f.replica.HandedOver()
+	f.raft.Log.Last.NoteApplied(index, at)
 	return index
 }

@@ -50,7 +50,7 @@ func TestLeadIsCalledOncePerTermAndCancelled(t *testing.T) {
 	for round := 1; round <= 3; round++ {
 		eventually(t, "somebody works", func() bool { return terms() >= round })
 		leader, _ := leaderOf(t, all)
-		if err := leader.member.raft.LeadershipTransfer().Error(); err != nil {
+		if err := leader.probe().LeadershipTransfer().Error(); err != nil {
 			t.Logf("transfer: %v", err)
 		}
 	}

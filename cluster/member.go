@@ -5,31 +5,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/joinproto"
+	"github.com/deveronica/cvlab/cluster/internal/replicasync"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
 // protocolPeer is the mesh protocol the node serves its internal HTTP on.
 const protocolPeer = "peer"
 
-// handOverLimit bounds how long a stopping leader waits for its successor.
-const handOverLimit = 2 * time.Second
-
 // Member is this machine's part in one cluster. Open makes it, Run lives it; every other method may be called by anybody
 // from Open on, and answers usefully while Run runs.
 type Member struct {
-	core
+	o      Options
+	id     string
+	log    *slog.Logger
+	file   *membership.FileStore // cluster.json
+	gossip *membership.Gossip
+	space  *raftlog.Space
 	parts
-	o         Options
+
 	listeners map[string]net.Listener
 	closing   sync.Once
 	closeErr  error
@@ -58,11 +63,11 @@ func (l *life) isStopping() bool {
 func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	o.Tuning = o.Tuning.withDefaults()
 	log, id := o.Logger.With("component", "cluster"), o.Identity.ID()
-	file, err := openFile(o.Dir)
+	file, err := recovery.OpenFile(o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if err = finishMove(o.Dir, file.Get(), time.Now()); err != nil {
+	if err = recovery.FinishMove(o.Dir, file.Get(), time.Now()); err != nil {
 		return nil, err
 	}
 	if err = checkOwner(o.Dir, file, id); err != nil {
@@ -76,9 +81,10 @@ func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	if err != nil {
 		return nil, err
 	}
-	m := newMember(o, core{
-		id: id, log: log, tuning: o.Tuning, mesh: o.Mesh, peers: o.Peers, file: file, gossip: gossip, raft: &consensus{}, replica: newReplica(),
-	}, space)
+	m := &Member{
+		o: o, id: id, log: log, file: file, gossip: gossip, space: space,
+		parts: newParts(o, log, file, gossip, space), listeners: map[string]net.Listener{},
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, m.Close())
@@ -91,14 +97,14 @@ func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	if err = m.openRaft(); err != nil {
 		return nil, err
 	}
-	if err = m.epochs.catchEpoch(); err != nil {
+	if err = m.epochs.CatchEpoch(); err != nil {
 		return nil, err
 	}
-	o.Peers.Join(m.replica.state, m.raft.hasServer)
+	o.Peers.Join(m.replica.State, m.raft.HasServer)
 	if err = m.openGossip(); err != nil {
 		return nil, err
 	}
-	for _, protocol := range []string{protocolForward, protocolLiveness, protocolJoin, protocolPeer, protocolReplica} {
+	for _, protocol := range []string{protocolForward, consensus.ProtocolLiveness, joinproto.Protocol, protocolPeer, replicasync.Protocol} {
 		m.listeners[protocol] = o.Mesh.Accept(protocol)
 	}
 	return m, nil
@@ -106,7 +112,7 @@ func Open(ctx context.Context, o Options) (_ *Member, err error) {
 
 // enter makes sure that the directory belongs to a cluster.
 func (m *Member) enter(ctx context.Context) error {
-	m.mesh.Open(protocolJoin)
+	m.o.Mesh.Open(joinproto.Protocol)
 	f := m.file.Get()
 	if f.Phase != "" {
 		if m.o.Join != nil {
@@ -118,7 +124,7 @@ func (m *Member) enter(ctx context.Context) error {
 	}
 	switch {
 	case m.o.Join != nil:
-		m.epochs.justJoined = true
+		m.epochs.JustJoined = true
 		return m.join(ctx, *m.o.Join)
 	case m.o.Found != nil:
 		return m.found(ctx, *m.o.Found)
@@ -128,45 +134,43 @@ func (m *Member) enter(ctx context.Context) error {
 
 // resume takes the member up again where cluster.json says it was.
 func (m *Member) resume(ctx context.Context, f membership.ClusterFile) error {
-	m.settle(ctx, membership.MeshAddresses(f.Peers), f.Mesh)
-	have, err := raftlog.Exists(raftDir(m.o.Dir))
+	m.location.Settle(ctx, membership.MeshAddresses(f.Peers), f.Mesh)
+	have, err := raftlog.Exists(consensus.Dir(m.o.Dir))
 	if err != nil {
 		return fmt.Errorf("look for consensus log: %w", err)
 	}
 	if f.Phase == membership.PhaseMember && !have {
-		return advised(raftlog.Damage(filepath.Join(raftDir(m.o.Dir), "raft.db"), "", errors.New("it is gone")), f, m.id)
+		return advised(raftlog.Damage(filepath.Join(consensus.Dir(m.o.Dir), "raft.db"), "", errors.New("it is gone")), f, m.id)
 	}
-	return m.checkDuplicate(ctx, f)
+	return m.duplicates.checkDuplicate(ctx, f)
 }
 
 func (m *Member) openGossip() error {
 	return m.gossip.Open(membership.GossipOptions{
-		Node: m.id, Cluster: m.file.Get(), Tuning: m.tuning.Gossip, About: m.describeSelf(), Address: m.Address(m.gossip.Bound),
+		Node: m.id, Cluster: m.file.Get(), Tuning: m.o.Tuning.Gossip, About: m.location.DescribeSelf(), Address: m.Address(m.gossip.Bound),
 		Removed: func(id string) bool {
-			n := m.replica.state.View().Node(id)
+			n := m.replica.State.View().Node(id)
 			return n != nil && n.Removed
 		},
 	})
 }
 
 func (m *Member) openRaft() error {
-	w := newWire(m.mesh, m.dialMember, func() raft.ServerAddress { return address(m.id, m.meshAddr()) })
-	trans := newTransport(w, m.meshAddress, m.tuning, m.log)
 	phase := m.file.Get().Phase
-	err := m.raft.open(raftOptions{
-		dir: raftDir(m.o.Dir), id: m.id, bootstrap: phase == membership.PhaseFounding, member: phase == membership.PhaseMember, damaged: m.fellDamaged,
-		fsm: m.replica, wire: w, trans: trans, tuning: m.tuning,
-		room: m.space.MakeRoom, faults: m.o.store, log: m.log, at: m.o.At,
+	err := m.raft.Open(consensus.Options{
+		Dir: consensus.Dir(m.o.Dir), Bootstrap: phase == membership.PhaseFounding, Member: phase == membership.PhaseMember,
+		Damaged:  func(err error) { m.replica.Fail(advised(err, m.file.Get(), m.id)) },
+		MakeRoom: m.space.MakeRoom, Faults: m.o.store, At: m.o.At,
+		Mesh: m.o.Mesh, Self: m.location.MeshAddr, Resolve: m.location.MeshAddress, Dial: m.location.DialMember,
 	})
 	if err != nil {
-		return errors.Join(advised(err, m.file.Get(), m.id), trans.Close())
+		return advised(err, m.file.Get(), m.id)
 	}
-	m.since(m.raft.log.Last.Get().AsOf())
-	return m.file.Update(func(f *membership.ClusterFile) { f.Phase, f.Node, f.Mesh = membership.PhaseMember, m.id, m.meshAddr() })
+	m.fresh.since(m.raft.Log.Last.Get().AsOf())
+	return m.file.Update(func(f *membership.ClusterFile) {
+		f.Phase, f.Node, f.Mesh = membership.PhaseMember, m.id, m.location.MeshAddr()
+	})
 }
-
-// raftDir is where raft keeps its files.
-func raftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
 // Run takes part in the cluster until ctx ends, then hands over leadership (2 s at most), says good-bye to gossip and
 // closes everything. Membership does not change by it. The error is not nil when the node must not go on: an entry its
@@ -186,16 +190,16 @@ func (m *Member) Run(ctx context.Context) error {
 		return nil
 	})
 	for _, run := range []func(context.Context) error{
-		m.raft.receive, m.watchLeader, m.watchReplica, m.gossip.Run,
+		m.raft.Receive, m.leader.Run, m.watchReplica, m.gossip.Run,
 		m.servePeers(protocolForward, m.serveForward),
-		m.servePeers(protocolJoin, m.serveJoin),
-		m.servePeers(protocolLiveness, serveLiveness),
-		m.servePeers(protocolReplica, m.sync.serveReplica), m.sync.compareReplicas,
-		m.detector.watchLeaderProcess, m.detector.standAlone, m.notifier.tellCommits,
-		m.keepFresh, m.noteKnown, m.contacts.keepTogether, m.reportHealth, m.announceSelf, m.keepName,
-		m.watchDisk, m.watchFiles, m.space.Run, m.stall.watchProgress,
-		m.epochs.askEpochs, m.epochs.watchEpoch, m.keepReplayShort,
-		m.watchClock, m.watchDuplicates, m.watchAddress, m.askWhetherReached,
+		m.servePeers(joinproto.Protocol, m.serveJoin),
+		m.servePeers(consensus.ProtocolLiveness, consensus.ServeLiveness),
+		m.servePeers(replicasync.Protocol, m.sync.Serve), m.sync.Run,
+		m.detector.Run, m.detector.StandAlone, m.leader.NotifyCommits,
+		m.keepFresh, m.noteKnown, m.contacts.Run, m.reportHealth, m.announceSelf, m.keepName,
+		m.guard.WatchDisk, m.guard.WatchFiles, m.space.Run, m.stallDetector.watchProgress,
+		m.epochs.AskEpochs, m.epochs.WatchEpoch, m.raft.KeepReplayShort,
+		m.watchClock, m.duplicates.watchDuplicates, m.addresses.Run, m.askWhetherReached,
 		func(ctx context.Context) error { return m.Lead(ctx, m.ownTerm) },
 	} {
 		group.Go(func() error { return run(loops) })
@@ -205,14 +209,32 @@ func (m *Member) Run(ctx context.Context) error {
 		err = nil
 	}
 	closeErr := m.Close()
-	if failure := m.raft.log.Watch.Failure(); failure != nil {
+	if failure := m.raft.Log.Watch.Failure(); failure != nil {
 		m.log.Debug("close a member whose disk has failed", "error", errors.Join(err, closeErr))
 		return failure
 	}
-	if a := m.epochs.takenIn(); a != nil && closeErr == nil {
-		return m.epochs.moveOn(*a)
+	if a := m.epochs.TakenIn(); a != nil && closeErr == nil {
+		return m.epochs.MoveOn(*a)
 	}
 	return errors.Join(err, closeErr)
+}
+
+// ownTerm is what the member itself does while it leads: it founds the cluster if that was not done, and keeps the right
+// number of voters.
+func (m *Member) ownTerm(ctx context.Context, _ uint64) error {
+	if id, _, _ := m.replica.State.View().Cluster(); id == "" {
+		if err := m.commitFound(ctx); err != nil {
+			return err
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, run := range []func(context.Context) error{
+		m.newBalancer().run, m.guard.LeaveLowDisk, m.raiseVersions, m.sync.CommitMarks, m.tryPorts,
+		func(ctx context.Context) error { return m.keepClock(ctx, m.Commit) },
+	} {
+		group.Go(func() error { return run(ctx) })
+	}
+	return group.Wait()
 }
 
 // loopsLimit is how long the loops may take to end after they were told to: looking for three lost members takes 15 s.
@@ -229,25 +251,23 @@ func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	case <-loops.Done():
 	}
 	limit := loopsLimit
-	if m.raft.log.Watch.Failure() != nil {
-		limit = failedLimit
+	if m.raft.Log.Watch.Failure() != nil {
+		limit = consensus.FailedLimit
 	}
 	select {
 	case err := <-ended:
 		return err
 	case <-time.After(limit):
-		return cmp.Or(m.raft.log.Watch.Failure(), fmt.Errorf("the cluster's loops did not end within %v", limit))
+		return cmp.Or(m.raft.Log.Watch.Failure(), fmt.Errorf("the cluster's loops did not end within %v", limit))
 	}
 }
 
 // farewell hands over leadership while everything still works.
 func (m *Member) farewell(ctx context.Context) {
-	if m.replica.failure() != nil || m.raft.log.Watch.Failure() != nil || m.epochs.isLeaving() {
+	if m.replica.Failure() != nil || m.raft.Log.Watch.Failure() != nil || m.epochs.IsLeaving() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverLimit)
-	defer cancel()
-	if err := m.raft.handOver(ctx); err != nil {
+	if err := m.raft.HandOver(ctx); err != nil {
 		m.log.Info("leadership was not handed over; the others elect", "error", err)
 	}
 }
@@ -255,15 +275,15 @@ func (m *Member) farewell(ctx context.Context) {
 // watchReplica ends the member when its replica cannot go on, or when the registry says that it was removed.
 func (m *Member) watchReplica(ctx context.Context) error {
 	for {
-		changed := m.replica.state.MembersChanged()
-		if n := m.replica.state.View().Node(m.id); n != nil && n.Removed {
+		changed := m.replica.State.MembersChanged()
+		if n := m.replica.State.View().Node(m.id); n != nil && n.Removed {
 			return ErrRemoved
 		}
 		select {
-		case <-m.replica.broken:
-			return m.replica.failure()
+		case <-m.replica.Broken():
+			return m.replica.Failure()
 		case <-changed:
-			m.contacts.savePeers()
+			m.contacts.SavePeers()
 		case <-ctx.Done():
 			return nil
 		}
@@ -279,11 +299,9 @@ func (m *Member) Close() error {
 			errs = append(errs, ln.Close())
 		}
 		errs = append(errs, m.gossip.Close())
-		m.leadership.forward.keepOnly("")
-		if m.raft.Raft != nil {
-			errs = append(errs, m.raft.close())
-		}
-		m.leadership.barriers.close()
+		m.proposals.forward.keepOnly("")
+		errs = append(errs, m.raft.Close())
+		m.reads.barriers.close()
 		m.closeErr = errors.Join(errs...)
 	})
 	return m.closeErr
@@ -314,19 +332,3 @@ func (m *Member) servePeers(protocol string, handle func(context.Context, net.Co
 		}
 	}
 }
-
-// State gives this node's replica of the state.
-func (m *Member) State() *fsm.State { return m.replica.state }
-
-// ID gives this node's ID.
-func (m *Member) ID() string { return m.id }
-
-// ClusterID gives the ID of the cluster.
-func (m *Member) ClusterID() string { return m.file.Get().ID }
-
-// Name gives the cluster's name.
-func (m *Member) Name() string { return m.file.Get().Name }
-
-// PeerListener gives the connections that members opened with DialPeer(…, "peer"); the node serves its internal HTTP
-// there. It is closed with the member.
-func (m *Member) PeerListener() net.Listener { return m.listeners[protocolPeer] }

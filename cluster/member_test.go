@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -65,7 +66,7 @@ func TestALostLogIsNotBootstrappedAgain(t *testing.T) {
 	m.start(found("lab"))
 	submit(t, m, "a")
 	m.stop()
-	if err := os.RemoveAll(m.member.raftDir()); err != nil {
+	if err := os.RemoveAll(consensus.Dir(m.dir)); err != nil {
 		t.Fatal(err)
 	}
 	err := m.tryStart(found("lab"))
@@ -200,9 +201,9 @@ func TestAnUnknownCommandStopsTheNode(t *testing.T) {
 	member := m.start(found("lab"))
 	submit(t, m, "a")
 	// As a leader of a newer version would commit it.
-	unknown := member.raft.Apply([]byte(`{"kind":"from the future","at":"2026-01-01T00:00:00Z","body":{}}`), time.Second)
+	unknown := m.probe().Apply([]byte(`{"kind":"from the future","at":"2026-01-01T00:00:00Z","body":{}}`), time.Second)
 	_ = unknown.Error()
-	<-member.replica.broken
+	<-member.replica.Broken()
 	// The state of before: what the node itself had put into the log in front of the entry is among them.
 	before := member.State().View().Digest()
 	if at := member.State().Index(); at >= unknown.Index() {
@@ -212,7 +213,7 @@ func TestAnUnknownCommandStopsTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a, _ := member.replica.Apply(&raft.Log{Index: unknown.Index() + 1, Data: good}).(applied); !errors.Is(a.err, fsm.ErrUnknownCommand) {
+	if a, _ := member.replica.Apply(&raft.Log{Index: unknown.Index() + 1, Data: good}).(consensus.Applied); !errors.Is(a.Err, fsm.ErrUnknownCommand) {
 		t.Errorf("a stopped replica answered the next entry with %+v", a)
 	}
 	_, err = member.Commit(t.Context(), submission("b"))
@@ -292,7 +293,7 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 	leader, followers := leaderOf(t, all)
 	var gone, standby *machine
 	for _, m := range followers {
-		if m.member.raft.isVoter() {
+		if m.member.raft.IsVoter() {
 			gone = m
 		} else {
 			standby = m
@@ -300,13 +301,13 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 	}
 	gone.kill()
 	eventually(t, "the stand-by votes for the absent", func() bool {
-		v := voters(leader.member.raft.servers())
+		v := leader.member.raft.Voters()
 		return len(v) == 3 && slices.Contains(v, standby.member.ID())
 	})
 	submit(t, standby, "a")
 	gone.start(again)
 	submit(t, gone, "back, without a vote")
-	if gone.member.raft.isVoter() {
+	if gone.member.raft.IsVoter() {
 		t.Error("the returned machine kept its vote")
 	}
 }

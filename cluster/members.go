@@ -6,8 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -58,13 +57,13 @@ func (d *diagnosis) Members() []MemberStatus {
 	now := time.Now()
 	leader, _ := d.leader.Leader()
 	all := map[string]MemberStatus{}
-	for n := range d.replica.state.View().Nodes() {
+	for n := range d.state.View().Nodes() {
 		all[n.ID] = MemberStatus{ID: n.ID, Name: n.Name, Version: n.Version, Role: RoleNone, Registered: true}
 	}
-	for _, server := range d.raft.servers() {
-		m := all[string(server.ID)]
-		m.ID, m.Role = string(server.ID), RoleNonvoter
-		if server.Suffrage == raft.Voter {
+	for _, server := range d.raft.Servers() {
+		m := all[server.ID]
+		m.ID, m.Role = server.ID, RoleNonvoter
+		if server.Voter {
 			m.Role = RoleVoter
 		}
 		all[m.ID] = m
@@ -87,7 +86,7 @@ func (d *diagnosis) Members() []MemberStatus {
 
 func (d *diagnosis) observed(m *MemberStatus, leader string, now time.Time) {
 	m.Leader, m.Alive, m.LastHeard = m.ID == leader, Unknown, -1
-	m.Disk = d.guard.diskOf(m.ID)
+	m.Disk = d.diskOf(m.ID)
 	applied, ago, known := d.gossip.Health.Progress(m.ID, now)
 	if known {
 		m.Applied, m.LastHeard = applied, ago
@@ -106,7 +105,7 @@ func (d *diagnosis) observed(m *MemberStatus, leader string, now time.Time) {
 		m.Alive, m.LastHeard, m.Applied = Alive, 0, d.raft.AppliedIndex()
 	case met && !g.Alive:
 		m.Alive = Dead
-	case met && leader == d.id && (!known || ago > heardLately) && now.Sub(g.Since) > heardLately:
+	case met && leader == d.id && (!known || ago > voters.HeardLately) && now.Sub(g.Since) > voters.HeardLately:
 		m.Alive = Suspect
 	case met:
 		m.Alive = Alive
@@ -129,15 +128,8 @@ type Stats struct {
 
 // Stats gives the figures of this moment.
 func (d *diagnosis) Stats() Stats {
-	st := Stats{
+	return Stats{
 		Term: d.raft.CurrentTerm(), Commit: d.raft.CommitIndex(), Applied: d.raft.AppliedIndex(), Last: d.raft.LastIndex(),
-		Leads: d.leader.IsLeader(), Votes: d.raft.isVoter(),
+		Leads: d.leader.IsLeader(), Votes: d.raft.IsVoter(), LastContact: d.leader.LastContact(), Dropped: d.gossip.Dropped(),
 	}
-	if last := d.raft.LastContact(); !st.Leads && last.IsZero() {
-		st.LastContact = -1
-	} else if !st.Leads {
-		st.LastContact = time.Since(last)
-	}
-	st.Dropped = d.gossip.Dropped()
-	return st
 }

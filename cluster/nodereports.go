@@ -56,7 +56,7 @@ func (p *proposals) auditReport(from string, e fsm.Entry, r fsm.Result) {
 		return
 	}
 	name := ""
-	if n := p.replica.state.View().Node(from); n != nil {
+	if n := p.replica.State.View().Node(from); n != nil {
 		name = n.Name
 	}
 	p.log.Warn("refused report", "from", from, "name", name, "report", e.Command.Kind(), "of", node, "token", token.String(), "answer", r.Code, "why", r.Message)

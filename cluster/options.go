@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
@@ -127,3 +128,9 @@ func (t Tuning) withDefaults() Tuning {
 	t.Gossip.ForgetDead = cmp.Or(t.Gossip.ForgetDead, 60*time.Second)
 	return t
 }
+
+// Steps of a change on the leader that Options.At is told of.
+const (
+	StepAppended  = consensus.StepAppended  // on the leader's disk, not yet sent
+	StepCommitted = consensus.StepCommitted // committed and applied, not yet acknowledged
+)

@@ -3,111 +3,151 @@ package cluster
 import (
 	"crypto/rand"
 	"log/slog"
-	"net"
+	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/diskguard"
+	"github.com/deveronica/cvlab/cluster/internal/replicasync"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
-// core is what nearly all parts of a Member need: who this node is, and what it has. It does nothing by itself.
-type core struct {
-	id      string
-	log     *slog.Logger
-	tuning  Tuning
-	mesh    *mesh.Mesh
-	peers   *membership.PeerList
-	file    *membership.FileStore // cluster.json
-	gossip  *membership.Gossip
-	raft    *consensus // filled when the log is opened
-	replica *replica
-}
-
-// parts are what a Member consists of. Each has its own state; what it needs of the others is written down in connect. Those that
-// are embedded have methods for users of this package.
+// parts are the components that a Member runs or exposes. The exported methods of the embedded ones
+// are part of Member's API.
 type parts struct {
-	*leadership
-	*proposals
-	*freshness
 	*clusterClock
+	*outbox
+	*reachability
+	*diagnosis
+	*reads
+	*proposals
+	*freshnessTracker
 	*registration
 	*admission
-	*location
-	*reachability
-	*duplicates
-	*diagnosis
-	*diskGuard
-	*outbox
 	*stateVersions
 
-	life       *life
-	departures *departures
-	epochs     *epochs
-	contacts   *contacts
-	stall      *stall
-	detector   *failureDetector
-	notifier   *commitNotifier
-	sync       *replicaSync
+	life          *life
+	replica       *consensus.Replica
+	raft          *consensus.Node
+	location      *discovery.Locator
+	leader        *consensus.Leadership
+	detector      *consensus.FailureDetector
+	contacts      *discovery.Contacts
+	guard         *diskguard.Guard
+	epochs        *recovery.Epochs
+	stallDetector *stallDetector
+	addresses     *discovery.AddressWatcher
+	duplicates    *duplicates
+	sync          *replicasync.Syncer
+	// newBalancer returns the balancer for a new term.
+	newBalancer func() *balancer
 }
 
-func newMember(o Options, c core, space *raftlog.Space) *Member {
-	m := &Member{core: c, o: o, listeners: map[string]net.Listener{}, parts: parts{
-		leadership: newLeadership(), proposals: &proposals{at: o.At, slots: make(chan struct{}, maxInFlight)}, freshness: newFreshness(),
-		clusterClock: &clusterClock{clocks: membership.NewClocks(o.Clock)}, registration: &registration{selfNode: o.Self, foundedAs: o.foundedAs},
-		admission: &admission{selfNode: o.Self}, location: &location{advertise: o.Advertise, selfNode: o.Self},
-		reachability: &reachability{doubts: newDoubts(), shut: &shut{}, readUnavailable: o.UnavailableOf},
-		duplicates:   &duplicates{instance: rand.Text(), trustDuplicates: o.trustDuplicates}, diagnosis: &diagnosis{selfNode: o.Self},
-		diskGuard: &diskGuard{dir: o.Dir, space: space, health: o.Health, readDisk: o.DiskOf}, stateVersions: &stateVersions{},
-		life: &life{stopping: make(chan struct{})}, departures: newDepartures(), epochs: newEpochs(o.Dir), contacts: &contacts{},
-		stall: newStall(), detector: &failureDetector{}, notifier: &commitNotifier{}, sync: &replicaSync{},
-	}}
+// newParts constructs the components in dependency order: each one receives only components that
+// were constructed before it. It starts nothing, and does not open the log.
+func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *membership.Gossip, space *raftlog.Space) parts {
+	id, t := o.Identity.ID(), o.Tuning
+
+	// Signals that higher components set and lower ones read.
+	life, fresh, stall := &life{stopping: make(chan struct{})}, newFreshness(), newStall()
+	epochChecked := make(chan struct{})
+
+	// Consensus, and the addresses that it needs.
+	replica := consensus.NewReplica()
+	state := replica.State
+	node := consensus.New(id, replica, consensus.Timing{
+		Heartbeat: t.Heartbeat, Lease: t.Lease, Commit: t.Commit, RPC: t.RPC, SuccessionStep: t.SuccessionStep,
+	}, log)
+	location := &discovery.Locator{
+		ID: id, Advertise: o.Advertise, SelfNode: o.Self, Mesh: o.Mesh, Gossip: gossip, File: file, State: state,
+		IsFresh: fresh.isFresh, FromLog: node.ServerAddress,
+	}
+	forward := newForwarder(location.DialPeer)
+	barriers := &barriers{commit: func() error { return commitBarrier(node, stall, life) }}
+	leader := consensus.NewLeadership(node, barriers.wait, forward.keepOnly)
+	detector := &consensus.FailureDetector{Node: node, Leader: leader, Dial: location.DialPeer, Lost: gossip.Health.Lost}
+
+	// Components that observe the cluster, and never propose a change.
+	clock := &clusterClock{id: id, log: log, tuning: t, gossip: gossip, state: state, clocks: membership.NewClocks(o.Clock)}
+	out := &outbox{
+		id: id, log: log, tuning: t, gossip: gossip, state: state, raft: node, leader: leader, health: o.Health,
+		start: uint64(clock.clocks.Wall().UnixNano()), wake: make(chan struct{}, 1),
+	}
+	gossip.Self, gossip.Clocks, gossip.Outlive = id, clock.clocks, out.outlive
+	contacts := &discovery.Contacts{
+		ID: id, Log: log, Heartbeat: t.Heartbeat, RPC: t.RPC, Rejoin: t.Rejoin, Mesh: o.Mesh, Gossip: gossip, Peers: o.Peers,
+		File: file, State: state, IsFresh: fresh.isFresh, Leader: leader, Locator: location,
+	}
+	guard := &diskguard.Guard{
+		ID: id, Dir: o.Dir, Log: log, SlowDisk: t.SlowDisk, DeadDisk: t.DeadDisk, Balance: t.Balance, Space: space, Mesh: o.Mesh,
+		Gossip: gossip, File: file, Raft: node, Leader: leader, Resolve: location.MeshAddress, ReadDisk: o.DiskOf,
+		Stop: life.stop, Interrupt: stall.interrupt, SendHealth: out.lastWord,
+		Advise: func(err error) error { return advised(err, file.Get(), id) },
+	}
+	epochs := &recovery.Epochs{
+		ID: id, Dir: o.Dir, Log: log, Peers: o.Peers, File: file, State: state, IsFresh: fresh.isFresh,
+		Locator: location, Contacts: contacts, Stop: life.stop, Checked: epochChecked,
+	}
+	duplicates := &duplicates{
+		id: id, log: log, tuning: t, mesh: o.Mesh, peers: o.Peers, gossip: gossip, state: state, location: location,
+		instance: rand.Text(), trustDuplicates: o.trustDuplicates,
+	}
+	reach := &reachability{
+		id: id, log: log, tuning: t, mesh: o.Mesh, peers: o.Peers, gossip: gossip, state: state, raft: node, leader: leader,
+		location: location, contacts: contacts, doubts: newDoubts(), shut: &shut{}, readUnavailable: o.UnavailableOf,
+	}
+	diagnosis := &diagnosis{
+		id: id, gossip: gossip, state: state, raft: node, stall: stall, leader: leader, location: location, reach: reach, diskOf: guard.DiskOf,
+	}
+
+	// The read and write paths.
+	reads := &reads{id: id, life: life, replica: replica, stall: stall, barriers: barriers, forward: forward, leader: leader, diagnosis: diagnosis}
+	departures := &departures{
+		id: id, life: life, state: state, raft: node, forward: forward, leader: leader, reads: reads,
+		until: map[string]time.Time{}, wake: make(chan struct{}, 1),
+	}
+	proposals := &proposals{
+		id: id, log: log, life: life, replica: replica, raft: node, stall: stall, forward: forward, leader: leader, clock: clock,
+		diagnosis: diagnosis, reads: reads, departures: departures, epochChecked: epochChecked, slots: make(chan struct{}, maxInFlight),
+	}
+	proposals.groups = newGroupCommit(proposals.commitEntry)
+
+	// Components that use those paths.
+	registration := &registration{
+		id: id, log: log, tuning: t, life: life, file: file, state: state, location: location, reads: reads, proposals: proposals,
+		foundedAs: o.foundedAs,
+	}
 	if o.Found != nil {
-		m.accounts = o.Found.Accounts
+		registration.accounts = o.Found.Accounts
 	}
-	m.outbox = newOutbox(m.clocks.Wall())
-	m.gossip.Self, m.gossip.Clocks, m.gossip.Outlive = m.id, m.clocks, m.outlive
-	m.connect()
-	return m
-}
+	return parts{
+		life: life, replica: replica, raft: node, location: location, leader: leader, detector: detector,
+		clusterClock: clock, outbox: out, contacts: contacts, guard: guard, epochs: epochs, duplicates: duplicates,
+		reachability: reach, diagnosis: diagnosis, reads: reads, proposals: proposals, registration: registration,
 
-// connect gives each part what it needs of the others.
-func (m *Member) connect() {
-	for _, c := range []*core{
-		&m.leadership.core, &m.proposals.core, &m.freshness.core, &m.clusterClock.core, &m.registration.core, &m.admission.core,
-		&m.location.core, &m.reachability.core, &m.duplicates.core, &m.diagnosis.core, &m.diskGuard.core, &m.outbox.core,
-		&m.stateVersions.core, &m.departures.core, &m.epochs.core, &m.contacts.core, &m.stall.core, &m.detector.core,
-		&m.notifier.core, &m.sync.core,
-	} {
-		*c = m.core
+		stallDetector:    &stallDetector{log: log, raft: node, stall: stall, leader: leader, diagnosis: diagnosis},
+		freshnessTracker: &freshnessTracker{fresh: fresh, replica: replica, raft: node, leader: leader, clock: clock, reads: reads},
+		stateVersions:    &stateVersions{id: id, log: log, tuning: t, state: state, diagnosis: diagnosis, proposals: proposals},
+		addresses: &discovery.AddressWatcher{
+			Log: log, RPC: t.RPC, Mesh: o.Mesh, Gossip: gossip, File: file, Locator: location, Contacts: contacts, Announce: registration.Announce,
+		},
+		admission: &admission{
+			id: id, log: log, tuning: t, mesh: o.Mesh, peers: o.Peers, file: file, state: state, raft: node, leader: leader, location: location,
+			contacts: contacts, epochs: epochs, clock: clock, reach: reach, reads: reads, proposals: proposals, duplicates: duplicates,
+		},
+		sync: &replicasync.Syncer{
+			ID: id, Dir: o.Dir, Log: log, CompareEvery: t.CompareEvery, Raft: node, Replica: replica, Leader: leader,
+			Propose: proposals.Propose, Now: clock.Now, Dial: location.DialPeer, NameOf: location.NameOf,
+		},
+		newBalancer: func() *balancer {
+			return &balancer{
+				id: id, log: log, tuning: t, mesh: o.Mesh, gossip: gossip, state: state, raft: node, location: location, reach: reach,
+				departures: departures, proposals: proposals, rule: voters.Rule{Steady: t.VoterSteady, Away: t.VoterAway},
+				away: map[string]time.Time{}, steady: map[string]time.Time{}, replaced: map[string]bool{},
+			}
+		},
 	}
-	lead, changes, where, about := m.leadership, m.proposals, m.location, m.diagnosis
-	lead.barriers, lead.forward = &barriers{commit: changes.commitBarrier}, newForwarder(where.DialPeer)
-	changes.leader, changes.barriers, changes.forward, changes.clock = lead, lead.barriers, lead.forward, m.clusterClock
-	changes.departures, changes.diagnosis, changes.epochs, changes.stall, changes.life = m.departures, about, m.epochs, m.stall, m.life
-	changes.groups = newGroupCommit(changes.commitEntry)
-	m.departures.leader, m.departures.forward, m.departures.proposals, m.departures.life = lead, lead.forward, changes, m.life
-	m.freshness.leader, m.freshness.proposals, m.freshness.clock, m.freshness.diagnosis = lead, changes, m.clusterClock, about
-	m.clusterClock.proposals = changes
-	m.registration.proposals, m.registration.location, m.registration.life = changes, where, m.life
-	where.contacts, where.fresh, where.registration = m.contacts, m.freshness, m.registration
-	m.contacts.leader, m.contacts.fresh, m.contacts.location = lead, m.freshness, where
-
-	a := m.admission
-	a.leader, a.proposals, a.clock, a.contacts, a.duplicates = lead, changes, m.clusterClock, m.contacts, m.duplicates
-	a.epochs, a.location, a.reach, a.registration = m.epochs, where, m.reachability, m.registration
-	r := m.reachability
-	r.leader, r.contacts, r.diagnosis, r.location, r.registration = lead, m.contacts, about, where, m.registration
-	e := m.epochs
-	e.admission, e.contacts, e.diagnosis, e.fresh, e.guard, e.location, e.life = a, m.contacts, about, m.freshness, m.diskGuard, where, m.life
-	m.duplicates.epochs, m.duplicates.location = e, where
-	about.leader, about.guard, about.location, about.reach, about.stall, about.shut = lead, m.diskGuard, where, r, m.stall, r.shut
-	g := m.diskGuard
-	g.leader, g.location, g.out, g.stall, g.life = lead, where, m.outbox, m.stall, m.life
-
-	m.outbox.leader = lead
-	m.stateVersions.proposals, m.stateVersions.diagnosis = changes, about
-	m.stall.leader, m.stall.diagnosis = lead, about
-	m.detector.leader, m.detector.location = lead, where
-	m.notifier.leader = lead
-	m.sync.leader, m.sync.proposals, m.sync.guard, m.sync.location = lead, changes, g, where
 }

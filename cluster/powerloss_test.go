@@ -4,16 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
@@ -36,12 +31,12 @@ func boots(t *testing.T, dir string) error {
 }
 
 // planIn reads all that the directory of a stopped member holds.
-func planIn(t *testing.T, dir string) (*Recovery, error) {
+func planIn(t *testing.T, dir string) (*recovery.Recovery, error) {
 	id, err := mesh.LoadIdentity(filepath.Join(dir, "identity.pem"))
 	if err != nil {
 		return nil, err
 	}
-	return PlanRecovery(t.Context(), RecoverOptions{Dir: dir, Identity: id, Name: "powered", Logger: slog.New(slog.DiscardHandler)})
+	return recovery.PlanRecovery(t.Context(), recovery.RecoverOptions{Dir: dir, Identity: id, Name: "powered", Logger: slog.New(slog.DiscardHandler)})
 }
 
 // wantExperiments checks that dir has each experiment that was acknowledged before a crash.
@@ -54,7 +49,7 @@ func wantExperiments(t *testing.T, c powerloss.Crash, acknowledged map[uint64]po
 		if err != nil {
 			return err
 		}
-		if r.state.View().Experiment(id) == nil {
+		if r.View().Experiment(id) == nil {
 			return fmt.Errorf("experiment %d was acknowledged, and is lost: %v", id, r.Lost)
 		}
 	}
@@ -91,7 +86,7 @@ func TestPowerLossOfAJoiner(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk.EachCrash(func(c powerloss.Crash) error {
-		f, err := openFile(c.Dir)
+		f, err := recovery.OpenFile(c.Dir)
 		if err != nil {
 			return err
 		}
@@ -114,7 +109,7 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 	m.recover()
 	done := disk.Now()
 	disk.EachCrash(func(c powerloss.Crash) error {
-		f, err := openFile(c.Dir)
+		f, err := recovery.OpenFile(c.Dir)
 		if err != nil {
 			return err
 		}
@@ -126,97 +121,5 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 			return err
 		}
 		return wantExperiments(t, c, acknowledged)
-	})
-}
-
-// A replica that was outvoted stays suspect, and keeps the state that differed.
-func TestPowerLossDuringAReplicaRepair(t *testing.T) {
-	disk, m := poweredMachine(t)
-	if err := m.open(found("lab")); err != nil {
-		t.Fatal(err)
-	}
-	s := m.member.sync
-	err := s.repair(t.Context(), &markedState{view: m.member.State().View()}, nil, "")
-	if err == nil && len(s.savedStates()) == 0 { // before the first entry there is nothing to save
-		err = s.save(m.member.State().View())
-	}
-	if err != nil {
-		t.Error(err)
-	}
-	for _, path := range append(s.savedStates(), s.differsFile()) {
-		disk.WantDurable(strings.TrimPrefix(path, disk.Dir))
-	}
-	if err := errors.Join(m.member.Close(), m.mesh.Close()); err != nil {
-		t.Error(err)
-	}
-}
-
-// The remaining tests move files without reading them, so each holds only its cluster's name.
-func writeLogOf(t *testing.T, dir, cluster string) {
-	t.Helper()
-	err := errors.Join(atomicfile.MkdirAll(raftDir(dir), 0o700),
-		atomicfile.Write(filepath.Join(raftDir(dir), "raft.db"), []byte(cluster), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func textOf(path ...string) string {
-	text, _ := os.ReadFile(filepath.Join(path...)) // a missing file is empty
-	return string(text)
-}
-
-// The votes of an old epoch must never meet the cluster.json of a new one, nor be missing without.
-func TestPowerLossWhileMovingToARecoveredCluster(t *testing.T) {
-	disk := powerloss.New(t)
-	keys := [][]byte{make([]byte, membership.GossipKeySize)}
-	file := membership.NewFile(disk.Dir)
-	if err := file.Update(func(f *membership.ClusterFile) {
-		f.Phase, f.ID, f.Epoch, f.GossipKeys = membership.PhaseMember, "lab", 1, keys
-	}); err != nil {
-		t.Fatal(err)
-	}
-	writeLogOf(t, disk.Dir, "old")
-	disk.Settle()
-	e := &epochs{core: core{file: file, log: testLog(t, "m")}, dir: disk.Dir, guard: &diskGuard{dir: disk.Dir}}
-	if err := e.moveOn(joinAnswer{ID: "lab", Epoch: 2, GossipKeys: keys}); !errors.Is(err, ErrMovesOn) {
-		t.Fatal(err)
-	}
-	disk.EachCrash(func(c powerloss.Crash) error {
-		f, err := openFile(c.Dir)
-		if err != nil {
-			return err
-		}
-		if err := finishMove(c.Dir, f.Get(), time.Now()); err != nil {
-			return err
-		}
-		if has, err := raftlog.Exists(raftDir(c.Dir)); err != nil || has != (f.Get().Epoch == 1) {
-			return fmt.Errorf("in epoch %d the old log is in place: %v (error: %v)", f.Get().Epoch, has, err)
-		}
-		return nil
-	})
-}
-
-func TestPowerLossWhileAJoinFails(t *testing.T) {
-	disk := powerloss.New(t)
-	writeLogOf(t, disk.Dir, "old")
-	if err := os.WriteFile(filepath.Join(disk.Dir, "cluster.json"), []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	disk.Settle()
-	old, err := SetAsideCluster(disk.Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	writeLogOf(t, disk.Dir, "new")
-	if err := old.Restore(); err != nil {
-		t.Fatal(err)
-	}
-	disk.EachCrash(func(c powerloss.Crash) error {
-		err := RestoreOldCluster(c.Dir)
-		if file, log := textOf(c.Dir, "cluster.json"), textOf(c.Dir, "raft", "raft.db"); err != nil || file != "old" || log != "old" {
-			return fmt.Errorf("cluster.json is %q and the log %q (error: %v)", file, log, err)
-		}
-		return nil
 	})
 }

@@ -5,10 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -19,27 +20,27 @@ const (
 	proposeLimit = 10 * time.Second
 	// ownReplicaLimit bounds the wait for the own replica once the answer is known.
 	ownReplicaLimit = 5 * time.Second
-	// enqueueLimit bounds the hand-over to raft.
-	enqueueLimit = 2 * time.Second
 	// Between two tries a proposer waits for news of a leader, but not longer than this; it doubles.
 	firstPause, longestPause = 5 * time.Millisecond, 100 * time.Millisecond
 )
 
 // proposals take changes of the replicated state from anybody on this node, and bring them to the leader.
 type proposals struct {
-	core
-	leader     *leadership
-	barriers   *barriers
-	forward    *forwarder
-	clock      *clusterClock
-	departures *departures
-	diagnosis  *diagnosis
-	epochs     *epochs
-	groups     *groupCommit
-	stall      *stall
-	life       *life
-	at         func(step string) // see Options.At
-	slots      chan struct{}     // one token per change in flight
+	id           string
+	log          *slog.Logger
+	life         *life
+	replica      *consensus.Replica
+	raft         *consensus.Node
+	stall        *stall
+	forward      *forwarder
+	leader       *consensus.Leadership
+	clock        *clusterClock
+	diagnosis    *diagnosis
+	reads        *reads
+	departures   *departures
+	epochChecked <-chan struct{} // see recovery.Epochs.Checked
+	groups       *groupCommit
+	slots        chan struct{} // one token per change in flight
 }
 
 // Propose makes a change of the state and answers what it gave, on any node: a follower forwards it to the leader. It
@@ -65,12 +66,12 @@ func (p *proposals) Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error
 		}
 	}
 	result, err := p.Commit(ctx, e)
-	if err != nil || p.replica.state.Index() >= result.Index {
+	if err != nil || p.replica.State.Index() >= result.Index {
 		return result, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownReplicaLimit)
 	defer cancel()
-	if err := p.WaitIndex(ctx, result.Index); err != nil {
+	if err := p.replica.WaitIndex(ctx, result.Index); err != nil {
 		// The change is made; to report an error for it would be the greater harm.
 		p.log.Debug("own replica is behind an answered change", "index", result.Index, "error", err)
 	}
@@ -89,7 +90,7 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	if err := p.refusesForRoom(e); err != nil {
 		return fsm.Result{}, err
 	}
-	if s, mayShare := asGrouped(e, p.replica.state.View().Version()); mayShare {
+	if s, mayShare := asGrouped(e, p.replica.State.View().Version()); mayShare {
 		return p.groups.submit(ctx, &s)
 	}
 	return p.commitEntry(ctx, e)
@@ -98,7 +99,7 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 // commitEntry brings one entry into the log.
 func (p *proposals) commitEntry(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
 	e.At = p.clock.Now() // for a leader of an older version; others date it themselves
-	version := p.replica.state.View().Version()
+	version := p.replica.State.View().Version()
 	if version < fsm.VersionOfJobs {
 		e.Experiment = 0 // older machines do not know the field
 	}
@@ -128,7 +129,7 @@ func (p *proposals) retry(ctx context.Context, r forwardRequest, repeatable bool
 	var unknown error
 	pause, began := firstPause, time.Now()
 	for {
-		news := p.leader.changed()
+		news := p.leader.Changed()
 		result, err := p.offer(ctx, r)
 		switch {
 		case err == nil:
@@ -141,7 +142,7 @@ func (p *proposals) retry(ctx context.Context, r forwardRequest, repeatable bool
 			}
 			unknown = err
 		}
-		if gone := p.givesUp(err, began); gone != nil {
+		if gone := p.diagnosis.givesUp(err, began); gone != nil {
 			return fsm.Result{}, stillUnknown(unknown, gone)
 		}
 		select {
@@ -171,25 +172,13 @@ func stillUnknown(unknown, last error) error {
 	return unknown
 }
 
-// patience is how long a call tries at least, so that callers that try again by themselves do so calmly.
-const patience = time.Second
-
-// givesUp ends the search for a leader early when there has been none for longer than an election takes.
-func (p *proposals) givesUp(err error, began time.Time) error {
-	now := time.Now()
-	if !errors.Is(err, ErrNoLeader) || p.leader.missing(now) < p.leader.withoutLeader() || now.Sub(began) < patience {
-		return nil
-	}
-	return &TroubleError{Kind: ErrNoLeader, Sentence: p.diagnosis.leaderless()}
-}
-
 // offer tries once: here if this node leads, else at the leader it knows of.
 func (p *proposals) offer(ctx context.Context, r forwardRequest) (fsm.Result, error) {
 	if ctx.Err() != nil {
 		return fsm.Result{}, ErrNoLeader
 	}
 	if p.leader.IsLeader() {
-		if id, _, _ := p.replica.state.View().Cluster(); id == "" {
+		if id, _, _ := p.replica.State.View().Cluster(); id == "" {
 			return fsm.Result{}, ErrNoLeader // the founder is about to commit the first entry; see ownTerm
 		}
 		return p.applyHere(ctx, r.Entry)
@@ -208,13 +197,13 @@ func (p *proposals) applyHere(ctx context.Context, data []byte) (fsm.Result, err
 	if p.life.isStopping() {
 		return fsm.Result{}, ErrStopped
 	}
-	if err := p.replica.failure(); err != nil {
+	if err := p.replica.Failure(); err != nil {
 		return fsm.Result{}, fmt.Errorf("%w: %w", ErrNotApplied, err)
 	}
 	if err := p.stall.reason(); err != nil {
 		return fsm.Result{}, err
 	}
-	if err := p.epochs.mayChange(ctx); err != nil {
+	if err := p.mayChange(ctx); err != nil {
 		return fsm.Result{}, err
 	}
 	data, err := p.stamp(ctx, data) // anew at each try
@@ -223,57 +212,73 @@ func (p *proposals) applyHere(ctx context.Context, data []byte) (fsm.Result, err
 	}
 	p.stall.applying.Add(1)
 	defer p.stall.applying.Add(-1)
-	f := p.raft.Apply(data, untilDeadline(ctx, enqueueLimit))
+	wait := p.raft.Append(ctx, data)
 	bound, unbind := p.stall.bind(ctx)
 	defer unbind()
-	if err := p.raft.await(bound, f); err != nil {
+	a, err := wait(bound)
+	if err != nil {
 		if trouble, ok := errors.AsType[*TroubleError](err); ok {
 			return fsm.Result{}, &TroubleError{Kind: ErrUnknown, Sentence: trouble.Sentence} // it lies in the log
 		}
 		return fsm.Result{}, classify(err)
 	}
-	p.reached(StepCommitted)
-	a, ok := f.Response().(applied)
-	if !ok || a.err != nil {
-		return fsm.Result{}, fmt.Errorf("%w: %w", ErrUnknown, a.err)
+	if a.Err != nil {
+		return fsm.Result{}, fmt.Errorf("%w: %w", ErrUnknown, a.Err)
 	}
-	return a.result, nil
-}
-
-// untilDeadline gives a limit that does not reach beyond ctx's; raft knows no context, and takes 0 for no limit.
-func untilDeadline(ctx context.Context, limit time.Duration) time.Duration {
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline))
-	}
-	return max(limit, time.Millisecond)
+	return a.Result, nil
 }
 
 // classify turns raft's words into certainty. Everything that is not known to be harmless is unknown.
 func classify(err error) error {
-	for _, harmless := range []error{
-		raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrAbortedByRestore,
-	} {
-		if errors.Is(err, harmless) {
-			return fmt.Errorf("%w: %w", ErrNotApplied, err)
-		}
+	if consensus.NotAppended(err) {
+		return fmt.Errorf("%w: %w", ErrNotApplied, err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// WaitIndex blocks until this node's replica has applied the entry with that log index, or ctx ends.
-func (p *proposals) WaitIndex(ctx context.Context, index uint64) error {
-	state := p.replica.state
-	for {
-		changed := state.Changed()
-		if state.Index() >= index {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-p.replica.broken:
-			return p.replica.failure()
-		case <-ctx.Done():
-			return fmt.Errorf("wait for log index %d, have %d: %w", index, state.Index(), context.Cause(ctx))
-		}
+// mayChange returns once this node may commit changes as a leader.
+func (p *proposals) mayChange(ctx context.Context) error {
+	select {
+	case <-p.epochChecked:
+		return nil
+	default:
 	}
+	select {
+	case <-p.epochChecked:
+		return nil
+	case <-p.life.stopping:
+		return ErrStopped
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", ErrNotApplied, ctx.Err())
+	}
+}
+
+// refusesForRoom refuses a new experiment while too few voters have room for what follows from it. Starts, ends and cancels
+// go through as long as anything does. A repeat of a submission that was taken gets its answer.
+func (p *proposals) refusesForRoom(e fsm.Entry) error {
+	why := p.diagnosis.OutOfSpace()
+	if why.IsZero() || !addsExperiments(p.replica.State.View(), e) {
+		return nil
+	}
+	if _, known := p.leader.Leader(); !known {
+		return &TroubleError{Kind: ErrNoLeader, Sentence: p.diagnosis.leaderless()}
+	}
+	return &TroubleError{Kind: ErrNoRoom, Sentence: why}
+}
+
+// addsExperiments says whether an entry has a submission that is no repeat.
+func addsExperiments(v fsm.View, e fsm.Entry) bool {
+	switch c := e.Command.(type) {
+	case *fsm.Submit:
+		return !v.Answered(e.By, e.Key)
+	case *fsm.Group:
+		return slices.ContainsFunc(c.Submissions, func(s fsm.Grouped) bool { return !v.Answered(s.By, s.Key) })
+	}
+	return false
+}
+
+// stamp dates an entry. No other machine's clock, and not this one's alone, says when something happens in the cluster.
+func (p *proposals) stamp(ctx context.Context, data []byte) ([]byte, error) {
+	p.clock.compareClocks(ctx)
+	return fsm.Stamp(data, p.clock.Now())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
@@ -27,7 +28,7 @@ func TestEveryErrorOfRaftIsCertainOrUnknown(t *testing.T) {
 		{raft.ErrAbortedByRestore, ErrNotApplied},
 		{raft.ErrLeadershipLost, ErrUnknown},
 		{raft.ErrRaftShutdown, ErrUnknown},
-		{errUndecided, ErrUnknown},
+		{consensus.ErrUndecided, ErrUnknown},
 		{errors.New("a new kind of error"), ErrUnknown},
 	} {
 		got := classify(c.err)
@@ -194,7 +195,7 @@ func TestConcurrentWritersOnAllMachinesAreCountedOnce(t *testing.T) {
 	}
 	// Meanwhile leadership moves.
 	leader, _ := leaderOf(t, all)
-	_ = leader.member.raft.LeadershipTransfer().Error()
+	_ = leader.probe().LeadershipTransfer().Error()
 	group.Wait()
 	if err := all[0].member.Barrier(t.Context()); err != nil {
 		t.Fatal(err)

@@ -11,11 +11,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// These tests reproduce faults of hashicorp/raft 1.7.3 that this package guards against.
+// These tests reproduce faults of hashicorp/raft 1.7.3 that package consensus guards against.
 
 func noError(t *testing.T, errs ...error) {
 	t.Helper()
@@ -27,10 +29,10 @@ func noError(t *testing.T, errs ...error) {
 // snapshotWholeLog takes a snapshot, deletes all entries up to it, and returns its index.
 func snapshotWholeLog(t *testing.T, m *machine) uint64 {
 	t.Helper()
-	config := m.member.raft.ReloadableConfig()
+	config := m.probe().ReloadableConfig()
 	config.TrailingLogs = 0
-	noError(t, m.member.raft.ReloadConfig(config))
-	taken := m.member.raft.Snapshot()
+	noError(t, m.probe().ReloadConfig(config))
+	taken := m.probe().Snapshot()
 	noError(t, taken.Error())
 	meta, content, err := taken.Open()
 	noError(t, err)
@@ -49,17 +51,17 @@ func waitSameState(t *testing.T, a, b *machine) {
 func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, calm)
-	old, next := leader.member.raft, followers[0].member.raft
+	old, next := leader.probe(), followers[0].probe()
 	term := old.CurrentTerm() + 1
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: next.trans.header(next.id), Term: term}
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: next.Header(), Term: term}
 	var resp raft.AppendEntriesResponse
-	noError(t, next.trans.NetworkTransport.AppendEntries(
-		raft.ServerID(old.id), address(old.id, leader.addr), heartbeat, &resp))
+	id, addr := leader.server()
+	noError(t, next.Transport.NetworkTransport.AppendEntries(id, addr, heartbeat, &resp))
 	if err := old.Barrier(0).Error(); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("a write after the heartbeat returned %v, want ErrNotLeader", err)
 	}
 	var entry raft.Log
-	if noError(t, old.log.Entries.GetLog(old.LastIndex(), &entry)); entry.Term == term {
+	if noError(t, leader.member.raft.Log.Entries.GetLog(old.LastIndex(), &entry)); entry.Term == term {
 		t.Errorf("entry %d has term %d, which this server never led", entry.Index, term)
 	}
 }
@@ -73,7 +75,7 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 	})
 	stuck, c := followers[0], followers[1]
 	transfer := func(from, to *machine) error {
-		return from.member.newBalancer().carryOut(t.Context(), change{handOff, to.member.id})
+		return from.member.newBalancer().carryOut(t.Context(), voters.Change{Do: voters.HandOff, ID: to.member.id})
 	}
 	release := stuck.disk.Hang()
 	defer release()
@@ -83,7 +85,7 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 			t.Fatal("a transfer to the stuck voter succeeded")
 		}
 	}
-	noError(t, c.member.raft.trans.stand(t.Context(), c.member.id))
+	noError(t, c.probe().Stand(t.Context()))
 	eventually(t, "another voter leads", func() bool { return c.member.IsLeader() && !a.member.IsLeader() })
 	release()
 	submit(t, a, "in between")
@@ -99,7 +101,7 @@ func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	leader, followers := votingLab(t, steady)
 	to := followers[0]
 	transfer := func(ctx context.Context) error {
-		return leader.member.newBalancer().carryOut(ctx, change{handOff, to.member.id})
+		return leader.member.newBalancer().carryOut(ctx, voters.Change{Do: voters.HandOff, ID: to.member.id})
 	}
 	release := to.disk.Hang()
 	defer release()
@@ -136,12 +138,7 @@ func TestAFollowerCatchesUpWhenItsFirstResponseAfterASnapshotIsLost(t *testing.T
 	lost := make(chan struct{})
 	disconnect := func() {
 		defer close(lost)
-		w := b.member.raft.wire
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for c := range w.conns {
-			_ = c.Conn.Close() // the leader dials again
-		}
+		b.probe().BreakConnections()
 	}
 	b.start(func(o *Options) {
 		joining(a.addr, token)(o)
@@ -163,7 +160,7 @@ func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
 			noError(t, away.stop())
 			staleTerm := first.member.raft.CurrentTerm()
 			eventually(t, "the next term has begun", func() bool {
-				_ = first.member.newBalancer().carryOut(t.Context(), change{handOff, leader.member.id})
+				_ = first.member.newBalancer().carryOut(t.Context(), voters.Change{Do: voters.HandOff, ID: leader.member.id})
 				return leader.member.IsLeader()
 			})
 			for i := range 10 {
@@ -175,7 +172,7 @@ func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
 			away.start(again)
 			submit(t, leader, "after the snapshot")
 			waitSameState(t, leader, away)
-			if oldest, err := away.member.raft.log.Entries.FirstIndex(); oldest <= snapshot {
+			if oldest, err := away.member.raft.Log.Entries.FirstIndex(); oldest <= snapshot {
 				t.Errorf("entry %d is still in the log, before snapshot %d: %v", oldest, snapshot, err)
 			}
 			noError(t, away.stop())
@@ -189,7 +186,7 @@ func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
 // appendStaleEntries extends the log of a stopped machine up to last with uncommitted submissions.
 func appendStaleEntries(t *testing.T, m *machine, term, last uint64) {
 	t.Helper()
-	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(m.dir), Member: true, Logger: slog.New(slog.DiscardHandler)})
+	log, err := raftlog.Open(raftlog.Options{Dir: consensus.Dir(m.dir), Member: true, Logger: slog.New(slog.DiscardHandler)})
 	noError(t, err)
 	index, err := log.Entries.LastIndex()
 	noError(t, err)

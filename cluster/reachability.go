@@ -33,7 +33,7 @@ const (
 func (re *reachability) Reach(ctx context.Context) []Reached {
 	var all []*Reached
 	var asked sync.WaitGroup
-	for n := range re.replica.state.View().Nodes() {
+	for n := range re.state.View().Nodes() {
 		if n.ID == re.id || n.Removed {
 			continue
 		}

@@ -9,22 +9,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/fsm"
 )
 
-func (m *machine) plan() *Recovery {
+func (m *machine) plan() *recovery.Recovery {
 	m.t.Helper()
-	r, err := PlanRecovery(m.t.Context(), RecoverOptions{Dir: m.dir, Identity: m.id, Name: m.name, Logger: testLog(m.t, m.name)})
+	r, err := recovery.PlanRecovery(m.t.Context(), recovery.RecoverOptions{Dir: m.dir, Identity: m.id, Name: m.name, Logger: testLog(m.t, m.name)})
 	if err != nil {
 		m.t.Fatalf("plan recovery of %s: %v", m.name, err)
 	}
 	return r
 }
 
-func (m *machine) recover() *Recovery {
+func (m *machine) recover() *recovery.Recovery {
 	m.t.Helper()
 	r := m.plan()
 	if _, err := r.Carry(time.Now()); err != nil {
@@ -59,7 +61,7 @@ func TestOneOfThreeGoesOnWhenTheOthersAreLost(t *testing.T) {
 	if got := submit(t, survivor, "3"); got != 4 {
 		t.Errorf("a repeat of an old request gave %d, want 4: the keys were lost", got)
 	}
-	if v := voters(survivor.member.raft.servers()); len(v) != 1 {
+	if v := survivor.member.raft.Voters(); len(v) != 1 {
 		t.Errorf("%d voters after a recovery, want 1", len(v))
 	}
 	if _, _, epoch := survivor.member.State().View().Cluster(); epoch != 2 {
@@ -91,7 +93,7 @@ func TestRecoveryIsRefusedWhileAnotherHasMore(t *testing.T) {
 	if len(r.Against) == 0 || !strings.Contains(r.Against[0], "has more") {
 		t.Fatalf("nothing stands against a recovery with less: %+v %+v", r, r.Peers)
 	}
-	if _, err := r.Carry(time.Now()); !errors.Is(err, ErrRecoveryRefused) {
+	if _, err := r.Carry(time.Now()); !errors.Is(err, recovery.ErrRecoveryRefused) {
 		t.Fatalf("it was carried out: %v", err)
 	}
 	if left, err := filepath.Glob(filepath.Join(behind.dir, "*damaged*")); err != nil || len(left) > 0 {
@@ -110,7 +112,7 @@ func TestALonelyNodeIsRecoveredFromWhatIsWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = m.stop()
-	snapshots, err := filepath.Glob(filepath.Join(m.member.raftDir(), "snapshots", "*", "state.bin"))
+	snapshots, err := filepath.Glob(filepath.Join(consensus.Dir(m.dir), "snapshots", "*", "state.bin"))
 	if err != nil || len(snapshots) == 0 {
 		t.Fatalf("snapshots %v, %v", snapshots, err)
 	}
@@ -146,7 +148,7 @@ func TestARecoveryThatIsCutShortIsFinished(t *testing.T) {
 	submit(t, m, "a")
 	m.stop()
 	r := m.plan()
-	if err := r.build(); err != nil {
+	if err := r.Build(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := raftlog.Quarantine(m.dir, time.Now(), "raft"); err != nil {

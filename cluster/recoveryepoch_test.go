@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
 // recovered gives three machines of which the third went on alone, while the other two were switched off.
@@ -108,7 +110,7 @@ func TestOneOfTwoRecoveriesWins(t *testing.T) {
 		m.recover()
 	}
 	number := func(m *machine) uint64 {
-		f, err := openFile(m.dir)
+		f, err := recovery.OpenFile(m.dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,17 +140,18 @@ func TestAMoveThatIsCutShort(t *testing.T) {
 	t.Parallel()
 	survivor, old := recovered(t)
 	m := old[0]
-	move := func() error { return finishMove(m.dir, m.member.file.Get(), time.Now()) }
+	const outdatedDir = "raft.outdated"
+	move := func() error { return recovery.FinishMove(m.dir, m.member.file.Get(), time.Now()) }
 	// The old log is aside, and cluster.json still says that it must be there: it comes back.
 	rename(t, m.dir, "raft", outdatedDir)
 	if err := move(); err != nil {
 		t.Fatal(err)
 	}
-	if have, err := raftlog.Exists(m.member.raftDir()); err != nil || !have {
+	if have, err := raftlog.Exists(consensus.Dir(m.dir)); err != nil || !have {
 		t.Fatalf("the log did not come back: %v", err)
 	}
 	// cluster.json is that of the recovered cluster: the node begins with an empty log there.
-	f, err := openFile(survivor.dir)
+	f, err := recovery.OpenFile(survivor.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +166,7 @@ func TestAMoveThatIsCutShort(t *testing.T) {
 	}
 	m.start(again)
 	submit(t, m, "through it")
-	if have, err := exists(filepath.Join(m.dir, outdatedDir)); err != nil || have {
+	if _, err := os.Lstat(filepath.Join(m.dir, outdatedDir)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the old log lies in the way: %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,10 +17,10 @@ import (
 // is no business of that proof, a job outlives its node and its node's disk; so one that holds an attempt which was started
 // stays until a person says that it is dead. The state checks that, along with the removal.
 func (b *balancer) forgetReinstalled(ctx context.Context) {
-	v := b.replica.state.View()
+	v := b.state.View()
 	for id := range b.replaced {
 		old := v.Node(id)
-		if _, away := b.away[id]; !away || old == nil || old.Removed || b.votes(id) || MayRun(v, id) {
+		if _, away := b.away[id]; !away || old == nil || old.Removed || slices.Contains(b.raft.Voters(), id) || MayRun(v, id) {
 			continue
 		}
 		fresh := ReinstalledAs(v, old)
@@ -38,15 +39,6 @@ func (b *balancer) forgetReinstalled(ctx context.Context) {
 			b.log.Info("forgot the old self of a wiped machine", "node", id, "name", old.Name, "new", fresh.ID)
 		}
 	}
-}
-
-func (b *balancer) votes(id string) bool {
-	for _, v := range voters(b.raft.servers()) {
-		if v == id {
-			return true
-		}
-	}
-	return false
 }
 
 // MayRun says whether an attempt that was started on a node is open.
@@ -89,9 +81,9 @@ func plainName(name string) string { return numbered().ReplaceAllString(name, ""
 
 // keepName takes the name this node was given by people as soon as it is free: it may have belonged to its old self.
 func (r *registration) keepName(ctx context.Context) error {
-	wanted := r.self().Name
+	wanted := r.location.Self().Name
 	for {
-		changed := r.replica.state.MembersChanged()
+		changed := r.state.MembersChanged()
 		if r.nameIsFree(wanted) {
 			if err := r.Announce(ctx); err != nil {
 				r.log.Debug("take the free name", "name", wanted, "error", err)
@@ -113,7 +105,7 @@ func (r *registration) keepName(ctx context.Context) error {
 
 // nameIsFree says whether this node goes by another name than it wants, without need.
 func (r *registration) nameIsFree(wanted string) bool {
-	v := r.replica.state.View()
+	v := r.state.View()
 	self := v.Node(r.id)
 	if self == nil || self.Removed || wanted == "" || self.Name == wanted || !strings.HasPrefix(self.Name, wanted+"-") {
 		return false

@@ -2,18 +2,17 @@ package cluster
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/replicasync"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
@@ -40,19 +39,28 @@ func corrupt(t *testing.T, m *machine, notes string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := m.member.replica
-	r.applying.Lock()
-	defer r.applying.Unlock()
-	if result, err := r.state.Apply(r.state.Index(), entry); err != nil || result.Refused() {
-		t.Fatalf("%+v, %v", result, err)
-	}
+	m.probe().Tamper(func(*uint64) {
+		if result, err := m.member.State().Apply(m.member.State().Index(), entry); err != nil || result.Refused() {
+			t.Fatalf("%+v, %v", result, err)
+		}
+	})
 }
+
+func savedStates(m *machine) []string {
+	paths, _ := filepath.Glob(filepath.Join(m.dir, "diverged", "state-*")) // the pattern is valid
+	return paths
+}
+
+func differsFile(m *machine) string { return filepath.Join(consensus.Dir(m.dir), "differs") }
 
 func notesOf(m *machine) string { return m.member.State().View().Experiment(1).Notes }
 
 func commitMark(t *testing.T, m *machine) {
 	t.Helper()
-	eventually(t, "a mark is committed", func() bool { return m.member.sync.commitMark(t.Context()) == nil })
+	eventually(t, "a mark is committed", func() bool {
+		_, err := m.member.Propose(t.Context(), fsm.Entry{By: m.member.id, Command: &fsm.Mark{}})
+		return err == nil
+	})
 }
 
 func waitReplica(t *testing.T, m *machine, state string) ReplicaCheck {
@@ -86,7 +94,7 @@ func restartMachine(t *testing.T, m *machine, set func(*Options)) {
 
 func takeSnapshot(t *testing.T, m *machine) {
 	t.Helper()
-	eventually(t, m.name+" has taken a snapshot", func() bool { return m.member.raft.Snapshot().Error() == nil })
+	eventually(t, m.name+" has taken a snapshot", func() bool { return m.probe().Snapshot().Error() == nil })
 }
 
 func TestADifferingReplicaIsRepaired(t *testing.T) {
@@ -100,7 +108,7 @@ func TestADifferingReplicaIsRepaired(t *testing.T) {
 			}
 			odd, others := leaderOf(t, all)
 			if role != "leader" {
-				odd = others[slices.IndexFunc(others, func(m *machine) bool { return m.member.raft.isVoter() == (role == "follower") })]
+				odd = others[slices.IndexFunc(others, func(m *machine) bool { return m.member.raft.IsVoter() == (role == "follower") })]
 			}
 			term := odd.member.raft.CurrentTerm()
 			corrupt(t, odd, "wrong")
@@ -111,7 +119,7 @@ func TestADifferingReplicaIsRepaired(t *testing.T) {
 			if role == "leader" && odd.member.raft.CurrentTerm() == term {
 				t.Error("the leader has not handed over")
 			}
-			files := odd.member.sync.savedStates()
+			files := savedStates(odd)
 			if len(files) != 1 || !strings.Contains(check.Alert.String(), files[0]) || check.Matched.IsZero() {
 				t.Fatalf("saved %v, and reports %+v", files, check)
 			}
@@ -152,16 +160,16 @@ func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
 	if err := odd.stop(); err != nil {
 		t.Fatal(err)
 	}
-	log, err := raftlog.Open(raftlog.Options{Dir: raftDir(odd.dir), Member: true, Logger: testLog(t, odd.name)})
+	log, err := raftlog.Open(raftlog.Options{Dir: consensus.Dir(odd.dir), Member: true, Logger: testLog(t, odd.name)})
 	noError(t, err)
 	wrong, err := raftlogtest.Forge(log.Entries, "genuine", "forged")
 	noError(t, err, log.Close())
-	if err := os.WriteFile(odd.member.sync.differsFile(), nil, 0o600); err != nil {
+	if err := os.WriteFile(differsFile(odd), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	odd.start(again)
 	waitReplica(t, odd, ReplicaRepaired)
-	if first, err := odd.member.raft.log.Entries.FirstIndex(); err != nil || first <= wrong {
+	if first, err := odd.member.raft.Log.Entries.FirstIndex(); err != nil || first <= wrong {
 		t.Errorf("the log starts at %d (%v), and still has the wrong entry %d", first, err, wrong)
 	}
 	restartMachine(t, odd, again)
@@ -170,7 +178,7 @@ func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
 	if got := notesOf(odd); got != "genuine" {
 		t.Errorf("the notes are %q", got)
 	}
-	if _, err := os.Stat(odd.member.sync.differsFile()); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(differsFile(odd)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the repair is not finished: %v", err)
 	}
 }
@@ -180,7 +188,7 @@ func TestWithoutAMajorityNothingIsRepaired(t *testing.T) {
 	disputedBy := func(t *testing.T, m *machine, notes string) {
 		t.Helper()
 		check := waitReplica(t, m, ReplicaDisputed)
-		if check.Alert.IsZero() || notesOf(m) != notes || m.member.replica.suspect.Load() || len(m.member.sync.savedStates()) > 0 {
+		if check.Alert.IsZero() || notesOf(m) != notes || m.member.replica.Suspect.Load() || len(savedStates(m)) > 0 {
 			t.Errorf("%s has the notes %q, want %q, and reports %+v", m.name, notesOf(m), notes, check)
 		}
 	}
@@ -250,7 +258,7 @@ func TestReplicasAreComparedContinuously(t *testing.T) {
 			return !slices.ContainsFunc(all, func(m *machine) bool { return !m.member.ReplicaCheck().Matched.After(began) })
 		})
 		for _, m := range all {
-			if c := m.member.ReplicaCheck(); c.State == ReplicaDisputed || m.member.replica.suspect.Load() || len(m.member.sync.savedStates()) > 0 {
+			if c := m.member.ReplicaCheck(); c.State == ReplicaDisputed || m.member.replica.Suspect.Load() || len(savedStates(m)) > 0 {
 				t.Fatalf("false alarm on %s: %+v", m.name, c)
 			}
 		}
@@ -260,7 +268,7 @@ func TestReplicasAreComparedContinuously(t *testing.T) {
 	restartMachine(t, leader, again)
 	compareUnderLoad()
 	for _, m := range all {
-		eventually(t, "the log is compacted", func() bool { return m.member.sync.snapshotKeeping(t.Context(), m.member.State().Index()) == nil })
+		eventually(t, "the log is compacted", func() bool { return m.member.raft.SnapshotKeeping(t.Context(), m.member.State().Index()) == nil })
 	}
 	late := newMachine(t, "late")
 	often(&late.tuning)
@@ -275,10 +283,7 @@ func TestReplicasAreComparedContinuously(t *testing.T) {
 func TestAReplicaThatMissesMarksIsOverdue(t *testing.T) {
 	t.Parallel()
 	_, followers := votingLab(t, marksEvery(200*time.Millisecond))
-	r := followers[0].member.replica
-	r.applying.Lock()
-	r.ahead = 1 << 40
-	r.applying.Unlock()
+	followers[0].probe().Tamper(func(skipUpTo *uint64) { *skipUpTo = 1 << 40 })
 	if c := waitReplica(t, followers[0], ReplicaOverdue); c.Alert.IsZero() {
 		t.Error("there is no alert")
 	}
@@ -293,11 +298,11 @@ func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 		takeSnapshot(t, m)
 	}
 	open := func(m *Member) error {
-		list, err := m.raft.log.Snapshots.List()
+		list, err := m.raft.Log.Snapshots.List()
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, r, err := m.raft.log.Snapshots.Open(list[0].ID)
+		_, r, err := m.raft.Log.Snapshots.Open(list[0].ID)
 		if err != nil {
 			return err
 		}
@@ -305,18 +310,21 @@ func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 	}
 	// This is the request of a follower of release e41a3922.
 	fetch := func() error {
-		return follower.sync.request(t.Context(), leader.id, replicaRequest{From: 1}, replicaLimit, func(conn net.Conn) error {
-			return fsm.New().Restore(conn)
-		})
+		conn, err := follower.DialPeer(t.Context(), leader.id, replicasync.Protocol)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		return errors.Join(mesh.WriteFrame(conn, map[string]int{"from": 1}), fsm.New().Restore(conn))
 	}
 	if err := errors.Join(open(leader), fetch()); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range all {
-		m.member.replica.marks.clear() // or a match would end the suspicion
-		m.member.replica.suspect.Store(true)
+		m.probe().ClearMarks() // or a match would end the suspicion
+		m.member.replica.Suspect.Store(true)
 	}
-	if err := open(leader); !errors.Is(err, errSuspect) {
+	if err := open(leader); !errors.Is(err, consensus.ErrSuspect) {
 		t.Errorf("the leader opens its snapshot: %v", err)
 	}
 	if fetch() == nil {
@@ -325,77 +333,4 @@ func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 	if err := open(follower); err != nil {
 		t.Errorf("a follower cannot open a snapshot: %v", err)
 	}
-}
-
-// Release e41a3922 decodes frames strictly.
-func TestDigestFramesAreThoseOfEarlierReleases(t *testing.T) {
-	for want, frame := range map[string]any{`{"at":7}`: replicaRequest{At: 7}, `{"digest":"ab"}`: replicaResponse{Digest: "ab"}} {
-		var b bytes.Buffer
-		if err := mesh.WriteFrame(&b, frame); err != nil {
-			t.Fatal(err)
-		}
-		var got json.RawMessage
-		if err := mesh.ReadFrame(&b, maxForward, &got); err != nil || string(got) != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
-	}
-}
-
-func TestAFetchedStateIsVerified(t *testing.T) {
-	var b bytes.Buffer
-	v := fsm.New().View()
-	if err := v.Write(&b); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		name   string
-		data   []byte
-		index  uint64
-		digest string
-		ok     bool
-	}{
-		{"intact", b.Bytes(), 0, digestOf(v), true},
-		{"another digest", b.Bytes(), 0, "00", false},
-		{"another index", b.Bytes(), 1, digestOf(v), false},
-		{"truncated", b.Bytes()[:b.Len()-2], 0, digestOf(v), false},
-	} {
-		if _, err := readState(bytes.NewReader(c.data), c.index, c.digest); (err == nil) != c.ok {
-			t.Errorf("%s: %v", c.name, err)
-		}
-	}
-}
-
-func TestASilentPeerIsNotWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		here, there := net.Pipe()
-		defer here.Close()
-		defer there.Close()
-		var peer sync.WaitGroup
-		peer.Go(func() { _, _ = there.Write([]byte("half of a replica")) })
-		begun := time.Now()
-		if _, err := readState(steadyReader{here}, 1, ""); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("a silent peer gave %v", err)
-		}
-		if took := time.Since(begun); took != replicaSilence {
-			t.Errorf("waited for %v, want %v", took, replicaSilence)
-		}
-		peer.Wait()
-	})
-}
-
-func TestOnlyTheNewestDifferingStatesAreKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &replicaSync{core: core{log: testLog(t, "m0")}, guard: &diskGuard{dir: t.TempDir()}}
-		var written []string
-		for range keptStates + 2 {
-			time.Sleep(time.Minute)
-			if err := s.save(fsm.New().View()); err != nil {
-				t.Fatal(err)
-			}
-			written = append(written, s.status.file)
-		}
-		if got := s.savedStates(); !slices.Equal(got, written[2:]) {
-			t.Errorf("kept %v of %v", got, written)
-		}
-	})
 }

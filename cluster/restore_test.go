@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
 // The lab has burnt down, and what is left is a file. On a new machine everything that was in it is there again.
@@ -28,11 +29,11 @@ func TestABackupBecomesACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := RecoverOptions{Dir: fresh.dir, Identity: id, Name: fresh.name, Logger: testLog(t, fresh.name)}
-	if _, err := PlanRestore(o, bytes.NewReader(backup.Bytes()[:backup.Len()-10])); err == nil {
+	o := recovery.RecoverOptions{Dir: fresh.dir, Identity: id, Name: fresh.name, Logger: testLog(t, fresh.name)}
+	if _, err := recovery.PlanRestore(o, bytes.NewReader(backup.Bytes()[:backup.Len()-10])); err == nil {
 		t.Fatal("a backup that was cut off is taken for a whole one")
 	}
-	r, err := PlanRestore(o, &backup)
+	r, err := recovery.PlanRestore(o, &backup)
 	if err != nil || len(r.Peers) != 1 || r.Peers[0].Name != "burnt" {
 		t.Fatalf("plan: %+v, %v", r, err)
 	}
@@ -47,7 +48,7 @@ func TestABackupBecomesACluster(t *testing.T) {
 		t.Errorf("the next experiment has number %d, want 3", got)
 	}
 	fresh.stop()
-	if _, err := PlanRestore(o, &backup); !errors.Is(err, ErrNotFresh) {
+	if _, err := recovery.PlanRestore(o, &backup); !errors.Is(err, recovery.ErrNotFresh) {
 		t.Errorf("restoring over a cluster gave %v, want ErrNotFresh", err)
 	}
 }

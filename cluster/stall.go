@@ -2,15 +2,20 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 )
 
 // stallLimit is how long a leader may commit nothing while something waits. It leaves room for the answer to reach a client within 5 s.
 const stallLimit = 4 * time.Second
+
+// progressTick is how often a leader checks its commit index. One check counts for two ticks at
+// most, so that a stopped or starved process does not report a stall.
+const progressTick = 500 * time.Millisecond
 
 // progress is one leader's memory of what was committed. It has no clock: time passes by step.
 type progress struct {
@@ -32,10 +37,7 @@ func (p *progress) step(passed time.Duration, commit uint64, waits bool) (stalle
 
 // stall is whether this leader commits nothing, for all who wait for it.
 type stall struct {
-	core
-	leader    *leadership
-	diagnosis *diagnosis
-	applying  atomic.Int64 // proposals that wait for this leader's log
+	applying atomic.Int64 // proposals that wait for this leader's log
 
 	mu     sync.Mutex
 	ctx    context.Context // ends, with the reason, when the stall begins
@@ -82,10 +84,19 @@ func (s *stall) bind(ctx context.Context) (context.Context, context.CancelFunc) 
 	return ctx, func() { unlink(); cancel(nil) }
 }
 
+// stallDetector starts and ends a stall.
+type stallDetector struct {
+	log       *slog.Logger
+	raft      *consensus.Node
+	stall     *stall
+	leader    *consensus.Leadership
+	diagnosis *diagnosis
+}
+
 // watchProgress looks whether this leader still commits. Followers whose disks are full or hang go on answering heartbeats, so
 // that everything looks well. Nothing is written to find out: an idle cluster has nothing to commit.
-func (s *stall) watchProgress(ctx context.Context) error {
-	tick := time.NewTicker(2 * watchTick)
+func (s *stallDetector) watchProgress(ctx context.Context) error {
+	tick := time.NewTicker(progressTick)
 	defer tick.Stop()
 	p, term, last := &progress{}, uint64(0), time.Now()
 	for {
@@ -95,12 +106,12 @@ func (s *stall) watchProgress(ctx context.Context) error {
 			return nil
 		case now = <-tick.C:
 		}
-		passed := min(now.Sub(last), longestTick)
+		passed := min(now.Sub(last), 2*progressTick)
 		last = now
-		news := s.leader.changed()
+		news := s.leader.Changed()
 		if t := s.raft.CurrentTerm(); !s.leader.IsLeader() || t != term {
 			p, term = &progress{}, t
-			s.end()
+			s.stall.end()
 			if !s.leader.IsLeader() {
 				select {
 				case <-ctx.Done():
@@ -110,18 +121,18 @@ func (s *stall) watchProgress(ctx context.Context) error {
 			continue
 		}
 		commit := s.raft.CommitIndex()
-		s.setStalled(p.step(passed, commit, s.raft.LastIndex() > commit || s.applying.Load() > 0))
+		s.setStalled(p.step(passed, commit, s.raft.LastIndex() > commit || s.stall.applying.Load() > 0))
 	}
 }
 
-func (s *stall) setStalled(stalled bool) {
-	switch was := s.reason() != nil; {
-	case stalled && !was && s.raft.State() == raft.Leader:
+func (s *stallDetector) setStalled(stalled bool) {
+	switch was := s.stall.reason() != nil; {
+	case stalled && !was && s.raft.Leads():
 		reason := &TroubleError{Kind: ErrStalled, Sentence: s.diagnosis.stalled()}
 		s.log.Error("nothing is committed", "reason", reason)
-		s.begin(reason)
+		s.stall.begin(reason)
 	case !stalled && was:
 		s.log.Info("changes are committed again")
-		s.end()
+		s.stall.end()
 	}
 }

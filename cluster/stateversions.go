@@ -3,9 +3,9 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -42,9 +42,12 @@ func commonVersion(members []MemberStatus) int {
 
 // stateVersions raise the version of the replicated state to the newest that all members support.
 type stateVersions struct {
-	core
-	proposals *proposals
+	id        string
+	log       *slog.Logger
+	tuning    Tuning
+	state     *fsm.State
 	diagnosis *diagnosis
+	proposals *proposals
 }
 
 // raiseVersions raises the state version once all members have supported the same newer one and
@@ -59,7 +62,7 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 		target := commonVersion(members)
 		_, silent := behind(members, target)
 		switch {
-		case target <= v.replica.state.View().Version() || len(silent) > 0:
+		case target <= v.state.View().Version() || len(silent) > 0:
 			ready = 0
 		case target != ready:
 			ready, since = target, time.Now()
@@ -79,7 +82,7 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 // RaiseVersion raises the state to the newest version that all members support, without waiting.
 // Members whose program is unknown do not count: if it is too old, it says so when it starts.
 func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, error) {
-	now, members := v.replica.state.View().Version(), v.diagnosis.Members()
+	now, members := v.state.View().Version(), v.diagnosis.Members()
 	if now >= fsm.Newest {
 		return 0, message.Err("cluster.version_is_newest", "version", now)
 	}
@@ -107,7 +110,7 @@ func raiseSteps(from, to int) []int {
 
 // raise commits the entries that bring the state to a version. The last one has the given key.
 func (v *stateVersions) raise(ctx context.Context, by, key string, target int) error {
-	for _, version := range raiseSteps(v.replica.state.View().Version(), target) {
+	for _, version := range raiseSteps(v.state.View().Version(), target) {
 		e := fsm.Entry{By: by, Key: key, Command: &fsm.Raise{Version: version}}
 		if version < target {
 			e.Key = rand.Text()
@@ -121,12 +124,4 @@ func (v *stateVersions) raise(ctx context.Context, by, key string, target int) e
 		}
 	}
 	return nil
-}
-
-// tooOld says why a program cannot join this cluster, nothing if it can.
-func (ad *admission) tooOld(theirs membership.StateRange) message.Message {
-	if now := ad.replica.state.View().Version(); theirs.OrFirst()[1] < now {
-		return message.New("cluster.joiner_too_old", "version", ad.selfNode().Version)
-	}
-	return message.Message{}
 }

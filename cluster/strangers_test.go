@@ -10,8 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/membership/gossiptest"
+	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
 // Who does not have the cluster's gossip key is not heard, whatever it sends, and the members go on as before.
@@ -50,7 +52,7 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 	leader, _ := leaderOf(t, all)
 	waitVoters(t, leader, 3)
 	votes := map[string]raft.Server{}
-	for _, s := range leader.member.raft.servers() {
+	for _, s := range leader.probe().GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			votes[string(s.ID)] = s
 		}
@@ -62,7 +64,7 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 		}
 	}
 	term := func(m *machine) uint64 {
-		n, err := strconv.ParseUint(m.member.raft.Stats()["term"], 10, 64)
+		n, err := strconv.ParseUint(m.probe().Stats()["term"], 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,12 +73,12 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 	for _, m := range all {
 		eventually(t, "all know the leader and each other", func() bool {
 			_, known := m.member.Leader()
-			return known && len(m.member.raft.servers()) == len(all)
+			return known && len(m.member.raft.Servers()) == len(all)
 		})
 	}
 	before := term(leader)
-	trans, far := learner.member.raft.trans, before+1_000_000
-	from := trans.header(learner.member.ID())
+	trans, far := learner.probe().Transport, before+1_000_000
+	from := learner.probe().Header()
 	for _, s := range votes {
 		var poll raft.RequestPreVoteResponse
 		if err := trans.RequestPreVote(s.ID, s.Address, &raft.RequestPreVoteRequest{RPCHeader: from, Term: far, LastLogIndex: 1 << 40, LastLogTerm: far}, &poll); err != nil || poll.Granted {
@@ -115,7 +117,7 @@ func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 	if err := m.stop(); err != nil {
 		t.Fatal(err)
 	}
-	r, err := PlanRecovery(t.Context(), RecoverOptions{Dir: m.dir, Identity: m.id, Logger: testLog(t, m.name)})
+	r, err := recovery.PlanRecovery(t.Context(), recovery.RecoverOptions{Dir: m.dir, Identity: m.id, Logger: testLog(t, m.name)})
 	if err == nil {
 		_, err = r.Carry(time.Now()) // which replaces the key
 	}
@@ -153,14 +155,14 @@ func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
 	leader, others := leaderOf(t, all)
 	waitVoters(t, leader, 3)
 	victim, liar := others[0], others[1]
-	id, about := victim.member.ID(), victim.member.describeSelf()
+	id, about := victim.member.ID(), victim.member.location.DescribeSelf()
 	about.Mesh = liar.addr
 	s := gossipTo(t, leader)
 	s.Send(s.Alive(id, victim.gossip, about))
 	eventually(t, "the leader has heard the claim", func() bool { return leader.member.gossip.MeshOf(id) == liar.addr })
 
 	leader.mesh.Cut(func(peer string, _, _ netip.Addr) bool { return peer == id })
-	conn, err := leader.member.DialPeer(t.Context(), id, protocolLiveness)
+	conn, err := leader.member.DialPeer(t.Context(), id, consensus.ProtocolLiveness)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,8 +172,8 @@ func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
 	}
 	number := submit(t, leader, "afterwards")
 	eventually(t, "the voter has the next entry", func() bool { return victim.member.State().View().Experiment(number) != nil })
-	if at := leader.member.State().View().Node(id).Mesh; at != victim.addr || !victim.member.raft.isVoter() {
-		t.Errorf("it is registered at %s, votes: %v", at, victim.member.raft.isVoter())
+	if at := leader.member.State().View().Node(id).Mesh; at != victim.addr || !victim.member.raft.IsVoter() {
+		t.Errorf("it is registered at %s, votes: %v", at, victim.member.raft.IsVoter())
 	}
 }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -11,6 +12,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/internal/consensus"
+	"github.com/deveronica/cvlab/cluster/internal/discovery"
+	"github.com/deveronica/cvlab/cluster/internal/voters"
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -68,14 +74,19 @@ func (d *doubts) tried(closed map[string][]string) {
 
 // reachability knows which members the leader reaches, and whether the others reach this node.
 type reachability struct {
-	core
+	id              string
+	log             *slog.Logger
+	tuning          Tuning
+	mesh            *mesh.Mesh
+	peers           *membership.PeerList
+	gossip          *membership.Gossip
+	state           *fsm.State
+	raft            *consensus.Node
+	leader          *consensus.Leadership
+	location        *discovery.Locator
+	contacts        *discovery.Contacts
 	doubts          *doubts
 	shut            *shut
-	leader          *leadership
-	contacts        *contacts
-	diagnosis       *diagnosis
-	location        *location
-	registration    *registration
 	readUnavailable func(payload []byte) []Unavailable // see Options.UnavailableOf
 }
 
@@ -127,7 +138,7 @@ func (re *reachability) tryPorts(ctx context.Context) error {
 		}
 		unreached := map[string]*fsm.Node{}
 		for _, m := range re.findMissing(time.Now()) {
-			if n := re.replica.state.View().Node(m.Node); !m.Stuck && n != nil {
+			if n := re.state.View().Node(m.Node); !m.Stuck && n != nil {
 				unreached[m.Node] = n
 			}
 		}
@@ -143,11 +154,11 @@ func (re *reachability) tryPorts(ctx context.Context) error {
 // findMissing lists who is heard and does not follow. Who was only just spoken to for the first time is not missing yet.
 func (re *reachability) findMissing(now time.Time) []Unavailable {
 	var list []Unavailable
-	for n := range re.replica.state.View().Nodes() {
+	for n := range re.state.View().Nodes() {
 		_, ago, known := re.gossip.Health.Progress(n.ID, now)
 		m, _ := re.gossip.Member(n.ID)
 		c := re.contact(n.ID, now)
-		if c.Follows || !m.Alive || !known || ago > heardLately || !c.Reached && !c.Failed && !c.Late {
+		if c.Follows || !m.Alive || !known || ago > voters.HeardLately || !c.Reached && !c.Failed && !c.Late {
 			continue
 		}
 		list = append(list, Unavailable{Node: n.ID, Stuck: c.Reached})
@@ -186,4 +197,13 @@ func (r Reached) Closed() []string {
 		}
 	}
 	return closed
+}
+
+// contact gives how a member stands with this node as its leader.
+func (re *reachability) contact(id string, now time.Time) consensus.Contact {
+	if id == re.id {
+		return consensus.Contact{Reached: true, Follows: true, Took: true, Match: re.raft.LastIndex()}
+	}
+	applied, _, _ := re.gossip.Health.Progress(id, now)
+	return re.raft.Follower(id, applied > 0, now)
 }

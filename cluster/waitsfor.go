@@ -8,28 +8,14 @@ import (
 
 // WaitsFor names the machines without which there is no leader, such as "gpu2 or gpu3".
 func (d *diagnosis) WaitsFor() message.Message {
-	all := voters(d.raft.servers())
+	all := d.raft.Voters()
 	var silent []string
 	for _, m := range d.Members() {
 		if slices.Contains(all, m.ID) && m.Alive != Alive {
 			silent = append(silent, m.ID)
 		}
 	}
-	return waitsFor(len(all), d.names(silent))
-}
-
-// nameOf gives what people call a node, also one that this node's replica does not know yet.
-func (d *diagnosis) nameOf(id string) string {
-	if n := d.replica.state.View().Node(id); n != nil {
-		return n.Name
-	}
-	if id == d.id {
-		return d.selfNode().Name
-	}
-	if address, known := d.location.meshAddress(id); known {
-		return address
-	}
-	return id
+	return waitsFor(len(all), d.location.Names(silent))
 }
 
 // waitsFor says how many of the silent voters are needed for a majority.

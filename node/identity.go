@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/internal/vault"
 )
@@ -16,10 +17,10 @@ import (
 // refused: two machines that speak as one would vote twice.
 func (n *Node) openIdentity() error {
 	dir := n.o.DataDir
-	if err := cluster.RestoreOldCluster(dir); err != nil {
+	if err := recovery.RestoreOldCluster(dir); err != nil {
 		return err
 	}
-	founded, err := cluster.Founded(dir)
+	founded, err := recovery.Founded(dir)
 	if err != nil {
 		return fmt.Errorf("check for an existing cluster: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/repair"
 )
@@ -154,7 +155,7 @@ func TestMarksThatAreDamagedAreMadeAnew(t *testing.T) {
 func TestAJoinThatWasCutShortBringsTheOldClusterBack(t *testing.T) {
 	dir := founded(t)
 	owner := cluster.Owner(dir)
-	if _, err := cluster.SetAsideCluster(dir); err != nil {
+	if _, err := recovery.SetAsideCluster(dir); err != nil {
 		t.Fatal(err)
 	}
 	begin(t, dir, "A", nil)

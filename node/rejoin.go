@@ -7,6 +7,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/internal/httpserver"
 	"github.com/deveronica/cvlab/ui/api"
@@ -79,7 +80,7 @@ func (n *Node) awaitRejoin(ctx context.Context) error {
 
 // replaceCluster joins in the place of the cluster that the node has; when that fails, the old one is back.
 func (n *Node) replaceCluster(ctx context.Context, o cluster.Options) (*cluster.Member, error) {
-	old, err := cluster.SetAsideCluster(n.o.DataDir)
+	old, err := recovery.SetAsideCluster(n.o.DataDir)
 	if err != nil {
 		return nil, err
 	}

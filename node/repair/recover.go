@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/node/datadir"
 )
 
@@ -30,7 +31,7 @@ type RecoverOptions struct {
 
 // Recovered is a recovery that was planned, and, if kept is not empty, done.
 type Recovered struct {
-	*cluster.Recovery
+	*recovery.Recovery
 	// Kept is where the files of before are.
 	Kept string
 	// NewKey says that the node's key was lost too, so that it goes on as a new node.
@@ -40,7 +41,7 @@ type Recovered struct {
 // Recover plans how a node goes on without the majority of its cluster, or with damaged files, and does it if asked to.
 // What runs here runs on, unless the node's key was lost: then it must be stopped, since nobody could report its end.
 func Recover(ctx context.Context, o RecoverOptions) (_ *Recovered, err error) {
-	if founded, err := cluster.Founded(o.DataDir); err != nil || !founded {
+	if founded, err := recovery.Founded(o.DataDir); err != nil || !founded {
 		return nil, errors.Join(err, fmt.Errorf("%s contains no cluster to recover; specify another directory with --data", o.DataDir))
 	}
 	lockFile, err := datadir.Lock(o.DataDir)
@@ -70,8 +71,8 @@ func Recover(ctx context.Context, o RecoverOptions) (_ *Recovered, err error) {
 	return r, err
 }
 
-func plan(ctx context.Context, o RecoverOptions, id *mesh.Identity) (*cluster.Recovery, error) {
-	return cluster.PlanRecovery(ctx, cluster.RecoverOptions{Dir: o.DataDir, Identity: id, Name: o.Name, Logger: o.Logger})
+func plan(ctx context.Context, o RecoverOptions, id *mesh.Identity) (*recovery.Recovery, error) {
+	return recovery.PlanRecovery(ctx, recovery.RecoverOptions{Dir: o.DataDir, Identity: id, Name: o.Name, Logger: o.Logger})
 }
 
 // recoverWithNewKey is for a node that was alone: other members could not be asked under a key they do not know.
@@ -103,7 +104,7 @@ func recoverWithNewKey(ctx context.Context, o RecoverOptions, path string) (*Rec
 	r.Lost = append(r.Lost, "the node's key; it continues as a new node")
 	if !o.Carry || len(r.Against) > 0 {
 		if len(r.Against) > 0 && o.Carry {
-			return r, fmt.Errorf("%w: %s", cluster.ErrRecoveryRefused, r.Against[0])
+			return r, fmt.Errorf("%w: %s", recovery.ErrRecoveryRefused, r.Against[0])
 		}
 		return r, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -35,7 +36,7 @@ var ErrStillRuns = errors.New("experiments are still running under the node's cu
 // ResetIdentity makes a stopped node forget who it is, so that it may join as a new one. What it had is kept in a directory
 // of its own, which is given. A directory without a cluster is left as it is.
 func ResetIdentity(ctx context.Context, o ResetOptions) (kept string, err error) {
-	founded, err := cluster.Founded(o.DataDir)
+	founded, err := recovery.Founded(o.DataDir)
 	if err != nil || !founded {
 		return "", err
 	}

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -25,7 +25,7 @@ type RestoreOptions struct {
 
 // Restore makes the cluster of a backup in a data directory that holds none. The node that is then started there is its only
 // voter.
-func Restore(o RestoreOptions, backup io.Reader) (_ *cluster.Recovery, err error) {
+func Restore(o RestoreOptions, backup io.Reader) (_ *recovery.Recovery, err error) {
 	if o.Name == "" {
 		if o.Name, err = os.Hostname(); err != nil {
 			return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
@@ -39,14 +39,14 @@ func Restore(o RestoreOptions, backup io.Reader) (_ *cluster.Recovery, err error
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, lockFile.Close()) }()
-	if founded, err := cluster.Founded(o.DataDir); err != nil || founded {
-		return nil, errors.Join(err, fmt.Errorf("%w: %s", cluster.ErrNotFresh, o.DataDir))
+	if founded, err := recovery.Founded(o.DataDir); err != nil || founded {
+		return nil, errors.Join(err, fmt.Errorf("%w: %s", recovery.ErrNotFresh, o.DataDir))
 	}
 	id, _, err := mesh.LoadOrCreateIdentity(filepath.Join(o.DataDir, datadir.KeyFile))
 	if err != nil {
 		return nil, err
 	}
-	r, err := cluster.PlanRestore(cluster.RecoverOptions{Dir: o.DataDir, Identity: id, Name: o.Name, Logger: o.Logger}, backup)
+	r, err := recovery.PlanRestore(recovery.RecoverOptions{Dir: o.DataDir, Identity: id, Name: o.Name, Logger: o.Logger}, backup)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
@@ -120,7 +120,7 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		}
 		fmt.Fprintf(ios.Stdout, "member    %s %s\n", term.Plain(peer.Name), term.Plain(says))
 	}
-	if len(r.Against) == 0 && len(r.Peers) > 0 && !slices.ContainsFunc(r.Peers, cluster.PeerState.Kept) {
+	if len(r.Against) == 0 && len(r.Peers) > 0 && !slices.ContainsFunc(r.Peers, recovery.PeerState.Kept) {
 		fmt.Fprintln(ios.Stdout, "No other machine is reachable. Make sure that they are powered off and that this machine is not just disconnected: machines that are still working without it would have to stop")
 	}
 	if away {
@@ -217,7 +217,7 @@ until you confirm that it is powered off: cvlab remove NODE --it-is-off`,
 				in = f
 			}
 			r, err := repair.Restore(o, in)
-			if errors.Is(err, cluster.ErrNotFresh) {
+			if errors.Is(err, recovery.ErrNotFresh) {
 				return fmt.Errorf("%w\nChoose another directory with --data, or start the existing node with: cvlab up", err)
 			}
 			if err != nil {
@@ -230,7 +230,7 @@ until you confirm that it is powered off: cvlab remove NODE --it-is-off`,
 	return c
 }
 
-func restored(ios *term.IO, r *cluster.Recovery) error {
+func restored(ios *term.IO, r *recovery.Recovery) error {
 	others := make([]string, 0, len(r.Peers))
 	for _, n := range r.Peers {
 		others = append(others, n.Name)

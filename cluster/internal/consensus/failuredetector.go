@@ -1,0 +1,165 @@
+package consensus
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// ProtocolLiveness is a connection on which nothing is said. It closes when the process on the other end ends.
+const ProtocolLiveness = "pulse"
+
+// ServeLiveness holds the connection open; the peer never writes.
+func ServeLiveness(_ context.Context, conn net.Conn) {
+	for buffer := make([]byte, 1); ; { // io.Discard would hold 8 KiB for each node
+		if _, err := conn.Read(buffer); err != nil {
+			return
+		}
+	}
+}
+
+// FailureDetector finds out at once that the leader's process is gone, and then has the voters stand for election in turn.
+type FailureDetector struct {
+	Node   *Node
+	Leader *Leadership
+	Dial   func(ctx context.Context, id, protocol string) (net.Conn, error)
+	// Lost is called with a leader whose process is gone.
+	Lost func(id string, now time.Time)
+}
+
+// Run keeps an idle connection to the leader. When it closes and a new dial is refused, the machine is there and
+// its process is gone: then the voters need not wait for a timer. Only liveness depends on this; if it misjudges, a
+// healthy leader is replaced by an ordinary election.
+func (d *FailureDetector) Run(ctx context.Context) error {
+	for {
+		news := d.Leader.Changed()
+		leader, known := d.Leader.Leader()
+		var again <-chan time.Time
+		if leader != d.Node.id {
+			if known {
+				d.hold(ctx, leader, news)
+			}
+			again = time.After(d.Node.timing.Heartbeat)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-news:
+		case <-again:
+		}
+	}
+}
+
+// hold returns when the connection has ended or the leader may have changed.
+func (d *FailureDetector) hold(ctx context.Context, leader string, news <-chan struct{}) {
+	term := d.Node.CurrentTerm()
+	conn, err := d.dialLeader(ctx, leader)
+	for err == nil {
+		if !d.waitClosed(ctx, conn, news) {
+			return
+		}
+		conn, err = d.redial(ctx, leader, news)
+	}
+	if refused(err) {
+		d.succeed(ctx, leader, term)
+	}
+}
+
+// redial asks for proof. A dying process closes its sockets one by one: for a moment a dial may still be accepted and
+// then be reset, so anything but an answer or a refusal is asked again, soon.
+func (d *FailureDetector) redial(ctx context.Context, leader string, news <-chan struct{}) (net.Conn, error) {
+	for wait := 5 * time.Millisecond; ; wait *= 2 {
+		conn, err := d.dialLeader(ctx, leader)
+		if err == nil || refused(err) || wait > d.Node.timing.Heartbeat/4 {
+			return conn, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-news: // another voter may have had its proof first, and this one may lead next
+			return d.dialLeader(ctx, leader)
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (d *FailureDetector) dialLeader(ctx context.Context, leader string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.Node.timing.Heartbeat)
+	defer cancel()
+	return d.Dial(ctx, leader, ProtocolLiveness)
+}
+
+// waitClosed says whether the other end closed the connection, and not this one.
+func (d *FailureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-chan struct{}) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	closed := make(chan struct{})
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		defer close(closed)
+		_, _ = io.Copy(io.Discard, conn) // any end is the end
+	})
+	defer reader.Wait()
+	defer conn.Close()
+	select {
+	case <-closed:
+		return ctx.Err() == nil
+	case <-news:
+		return false
+	}
+}
+
+// succeed stands for election in this voter's turn, unless it knows a new leader by then or has
+// voted for one. An earlier candidate whose log was too short for its vote does not stop it.
+func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64) {
+	d.Lost(gone, time.Now()) // or the next leader would still give it work for three seconds
+	turn, ok := turnOf(d.Node.id, gone, d.Node.Voters())
+	if !ok {
+		return
+	}
+	select {
+	case <-time.After(time.Duration(turn) * d.Node.timing.SuccessionStep):
+	case <-ctx.Done():
+		return
+	}
+	if now, known := d.Leader.Leader(); known && now != gone || d.Node.Log.Entries.VotedAfter(term) {
+		return
+	}
+	if d.Node.raft.State() != raft.Follower || !d.Node.IsVoter() {
+		return
+	}
+	d.Node.logger.Info("the leader's process is gone; standing for election", "leader", gone)
+	ctx, cancel := context.WithTimeout(ctx, d.Node.timing.Heartbeat)
+	defer cancel()
+	if err := d.Node.trans.stand(ctx, d.Node.id); err != nil {
+		d.Node.logger.Debug("stand for election", "error", err)
+	}
+}
+
+// turnOf is a voter's place in the line of successors: by ID, the one that is gone left out. Who does not vote has none.
+func turnOf(id, gone string, all []string) (turn int, ok bool) {
+	line := slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(v string) bool { return v == gone })
+	turn = slices.Index(line, id)
+	return turn, turn >= 0
+}
+
+// StandAlone makes the only voter of a cluster lead at once, instead of after its heartbeat timeout: there is nobody
+// to wait for.
+func (d *FailureDetector) StandAlone(ctx context.Context) error {
+	if all := d.Node.Voters(); len(all) != 1 || all[0] != d.Node.id || d.Node.raft.State() != raft.Follower {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.Node.timing.Heartbeat)
+	defer cancel()
+	if err := d.Node.trans.stand(ctx, d.Node.id); err != nil {
+		d.Node.logger.Debug("stand for election alone", "error", err)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package consensus
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// TestWhoFollows reads stories of one follower: a title, and what happens at which time of the leader's term. "heartbeat" and "entry" were
+// answered, "confirms" is an answer that brings no new entry, "refuses" one that takes none, "nothing" no answer at all. "?" asks how it stands.
+func TestWhoFollows(t *testing.T) {
+	f, err := os.Open("testdata/followers.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	const term = 3
+	var (
+		title string
+		know  *followers
+		had   bool
+		began = time.Now()
+	)
+	for in := bufio.NewScanner(f); in.Scan(); {
+		line := strings.TrimSpace(in.Text())
+		if name, is := strings.CutPrefix(line, "# "); is {
+			title, know, had = name, newFollowers(Timing{RPC: 3 * time.Second, Commit: 250 * time.Millisecond}), strings.Contains(name, "had entries")
+			continue
+		}
+		if line == "" {
+			continue
+		}
+		at, what, _ := strings.Cut(line, " ")
+		d, err := time.ParseDuration(at)
+		if err != nil {
+			t.Fatalf("%s: %q: %v", title, line, err)
+		}
+		now := began.Add(d)
+		if want, asks := strings.CutPrefix(what, "? "); asks {
+			c := know.look("b", term, had, now)
+			got := strings.Join(strings.Fields(fmt.Sprint(word(c.Reached, "reached"), word(c.Follows, "follows"), word(c.Took, "took"))), " ")
+			if got == "" {
+				got = "no"
+			}
+			if got != want {
+				t.Errorf("%s, at %s: %s, want %s", title, at, got, want)
+			}
+			continue
+		}
+		m, answer, failure := &raft.AppendEntriesRequest{Term: term}, &raft.AppendEntriesResponse{Success: true}, error(nil)
+		switch what {
+		case "heartbeat":
+		case "entry":
+			m.PrevLogEntry, m.PrevLogTerm, m.Entries = 7, term-1, []*raft.Log{{Index: 8, Term: term}}
+		case "confirms":
+			m.PrevLogEntry, m.PrevLogTerm = 7, term-1
+		case "refuses":
+			m.PrevLogEntry, m.PrevLogTerm, answer.Success = 7, term-1, false
+		case "nothing":
+			failure = errors.New("i/o timeout")
+		default:
+			t.Fatalf("%s: %q", title, line)
+		}
+		know.sending("b", m, now)(answer, failure, now)
+	}
+}
+
+func word(is bool, w string) string {
+	if is {
+		return " " + w
+	}
+	return ""
+}

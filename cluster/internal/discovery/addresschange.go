@@ -1,0 +1,123 @@
+package discovery
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/mesh"
+)
+
+const (
+	// addressTick is how often this machine's addresses are looked at although the kernel has told nothing new.
+	addressTick = 30 * time.Second
+	// addressRest lets a change of several steps come to its end: an address goes, another comes, then the routes.
+	addressRest = 100 * time.Millisecond
+)
+
+// AddressWatcher announces changes of this machine's address, and closes the connections that a
+// change on either side has made useless.
+type AddressWatcher struct {
+	Log      *slog.Logger
+	RPC      time.Duration // see cluster.Tuning
+	Mesh     *mesh.Mesh
+	Gossip   *membership.Gossip
+	File     *membership.FileStore
+	Locator  *Locator
+	Contacts *Contacts
+	// Announce writes this node's addresses to the registry.
+	Announce func(context.Context) error
+}
+
+// Run notices when this machine gets, changes or loses its address, and tells the others where it is now.
+func (w *AddressWatcher) Run(ctx context.Context) error {
+	news, wait := membership.AddressNews(ctx)
+	defer wait()
+	for told := true; ; {
+		if w.moved(ctx) {
+			told = false
+		}
+		pause := addressTick
+		if !told {
+			if told = w.tellAddress(ctx); !told {
+				pause = time.Second
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-w.Gossip.MovedNews:
+			w.leaveOldPlaces()
+		case <-time.After(pause):
+		case <-news:
+			select {
+			case <-ctx.Done():
+			case <-time.After(addressRest):
+			}
+		}
+	}
+}
+
+// moved looks where this machine is, and says whether that has changed.
+func (w *AddressWatcher) moved(ctx context.Context) bool {
+	was, toward := w.Locator.where.Get(), []string{}
+	for _, p := range w.Contacts.Others() {
+		toward = append(toward, p.Mesh)
+	}
+	now := w.Locator.look(ctx, toward, was)
+	w.Locator.where.Set(now)
+	w.leaveLostAddresses()
+	if now.Host == was.Host {
+		return now.Told && !membership.IsAddress(now.Host) && w.Gossip.TellsOther(w.Locator.gossipAddress()) // its name may lead elsewhere now
+	}
+	w.Log.Info("this machine's address has changed; the others are told", "was", was.Host, "is", now.Host)
+	return true
+}
+
+// leaveLostAddresses cuts the connections from addresses that this machine has no more, once it has another one: who speaks over them would
+// wait for their end in vain.
+func (w *AddressWatcher) leaveLostAddresses() {
+	own, err := net.InterfaceAddrs()
+	if others, _ := membership.OwnAddresses(); err != nil || len(others) == 0 {
+		return
+	}
+	w.Mesh.Cut(func(_ string, local, _ netip.Addr) bool {
+		return local.IsValid() && !local.IsLoopback() && !slices.ContainsFunc(own, func(a net.Addr) bool {
+			n, ok := a.(*net.IPNet)
+			return ok && n.IP.Equal(local.AsSlice())
+		})
+	})
+}
+
+// tellAddress tells all by gossip, and by the registry, and says whether both were possible.
+func (w *AddressWatcher) tellAddress(ctx context.Context) bool {
+	if err := w.Gossip.Tell(w.Locator.DescribeSelf()); err != nil {
+		w.Log.Debug("gossip the new address", "error", err)
+	}
+	var telling sync.WaitGroup
+	defer telling.Wait()
+	telling.Go(func() { w.Contacts.rejoin(w.Contacts.Others(), RejoinTries) })
+	if err := w.File.Update(func(f *membership.ClusterFile) { f.Mesh = w.Locator.MeshAddr() }); err != nil {
+		w.Log.Warn("note the new address", "error", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.RPC)
+	defer cancel()
+	if err := w.Announce(ctx); err != nil {
+		w.Log.Debug("register the new address", "error", err)
+		return false
+	}
+	return true
+}
+
+// leaveOldPlaces cuts the connections to members that have moved: nobody answers on them any more.
+func (w *AddressWatcher) leaveOldPlaces() {
+	for node, host := range w.Gossip.MovedTo() {
+		now, _ := netip.ParseAddr(host)
+		w.Mesh.Cut(func(peer string, _, remote netip.Addr) bool { return peer == node && remote != now })
+	}
+}

@@ -1,0 +1,39 @@
+package recovery
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/raftlog"
+)
+
+// OpenFile reads cluster.json. A damaged one gives a DamageError, whose advice fits any file of the node.
+func OpenFile(dir string) (*membership.FileStore, error) {
+	f, err := membership.ReadFile(dir)
+	if bad, is := errors.AsType[*membership.FileError](err); is {
+		return nil, raftlog.Damage(bad.Path, "", bad.Err)
+	}
+	return f, err
+}
+
+// Founded says whether a data directory is part of a cluster, whole or not.
+func Founded(dataDir string) (bool, error) {
+	for _, name := range []string{"cluster.json", "raft", recoveredDir} {
+		if there, err := exists(filepath.Join(dataDir, name)); err != nil || there {
+			return there, err
+		}
+	}
+	return false, nil
+}
+
+// exists says whether a file is there.
+func exists(path string) (bool, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
