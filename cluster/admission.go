@@ -25,8 +25,8 @@ import (
 
 const joinLabel = "join" // of the TLS exporter
 
-const badToken = "the join token is not accepted: it is mistyped, was revoked, or belongs to another cluster; " +
-	"make one on a machine of this cluster with: cvlab token create --join"
+const badToken = "the join token was not accepted: it is mistyped, revoked, or belongs to another cluster; " +
+	"create one on a machine of this cluster with: cvlab token create --join"
 
 // admission lets machines into the cluster, answers what members ask about it, and brings this node in.
 type admission struct {
@@ -78,7 +78,7 @@ func (ad *admission) join(ctx context.Context, j Joining) error {
 		return fmt.Errorf("%w by %s: %s", ErrNotAdmitted, j.Peer, a.Error)
 	}
 	if !mesh.CheckProof(j.Token.VerifyKey(), channel, a.Proof, mesh.RoleCluster) {
-		return fmt.Errorf("%w: %s does not know the token it pretends to accept; it is no member of the cluster that made it",
+		return fmt.Errorf("%w: %s accepted the token but cannot prove that it knows it, so it is not a member of the cluster that created the token",
 			ErrNotAdmitted, j.Peer)
 	}
 	err = ad.file.Update(func(f *membership.ClusterFile) {
@@ -109,10 +109,10 @@ func (ad *admission) checkPeer(ctx context.Context, j Joining, f membership.Clus
 	defer cancel()
 	conn, err := ad.mesh.DialUnknown(ctx, j.Peer, joinproto.Protocol)
 	if errors.Is(err, mesh.ErrOtherCluster) {
-		return fmt.Errorf("%w: %w: it is a member of %q, and %s of another one", ErrNotAdmitted, ErrOtherMember, f.Name, j.Peer)
+		return fmt.Errorf("%w: %w: it is a member of %q, and %s belongs to a different cluster", ErrNotAdmitted, ErrOtherMember, f.Name, j.Peer)
 	}
 	if err != nil {
-		ad.log.Debug("peer to join does not answer; this node is a member already", "peer", j.Peer, "error", err)
+		ad.log.Debug("the peer to join is unreachable; this node is already a member", "peer", j.Peer, "error", err)
 		return nil
 	}
 	defer conn.Close()
@@ -120,7 +120,7 @@ func (ad *admission) checkPeer(ctx context.Context, j Joining, f membership.Clus
 		return sameKey(j.Peer)
 	}
 	if other, _ := conn.PeerCluster(); other != f.ID {
-		return fmt.Errorf("%w: %w: it is a member of %q, and %s of another one", ErrNotAdmitted, ErrOtherMember, f.Name, j.Peer)
+		return fmt.Errorf("%w: %w: it is a member of %q, and %s belongs to a different cluster", ErrNotAdmitted, ErrOtherMember, f.Name, j.Peer)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (ad *admission) serveJoin(ctx context.Context, conn net.Conn) {
 		ad.log.Info("join refused", "peer", caller.PeerID(), "addr", conn.RemoteAddr(), "reason", a.Error)
 	}
 	if err := mesh.WriteFrame(conn, a); err != nil {
-		ad.log.Debug("answer join", "peer", caller.PeerID(), "error", err)
+		ad.log.Debug("could not send the join response", "peer", caller.PeerID(), "error", err)
 	}
 }
 
@@ -154,7 +154,7 @@ func (ad *admission) answerJoin(ctx context.Context, caller *mesh.Conn, r joinpr
 	}
 	if n := ad.state.View().Node(caller.PeerID()); n != nil && n.Removed {
 		return joinproto.Response{Status: joinproto.StatusRemoved, Error: fmt.Sprintf(
-			"node %s was removed from this cluster; to come back as a new node, run there: cvlab join PEER --as-new", n.Name)}
+			"node %s was removed from this cluster; to rejoin as a new node, run on that machine: cvlab join PEER --as-new", n.Name)}
 	}
 	_, epoch := caller.PeerCluster()
 	if own := ad.file.Get().Epoch; r.Op != joinproto.OpJoin && epoch != 0 && epoch < own {
@@ -182,7 +182,7 @@ func (ad *admission) answerJoin(ctx context.Context, caller *mesh.Conn, r joinpr
 		}
 		return joinproto.Response{Status: joinproto.StatusOK, Epoch: ad.file.Get().Epoch, Log: ad.logState()}
 	}
-	return joinproto.Response{Status: joinproto.StatusRefused, Error: "the machines run versions that do not fit; bring both to the same version of cvlab"}
+	return joinproto.Response{Status: joinproto.StatusRefused, Error: "the machines run incompatible versions; install the same version of cvlab on both"}
 }
 
 // admit checks the proof and has the leader commit the membership. An unknown token and a false proof are answered alike.

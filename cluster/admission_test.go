@@ -111,7 +111,7 @@ func TestAJoinToNobodySaysWhatToCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := newMachine(t, "stranger")
-	if err := m.tryStart(joining(freeAddr(t), token)); err == nil || !strings.Contains(err.Error(), "is cvlab up on that machine") {
+	if err := m.tryStart(joining(freeAddr(t), token)); err == nil || !strings.Contains(err.Error(), "check that cvlab is running on that machine") {
 		t.Fatalf("join gave %v", err)
 	}
 }
@@ -222,7 +222,7 @@ func TestAnImpostorIsNotBelieved(t *testing.T) {
 	}
 	victim := newMachine(t, "victim")
 	err = victim.tryStart(joining(wire.Addr().String(), token))
-	if !errors.Is(err, ErrNotAdmitted) || !strings.Contains(err.Error(), "pretends") {
+	if !errors.Is(err, ErrNotAdmitted) || !strings.Contains(err.Error(), "cannot prove") {
 		t.Fatalf("join gave %v, want a refusal of the impostor", err)
 	}
 }

@@ -76,14 +76,14 @@ func (b *balancer) step(ctx context.Context, now time.Time) {
 	for i, c := range changes {
 		err := b.carryOut(ctx, c)
 		if err == nil {
-			b.log.Info("consensus membership", "change", c.Do, "node", c.ID)
+			b.log.Info("changed the raft configuration", "change", c.Do, "node", c.ID)
 			continue
 		}
-		b.log.Warn("consensus membership", "change", c.Do, "node", c.ID, "error", err)
+		b.log.Warn("could not change the raft configuration", "change", c.Do, "node", c.ID, "error", err)
 		if i > 0 && c.Do == voters.Promote {
 			// Never stay at two voters: the first of the pair gives its vote back.
 			if err := b.carryOut(ctx, voters.Change{Do: voters.Demote, ID: changes[0].ID}); err != nil {
-				b.log.Warn("consensus membership", "change", voters.Demote, "node", changes[0].ID, "error", err)
+				b.log.Warn("could not change the raft configuration", "change", voters.Demote, "node", changes[0].ID, "error", err)
 			}
 		}
 		return

@@ -99,11 +99,11 @@ func (c *clusterClock) watchClock(ctx context.Context) error {
 		switch own := r.Ahead[""]; {
 		case own.Abs() > membership.ClockTolerance && !wrong:
 			wrong = true
-			c.log.Warn("this machine's clock is wrong; nothing in the cluster goes by it, but the dates of its own files do. Set it right: sudo timedatectl set-ntp true",
+			c.log.Warn("this machine's clock is wrong; the cluster ignores it, but local file timestamps are affected. Fix it with: sudo timedatectl set-ntp true",
 				"shows", c.clocks.Wall().UTC(), "others", r.Now.UTC())
 		case own.Abs() <= membership.ClockTolerance && wrong:
 			wrong = false
-			c.log.Info("this machine's clock is right again")
+			c.log.Info("this machine's clock is correct again")
 		}
 		select {
 		case <-news:
@@ -129,7 +129,7 @@ func (c *clusterClock) keepClock(ctx context.Context, commit func(context.Contex
 		case now.Sub(since) >= c.tuning.ClockSteady:
 			since = time.Time{}
 			if r, err := commit(ctx, fsm.Entry{By: c.id, Command: &fsm.SetClock{}}); err != nil || r.Refused() {
-				c.log.Warn("the cluster's clock is ahead and was not set back; trying again", "error", err, "why", r.Message)
+				c.log.Warn("the cluster's clock is ahead and could not be set back; retrying", "error", err, "why", r.Message)
 			}
 		}
 		select {

@@ -188,7 +188,7 @@ func TestALogThatIsDeletedUnderItsNodeEndsIt(t *testing.T) {
 	}
 	m.group.Wait()
 	m.group = nil
-	if !errors.Is(m.err, raftlog.ErrDamaged) || !strings.Contains(m.err.Error(), "while this node runs") {
+	if !errors.Is(m.err, raftlog.ErrDamaged) || !strings.Contains(m.err.Error(), "while this node was running") {
 		t.Fatalf("run ended with %v, want ErrDamaged", m.err)
 	}
 }

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrVoteNeeded: a node cannot go yet, since its vote or its leadership cannot be taken over. It is an ErrNotApplied.
-var ErrVoteNeeded = fmt.Errorf("this machine's part in the decisions of the cluster cannot be taken over yet: %w", ErrNotApplied)
+var ErrVoteNeeded = fmt.Errorf("no other machine can take over this machine's vote or leadership yet: %w", ErrNotApplied)
 
 // departures are the nodes that want to go, as this node, if it leads, heard of them.
 type departures struct {

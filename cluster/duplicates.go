@@ -171,7 +171,7 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 	if !d.gossip.Duplicates.Raise(c.Node, alarm, time.Now()) {
 		return
 	}
-	d.log.Error("two machines use one key", "node", c.Node, "problem", alarm)
+	d.log.Error("two machines use the same key", "node", c.Node, "problem", alarm)
 	// Neither of the two hears of the other by gossip: a node's own name is nothing that others can tell it.
 	for i, addr := range c.Mesh {
 		if c.Node != d.id || addr != d.location.MeshAddr() {

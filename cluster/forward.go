@@ -185,7 +185,7 @@ func (f *forwarder) take(ctx context.Context, node string) (net.Conn, error) {
 	}
 	if f.leader != "" && node != f.leader { // this call waited for its turn while the leader changed
 		f.mu.Unlock()
-		return nil, fmt.Errorf("node %s leads no more", node)
+		return nil, fmt.Errorf("node %s is no longer the leader", node)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

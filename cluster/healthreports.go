@@ -64,7 +64,7 @@ func (b *outbox) report(kind byte, payload []byte) membership.Report {
 // new leader as soon as there is one. Over 64 KiB it is dropped.
 func (b *outbox) SendHealth(payload []byte) {
 	if err := b.say(membership.KindReport, payload); err != nil {
-		b.log.Warn("send a health report", "error", err)
+		b.log.Warn("could not send a health report", "error", err)
 		return
 	}
 	b.put(func(o *outbox) { o.last = payload })
@@ -74,7 +74,7 @@ func (b *outbox) SendHealth(payload []byte) {
 // way. Nodes that miss it learn it with their next full exchange. Over 64 KiB it is dropped.
 func (b *outbox) PublishHealth(payload []byte) {
 	if err := b.say(membership.KindState, payload); err != nil {
-		b.log.Warn("publish health", "error", err)
+		b.log.Warn("could not publish a health report", "error", err)
 		return
 	}
 	if b.gossip.Broadcast(b.report(membership.KindState, payload)) {
@@ -163,7 +163,7 @@ func (b *outbox) send(node string, r membership.Report) {
 		return
 	}
 	if err := b.gossip.Send(node, r); err != nil {
-		b.log.Debug("send report", "to", node, "error", err)
+		b.log.Debug("could not send a report", "to", node, "error", err)
 	}
 }
 

@@ -137,10 +137,10 @@ func (m *Member) resume(ctx context.Context, f membership.ClusterFile) error {
 	m.location.Settle(ctx, membership.MeshAddresses(f.Peers), f.Mesh)
 	have, err := raftlog.Exists(consensus.Dir(m.o.Dir))
 	if err != nil {
-		return fmt.Errorf("look for consensus log: %w", err)
+		return fmt.Errorf("check for the consensus log: %w", err)
 	}
 	if f.Phase == membership.PhaseMember && !have {
-		return advised(raftlog.Damage(filepath.Join(consensus.Dir(m.o.Dir), "raft.db"), "", errors.New("it is gone")), f, m.id)
+		return advised(raftlog.Damage(filepath.Join(consensus.Dir(m.o.Dir), "raft.db"), "", errors.New("it is missing")), f, m.id)
 	}
 	return m.duplicates.checkDuplicate(ctx, f)
 }
@@ -210,7 +210,7 @@ func (m *Member) Run(ctx context.Context) error {
 	}
 	closeErr := m.Close()
 	if failure := m.raft.Log.Watch.Failure(); failure != nil {
-		m.log.Debug("close a member whose disk has failed", "error", errors.Join(err, closeErr))
+		m.log.Debug("closing the member after a disk failure", "error", errors.Join(err, closeErr))
 		return failure
 	}
 	if a := m.epochs.TakenIn(); a != nil && closeErr == nil {
@@ -258,7 +258,7 @@ func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	case err := <-ended:
 		return err
 	case <-time.After(limit):
-		return cmp.Or(m.raft.Log.Watch.Failure(), fmt.Errorf("the cluster's loops did not end within %v", limit))
+		return cmp.Or(m.raft.Log.Watch.Failure(), fmt.Errorf("the cluster's background tasks did not stop within %v", limit))
 	}
 }
 
@@ -268,7 +268,7 @@ func (m *Member) farewell(ctx context.Context) {
 		return
 	}
 	if err := m.raft.HandOver(ctx); err != nil {
-		m.log.Info("leadership was not handed over; the others elect", "error", err)
+		m.log.Info("could not transfer leadership; the other voters will hold an election", "error", err)
 	}
 }
 

@@ -37,7 +37,7 @@ func (p *proposals) offerReport(ctx context.Context, from string, r forwardReque
 		refused := fsm.Result{Code: fsm.Forbidden, Message: message.New("state.report_of_other_node")}
 		p.auditReport(from, e, refused)
 		if r.Hops > 1 { // a relay of an older version may have passed it on in good faith
-			return fsm.Result{}, fmt.Errorf("%w: a report comes from its node itself", ErrNoLeader)
+			return fsm.Result{}, fmt.Errorf("%w: a node must send its reports itself", ErrNoLeader)
 		}
 		return refused, nil
 	}

@@ -152,7 +152,7 @@ func TestReportIsNotRelayed(t *testing.T) {
 	_, others := leaderOf(t, all)
 	from, relay := others[0], others[1]
 	c := &fsm.Update{Node: fsm.Node{ID: from.member.ID(), Name: "renamed"}}
-	if r, err := handMade(t, from, relay, from.member.ID(), 1, c); !errors.Is(err, ErrNoLeader) || strings.Contains(err.Error(), "comes from its node itself") {
+	if r, err := handMade(t, from, relay, from.member.ID(), 1, c); !errors.Is(err, ErrNoLeader) || strings.Contains(err.Error(), "must send its reports itself") {
 		t.Errorf("answered %+v, %v", r, err) // the second: by the leader, to whom it was passed on
 	}
 	// What a person asks is passed on as before.

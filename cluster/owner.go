@@ -31,13 +31,13 @@ func checkOwner(dataDir string, file *membership.FileStore, self string) error {
 	f := file.Get()
 	if f.Phase == "" {
 		if have, err := raftlog.Exists(consensus.Dir(dataDir)); err != nil || have {
-			return errors.Join(err, raftlog.Damage(file.Path, "", errors.New("it is gone, and there is a log")))
+			return errors.Join(err, raftlog.Damage(file.Path, "", errors.New("it is missing, but a log exists")))
 		}
 		return nil
 	}
 	if f.Node != "" && f.Node != self {
 		return advised(raftlog.Damage(filepath.Join(dataDir, "identity.key"), "",
-			fmt.Errorf("its key is that of node %s, and %s is of node %s", self, file.Path, f.Node)), f, f.Node)
+			fmt.Errorf("it holds the key of node %s, but %s belongs to node %s", self, file.Path, f.Node)), f, f.Node)
 	}
 	return nil
 }

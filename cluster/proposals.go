@@ -73,7 +73,7 @@ func (p *proposals) Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error
 	defer cancel()
 	if err := p.replica.WaitIndex(ctx, result.Index); err != nil {
 		// The change is made; to report an error for it would be the greater harm.
-		p.log.Debug("own replica is behind an answered change", "index", result.Index, "error", err)
+		p.log.Debug("the local replica has not applied a committed change yet", "index", result.Index, "error", err)
 	}
 	return result, nil
 }

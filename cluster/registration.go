@@ -37,7 +37,7 @@ type registration struct {
 func (r *registration) found(ctx context.Context, f Founding) error {
 	key := make([]byte, membership.GossipKeySize)
 	if _, err := rand.Read(key); err != nil {
-		return fmt.Errorf("found cluster: make gossip key: %w", err)
+		return fmt.Errorf("create cluster: generate gossip key: %w", err)
 	}
 	r.location.Settle(ctx, nil, "")
 	err := r.file.Update(func(c *membership.ClusterFile) {
@@ -45,7 +45,7 @@ func (r *registration) found(ctx context.Context, f Founding) error {
 		c.GossipKeys = [][]byte{key}
 	})
 	if err != nil {
-		return fmt.Errorf("found cluster: %w", err)
+		return fmt.Errorf("create cluster: %w", err)
 	}
 	return nil
 }
@@ -55,14 +55,14 @@ func (r *registration) commitFound(ctx context.Context) error {
 	version := cmp.Or(r.foundedAs, fsm.Newest)
 	data, err := fsm.Encode(fsm.Entry{By: r.id, Command: &fsm.Found{Cluster: f.ID, Name: f.Name, Node: r.location.SelfFor(version), Version: version, Accounts: r.accounts}})
 	if err != nil {
-		return fmt.Errorf("found cluster: %w", err)
+		return fmt.Errorf("create cluster: %w", err)
 	}
 	result, err := r.proposals.applyHere(ctx, data)
 	if err != nil {
-		return fmt.Errorf("found cluster: %w", err)
+		return fmt.Errorf("create cluster: %w", err)
 	}
 	if result.Refused() {
-		return fmt.Errorf("found cluster: %s", result.Message)
+		return fmt.Errorf("create cluster: %s", result.Message)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (r *registration) announceSelf(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil || r.life.isStopping() {
 			return nil
 		}
-		r.log.Debug("announce this node", "error", err)
+		r.log.Debug("could not announce this node", "error", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -90,7 +90,7 @@ func (r *registration) Announce(ctx context.Context) error {
 		return fmt.Errorf("announce this node: %w", err)
 	}
 	if id, _, _ := r.state.View().Cluster(); id == "" {
-		return errors.New("announce this node: the cluster is being founded") // by an entry that says as much, and whose state version is not known here yet
+		return errors.New("announce this node: the cluster is still being created") // by an entry that says as much, and whose state version is not known here yet
 	}
 	self := r.location.Self()
 	if old := r.state.View().Node(r.id); old != nil && sameNode(*old, self) && !r.nameIsFree(self.Name) {

@@ -32,11 +32,11 @@ func (b *balancer) forgetReinstalled(ctx context.Context) {
 		cancel()
 		switch {
 		case err != nil:
-			b.log.Warn("forget the old self of a wiped machine", "node", id, "name", old.Name, "error", err)
+			b.log.Warn("could not remove the former node of a reinstalled machine", "node", id, "name", old.Name, "error", err)
 		case r.Refused():
-			b.log.Warn("forget the old self of a wiped machine", "node", id, "name", old.Name, "refused", r.Message)
+			b.log.Warn("could not remove the former node of a reinstalled machine", "node", id, "name", old.Name, "refused", r.Message)
 		default:
-			b.log.Info("forgot the old self of a wiped machine", "node", id, "name", old.Name, "new", fresh.ID)
+			b.log.Info("removed the former node of a reinstalled machine", "node", id, "name", old.Name, "new", fresh.ID)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (r *registration) keepName(ctx context.Context) error {
 		changed := r.state.MembersChanged()
 		if r.nameIsFree(wanted) {
 			if err := r.Announce(ctx); err != nil {
-				r.log.Debug("take the free name", "name", wanted, "error", err)
+				r.log.Debug("could not claim the configured name", "name", wanted, "error", err)
 			}
 		}
 		// A busy queue changes all the time, and a name can wait.

@@ -129,10 +129,10 @@ func (s *stallDetector) setStalled(stalled bool) {
 	switch was := s.stall.reason() != nil; {
 	case stalled && !was && s.raft.Leads():
 		reason := &TroubleError{Kind: ErrStalled, Sentence: s.diagnosis.stalled()}
-		s.log.Error("nothing is committed", "reason", reason)
+		s.log.Error("the leader cannot commit changes", "reason", reason)
 		s.stall.begin(reason)
 	case !stalled && was:
-		s.log.Info("changes are committed again")
+		s.log.Info("the leader is committing changes again")
 		s.stall.end()
 	}
 }

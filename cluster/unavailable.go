@@ -116,7 +116,7 @@ func (re *reachability) noteMissing(now time.Time) {
 	list := re.findMissing(now)
 	if re.doubts.set(list) {
 		for _, m := range list {
-			re.log.Warn("a member gets neither a vote nor work", "node", m.Node, "reached", m.Stuck, "closed ports", m.Closed)
+			re.log.Warn("a member is not replicating the log, so it cannot vote or run experiments", "node", m.Node, "reached", m.Stuck, "closed ports", m.Closed)
 		}
 	}
 	if slices.ContainsFunc(list, func(m Unavailable) bool { return !m.Stuck }) {

@@ -49,7 +49,7 @@ func (a *OldCluster) Restore() error {
 			err = atomicfile.Rename(from, to)
 		}
 		if err != nil {
-			return fmt.Errorf("bring the old cluster back: %w; it is in %s", err, filepath.Join(a.dir, oldClusterDir))
+			return fmt.Errorf("restore the old cluster: %w; its files are in %s", err, filepath.Join(a.dir, oldClusterDir))
 		}
 	}
 	return a.Drop()
@@ -58,7 +58,7 @@ func (a *OldCluster) Restore() error {
 // Drop forgets the old cluster.
 func (a *OldCluster) Drop() error {
 	if err := os.RemoveAll(filepath.Join(a.dir, oldClusterDir)); err != nil {
-		return fmt.Errorf("forget the old cluster: %w", err)
+		return fmt.Errorf("delete the old cluster: %w", err)
 	}
 	return nil
 }

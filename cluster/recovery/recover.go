@@ -84,7 +84,7 @@ func (r *Recovery) LostSecrets() []fsm.SecretName {
 }
 
 // ErrRecoveryRefused marks a recovery that would lose what others still have.
-var ErrRecoveryRefused = errors.New("the cluster need not be recovered here, or must not be")
+var ErrRecoveryRefused = errors.New("recovery on this node is unnecessary or unsafe")
 
 // recoveredDir is a raft directory that is complete and waits to take its place.
 const recoveredDir = "raft.recovered"
@@ -101,7 +101,7 @@ func PlanRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 		err = FinishMove(o.Dir, f.Get(), time.Now())
 	}
 	if d, damaged := errors.AsType[*raftlog.DamageError](err); damaged {
-		r.Lost = append(r.Lost, fmt.Sprintf("%s is damaged (%v); it is made anew", d.File, d.Err))
+		r.Lost = append(r.Lost, fmt.Sprintf("%s is damaged (%v) and will be recreated", d.File, d.Err))
 		f = membership.NewFile(o.Dir)
 	} else if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func PlanRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 	v := r.state.View()
 	id, name, epoch := v.Cluster()
 	if id == "" {
-		return nil, fmt.Errorf("nothing can be saved: %s holds neither a snapshot nor a log that is whole; "+
+		return nil, fmt.Errorf("nothing can be recovered: %s has no intact snapshot or log; "+
 			"join another member as a new node (cvlab join PEER --as-new), or start again with an empty data directory", o.Dir)
 	}
 	r.Cluster, r.Name, r.Epoch, r.Time = id, name, epoch+1, v.Time()
@@ -156,7 +156,7 @@ func (r *Recovery) salvage(ctx context.Context) error {
 		r.Last, r.Term, r.Entries = l.Index, l.Term, r.Entries+1
 	}
 	if found.Newest > r.Last {
-		r.Lost = append(r.Lost, fmt.Sprintf("entries %d to %d cannot be read, or one before them cannot, and are lost", r.Last+1, found.Newest))
+		r.Lost = append(r.Lost, fmt.Sprintf("entries %d to %d are lost, because they or an earlier entry cannot be read", r.Last+1, found.Newest))
 	}
 	return nil
 }
@@ -166,14 +166,14 @@ func (r *Recovery) judge() {
 	for _, p := range r.Peers {
 		switch {
 		case errors.Is(p.Err, joinproto.ErrRemoved):
-			r.Against = append(r.Against, fmt.Sprintf("%s says that this node was removed from the cluster; join as a new node with: cvlab join %s --as-new", p.Name, p.Addr))
+			r.Against = append(r.Against, fmt.Sprintf("%s reports that this node was removed from the cluster; join as a new node with: cvlab join %s --as-new", p.Name, p.Addr))
 		case p.Err != nil:
 		case mesh.NthEpoch(p.Epoch) >= r.Epoch && !r.resumed:
-			r.Against = append(r.Against, fmt.Sprintf("the cluster was recovered already, on %s. Start this node with: cvlab up; it goes on there, or says why it cannot", p.Name))
+			r.Against = append(r.Against, fmt.Sprintf("the cluster was already recovered on %s. Start this node with: cvlab up; it will rejoin, or report why it cannot", p.Name))
 		case p.Leader != "" && p.Leader != r.o.Identity.ID():
-			r.Against = append(r.Against, fmt.Sprintf("%s answers and has a leader: the cluster works. Start this node with: cvlab up; if its files are damaged, join as a new node with: cvlab join %s --as-new", p.Name, p.Addr))
+			r.Against = append(r.Against, fmt.Sprintf("%s is reachable and has a leader, so the cluster is working. Start this node with: cvlab up; if its files are damaged, join as a new node with: cvlab join %s --as-new", p.Name, p.Addr))
 		case p.Term > r.Term || p.Term == r.Term && p.Last > r.Last:
-			r.Against = append(r.Against, fmt.Sprintf("%s has more: its log ends with entry %d of term %d, this one's with %d of term %d; run cvlab recover there", p.Name, p.Last, p.Term, r.Last, r.Term))
+			r.Against = append(r.Against, fmt.Sprintf("%s has more recent data: its log ends at entry %d of term %d, and this node's at entry %d of term %d; run cvlab recover there", p.Name, p.Last, p.Term, r.Last, r.Term))
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (r *Recovery) writeLog(dir string, index uint64, node fsm.Node) error {
 func (r *Recovery) writeFile(now time.Time) (kept string, err error) {
 	key := make([]byte, membership.GossipKeySize)
 	if _, err := rand.Read(key); err != nil {
-		return "", fmt.Errorf("recover: make gossip key: %w", err)
+		return "", fmt.Errorf("recover: generate gossip key: %w", err)
 	}
 	f, err := OpenFile(r.o.Dir)
 	if err != nil {

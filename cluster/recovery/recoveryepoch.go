@@ -32,10 +32,10 @@ const (
 )
 
 // ErrOutdated ends Run on a node whose cluster was recovered without it.
-var ErrOutdated = errors.New("the cluster was recovered without this node, whose part of it ended there; to join as a new node: cvlab join PEER --as-new")
+var ErrOutdated = errors.New("the cluster was recovered without this node; to join as a new node: cvlab join PEER --as-new")
 
 // ErrMovesOn ends Run on a node whose cluster was recovered elsewhere and has taken it in: open it again, and it goes on there.
-var ErrMovesOn = errors.New("the cluster was recovered on another machine, and this node goes on in it")
+var ErrMovesOn = errors.New("the cluster was recovered on another machine, and this node is rejoining it")
 
 // Epochs is what a member has to do with members that are at another epoch.
 type Epochs struct {
@@ -142,7 +142,7 @@ func (e *Epochs) WatchEpoch(ctx context.Context) error {
 func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 	e.leave()
 	e.Stop()
-	e.Log.Warn("the cluster was recovered on another machine; this node decides and starts nothing any more", "met", id)
+	e.Log.Warn("the cluster was recovered on another machine; this node no longer accepts changes or starts experiments", "met", id)
 	limit := time.After(returnLimit)
 	for {
 		a, err := e.askToReturn(ctx, id)
@@ -155,7 +155,7 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 		case err == nil && a.Status != joinproto.StatusWait:
 			return e.leftBehind(id, a)
 		}
-		e.Log.Debug("ask to go on in the recovered cluster", "node", id, "error", err)
+		e.Log.Debug("could not rejoin the recovered cluster yet", "node", id, "error", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -231,7 +231,7 @@ func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Respo
 	n := v.Node(caller)
 	switch {
 	case !e.IsFresh():
-		return joinproto.Response{Status: joinproto.StatusWait, Error: "this node does not know the newest state yet"}
+		return joinproto.Response{Status: joinproto.StatusWait, Error: "this node has not caught up yet"}
 	case n == nil:
 		return joinproto.Response{Status: joinproto.StatusOutdated, Epoch: e.File.Get().Epoch, Error: "the recovered cluster does not know this machine"}
 	case n.Removed:
@@ -244,7 +244,7 @@ func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Respo
 		}
 	}
 	e.note(caller, len(a.Lacks))
-	e.Log.Info("a member that missed the recovery has asked to go on here", "node", caller, "name", n.Name, "lacks", len(a.Lacks))
+	e.Log.Info("a member that missed the recovery requested to rejoin", "node", caller, "name", n.Name, "lacks", len(a.Lacks))
 	if len(a.Lacks) > 0 {
 		a.GossipKeys, a.Peers = nil, nil
 	}
@@ -282,9 +282,9 @@ func (e *Epochs) MoveOn(a joinproto.Response) error {
 		})
 	}
 	if err = errors.Join(err, FinishMove(e.Dir, e.File.Get(), time.Now())); err != nil {
-		return fmt.Errorf("go on in the recovered cluster: %w", err)
+		return fmt.Errorf("rejoin the recovered cluster: %w", err)
 	}
-	e.Log.Info("this node goes on in the recovered cluster", "epoch", mesh.NthEpoch(a.Epoch))
+	e.Log.Info("rejoining the recovered cluster", "epoch", mesh.NthEpoch(a.Epoch))
 	return ErrMovesOn
 }
 

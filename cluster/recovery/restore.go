@@ -9,9 +9,9 @@ import (
 )
 
 // ErrNotFresh refuses to restore a backup over a cluster.
-var ErrNotFresh = errors.New("the data directory is part of a cluster already")
+var ErrNotFresh = errors.New("the data directory already belongs to a cluster")
 
-var errNotAsked = errors.New("the machines of a backup count as lost")
+var errNotAsked = errors.New("the machines in a backup are treated as offline")
 
 // PlanRestore reads a backup, which is what View.Write has written, for a data directory that holds no cluster. Carry makes
 // the cluster of it, in a new epoch and with this node as its only voter. Other members of the backup stay in the registry and
@@ -27,7 +27,7 @@ func PlanRestore(o RecoverOptions, backup io.Reader) (*Recovery, error) {
 	v := r.state.View()
 	id, name, epoch := v.Cluster()
 	if id == "" {
-		return nil, errors.New("the backup holds no cluster")
+		return nil, errors.New("the backup contains no cluster")
 	}
 	r.Cluster, r.Name, r.Epoch, r.Time, r.Last = id, name, epoch+1, v.Time(), v.Index()
 	for n := range v.Nodes() {

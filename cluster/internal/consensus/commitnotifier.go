@@ -106,7 +106,7 @@ func (l *Leadership) NotifyCommits(ctx context.Context) error {
 			for _, m := range t.notices.next(l.node.CurrentTerm(), committed, last) {
 				l.node.waits.start(func() {
 					if err := t.NetworkTransport.AppendEntries(m.to, m.address, m.request, &raft.AppendEntriesResponse{}); err != nil {
-						l.node.logger.Debug("tell what is committed", "to", m.to, "error", err)
+						l.node.logger.Debug("could not send a commit notification", "to", m.to, "error", err)
 					}
 				})
 			}

@@ -146,14 +146,14 @@ func (c *Node) start(o Options) (err error) {
 func (c *Node) bootstrap(config *raft.Config, store *raftlog.ChecksummedLog, snaps raft.SnapshotStore) error {
 	exists, err := raft.HasExistingState(store, store, snaps)
 	if err != nil {
-		return fmt.Errorf("found cluster: %w", err)
+		return fmt.Errorf("create cluster: %w", err)
 	}
 	if exists {
 		return nil
 	}
 	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: config.LocalID, Address: c.wire.self()}}}
 	if err := raft.BootstrapCluster(config, store, store, snaps, c.trans, alone); err != nil {
-		return fmt.Errorf("found cluster: %w", err)
+		return fmt.Errorf("create cluster: %w", err)
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (c *Node) await(ctx context.Context, f raft.Future) error {
 }
 
 // ErrUndecided marks a wait that ended before raft answered.
-var ErrUndecided = errors.New("consensus has not answered")
+var ErrUndecided = errors.New("raft has not responded")
 
 // Dir returns the directory within a data directory in which raft stores its files.
 func Dir(dataDir string) string { return filepath.Join(dataDir, "raft") }
@@ -259,7 +259,7 @@ func (c *Node) Close() error {
 	c.Log.Watch.Release()
 	var raftErr error
 	if !c.Log.Entries.IsDead() { // else raft waits for what will never be read
-		raftErr = bounded("end raft", limit, stopped.Error)
+		raftErr = bounded("stop raft", limit, stopped.Error)
 	}
 	close(c.closed)
 	c.trans.CloseStreams()
@@ -308,6 +308,6 @@ func bounded(what string, limit time.Duration, f func() error) error {
 	case err := <-done:
 		return err
 	case <-time.After(limit):
-		return fmt.Errorf("%s: not done after %v; left as it is", what, limit)
+		return fmt.Errorf("%s: timed out after %v; no longer waiting", what, limit)
 	}
 }

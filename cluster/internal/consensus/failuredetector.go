@@ -135,11 +135,11 @@ func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64)
 	if d.Node.raft.State() != raft.Follower || !d.Node.IsVoter() {
 		return
 	}
-	d.Node.logger.Info("the leader's process is gone; standing for election", "leader", gone)
+	d.Node.logger.Info("the leader's process has exited; starting an election", "leader", gone)
 	ctx, cancel := context.WithTimeout(ctx, d.Node.timing.Heartbeat)
 	defer cancel()
 	if err := d.Node.trans.stand(ctx, d.Node.id); err != nil {
-		d.Node.logger.Debug("stand for election", "error", err)
+		d.Node.logger.Debug("could not start an election", "error", err)
 	}
 }
 
@@ -159,7 +159,7 @@ func (d *FailureDetector) StandAlone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Node.timing.Heartbeat)
 	defer cancel()
 	if err := d.Node.trans.stand(ctx, d.Node.id); err != nil {
-		d.Node.logger.Debug("stand for election alone", "error", err)
+		d.Node.logger.Debug("could not start an election as the only voter", "error", err)
 	}
 	return nil
 }

@@ -178,7 +178,7 @@ func onAllCores(tasks []func()) {
 
 // errAhead refuses a snapshot for which raft would write down an older index than the state has: the entries between the two would be
 // applied to it once more.
-var errAhead = errors.New("raft has not come to the replayed entries yet")
+var errAhead = errors.New("raft has not reached the replayed entries yet")
 
 // replay applies the entries behind a snapshot up to one that is known to be committed. Raft itself would do so only once a leader
 // says what is committed, and until then the node would know nothing. It stops at an entry that cannot be read or understood: raft

@@ -34,7 +34,7 @@ func replayWork(entry []byte, r fsm.Result) int64 {
 func (c *Node) KeepReplayShort(ctx context.Context) error {
 	snapshotWhenDue(ctx, c.replica.replayWork.Load, func() {
 		if err := c.await(ctx, c.raft.Snapshot()); err != nil {
-			c.logger.Debug("no snapshot was made", "error", err)
+			c.logger.Debug("could not take a snapshot", "error", err)
 		}
 	})
 	return nil

@@ -64,7 +64,7 @@ type book func(id string) (hostport string, ok bool)
 func (b book) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	hostport, ok := b(string(id))
 	if !ok {
-		return "", fmt.Errorf("no address of node %s is known", id)
+		return "", fmt.Errorf("no known address for node %s", id)
 	}
 	return address(string(id), hostport), nil
 }

@@ -39,7 +39,7 @@ func (l *Locator) MeshAddress(id string) (hostport string, ok bool) {
 func (l *Locator) DialPeer(ctx context.Context, nodeID, protocol string) (net.Conn, error) {
 	addr, ok := l.MeshAddress(nodeID)
 	if !ok {
-		return nil, fmt.Errorf("dial node %s: no address of it is known", nodeID)
+		return nil, fmt.Errorf("dial node %s: no known address", nodeID)
 	}
 	return l.DialMember(ctx, nodeID, addr, protocol)
 }

@@ -75,7 +75,7 @@ func (w *AddressWatcher) moved(ctx context.Context) bool {
 	if now.Host == was.Host {
 		return now.Told && !membership.IsAddress(now.Host) && w.Gossip.TellsOther(w.Locator.gossipAddress()) // its name may lead elsewhere now
 	}
-	w.Log.Info("this machine's address has changed; the others are told", "was", was.Host, "is", now.Host)
+	w.Log.Info("this machine's address has changed; notifying the other members", "was", was.Host, "is", now.Host)
 	return true
 }
 
@@ -97,18 +97,18 @@ func (w *AddressWatcher) leaveLostAddresses() {
 // tellAddress tells all by gossip, and by the registry, and says whether both were possible.
 func (w *AddressWatcher) tellAddress(ctx context.Context) bool {
 	if err := w.Gossip.Tell(w.Locator.DescribeSelf()); err != nil {
-		w.Log.Debug("gossip the new address", "error", err)
+		w.Log.Debug("could not gossip the new address", "error", err)
 	}
 	var telling sync.WaitGroup
 	defer telling.Wait()
 	telling.Go(func() { w.Contacts.rejoin(w.Contacts.Others(), RejoinTries) })
 	if err := w.File.Update(func(f *membership.ClusterFile) { f.Mesh = w.Locator.MeshAddr() }); err != nil {
-		w.Log.Warn("note the new address", "error", err)
+		w.Log.Warn("could not save the new address", "error", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.RPC)
 	defer cancel()
 	if err := w.Announce(ctx); err != nil {
-		w.Log.Debug("register the new address", "error", err)
+		w.Log.Debug("could not register the new address", "error", err)
 		return false
 	}
 	return true

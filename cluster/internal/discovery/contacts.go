@@ -108,7 +108,7 @@ func (c *Contacts) rejoin(lost []membership.Peer, tries int) {
 	for _, p := range lost[:min(tries, len(lost))] {
 		// Whoever lives there now answers with all it knows; the label keeps other clusters out.
 		if err := c.Gossip.Join(p); err != nil {
-			c.Log.Debug("look for lost member", "node", p.ID, "addr", p.Gossip, "error", err)
+			c.Log.Debug("could not contact an offline member", "node", p.ID, "addr", p.Gossip, "error", err)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func (c *Contacts) SavePeers() {
 
 func (c *Contacts) learnPeers(peers []membership.Peer) {
 	if err := c.File.Update(func(f *membership.ClusterFile) { f.Peers = peers }); err != nil {
-		c.Log.Warn("save peers", "error", err)
+		c.Log.Warn("could not save the list of peers", "error", err)
 		return
 	}
 	c.Peers.Set(c.File.Get())
@@ -143,7 +143,7 @@ func (c *Contacts) refresh(ctx context.Context) error {
 	for _, p := range peers {
 		a, err := c.AskMember(ctx, p.ID)
 		if err != nil {
-			c.Log.Debug("ask member who belongs to the cluster", "node", p.ID, "error", err)
+			c.Log.Debug("could not fetch the list of members", "node", p.ID, "error", err)
 			continue
 		}
 		switch a.Status {

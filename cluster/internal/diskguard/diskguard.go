@@ -90,7 +90,7 @@ func (g *Guard) WatchDisk(ctx context.Context) error {
 
 func (g *Guard) tellSlowDisk(now, told time.Time) time.Time {
 	if p99, n := g.Raft.Log.Watch.SyncTime(); n >= slowSyncLeast && p99 > slowSync && now.Sub(told) > slowSyncPause {
-		g.Log.Warn("the disk is slow to make entries durable; every change waits for it", "p99", p99)
+		g.Log.Warn("disk syncs are slow, which delays every change", "p99", p99)
 		return now
 	}
 	return told
@@ -100,7 +100,7 @@ func (g *Guard) tellSlowDisk(now, told time.Time) time.Time {
 // that ends the node. It touches no disk. The process may be unable to end, with threads that hang in the kernel, so
 // everything that others could still reach is closed here.
 func (g *Guard) failStop(ctx context.Context, cause error, led bool) error {
-	g.Log.Error("this node stops taking part in the cluster", "error", cause)
+	g.Log.Error("disk failure; this node is disconnecting from the cluster", "error", cause)
 	g.Stop()
 	if errors.Is(cause, raftlog.ErrDiskFull) {
 		g.Space.Set(raftlog.DiskFull)
@@ -137,10 +137,10 @@ func (g *Guard) PassOn(ctx context.Context) (to string, ok bool) {
 		}
 		err := g.Raft.AskToStand(id, hostport)
 		if err == nil {
-			g.Log.Info("leadership was passed on", "to", id)
+			g.Log.Info("transferred leadership", "to", id)
 			return id, true
 		}
-		g.Log.Info("leadership was not passed on", "to", id, "error", err)
+		g.Log.Info("could not transfer leadership", "to", id, "error", err)
 	}
 	return "", false
 }

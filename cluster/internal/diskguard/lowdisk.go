@@ -23,7 +23,7 @@ func (g *Guard) DiskOf(id string) raftlog.DiskState {
 }
 
 // errNotBetter: no voter that answers has more room than this leader.
-var errNotBetter = errors.New("no voter that answers has more disk space")
+var errNotBetter = errors.New("no reachable voter has more free disk space")
 
 // lowDiskPause is how long a leader on a low disk waits before it looks again for a voter with room, in looks at the voters.
 const lowDiskPause = 10
@@ -37,7 +37,7 @@ func (g *Guard) LeaveLowDisk(ctx context.Context) error {
 		if g.Space.State().Short() {
 			again = time.After(lowDiskPause * g.Balance)
 			if err := g.moveToRoom(ctx); err != nil && ctx.Err() == nil {
-				g.Log.Info("the disk is low, and leadership stays here", "error", err)
+				g.Log.Info("disk space is low, but leadership could not be transferred", "error", err)
 			}
 		}
 		select {
@@ -54,7 +54,7 @@ func (g *Guard) moveToRoom(ctx context.Context) error {
 		if g.DiskOf(id).Short() {
 			continue
 		}
-		g.Log.Info("the disk is low; handing leadership over", "to", id)
+		g.Log.Info("disk space is low; transferring leadership", "to", id)
 		g.handing.Store(true)
 		defer g.handing.Store(false)
 		return g.Raft.TransferTo(ctx, id)

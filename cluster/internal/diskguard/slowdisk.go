@@ -9,7 +9,7 @@ import (
 )
 
 // errPassedOn ends the waits for a leader's log once another node leads; who can repeat a change does so there.
-var errPassedOn = errors.New("the disk of the leader is slow, and another node leads now")
+var errPassedOn = errors.New("the leader's disk is slow, so leadership moved to another node")
 
 // passOnSlow gives leadership to another voter because this leader's disk does not answer for now: writing a large checkpoint to a hard
 // disk may take it many seconds. Raft's main loop waits for the disk and can hand nothing over, nor learn who leads. So this node
@@ -18,7 +18,7 @@ func (g *Guard) passOnSlow(ctx context.Context, op raftlog.Operation) {
 	if op.ForElection() || g.handing.Load() {
 		return // somebody else stands for election already
 	}
-	g.Log.Warn("the disk is slow; another node should lead", "doing", op.Name, "for", op.Age.Round(100*time.Millisecond))
+	g.Log.Warn("the disk is slow; transferring leadership", "doing", op.Name, "for", op.Age.Round(100*time.Millisecond))
 	to, ok := g.PassOn(ctx)
 	if !ok {
 		return // nobody can; then everybody waits for this disk

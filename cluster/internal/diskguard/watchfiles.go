@@ -32,7 +32,7 @@ func (g *Guard) WatchFiles(ctx context.Context) error {
 		}
 		now, err := os.Stat(path)
 		if err == nil && !os.SameFile(opened, now) {
-			err = errors.New("another file is in its place")
+			err = errors.New("a different file has replaced it")
 		}
 		if err == nil {
 			_, err = os.Stat(g.File.Path)
@@ -44,5 +44,5 @@ func (g *Guard) WatchFiles(ctx context.Context) error {
 }
 
 func (g *Guard) filesGone(path string, err error) error {
-	return g.Advise(raftlog.Damage(path, "it was deleted or replaced while this node runs", err))
+	return g.Advise(raftlog.Damage(path, "it was deleted or replaced while this node was running", err))
 }

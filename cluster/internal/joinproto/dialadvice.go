@@ -20,9 +20,9 @@ func DialAdvice(addr string, err error) error {
 	refusal, isRefusal := errors.AsType[*mesh.RefusedError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("join %s: nothing listens there; is cvlab up on that machine, and is this its mesh port (8001 unless set)? %w", addr, err)
+		return fmt.Errorf("join %s: nothing is listening there; check that cvlab is running on that machine and that this is its mesh port (default 8001): %w", addr, err)
 	case isRefusal && refusal.PeerCluster == "":
-		return fmt.Errorf("join %s: that machine is in no cluster itself; found one there with: cvlab up: %w", addr, err)
+		return fmt.Errorf("join %s: that machine is not in a cluster; run cvlab up there to create one: %w", addr, err)
 	}
 	host, port, _ := net.SplitHostPort(addr)
 	if _, unknown := errors.AsType[*net.DNSError](err); unknown {
