@@ -85,8 +85,13 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 			t.Fatal("a transfer to the stuck voter succeeded")
 		}
 	}
-	noError(t, c.probe().Stand(t.Context()))
-	eventually(t, "another voter leads", func() bool { return c.member.IsLeader() && !a.member.IsLeader() })
+	eventually(t, "another voter leads", func() bool {
+		// c loses if a has just appended an entry, and then stands again.
+		if leader, _ := c.member.Leader(); leader == a.member.id {
+			noError(t, c.probe().Stand(t.Context()))
+		}
+		return c.member.IsLeader() && !a.member.IsLeader()
+	})
 	release()
 	submit(t, a, "in between")
 	eventually(t, "the first leads again", func() bool {
