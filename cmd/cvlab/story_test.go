@@ -354,7 +354,7 @@ func TestRoles(t *testing.T) {
 		t.Error("a machine without pages offers a link to one")
 	}
 	u := newPerson(t, "CVLAB_DATA_DIR="+worker.dir)
-	if _, errs, code := u.cvlab("up", "--server-only", "--client-only", "--data", u.home); code == 0 || !strings.Contains(errs, "exclude") {
+	if _, errs, code := u.cvlab("up", "--server-only", "--client-only", "--data", u.home); code == 0 || !strings.Contains(errs, "mutually exclusive") {
 		t.Errorf("both roles at once: exit code %d, said %q", code, errs)
 	}
 }
