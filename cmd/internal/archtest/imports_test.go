@@ -1,25 +1,156 @@
 package archtest
 
 import (
+	"os"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// trees lists the top-level directories in dependency order, highest first.
-var trees = []string{"cmd", "node", "ui", "cluster", "executor", "fsm"}
+const guide = "ui/docs/en/code.md"
 
-func treeOf(pkg string) int {
-	return slices.IndexFunc(trees, func(tree string) bool { return within(pkg, tree) })
+// entry is a name in the layout diagram of the code guide.
+type entry struct {
+	dir     string
+	subtree bool // written as dir/*
+	row     int  // counted from the top
 }
 
-func TestImportsPointDown(t *testing.T) {
+type diagram []entry
+
+// readDiagram parses the rows "│ tree │ entries │ remark" of the layout diagram. An empty first
+// cell continues the tree above it.
+func readDiagram(t *testing.T) diagram {
+	t.Helper()
+	page, err := os.ReadFile(path.Join(root, guide))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var (
+		d    diagram
+		tree string
+	)
+	for row, line := range strings.Split(string(page), "\n") {
+		cells := strings.Split(line, "│")
+		if len(cells) != 4 {
+			continue
+		}
+		if name := strings.TrimSpace(cells[1]); name != "" {
+			tree = name
+		}
+		for name := range strings.FieldsSeq(cells[2]) {
+			dir, subtree := strings.CutSuffix(name, "/*")
+			d = append(d, entry{path.Join(tree, dir), subtree, row})
+		}
+	}
+	return d
+}
+
+// find returns the most specific entry that covers pkg.
+func (d diagram) find(pkg string) (found entry, ok bool) {
+	for _, e := range d {
+		if (e.dir == pkg || e.subtree && within(pkg, e.dir)) && len(e.dir) > len(found.dir) {
+			found, ok = e, true
+		}
+	}
+	return found, ok
+}
+
+// allows reports whether the package from may import the package to.
+func (d diagram) allows(from, to string) bool {
+	a, okA := d.find(from)
+	b, okB := d.find(to)
+	return okA && okB && (a == b || a.row < b.row)
+}
+
+func TestDiagramCoversEveryPackage(t *testing.T) {
+	d := readDiagram(t)
+	_, all := parseAll(t)
+	used, seen := map[entry]bool{}, map[string]bool{}
+	for _, s := range all {
+		e, ok := d.find(s.pkg)
+		if !ok && !seen[s.pkg] {
+			t.Errorf("package %s is missing from the diagram in %s", s.pkg, guide)
+		}
+		used[e], seen[s.pkg] = true, true
+	}
+	for _, e := range d {
+		if !used[e] {
+			t.Errorf("the diagram in %s names %s, which matches no package", guide, e.dir)
+		}
+	}
+}
+
+func treeOf(pkg string) string {
+	tree, _, _ := strings.Cut(pkg, "/")
+	return tree
+}
+
+func TestImportsFollowTheDiagram(t *testing.T) {
+	d := readDiagram(t)
+	if d.allows("fsm", "node") || d.allows("fsm/spec", "fsm/sched") || !d.allows("node", "fsm") {
+		t.Fatalf("the diagram in %s was not read as layers", guide)
+	}
 	_, all := parseAll(t)
 	for _, s := range all {
 		for _, p := range s.imports() {
 			to, ours := strings.CutPrefix(p, module)
-			if ours && !s.test && treeOf(to) < treeOf(s.pkg) {
-				t.Errorf("%s imports %s, which is above it", s.name, to)
+			// Tests may use all of their own tree, and the browser tests start whole nodes.
+			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || s.pkg == "ui/browser")
+			if ours && !exempt && !d.allows(s.pkg, to) {
+				t.Errorf("%s imports %s, which is not below it in %s", s.name, to, guide)
+			}
+		}
+	}
+}
+
+func TestPackagesOfOneTreeAreInternal(t *testing.T) {
+	_, all := parseAll(t)
+	shared := map[string]bool{} // of each imported package
+	for _, s := range all {
+		for _, p := range s.imports() {
+			if to, ours := strings.CutPrefix(p, module); ours && to != s.pkg {
+				shared[to] = shared[to] || treeOf(to) != treeOf(s.pkg)
+			}
+		}
+	}
+	for pkg, isShared := range shared {
+		if !isShared && !strings.Contains(pkg, "/internal/") {
+			t.Errorf("only %s imports %s: move it under internal", treeOf(pkg), pkg)
+		}
+	}
+}
+
+// owners lists the directories that may import a library outside tests. The benchmarks use raft
+// directly to measure the bare library.
+var owners = map[string][]string{
+	"github.com/hashicorp/raft":        {"cluster/internal/consensus", "cluster/raftlog", "cmd/bench"},
+	"github.com/hashicorp/raft-boltdb": {"cluster/raftlog", "cmd/bench"},
+	"github.com/hashicorp/memberlist":  {"cluster/membership"},
+	"github.com/tidwall/btree":         {"fsm"},
+	"github.com/gorilla/mux":           {"ui/server"},
+	"github.com/NVIDIA/go-nvml":        {"node/internal/gpu"},
+	"github.com/evanw/esbuild":         {"ui/build"},
+	"github.com/yuin/goldmark":         {"ui/docs"},
+	"github.com/chromedp":              {},
+	"github.com/klauspost/compress":    {"cluster/archive/internal/store", "fsm"},
+	"lukechampine.com/blake3":          {"cluster/archive/internal/store"},
+	"github.com/wneessen/go-mail":      {"node/internal/notify"},
+	"github.com/modelcontextprotocol":  {"ui/assistant"},
+	"github.com/c-bata/goptuna":        {"cluster/search"},
+	"github.com/spf13/cobra":           {"cmd"},
+}
+
+func TestLibrariesHaveOwners(t *testing.T) {
+	_, all := parseAll(t)
+	for _, s := range all {
+		owns := func(dir string) bool { return within(s.pkg, dir) }
+		for _, p := range s.imports() {
+			for library, dirs := range owners {
+				if !s.test && within(p, library) && !slices.ContainsFunc(dirs, owns) {
+					t.Errorf("%s imports %s, which only %v may import", s.name, p, dirs)
+				}
 			}
 		}
 	}
