@@ -67,19 +67,20 @@ func askVersion(ctx context.Context, file string) ([]byte, error) {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("it did not print its version within %s", tryTime)
 		}
-		return out.Bytes(), err
+		return out.buf.Bytes(), err
 	}
 }
 
-// capped keeps the beginning of an output, and fails after that.
-type capped struct{ bytes.Buffer }
+// capped buffers up to tryOutput bytes and fails after that. It does not embed the buffer, because
+// io.Copy would then call the buffer's ReadFrom and bypass the limit.
+type capped struct{ buf bytes.Buffer }
 
 // Write implements io.Writer.
 func (c *capped) Write(b []byte) (int, error) {
-	if c.Len()+len(b) > tryOutput {
+	if c.buf.Len()+len(b) > tryOutput {
 		return 0, errors.New("output is too long")
 	}
-	return c.Buffer.Write(b)
+	return c.buf.Write(b)
 }
 
 // builtFor reads from the beginning of the file for which machines it was built; "" if it does not tell.
