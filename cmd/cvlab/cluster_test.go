@@ -24,10 +24,11 @@ func TestLeaderKilledUnderWork(t *testing.T) {
 	leads, others := l.leader()
 	through := others[0]
 	codes := map[uint64]int{}
-	for i := range 41 {
-		code := []int{0, 0, 3}[(i+i/3)%3] // every machine gets some of each: one that fails all it gets would be taken for broken
-		id := l.submit(through, api.AddRequest{Command: l.job("600", code), Device: "cpu"})
-		codes[id] = code
+	job := l.job("600", 0)
+	codeFile := filepath.Join(l.witness, "code.")
+	job[2] = strings.Replace(job[2], "exit 0", "exit $(cat "+codeFile+"$CVLAB_EXPERIMENT || echo 0)", 1)
+	for range 41 {
+		codes[l.submit(through, api.AddRequest{Command: job, Device: "cpu"})] = 0
 	}
 	running := func() (ids []uint64) {
 		for id := range codes {
@@ -39,8 +40,16 @@ func TestLeaderKilledUnderWork(t *testing.T) {
 	}
 	l.eventually(60*time.Second, "21 experiments to run", func() bool { return len(running()) == 21 })
 	before := map[uint64]string{}
-	for _, id := range running() {
+	failing := map[string]int{}
+	for i, id := range running() {
 		before[id] = strings.Join(l.witnessed(id), " ")
+		// Two fail on each machine. Three failures in a row would mark it as faulty, and the
+		// scheduler would run them again elsewhere.
+		if node := l.waitStatus(through, id, fsm.Running).Attempts[0].Node; failing[node] < 2 {
+			failing[node]++
+			codes[id] = 3 + i
+			l.must(os.WriteFile(fmt.Sprint(codeFile, id), fmt.Append(nil, codes[id]), 0o644))
+		}
 	}
 	leads.kill()
 	// The next submission goes through a survivor while the election is under way.
