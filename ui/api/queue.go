@@ -45,7 +45,7 @@ type QueueQuery struct {
 	// order of the planner), metrics.NAME (last value), min.NAME, max.NAME, params.KEY; a leading "-" turns it round. What has
 	// no such value comes last either way. Empty is "-id".
 	Sort   string
-	Limit  int // 1 to 1000; 0 is 50
+	Limit  int // 1 to 10,000; 0 means 50
 	Cursor string
 }
 
