@@ -87,7 +87,7 @@ func TestAStoppedTrialEndsNormallyAndIsNotStoppedTwice(t *testing.T) {
 		t.Fatalf("before its machine has stopped it: %+v", e)
 	}
 	l.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCancelled, Message: message.Plain("SIGTERM")})
-	if e := l.experiment(1); !e.StoppedEarly() || e.Message.String() != "stopped early: behind" {
+	if e := l.experiment(1); !e.StoppedEarly() || e.Message.String() != "Stopped early: behind" {
 		t.Fatalf("after that: %+v", e)
 	}
 	if open, lost := l.state.View().Waits(&next); len(open) > 0 || lost != 0 {

@@ -3,7 +3,7 @@
 // but what is read.
 //
 //	m := message.New("state.held_by", "user", "ana")
-//	m.String()                // held by ana
+//	m.String()                // Held by ana
 //	m.In(message.Korean)      // 보류한 사람: ana
 package message
 

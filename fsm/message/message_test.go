@@ -21,7 +21,7 @@ import (
 
 func TestAMessageIsReadInBothLanguages(t *testing.T) {
 	m := message.New("state.held_by", "user", "ana")
-	if got := m.String(); got != "held by ana" {
+	if got := m.String(); got != "Held by ana" {
 		t.Errorf("English: %q", got)
 	}
 	if got := m.In(message.Korean); got != "보류한 사람: ana" {
@@ -67,12 +67,34 @@ func TestArgumentsAreReadBack(t *testing.T) {
 	state := message.New("plan.gpu_state_unknown", "state", odd)
 	uses := []message.Message{message.New("plan.gpus_in_state", "count", 1, "state", state), message.Plain(odd), message.New("plan.somebody")}
 	m := message.New("plan.with_uses", "uses", uses, "status", []any{})
-	if got, want := m.String(), " (1 "+odd+", "+odd+", somebody)"; got != want {
+	if got, want := m.String(), " (1 "+odd+"; "+odd+"; an unknown user)"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	for v, want := range map[any]string{true: "true", -1.5e30: "-1.5e+30", message.Word("held"): "held", time.Minute: "1m0s", nil: ""} {
 		if got := message.New("plan.gpu_state_unknown", "state", v).String(); got != want {
 			t.Errorf("%v is written %q", v, got)
+		}
+	}
+}
+
+func TestDurationsUseTheUnitsOfTheLanguage(t *testing.T) {
+	for _, c := range []struct{ value, en, ko string }{
+		{"11h25m7s", "11h25m", "11시간 25분"},
+		{"1h0m0s", "1h", "1시간"},
+		{"5m2s", "5m", "5분"},
+		{"4m59s", "4m59s", "4분 59초"},
+		{"45s", "45s", "45초"},
+		{"0s", "0s", "0초"},
+		{"1.5s", "1.5s", "1.5s"},
+		{"300ms", "300ms", "300ms"},
+		{"hold", "hold", "hold"},
+		{"", "", ""},
+	} {
+		for l, want := range map[message.Language]string{message.English: c.en, message.Korean: c.ko} {
+			catalogue := message.NewCatalogue(l, map[string]string{"x.y": "{d~}"})
+			if got := catalogue.Text(message.New("x.y", "d", c.value)); got != want {
+				t.Errorf("%q in %s: got %q, want %q", c.value, l, got, want)
+			}
 		}
 	}
 }
@@ -83,13 +105,13 @@ func TestErrorsSayTheirMessage(t *testing.T) {
 	if got := message.Of(err); got.Code() != "state.held_by" || !errors.Is(err, cause) {
 		t.Errorf("%v", got)
 	}
-	if got := message.Of(fmt.Errorf("hold: %w", err)); got != message.Plain("hold: held by ana") {
+	if got := message.Of(fmt.Errorf("hold: %w", err)); got != message.Plain("hold: Held by ana") {
 		t.Errorf("%#v", got)
 	}
 }
 
 var (
-	place  = regexp.MustCompile(`\{(\w+)[,;]?[|}]`)
+	place  = regexp.MustCompile(`\{(\w+)[,;~]?[|}]`)
 	hangul = regexp.MustCompile(`[가-힣]`)
 )
 
@@ -207,5 +229,19 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 		if !said[code] && !slices.Contains([]string{"words", "option", "setting"}, area) { // options and settings are tables, which have tests of their own
 			t.Errorf("nothing says %s: remove it from fsm/message/en and ko", code)
 		}
+	}
+}
+
+// Some code depends on the English text of a message rather than on its code.
+func TestTextsThatCodeDependsOn(t *testing.T) {
+	// API clients, released ones too, detect support for drain --now by this word.
+	for code, want := range map[string]bool{"api.drained_now": true, "api.drained": false} {
+		if got := message.New(code, "node", "gpu1").String(); strings.Contains(got, "stopped") != want {
+			t.Errorf(`%s is %q; it must contain "stopped" only for drain --now`, code, got)
+		}
+	}
+	// An attempt's outcome omits a reason that equals the name of its class.
+	if got := message.New("job.cancelled").String(); got != "cancelled" {
+		t.Errorf("job.cancelled is %q, want %q", got, "cancelled")
 	}
 }

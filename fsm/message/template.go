@@ -1,8 +1,10 @@
 package message
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -11,6 +13,7 @@ import (
 //
 //	{name}             the argument; lists are written "a, b and c"
 //	{name,} {name;}    a list written "a, b, c" or "a; b; c"
+//	{name~}            a duration such as 11h25m7s, written "11h25m" or "11시간 25분"
 //	{n|GPU|GPUs}       English: the first for 1, the second for other numbers
 //	{name|이|가}        Korean: the first after a final consonant, the second after a vowel
 //
@@ -22,6 +25,8 @@ type piece struct {
 	name string
 	// between stands between the items of a list; empty for the language's own way.
 	between string
+	// duration reports whether the argument is formatted as a duration.
+	duration bool
 	// one and other are what an argument chooses between.
 	chooses    bool
 	one, other string
@@ -38,8 +43,10 @@ func parse(text string) template {
 			break
 		}
 		name, choice, chooses := strings.Cut(text[from+1:to-1], "|")
-		p := piece{name: strings.TrimRight(name, ",;"), chooses: chooses}
-		if mark := name[len(p.name):]; mark != "" {
+		p := piece{name: strings.TrimRight(name, ",;~"), chooses: chooses}
+		if mark := name[len(p.name):]; mark == "~" {
+			p.duration = true
+		} else if mark != "" {
 			p.between = mark + " "
 		}
 		p.one, p.other, _ = strings.Cut(choice, "|")
@@ -57,7 +64,7 @@ func nextPlace(text string) (from, to int) {
 		}
 		rest := text[from+1:]
 		name := len(rest) - len(strings.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz0123456789_"))
-		if end := strings.IndexByte(rest, '}'); name > 0 && end >= name && (strings.IndexByte("}|", rest[name]) >= 0 || end == name+1 && strings.IndexByte(",;", rest[name]) >= 0) {
+		if end := strings.IndexByte(rest, '}'); name > 0 && end >= name && (strings.IndexByte("}|", rest[name]) >= 0 || end == name+1 && strings.IndexByte(",;~", rest[name]) >= 0) {
 			return from, from + end + 2
 		}
 	}
@@ -83,6 +90,8 @@ func (c *Catalogue) Text(m Message) string {
 		switch v := args[p.name]; {
 		case p.name == "":
 			b.WriteString(p.text)
+		case p.duration:
+			b.WriteString(c.duration(c.text(v, "")))
 		case !p.chooses:
 			b.WriteString(c.text(v, p.between))
 		case c.first(v):
@@ -118,6 +127,36 @@ func (c *Catalogue) text(v any, between string) string {
 		return c.list(v, between)
 	}
 	return fmt.Sprint(v)
+}
+
+// duration formats a Go duration string in the language's units. It omits units that are zero, and
+// seconds from five minutes up. Any other text is returned unchanged.
+func (c *Catalogue) duration(text string) string {
+	units, between := [...]string{"h", "m", "s"}, ""
+	if c.language == Korean {
+		units, between = [...]string{"시간", "분", "초"}, " "
+	}
+	var counts [3]uint64
+	rest := text
+	for i, unit := range [...]string{"h", "m", "s"} {
+		digits, after, found := strings.Cut(rest, unit)
+		if n, err := strconv.ParseUint(digits, 10, 32); found && err == nil {
+			counts[i], rest = n, after
+		}
+	}
+	if text == "" || rest != "" {
+		return text
+	}
+	if counts[0] > 0 || counts[1] >= 5 {
+		counts[2] = 0
+	}
+	var parts []string
+	for i, n := range counts {
+		if n > 0 {
+			parts = append(parts, strconv.FormatUint(n, 10)+units[i])
+		}
+	}
+	return cmp.Or(strings.Join(parts, between), "0"+units[2])
 }
 
 // list writes "a, b and c", or puts the same between all items.

@@ -78,8 +78,8 @@ func TestPreviewKnowsLimits(t *testing.T) {
 		user string
 		want string
 	}{
-		{"ana", "2 of 5 now; 3 wait, since ana uses 3 of 3 allowed GPUs (the limit for each person)"},
-		{"bob", "3 of 5 now; 2 wait, since bob uses 3 of 3 allowed GPUs (the limit for each person)"},
+		{"ana", "2 of 5 now; 3 would wait: GPU limit reached: ana is using 3 of 3 GPUs (the per-user limit)"},
+		{"bob", "3 of 5 now; 2 would wait: GPU limit reached: bob is using 3 of 3 GPUs (the per-user limit)"},
 	} {
 		f := sched.Preview(w.input(), c.user, &spec, 5)
 		if got := fmt.Sprintf("%d of 5 now; %s", f.Now, f.Waiting); got != c.want {

@@ -20,7 +20,7 @@ func TestInstancesAreGivenOneByOne(t *testing.T) {
 		t.Errorf("of three that want one, %d start", fit.Now)
 	}
 	id := w.submit(gpus(2), 1)[0]
-	if got := sched.Reason(w.input(), id).String(); len(sched.Make(w.input()).Assignments) != 0 || !strings.Contains(got, "(MIG)") {
+	if got := sched.Reason(w.input(), id).String(); len(sched.Make(w.input()).Assignments) != 0 || !strings.Contains(got, "MIG instances") {
 		t.Errorf("two at once: %s", got)
 	}
 	for _, c := range sched.Why(w.input(), id).Cards {

@@ -14,7 +14,7 @@ func TestAMachineSaysWhyItRunsNoExperiments(t *testing.T) {
 	w.join(fsm.Node{ID: "a", Name: "a", CPUSlots: 1, NoExec: true})
 	w.health["a"] = sched.Health{Node: "a", Unable: message.New("plan.node_cannot_end", "problem", message.New("trial.freeze"))}
 	id := w.submit(fsm.Spec{Command: []string{"true"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}, 1)[0]
-	if got := sched.Reasons(w.input(), []uint64{id})[id].String(); !strings.Contains(got, "processes cannot be frozen") {
+	if got := sched.Reasons(w.input(), []uint64{id})[id].String(); !strings.Contains(got, "cannot freeze processes") {
 		t.Errorf("it waits because %q", got)
 	}
 }

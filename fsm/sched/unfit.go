@@ -44,6 +44,8 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 		return reasons[0]
 	case len(reasons) == 0:
 		return message.New("plan.cluster_size", "nodes", fit)
+	case fit == 0 && !slices.ContainsFunc(groups, func(g group) bool { return g.state.Code() != "plan.node_no_kit" }):
+		return message.New("plan.no_node_has_kit")
 	case fit > 0:
 		return message.New("plan.few_nodes_fit", "fit", fit, "nodes", len(verdicts), "reasons", reasons)
 	}

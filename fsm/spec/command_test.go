@@ -144,7 +144,7 @@ func TestOneWordForAWholeCommand(t *testing.T) {
 		"python3 /x/train.py --lr 0.1": true, "echo test > output.txt": true, "/opt/my tools/run": false, "train": false, "./a b": false,
 	} {
 		_, err := command([]string{word}, spec.Request{})
-		if got := err != nil && strings.Contains(err.Error(), "leave out the quotes"); got != refused {
+		if got := err != nil && strings.Contains(err.Error(), "remove the quotes"); got != refused {
 			t.Errorf("%s: %v", word, err)
 		}
 	}
@@ -213,12 +213,12 @@ func TestSet(t *testing.T) {
 		{"model=\"x # y\"", "# tail\n=># tail\nmodel: \"x # y\"\n"},
 		{"cvlab.priority=high", "# tail\n=># tail\ncvlab: {priority: high}\n"},
 		{"on=1", "# tail\n=># tail\n\"on\": 1\n"},
-		{"lr.x=1", "refused: lr is not a map"},
-		{"nothing", "refused: is not key=value"},
-		{"=1", "refused: is not key=value"},
-		{"a..b=1", "refused: is not key=value"},
-		{"a=[1", "refused: is not YAML"},
-		{"a=*x", "refused: is not YAML"},
+		{"lr.x=1", "refused: lr, which is not a map"},
+		{"nothing", "refused: expected key=value"},
+		{"=1", "refused: expected key=value"},
+		{"a..b=1", "refused: expected key=value"},
+		{"a=[1", "refused: is not valid YAML"},
+		{"a=*x", "refused: is not valid YAML"},
 		{"a=\x00", "refused: NUL"},
 	} {
 		t.Run(c.set, func(t *testing.T) {

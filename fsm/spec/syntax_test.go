@@ -47,7 +47,7 @@ func TestProblemsAreReadInKorean(t *testing.T) {
 	for text, want := range map[string][2]string{
 		"device: [0, 1]\ncvlab: {gpus: 3}": {"GPU 3개를 요청했지만 device는 GPU 2개를 요청함", "둘 중 하나를 지우세요"},
 		"cvlab: {env: [A]}":                {"리스트: 맵(키: 값)이 아님", "{WANDB_MODE: offline}처럼 이름과 값으로 쓰세요"},
-		"a: *x":                            {"YAML 문법 오류: 앵커 'x'가 없음", "* 나 & 로 시작하는 텍스트는 따옴표로 묶으세요"},
+		"a: *x":                            {"YAML 문법 오류: 앵커 'x'가 없음", "* 나 & 로 시작하는 문자열은 따옴표로 묶으세요"},
 	} {
 		_, err := parse(text, spec.Request{})
 		bad, ok := errors.AsType[*spec.Error](err)

@@ -18,11 +18,12 @@ func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
 	}
 	held := message.New("state.held_by", "user", "ana")
 	values := []any{
+		"11h25m7s", "5m2s", "1m30s", "0s", "1.5s",
 		"ana", "민지", "서준", "gpu-1", "gpu-2", "", "RuntimeError: CUDA out of memory", 0, 1, 2, 10, 2.5, 1e-7, true, nil, message.Word("held"), message.Word("unheard"),
 		held, message.Plain("loss is NaN"), message.New("newer.code", "n", 1), []string{"gpu-1"}, []string{"a", "b", "수민"}, []message.Message{held, held}, []message.Word{"low", "high"}, []string{},
 	}
 	said := []message.Message{held, message.New("newer.code"), message.New("newer.code", "user", "ana"), message.New("state.held_by")}
-	place := regexp.MustCompile(`\{([a-z0-9_]+)[|},;]`)
+	place := regexp.MustCompile(`\{([a-z0-9_]+)[|},;~]`)
 	for _, code := range slices.Sorted(maps.Keys(templates)) {
 		places := place.FindAllStringSubmatch(templates[code], -1)
 		for i := range values {

@@ -5,13 +5,13 @@ import type { Message } from "../api.gen";
 
 type Coded = Exclude<Message, string>;
 
-/** Korean texts by code with places for arguments: {name}, {name;} for a list with semicolons, {name|이|가} for what follows a final consonant or a vowel. */
+/** Korean texts by code with places for arguments: {name}, {name;} for a list with semicolons, {name~} for a duration, {name|이|가} for what follows a final consonant or a vowel. */
 export type Templates = Readonly<Record<string, string>>;
 
 /** A part of a text; English is marked, so that it is read aloud as such. */
 export interface Piece { text: string; english: boolean }
 
-const place = /\{([a-z0-9_]+)(?:([,;]?)|(\|)([^|}]*)\|?([^}]*))\}/; // any other brace means itself
+const place = /\{([a-z0-9_]+)(?:([,;~]?)|(\|)([^|}]*)\|?([^}]*))\}/; // any other brace means itself
 
 /** The Korean of a message. */
 export function render(m: Coded, templates: Templates): Piece[] {
@@ -22,8 +22,10 @@ export function render(m: Coded, templates: Templates): Piece[] {
   for (let i = 0; i < parts.length; i += 6) {
     if (i) {
       const [name, mark, chooses, one, other] = parts.slice(i - 5, i);
-      const value = argument(m.args?.[name!], templates, mark || ",");
-      if (!chooses) out.push(...value);
+      const value = argument(m.args?.[name!], templates, mark === ";" ? ";" : ",");
+      const span = mark === "~" && duration(plain(value));
+      if (span) out.push({ text: span, english: false });
+      else if (!chooses) out.push(...value);
       else out.push({ text: (endsInConsonant(plain(value)) ? one : other) ?? "", english: false });
     }
     out.push({ text: parts[i]!, english: false });
@@ -37,6 +39,14 @@ function argument(v: unknown, templates: Templates, mark = ","): Piece[] {
   if (code) return render(v as Coded, templates);
   const text = word ? templates[`words.${word}`] || word : String(v ?? "");
   return [{ text, english: /[a-z]+ [a-z]+/i.test(text) && !hangul.test(text) }]; // a name alone is read well in any language
+}
+
+/** Formats a Go duration string in Korean units, without seconds from five minutes up. Returns undefined for any other text. */
+function duration(text: string): string | undefined {
+  const match = text ? /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text) : null;
+  if (!match) return undefined;
+  const [hours = 0, minutes = 0, seconds = 0] = match.slice(1).map((digits) => Number(digits ?? 0));
+  return [hours && `${hours}시간`, minutes && `${minutes}분`, !hours && minutes < 5 && seconds && `${seconds}초`].filter(Boolean).join(" ") || "0초";
 }
 
 export const hangul = /[가-힣]/;
