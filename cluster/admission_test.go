@@ -43,7 +43,7 @@ func TestAJoinThatIsRefusedSaysWhy(t *testing.T) {
 		token mesh.JoinToken
 		says  string
 	}{
-		{"used", once, "used already"},
+		{"used", once, "already been used"},
 		{"expired", expired, "expired"},
 		{"wrong secret", wrong, "not accepted"},
 		{"of another cluster", foreign, "belongs to another cluster"},

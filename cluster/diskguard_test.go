@@ -141,7 +141,7 @@ func TestALeaderOnAFullDiskUsesItsReserveThenStops(t *testing.T) {
 	}
 	for _, f := range followers {
 		eventually(t, "the others know that its disk is full", func() bool { return f.member.diskOf(leader.member.ID()) == raftlog.DiskFull })
-		if note := f.member.DiskNote(); note.String() != leader.name+" is out of disk space; free some there" {
+		if note := f.member.DiskNote(); note.String() != leader.name+" is out of disk space; free up space there" {
 			t.Errorf("note %q", note)
 		}
 	}
@@ -225,9 +225,9 @@ func TestNoExperimentsAreTakenWhileAMajorityHasNoRoom(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
 	first := submit(t, leader, "a repeat gets its answer")
-	want := followers[0].name + " and " + followers[1].name + " are out of disk space; free some there"
+	want := followers[0].name + " and " + followers[1].name + " are out of disk space; free up space there"
 	if followers[0].name > followers[1].name {
-		want = followers[1].name + " and " + followers[0].name + " are out of disk space; free some there"
+		want = followers[1].name + " and " + followers[0].name + " are out of disk space; free up space there"
 	}
 	followers[0].member.PublishHealth([]byte(raftlog.DiskFull))
 	submit(t, leader, "one may be full")

@@ -57,10 +57,10 @@ func TestWaitsFor(t *testing.T) {
 		silent []string
 		want   string
 	}{
-		{0, nil, "another machine of its cluster"},
+		{0, nil, "another machine in its cluster"},
 		{2, []string{"gpu2"}, "gpu2"},
 		{3, []string{"gpu2", "gpu3"}, "gpu2 or gpu3"},
-		{3, []string{"gpu2"}, "the election of a leader"},
+		{3, []string{"gpu2"}, "a leader election"},
 		{5, []string{"gpu2", "gpu3", "gpu4", "gpu5"}, "2 of gpu2, gpu3, gpu4 and gpu5"},
 		{5, []string{"gpu3", "gpu4", "gpu5"}, "one of gpu3, gpu4 and gpu5"},
 	} {

@@ -51,7 +51,7 @@ func labOfBefore(t *testing.T, after time.Duration) []*machine {
 func raises(m *machine) (versions []string) {
 	for line := range m.member.State().View().Audit(0) {
 		if line.Kind == "raise" {
-			versions = slices.Insert(versions, 0, strings.TrimPrefix(line.Sentence.String(), "raised the state to version "))
+			versions = slices.Insert(versions, 0, strings.TrimPrefix(line.Sentence.String(), "raised the state version to "))
 		}
 	}
 	return versions

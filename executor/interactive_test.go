@@ -235,11 +235,11 @@ func TestIdleTerminalEnds(t *testing.T) {
 	b := newBench(t)
 	b.shell("1-1", 3*time.Second, "sh", "-i")
 	s := b.look("1-1", "&from=0")
-	s.until("Any key")
+	s.until("Press any key")
 	s.typeIn("\r")
-	s.until("it goes on")
+	s.until("the experiment continues")
 	s.shown.Reset()
-	s.until("Any key")
+	s.until("Press any key")
 	if code := s.code(); code != 129 { // SIGHUP, as when a terminal closes
 		t.Errorf("exit code %d", code)
 	}

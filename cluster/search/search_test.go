@@ -128,13 +128,13 @@ func TestWhoIsStopped(t *testing.T) {
 		{fsm.StopHalving, fsm.Max, 0.1, []float64{0.9}, ""},
 		{fsm.StopHalving, fsm.Max, 0.9, []float64{0.9, 0.9}, ""},
 		{fsm.StopHalving, fsm.Max, 0.8, []float64{0.1, 0.9, 0.2}, ""},
-		{fsm.StopHalving, fsm.Max, 0.8, []float64{0.1, 0.80001}, "at step 6 its best m was 0.8, rank 2 of 3 trials; successive halving keeps the best 1 there, which have 0.80001 or better"},
+		{fsm.StopHalving, fsm.Max, 0.8, []float64{0.1, 0.80001}, "at step 6, its best m was 0.8 (rank 2 of 3 trials); successive halving keeps the top 1, with 0.80001 or better"},
 		{fsm.StopHalving, fsm.Min, 0.8, []float64{0.9, nan}, ""},
 		{fsm.StopMedian, fsm.Min, 2, []float64{1, 3}, ""},
-		{fsm.StopMedian, fsm.Min, 2.5, []float64{3, 1, 2}, "at step 6 its best m was 2.5, rank 3 of 4 trials; the median of the others is 2"},
+		{fsm.StopMedian, fsm.Min, 2.5, []float64{3, 1, 2}, "at step 6, its best m was 2.5 (rank 3 of 4 trials); the median of the others is 2"},
 		{fsm.StopMedian, fsm.Min, 2.5, []float64{nan, 1, nan}, ""},
 		{fsm.StopMedian, fsm.Min, nan, []float64{nan}, ""},
-		{fsm.StopMedian, fsm.Min, nan, []float64{7}, "at step 6 its m was no number, while 1 other trial has a value there"},
+		{fsm.StopMedian, fsm.Min, nan, []float64{7}, "at step 6, its m was NaN, while 1 other trial has a value"},
 	} {
 		s := &fsm.Search{Stop: c.rule, Goal: c.goal, Metric: "m", Factor: 3}
 		if got := Judge(s, fsm.Check{Step: 6, Best: fsm.Real(c.own)}, c.others).String(); got != c.want {

@@ -12,30 +12,30 @@ func TestAccountsFromTheCommandLine(t *testing.T) {
 		want string // in what it says
 		code int
 	}{
-		{"cluster accounts", "all experiments run", 0},
+		{"cluster accounts", "all experiments ", 0},
 		{"cluster accounts everybody", `"person" or "node"`, 2},
 		{"cluster accounts --ids 5", "FIRST-LAST", 2},
 		{"cluster accounts --ids 100000-200000", "containers", 1},
 		{"cluster accounts person --ids 2100000000-2100000999 --allow-setuid", "", 0},
 		{"cluster accounts --json", `"last_id": 2100000999`, 0},
 		{"cluster", "accounts ", 0},
-		{"user account ana kim.ana", "neither a token nor experiments", 1},
+		{"user account ana kim.ana", "has no tokens or experiments", 1},
 		{"token create --user ana", "cvu_", 0},
 		{"user account ana", "Missing Unix account name", 2},
-		{"user account ana 0", "not the name of a Unix account", 1},
+		{"user account ana 0", "not a valid Unix account name", 1},
 		{"user account ana kim.ana", "run as kim.ana", 0},
 		{"user list", "kim.ana", 0},
 		{"user sign-in ana kim2031", "cvlab user bind ana SUBJECT", 1},
 		{"user sign-in ana ana@uni.example", "is bound to ana", 0},
 		{"user list", "ana@uni.example", 0},
 		{"user bind ana 17", "cvlab cluster sign-in set", 1},
-		{"user unbind ana", "not bound", 0},
+		{"user unbind ana", "no longer bound", 0},
 		{"token list", "PARENT", 0},
 		{"user remove", "Missing user name", 2},
 		{"user remove nobody", "cvlab user list", 1},
-		{"user remove ana", "ana is removed", 0},
+		{"user remove ana", "removed ana", 0},
 		{"user remove ana --json", `"running": []`, 0},
-		{"cluster accounts node --allow-setuid=false", "all experiments run", 0},
+		{"cluster accounts node --allow-setuid=false", "all experiments ", 0},
 	} {
 		out, errs, code := m.cvlab(strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(out+errs, c.want) {

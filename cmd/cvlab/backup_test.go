@@ -80,7 +80,7 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	work(old)
 	old.kill()
 
-	lost := []string{"cvlab secret set OWN_KEY", "cvlab secret set --project cats TEAM_KEY", "password of the mail server"}
+	lost := []string{"cvlab secret set OWN_KEY", "cvlab secret set --project cats TEAM_KEY", "mail server password"}
 	l.must(os.Remove(filepath.Join(old.dir, "identity.key")))
 	old.expect(t, 0, say("recover"), lost...)
 
@@ -90,7 +90,7 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	if out := fresh.must("secret", "list"); strings.Count(out, "set it again") != 2 {
 		t.Errorf("the list does not ask for both:\n%s", out)
 	}
-	fresh.wantMailProblem("cannot open the password")
+	fresh.wantMailProblem("cannot decrypt the mail server password")
 	set(fresh)
 	work(fresh)
 }

@@ -40,7 +40,7 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	l.machine("m3", with("poor")...).join(l.machines[0], l.joinToken(1, time.Hour))
 	l.waitVoters(3)
 	first, poor := l.machines[0], l.machines[2]
-	const missing = "cvlab-kit does not start: ModuleNotFoundError: No module named 'framework'"
+	const missing = "cvlab-kit fails to start: ModuleNotFoundError: No module named 'framework'"
 	l.eventually(30*time.Second, "the kits to be tried", func() bool {
 		devices, err := first.client().Devices(t.Context())
 		return err == nil && len(devices) == 3 && slices.ContainsFunc(devices[2].Faults, func(s string) bool { return strings.Contains(s, missing) })
@@ -58,11 +58,11 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	}
 	// No kit proves this one beforehand. What m3 has failed is run again, and costs no retries.
 	ran = l.complete(first, api.AddRequest{Config: sweep + `cvlab: {command: 'if [ "$CVLAB_NODE" = m3 ]; then echo no data set here; exit 1; fi; sleep 1'}` + "\n"})
-	if out := first.must("devices"); ran["m3"] == 0 || !strings.Contains(out, "m3: gets no more of this") || !strings.Contains(out, "no data set here") {
+	if out := first.must("devices"); ran["m3"] == 0 || !strings.Contains(out, "m3: Scheduling paused") || !strings.Contains(out, "no data set here") {
 		t.Errorf("m3 ran %d, and nobody is told why it gets no more:\n%s", ran["m3"], out)
 	}
 	first.must("resume", "m3")
-	if out := first.must("devices"); strings.Contains(out, "gets no more") {
+	if out := first.must("devices"); strings.Contains(out, "Scheduling paused") {
 		t.Errorf("a person's word does not bring m3 back:\n%s", out)
 	}
 

@@ -69,7 +69,7 @@ func TestDamageStory(t *testing.T) {
 	said, code := c.runs([]string{"CVLAB_TEST_MACHINE=B"}, "up")
 	refusedWith(t, said, code, "copied from another machine", "cvlab reset-identity")
 	said, code = c.runs(nil, "up")
-	refusedWith(t, said, code, "another machine uses this node's key at "+m2.mesh)
+	refusedWith(t, said, code, "another machine at "+m2.mesh+" uses this node's key")
 	c.must("reset-identity")
 	c.join(m1, l.joinToken(1, time.Hour))
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 4 || len(s.Problems) != 0 {

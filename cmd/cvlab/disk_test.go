@@ -127,7 +127,7 @@ func TestFullDisksAreToldByName(t *testing.T) {
 	if names[0] > names[1] {
 		names[0], names[1] = names[1], names[0]
 	}
-	want := fmt.Sprintf("%s and %s are out of disk space; free some there", names[0], names[1])
+	want := fmt.Sprintf("%s and %s are out of disk space; free up space there", names[0], names[1])
 	for _, m := range full {
 		m.fill()
 	}

@@ -34,7 +34,7 @@ func TestDrainNowEmptiesAMachine(t *testing.T) {
 	l.letGo()
 	d := l.waitStatus(others[0], id, fsm.Completed)
 	first := d.Attempts[0]
-	if len(d.Attempts) != 2 || first.Class != fsm.ClassPreempted || d.Attempts[1].Node != others[0].name || !strings.Contains(first.Sentence, "node "+host.name+" was drained by") {
+	if len(d.Attempts) != 2 || first.Class != fsm.ClassPreempted || d.Attempts[1].Node != others[0].name || !strings.Contains(first.Sentence, "Machine "+host.name+" was drained by") {
 		t.Errorf("attempts %+v", d.Attempts)
 	}
 	l.wantNoInterleaving(id)

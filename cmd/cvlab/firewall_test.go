@@ -54,7 +54,7 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 		}
 	}
 	s := first.cluster()
-	if s.Voters != 1 || !strings.Contains(s.Note, "m1 alone decides") || s.Tolerates != 0 {
+	if s.Voters != 1 || !strings.Contains(s.Note, "m1 is the only voter") || s.Tolerates != 0 {
 		t.Errorf("%d voters, tolerates %d: %s", s.Voters, s.Tolerates, s.Note)
 	}
 	if out, err := closed.try("doctor"); !strings.Contains(out, "cannot reach this machine") {
@@ -69,7 +69,7 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	closed.openFirewall()
 	h.eventually(30*time.Second, "its terminal says that it is reached, and welcomes", func() bool {
 		said := closed.said()
-		return strings.Contains(said, "the cluster reaches this machine now") && strings.Contains(said, "submit   cvlab run")
+		return strings.Contains(said, "the cluster can now reach this machine") && strings.Contains(said, "submit   cvlab run")
 	})
 	h.eventually(30*time.Second, "it votes", func() bool { s := first.cluster(); return s.Voters == 3 && s.Tolerates == 1 })
 	first.must("run", "--device", closed.name, "--follow", "--", "true")
@@ -81,6 +81,6 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	h.eventually(20*time.Second, "its terminal says so", func() bool { return strings.Contains(closed.said(), "cannot reach this machine") })
 	h.eventually(20*time.Second, "no more machine may die", func() bool {
 		s := first.cluster()
-		return s.Tolerates == 0 && strings.Contains(s.Note, "2 of 3 voters answer")
+		return s.Tolerates == 0 && strings.Contains(s.Note, "2 of 3 voters are online")
 	})
 }

@@ -165,7 +165,7 @@ func TestGangSurvivesAMachine(t *testing.T) {
 	l.eventually(60*time.Second, "twenty epochs", func() bool { return len(l.epochs(id)[1][1]) >= 20 })
 	big := l.submit(l.machines[0], api.AddRequest{Command: []string{"true"}, Device: "cpu", Nodes: 4})
 	l.eventually(20*time.Second, "the reason of one that is too big", func() bool {
-		return strings.HasPrefix(l.machines[0].must("why", word(big)), "needs 4 machines with 1 free CPU slot each; the cluster has 3 machines\n")
+		return strings.HasPrefix(l.machines[0].must("why", word(big)), "Needs 4 machines with 1 free CPU slot each; the cluster has only 3 machines\n")
 	})
 	d := l.get(l.machines[0], id)
 	if len(d.Nodes) != 2 || d.Nodes[0] == d.Nodes[1] {

@@ -111,7 +111,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	})
 	l.eventually(30*time.Second, "it to run", func() bool {
 		out, _, _ := u.cvlab("show", "1")
-		return strings.Contains(out, "runs on")
+		return strings.Contains(out, "running on")
 	})
 	cluster := func() string {
 		out, _, _ := u.cvlab("cluster", "--json")
@@ -136,7 +136,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	if d := cmp.Diff(want, systemd.InstalledWords(path)); d != "" {
 		t.Errorf("the service runs with other options:\n%s", d)
 	}
-	if out, _, _ := u.cvlab("show", "1"); !strings.Contains(out, "runs on") || strings.Contains(out, "\n2 ") || cluster() != before {
+	if out, _, _ := u.cvlab("show", "1"); !strings.Contains(out, "running on") || strings.Contains(out, "\n2 ") || cluster() != before {
 		t.Errorf("it was not kept:\n%s", out)
 	}
 	journal, err := os.ReadFile(filepath.Join(u.home, "journal"))

@@ -135,7 +135,7 @@ func TestKilledWorkersExperimentGoesOnElsewhere(t *testing.T) {
 	l.beating(id, 20*time.Second)
 	l.letGo()
 	d := l.waitStatus(others[0], id, fsm.Completed)
-	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, "was not heard for") {
+	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, "went offline (no response for") {
 		t.Errorf("attempts %+v", d.Attempts)
 	}
 	l.wantNoInterleaving(id)
@@ -159,9 +159,9 @@ func TestQuorumLostRestartsNothing(t *testing.T) {
 			l.frozen(id, 30*time.Second)
 			l.eventually(10*time.Second, "its node to say that it is frozen", func() bool {
 				d := l.get(host, id)
-				return d.FrozenSince != nil && d.Attempts[0].FrozenSince != nil && strings.Contains(d.Reason, "no contact with the cluster for 8s")
+				return d.FrozenSince != nil && d.Attempts[0].FrozenSince != nil && strings.Contains(d.Reason, "no cluster contact for 8s")
 			})
-			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "frozen since ") || !strings.Contains(out, "it resumes when the node reconnects") {
+			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "Frozen since ") || !strings.Contains(out, "resumes when the node reconnects") {
 				t.Errorf("without a leader show ends with exit code %d and says:\n%s%s", code, errs, out)
 			}
 		} else {

@@ -107,7 +107,7 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	gone, through := others[0], others[1]
 	id := l.submit(through, api.AddRequest{Command: l.job("600", 0), Device: gone.name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(id)) == 1 })
-	if _, errs, code := through.cvlab("remove", gone.name); code != exitFailed || !strings.Contains(errs, "may still run") {
+	if _, errs, code := through.cvlab("remove", gone.name); code != exitFailed || !strings.Contains(errs, "may still be running") {
 		t.Errorf("removed while it runs something: exit code %d, %q", code, errs)
 	}
 	through.must("remove", gone.name, "--it-is-off")

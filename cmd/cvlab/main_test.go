@@ -123,7 +123,7 @@ func TestNoServer(t *testing.T) {
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	var out, errs bytes.Buffer
 	code := run([]string{"queue"}, strings.NewReader(""), &out, &errs)
-	want := "cvlab: no cvlab server answers at http://127.0.0.1:1: connection refused\n" +
+	want := "cvlab: cannot reach a cvlab server at http://127.0.0.1:1: connection refused\n" +
 		"On a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000\n" +
 		"Learn more: cvlab help troubleshooting#no-cvlab-server-answers\n"
 	if code != exitUnreachable || errs.String() != want {

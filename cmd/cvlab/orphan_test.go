@@ -35,7 +35,7 @@ func TestRestoredFactsFreezeWhatTheyForgot(t *testing.T) {
 	if err := syscall.Kill(pid, 0); err != nil {
 		t.Errorf("the forgotten process is gone: %v", err)
 	}
-	want := fmt.Sprintf("Frozen orphan attempt %s of experiment %d on m1: attempt %s is not from before epoch", token, id, token)
+	want := fmt.Sprintf("Frozen orphan attempt %s of experiment %d on m1: attempt %s does not predate epoch", token, id, token)
 	l.eventually(20*time.Second, "the stray to be shown", func() bool { return strings.Contains(m.must("devices"), want) })
 	m.kill()
 	m.restart() // and still after the next start

@@ -304,6 +304,14 @@ func (r release) compareRecords(m *machine) {
 	}
 }
 
+// rewordedSinceFirstRelease maps the first release's messages to their current wording.
+var rewordedSinceFirstRelease = strings.NewReplacer(
+	"reached its time limit on", "timed out on",
+	"was assigned to", "assigned to",
+	"was cancelled on", "cancelled on",
+	"waits until experiment 8 has completed", "Waiting for experiment 8 to complete",
+)
+
 // equivalent reports whether a field of a response changed in a way that loses nothing stored.
 func equivalent(key string, was, now any) bool {
 	switch key {
@@ -313,6 +321,8 @@ func equivalent(key string, was, now any) bool {
 		return true
 	case "best": // guessed since version 8 for a project without a chosen metric
 		return was == nil
+	case "reason", "sentence", "what": // the first release returned these without codes
+		return rewordedSinceFirstRelease.Replace(fmt.Sprint(was)) == now
 	case "index": // of the last change, which includes measuring a run's files
 		before, _ := was.(float64)
 		after, ok := now.(float64)
@@ -331,7 +341,11 @@ func (m *machine) holds(at string, want, got any) {
 	switch want := want.(type) {
 	case map[string]any:
 		now, _ := got.(map[string]any)
+		codes, _ := want["codes"].(map[string]any)
 		for key, v := range want {
+			if text, _ := now[key].(string); codes[key] != nil && text != "" {
+				continue // the wording may change; the code and its arguments are compared instead
+			}
 			if !equivalent(key, v, now[key]) {
 				m.holds(at+"."+key, v, now[key])
 			}

@@ -28,21 +28,21 @@ func TestReportsAndViewsFromTheCommandLine(t *testing.T) {
 		code       int
 	}{
 		{"report list", "No reports", 0},
-		{"report save --dry-run " + wrong, "wrong.md:5: there is no option metric; did you mean metrics?", exitUsage},
+		{"report save --dry-run " + wrong, "wrong.md:5: unknown option metric; did you mean metrics?", exitUsage},
 		{"report save " + file("euc-kr.md", "ok\n\xc1\xd6\xb0\xa3\n"), "euc-kr.md:2: invalid UTF-8", exitUsage},
 		{"report save " + wrong, "Saved report 1, revision 1: 주간 보고 (/reports/1) " + wrong + ":5:", 0},
 		{"report save --id 1 --project cats " + right, "revision 2: 주간 보고", 0},
-		{"report save --id 1 --revision 1 " + wrong, "has saved revision 2 meanwhile", 1},
+		{"report save --id 1 --revision 1 " + wrong, "saved revision 2 in the meantime", 1},
 		{"report show 1", "# 주간 보고 ```chart project: cats metrics: val_acc ``` Revision 2 by", 0},
 		{"report export 1 --language ko -o " + html, "Wrote " + html, 0},
 		{"report rm 1", "cvlab report restore 1", 0},
 		{"report list --deleted", "주간 보고", 0},
-		{"report restore 1", "is restored", 0},
+		{"report restore 1", "restored report 1", 0},
 		{"report list --project cats", "cats 2", 0},
 		{"report show one", "Invalid report ID", exitUsage},
 		{"view save Failed /queue?state=failed", "Saved view 1", 0},
 		{"view list", "/queue?state=failed", 0},
-		{"view rm 1", "view 1 is deleted", 0},
+		{"view rm 1", "deleted view 1", 0},
 		{"view list", "No shared saved views", 0},
 	} {
 		stdout, stderr, code := m.cvlab(strings.Fields(c.args)...)

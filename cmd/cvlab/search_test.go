@@ -38,7 +38,7 @@ func TestSearchFromTheCommandLine(t *testing.T) {
 	}
 	m.must("release", "1-3")
 	says(m.must("wait", "--sweep", "1"), "3 cancelled", "(stopped early)")
-	says(m.must("show", "3"), "lr1.0e-9", "stopped early: at step", "rank 3 of 3 trials")
+	says(m.must("show", "3"), "lr1.0e-9", "Stopped early: at step", "rank 3 of 3 trials")
 	says(m.must("search", "2"), "1: 2 completed, 1 stopped early", "highest accuracy (guessed)", "best       experiment")
 
 	m.must("rerun", "--hold", "3")

@@ -216,7 +216,7 @@ func TestShell(t *testing.T) {
 	_, own, err := net.SplitHostPort(works.http)
 	l.must(err)
 	no := other.window("forward", "1", "0:"+own) // that of the node itself
-	no.until("no process of this experiment listens on port " + own + ` yet\s+start the server`)
+	no.until("no process in this experiment is listening on port " + own + ` yet\s+start the server`)
 	no.typeIn("\x03")
 	no.code()
 

@@ -72,7 +72,7 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 	for _, args := range [][]string{{"queue"}, {"queue", "--json"}, {"show", "1"}, {"show", "99"}} {
 		out, errs, code := first.cvlab(args...)
 		line, _, _ := strings.Cut(errs, "\n")
-		if code != exitUnreachable || !strings.HasPrefix(line, "as of ") || !strings.HasSuffix(line, "this cluster has no leader; m2 waits for m1 or m3") {
+		if code != exitUnreachable || !strings.HasPrefix(line, "as of ") || !strings.HasSuffix(line, "the cluster has no leader; m2 is waiting for m1 or m3") {
 			t.Errorf("cvlab %v: exit code %d\n%s%s", args, code, errs, out)
 		}
 	}

@@ -85,7 +85,7 @@ func storyWait(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("run --gpus 1 --name small -- true"), "experiment 2")
 	l.eventually(10*time.Second, "a reason", func() bool { return strings.Contains(m.must("why", "2"), "of 2 GPUs") })
 	m.expect(t, 0, say("why 2"), "m1", "0 of 2 GPUs", "experiment 1")
-	m.expect(t, 0, say("queue"), "1 pending, 1 running", "big", "small", "m1 (2 GPUs)", "needs 1 GPU")
+	m.expect(t, 0, say("queue"), "1 pending, 1 running", "big", "small", "m1 (2 GPUs)", "Needs 1 GPU")
 	m.expect(t, 0, say("show 1"), "running", "2 GPUs", "ATTEMPT", "m1")
 	m.expect(t, 0, say("devices"), "m1", "busy", "Simulated")
 	m.expect(t, 0, []string{"__complete", "show", "1", ""}, "2\tsmall, pending\n")
@@ -162,7 +162,7 @@ func storySubmit(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("logs %s", a), "hello from m1")
 	limited := m.added(t, say("--device cpu --time-limit 1s -- sleep 100")...)
 	l.ended(m, limited, fsm.Failed)
-	m.expect(t, 0, say("why %s", limited), "time limit")
+	m.expect(t, 0, say("why %s", limited), "Time limit exceeded")
 }
 
 // A config with a mistake is refused with its place; the seed's own is accepted, and its author is warned.
@@ -345,7 +345,7 @@ func TestRoles(t *testing.T) {
 	if code, text := page(server); code != http.StatusOK || !strings.Contains(text, "<html") {
 		t.Errorf("the server's page: status %d %q", code, text)
 	}
-	if code, text := page(worker); code != http.StatusNotFound || strings.Contains(text, "<html") || !strings.Contains(text, "there is no") {
+	if code, text := page(worker); code != http.StatusNotFound || strings.Contains(text, "<html") || !strings.Contains(text, "no such route") {
 		t.Errorf("the worker serves status %d %q, want 404 and a sentence", code, text)
 	}
 	said, err := os.ReadFile(worker.dir + ".log")

@@ -169,11 +169,11 @@ func TestUpgrade(t *testing.T) {
 		name, want string
 		content    []byte
 	}{
-		{"text", "no cvlab that runs here", []byte("not a program\n")},
-		{"nothing", "no cvlab that runs here", nil},
-		{"truncated", "no cvlab that runs here", good[:1<<20]},
-		{"foreign", "the program is for linux/", foreign},
-		{"another-program", "no cvlab that runs here", []byte("#!/bin/sh\necho 1.0\n")},
+		{"text", "not a cvlab binary that runs on this machine", []byte("not a program\n")},
+		{"nothing", "not a cvlab binary that runs on this machine", nil},
+		{"truncated", "not a cvlab binary that runs on this machine", good[:1<<20]},
+		{"foreign", "the binary is for linux/", foreign},
+		{"another-program", "not a cvlab binary that runs on this machine", []byte("#!/bin/sh\necho 1.0\n")},
 		{"too-new", "state versions 98 to 99", fmt.Appendf(nil, script, 98, 99)},
 	} {
 		if _, errs, code := asked.cvlab("upgrade", l.programFile(c.name, c.content)); code != exitFailed || !strings.Contains(errs, c.want) || !strings.Contains(errs, "no machine was upgraded") {

@@ -143,7 +143,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	l.waitVersion(fsm.Newest)
 	l.sameReplicas()
 	later := l.submit(first, api.AddRequest{Command: []string{"true"}, Name: "later", Hold: true})
-	if got := l.get(first, later); got.Message != "held at submission" || got.Codes["message"].Code() != "state.held_at_submission" {
+	if got := l.get(first, later); got.Message != "Held at submission" || got.Codes["message"].Code() != "state.held_at_submission" {
 		t.Errorf("a new message is %q with the codes %v", got.Message, got.Codes)
 	}
 

@@ -23,7 +23,7 @@ func TestGPUsAreJudged(t *testing.T) {
 		{"none", gpu.Reading{}, 0, true, "CPU"},
 		{"no driver", gpu.Reading{}, 2, false, "2 NVIDIA GPUs"},
 		{"well", gpu.Reading{Source: "nvml", GPUs: []gpu.GPU{card(gpu.OK), card(gpu.OK)}}, 2, true, "2 × RTX"},
-		{"a fault with a remedy", gpu.Reading{GPUs: []gpu.GPU{{Index: 2, State: gpu.Bad, Trouble: message.New("gpu.needs_restart", "gpu", 2)}}}, 1, false, "GPU 2 has had a fault, and gets no more work"},
+		{"a fault with a remedy", gpu.Reading{GPUs: []gpu.GPU{{Index: 2, State: gpu.Bad, Trouble: message.New("gpu.needs_restart", "gpu", 2)}}}, 1, false, "GPU 2 is out of service after a fault"},
 		{"one fell off the bus", gpu.Reading{GPUs: []gpu.GPU{card(gpu.OK), card(gpu.Lost)}}, 1, false, "lost"},
 	} {
 		if f := judgeGPUs(c.r, c.cards, 0); f.OK != c.ok || !strings.Contains(f.Detail, c.says) || f.OK != (f.Fix == "") {

@@ -194,7 +194,7 @@ func TestExperimentsRunAsWhoSubmittedThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := m.WaitStatus(bob.submit("id"), fsm.Failed)
-	if !strings.Contains(refused.Message, "belongs to the system") {
+	if !strings.Contains(refused.Message, "is a system account") {
 		t.Errorf("as a system account: %q", refused.Message)
 	}
 }
@@ -367,7 +367,7 @@ func TestAnOrdinaryUsersNode(t *testing.T) {
 		t.Errorf("eve's experiment says %q", got)
 	}
 	s, err := eve.Cluster(t.Context())
-	if err != nil || !strings.Contains(s.Accounts.Sentence, "all experiments run on this machine as") {
+	if err != nil || !strings.Contains(s.Accounts.Sentence, "all experiments on this machine run as") {
 		t.Errorf("the cluster says %q, %v", s.Accounts.Sentence, err)
 	}
 }

@@ -230,7 +230,7 @@ func (c calls) projects(x *client.Client) {
 	project, err = x.Project(ctx, oddProject)
 	c.check("Project", project, err, project.Notes == "noted")
 	_, err = x.Project(ctx, oddProject+"/experiments") // must not reach the route of that name
-	c.refused("Project", err, "no experiment belongs")
+	c.refused("Project", err, "has no experiments")
 	projects, err := x.Projects(ctx)
 	c.check("Projects", projects, err, len(projects.Projects) == 1)
 	readers, err := x.PatchReaders(ctx, api.ReadersPatch{Project: oddProject, Add: []string{"boss"}})
@@ -445,7 +445,7 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 	c.check("ProgramOf", program, err, program.Version == "test")
 	// These would replace the test's own process or cluster; the tests of cmd/cvlab carry them out.
 	_, err = x.SendProgram(ctx, strings.NewReader("no program"), false)
-	c.refused("SendProgram", err, "no cvlab")
+	c.refused("SendProgram", err, "not a cvlab binary")
 	_, err = x.TakeProgram(ctx, other.ID(), api.ProgramStep{})
 	c.refused("TakeProgram", err, "send it again")
 	c.refused("JoinOther", x.JoinOther(ctx, other.Client().URL(), "no token"), "not a join token")

@@ -21,7 +21,7 @@ func TestWhoOutgrowsItsShareCompletesAlone(t *testing.T) {
 	l.Start()
 	l.open(grows, "more")
 	a := l.firstEnded(grows)
-	if text := a.Message.String(); !strings.Contains(text, "used 9 GiB") || !strings.Contains(text, "share of 4 GiB") || a.Load.Memory != 9<<30 {
+	if text := a.Message.String(); !strings.Contains(text, "used 9 GiB") || !strings.Contains(text, "of a 4 GiB share") || a.Load.Memory != 9<<30 {
 		t.Errorf("it ended with a peak of %d and says %q", a.Load.Memory, text)
 	}
 	neighbour := l.complete(stays)[0]

@@ -421,7 +421,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 		if err := errors.Join(err, released); err != nil {
 			t.Fatal(err)
 		}
-		if d := bob.await(added.Experiments[0].ID); d.Status != fsm.Failed || !strings.Contains(d.Message, "holds credentials of ana") {
+		if d := bob.await(added.Experiments[0].ID); d.Status != fsm.Failed || !strings.Contains(d.Message, "contains ana's credentials") {
 			t.Errorf("%s: %s", d.Status, d.Message)
 		}
 	})

@@ -59,7 +59,7 @@ printf 'step,val_acc\n10,{acc}\n20,0.05\n' > m.csv; await end`
 	}
 	allow("0.1")
 	stopped := m.WaitStatus(worst, fsm.Cancelled)
-	if want := "stopped early: at step 20 its best val_acc was 0.1, rank 3 of 3 trials; the median of the others is 0.85"; !stopped.StoppedEarly || stopped.Message != want {
+	if want := "Stopped early: at step 20, its best val_acc was 0.1 (rank 3 of 3 trials); the median of the others is 0.85"; !stopped.StoppedEarly || stopped.Message != want {
 		t.Errorf("it says %q", stopped.Message)
 	}
 	if korean := stopped.Codes.Of("message", stopped.Message).In(message.Korean); !strings.Contains(korean, "3개 중 3위") {

@@ -59,12 +59,12 @@ func TestAnUpgradeThatCannotBeginLeavesTheOldProgram(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"the new program is gone", "exit 0", "could not be put in place", func(t *testing.T, program string) {
+		{"the new program is gone", "exit 0", "could not install the binary", func(t *testing.T, program string) {
 			if err := os.Remove(program); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		{"the new program was damaged", "exit 0", "did not arrive whole", func(t *testing.T, program string) {
+		{"the new program was damaged", "exit 0", "corrupted in transit", func(t *testing.T, program string) {
 			if err := os.WriteFile(program, []byte("nex"), 0o700); err != nil {
 				t.Fatal(err)
 			}

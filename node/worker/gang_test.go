@@ -168,7 +168,7 @@ func TestAGangThatNeverCameTogether(t *testing.T) {
 
 // Where one part has ended the others are stopped, and the attempt ends as that one did.
 func TestOneEndForAll(t *testing.T) {
-	const why = "rank 1 of its gang ended: user error"
+	const why = "Rank 1 ended: user error"
 	ended := func(t *testing.T, l *lab, token fsm.Token, as fsm.Class, text string) {
 		t.Helper()
 		l.wantEnd(token, fsm.ClassUserError, "no such file")
@@ -304,7 +304,7 @@ func TestAReadyPartWhoseRecordIsGone(t *testing.T) {
 		l.stop()
 		l.machine.change(func() { delete(l.machine.records, token.String()) })
 		l.start()
-		l.wantEnd(token, fsm.ClassSupervisorLost, "records on the node are gone")
+		l.wantEnd(token, fsm.ClassSupervisorLost, "records missing on the node")
 	})
 }
 
@@ -318,7 +318,7 @@ func TestCancelOfAGang(t *testing.T) {
 		synctest.Wait()
 		l.member.must(&fsm.Finish{Token: token, Node: elsewhere, Class: fsm.ClassCancelled})
 		l.wantEnd(token, fsm.ClassCancelled, "cancelled")
-		if e := l.member.experiment(1); e.Status != fsm.Cancelled || e.Message.String() != "cancelled by ana" {
+		if e := l.member.experiment(1); e.Status != fsm.Cancelled || e.Message.String() != "Cancelled by ana" {
 			t.Errorf("the experiment is %s, %q", e.Status, e.Message)
 		}
 	})
@@ -332,10 +332,10 @@ func TestDrainOfAGang(t *testing.T) {
 	}{
 		"rank 0 writes one": {func(l *lab, token fsm.Token) {
 			l.member.must(&fsm.Publish{Token: token, Node: elsewhere, Seq: 1, Path: "checkpoints/x", Files: 1, Size: 1, Digest: digestOf(nil)})
-		}, "a checkpoint was written"},
+		}, "checkpoint saved"},
 		"rank 0 knows none": {func(l *lab, token fsm.Token) {
 			l.member.must(&fsm.Finish{Token: token, Node: elsewhere, Class: fsm.ClassPreempted})
-		}, "rank 0 of its gang has ended"},
+		}, "rank 0 has exited"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tell(t, func(t *testing.T, l *lab) {

@@ -231,7 +231,7 @@ func TestRevokedAttemptIsKilled(t *testing.T) {
 		if l.machine.revokes != 3 {
 			t.Errorf("revoked %d times, want until it was heard", l.machine.revokes)
 		}
-		l.wantEnd(token, fsm.ClassNodeLost, "was not heard")
+		l.wantEnd(token, fsm.ClassNodeLost, "went offline")
 		l.wantLaunches(token, 1)
 	})
 }

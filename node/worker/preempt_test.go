@@ -15,7 +15,7 @@ func (c *member) publish(token fsm.Token, seq uint64) {
 }
 
 func TestDrainNow(t *testing.T) {
-	const drained = "node here was drained by ana; "
+	const drained = "Machine here was drained by ana; "
 	for _, c := range []struct {
 		name    string
 		listens int
@@ -23,9 +23,9 @@ func TestDrainNow(t *testing.T) {
 		takes   time.Duration // until the stop
 		says    string
 	}{
-		{"a checkpoint is written", 1, 20 * time.Second, 20 * time.Second, drained + "a checkpoint was written"},
-		{"none is written", 1, 0, preemptWait, drained + "no checkpoint was written within 1m0s"},
-		{"it knows no checkpoints", 0, 0, 0, drained + "it has no handler for SIGUSR1, so no checkpoint was asked for"},
+		{"a checkpoint is written", 1, 20 * time.Second, 20 * time.Second, drained + "checkpoint saved"},
+		{"none is written", 1, 0, preemptWait, drained + "no checkpoint saved within 1m"},
+		{"it knows no checkpoints", 0, 0, 0, drained + "no checkpoint requested, because the program has no SIGUSR1 handler"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tell(t, func(t *testing.T, l *lab) {
@@ -76,7 +76,7 @@ func TestDrainNowOverARestart(t *testing.T) {
 		l.after(10 * time.Second)
 		l.member.publish(token, 1)
 		synctest.Wait()
-		l.wantEnd(token, fsm.ClassPreempted, "a checkpoint was written")
+		l.wantEnd(token, fsm.ClassPreempted, "checkpoint saved")
 	})
 }
 

@@ -31,7 +31,7 @@ func TestRejectedFinishStillEndsTheAttempt(t *testing.T) {
 			synctest.Wait()
 			l.machine.exit(o.Attempt.Token.String(), exited(3))
 			l.after(time.Second)
-			l.wantEnd(o.Attempt.Token, fsm.ClassUserError, "did not accept the details")
+			l.wantEnd(o.Attempt.Token, fsm.ClassUserError, "details rejected by the cluster")
 		})
 	}
 }

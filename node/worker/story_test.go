@@ -156,7 +156,7 @@ func TestRestartBetweenAnyTwoSteps(t *testing.T) {
 			l.stop()
 			l.machine.change(func() { delete(l.machine.records, o.Attempt.Token.String()) })
 			l.start()
-			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "records on the node are gone")
+			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "records missing on the node")
 			l.wantLaunches(o.Attempt.Token, 1)
 		})
 	})
@@ -177,7 +177,7 @@ func TestDamagedRecords(t *testing.T) {
 		tell(t, func(t *testing.T, l *lab) {
 			o := damage(l, false)
 			l.start()
-			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "damaged")
+			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "corrupt")
 			l.wantLaunches(o.Attempt.Token, 1)
 		})
 	})
@@ -191,7 +191,7 @@ func TestDamagedRecords(t *testing.T) {
 			}
 			l.machine.change(func() { l.machine.records[o.Attempt.Token.String()].alive = false })
 			l.after(2*lookDamaged - 1)
-			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "damaged")
+			l.wantEnd(o.Attempt.Token, fsm.ClassSupervisorLost, "corrupt")
 		})
 	})
 	t.Run("not an attempt's name", func(t *testing.T) {

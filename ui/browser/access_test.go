@@ -76,9 +76,9 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/home", shows: "Sweep #7", within: ".running"},
 			{path: "/", shows: "outside cvlab", within: ".gpu"},
 			{path: "/", shows: "Temperature", within: "dialog", open: clicks(".gpu[data-gpu='gpu-1:0'] .acts button")},
-			{path: "/queue", shows: "needs 1 GPU", within: ".table"},
+			{path: "/queue", shows: "Needs 1 GPU", within: ".table"},
 			{path: "/queue", shows: "Move up in the queue", within: "dialog", open: func(x *tab) { x.press("?") }},
-			{path: "/queue", shows: "gpu-3", within: "dialog .reasons", open: clicks(".why", "needs 1 GPU")},
+			{path: "/queue", shows: "gpu-3", within: "dialog .reasons", open: clicks(".why", "Needs 1 GPU")},
 			{path: "/queue?state=failed", shows: "CUDA out of memory", within: ".table"},
 			{path: "/execute?template=sweep", shows: "6 experiments", within: ".plan"},
 			{path: "/execute?template=sweep", shows: "gpu-2", within: "dialog", open: func(x *tab) {

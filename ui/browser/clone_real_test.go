@@ -68,7 +68,7 @@ func TestCloneRunsTheShippedCode(t *testing.T) {
 	x := openNode(l, m, "/runs/2")
 	x.click("a[href='/execute?from=2']")
 	x.read("lr: 0.01", ".cm-content")
-	x.read("1 file, 1 KiB, commit 4f2c81d of main", ".origin")
+	x.read("1 file, 1 KiB, commit 4f2c81d on main", ".origin")
 	x.read("MODE", ".origin")
 	x.read("sh train.sh 0.01 --api-key hidden_value", ".plan .command")
 	x.picture("clone-real")

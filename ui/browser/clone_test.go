@@ -82,6 +82,6 @@ func TestClone(t *testing.T) {
 		y.read("Not copied because the values belong to minji: DEBUG, MODE", ".origin")
 		y.read("Replace each hidden_value with your own", ".origin")
 		y.allow("403")
-		y.add("has secrets of minji")
+		y.add("contains minji's secrets")
 	})
 }

@@ -94,7 +94,7 @@ func TestCluster(t *testing.T) {
 		x.read("resume on another machine", ".machine.away")
 		x.until(`getComputedStyle(document.querySelector(".machine.away")).borderStyle === "dashed"`)
 		x.goTo("/queue?sweep=7")
-		x.read("gpu-3 is silent, and may still run it", ".table tbody")
+		x.read("gpu-3 is unreachable. ", ".table tbody")
 		x.goTo(clusterPage)
 		x.click(row("gpu-3:0") + " .acts button")
 		x.read("Since page load", "dialog")
@@ -139,7 +139,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 
 	// The end of the long experiment gives its GPUs to the gang, so the small one must not be told that it would start then.
 	why := eval[api.Explanation](x, fmt.Sprintf(`fetch("/api/queue/%d/why").then((r) => r.json())`, small))
-	if !strings.HasSuffix(why.Start, fmt.Sprintf("when experiment %d ends", gang)) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
+	if !strings.HasSuffix(why.Start, fmt.Sprintf("when experiment %d finishes", gang)) || why.Estimate == nil || why.Estimate.Seconds < 5.9*3600 {
 		t.Errorf("it starts with %q, in %+v", why.Start, why.Estimate)
 	}
 	l.finish(long, fsm.ClassCompleted, 0, "")

@@ -114,7 +114,7 @@ func TestKeysAreCompleted(t *testing.T) {
 	x.write("\nmodel: res\n") // Enter takes no suggestion
 	take("cvl", "cvlab")
 	x.write("prio")
-	x.read("which experiments go first", ".cm-completionInfo")
+	x.read("scheduling priority", ".cm-completionInfo")
 	x.picture("completion")
 	x.press("Tab")
 	take("hi", "high")
@@ -162,5 +162,5 @@ func TestViewerMayLookOnly(t *testing.T) {
 	x.read("6 experiments", ".plan")
 	x.allow("403")
 	x.click(".submit .main")
-	x.read("your token's role is viewer", ".toasts")
+	x.read("your token has the viewer role", ".toasts")
 }

@@ -37,9 +37,9 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 	})
 	t.Run("changes hang", func(t *testing.T) {
-		l.change(func() { l.trouble = "nothing was committed for 4s: gpu-2 takes no entries" })
+		l.change(func() { l.trouble = "no change has been committed for 4s: gpu-2 takes no entries" })
 		x.read("Changes are delayed", ".pill")
-		x.read("nothing was committed for 4s", ".banner")
+		x.read("no change has been committed for 4s", ".banner")
 	})
 	t.Run("this node is cut off: nothing can be changed, and the output of what runs goes on", func(t *testing.T) {
 		l.change(func() {

@@ -35,14 +35,14 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 	x := l.open("/queue")
 
 	t.Run("every waiting one has a reason with a machine, a number or a person", func(t *testing.T) {
-		x.read("needs 1 GPU with", ".table")
+		x.read("Needs 1 GPU with", ".table")
 		if high := eval[[]float64](x, `[...new Set([...document.querySelectorAll(".table tbody tr")].map((e) => e.getBoundingClientRect().height))]`); len(high) != 1 {
 			t.Errorf("rows are %v pixels high; scrolling counts on one height, also where a reason has two lines", high)
 		}
-		x.click(".why", "needs 1 GPU")
+		x.click(".why", "Needs 1 GPU")
 		x.read("gpu-3", "dialog")
 		x.read("gpu-2:0", "dialog .reasons")
-		x.read("held by experiment 7 · vit lr=0.001 wd=0.05 · minji", "dialog .reasons")
+		x.read("in use by experiment 7 · vit lr=0.001 wd=0.05 · minji", "dialog .reasons")
 		x.press("Escape")
 		x.until(`!document.querySelector("dialog")`)
 	})
@@ -71,7 +71,7 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 			x.read("Completed 5", ".tabs")
 			t.Logf("seen after %s", time.Since(began).Round(time.Millisecond))
 		}
-		x.until(`![...document.querySelectorAll(".why")].some((e) => e.innerText.includes("needs 1 GPU") && e.closest("tr").innerText.includes("crop 512"))`)
+		x.until(`![...document.querySelectorAll(".why")].some((e) => e.innerText.includes("Needs 1 GPU") && e.closest("tr").innerText.includes("crop 512"))`)
 	})
 	t.Run("in Korean the reasons are Korean, too", func(t *testing.T) {
 		x.dress(look{"ko", "light", 1280})
@@ -117,7 +117,7 @@ func TestQueueCancelsWhatIsHeldWithUndo(t *testing.T) {
 	x.press("Ctrl+z")
 	x.read("Requeued 4 experiments", ".toasts")
 	x.until(`[...document.querySelectorAll(".table tbody a[href^='/runs/']")].map((a) => a.pathname.at(-1)).join("") === "1423"`)
-	for id, want := range map[uint64]string{1: "pending ", 2: "held wait for data", 3: "held held by jun", 4: "pending "} {
+	for id, want := range map[uint64]string{1: "pending ", 2: "held wait for data", 3: "held Held by jun", 4: "pending "} {
 		if e := l.state.View().Experiment(id); string(e.Status)+" "+e.Message.String() != want {
 			t.Errorf("experiment %d is %s %q, want %s", id, e.Status, e.Message, want)
 		}
@@ -253,7 +253,7 @@ func TestQueueCountsNewFailures(t *testing.T) {
 func TestQueueFailureOpensItsLine(t *testing.T) {
 	l := newLab(t)
 	id, _ := running(l, training(300)+"\nTraceback (most recent call last):\n  File \"train.py\", line 214, in step\nRuntimeError: CUDA out of memory. Tried to allocate 2.41 GiB\n"+strings.Repeat("shutting down worker\n", 400))
-	l.finish(id, fsm.ClassGPUOOM, 1, "the GPU's memory was full: RuntimeError: CUDA out of memory. Tried to allocate 2.41 GiB")
+	l.finish(id, fsm.ClassGPUOOM, 1, "Out of GPU memory: RuntimeError: CUDA out of memory. Tried to allocate 2.41 GiB")
 	x := l.open("/queue?state=failed")
 	x.click(".table a.bad", "CUDA out of memory")
 	x.read("RuntimeError: CUDA out of memory", ".log .chosen")

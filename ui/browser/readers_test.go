@@ -35,7 +35,7 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	x.read("Disk")
 	x.picture("readers-usage")
 	x.goTo("/runs/1")
-	x.read("in a private project")
+	x.read("In a private project")
 	l.apply("minji", &fsm.SetReaders{Project: "thesis", Public: true})
 	x.read("idea")
 }

@@ -65,7 +65,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 		x.until(fmt.Sprintf(`document.querySelector(".report-text .u-over").dataset.lines === "%d"`, lines))
 	}
 	drawn(8)
-	x.read("The best 20 of 24 experiments, by highest val_acc", ".report-text")
+	x.read("Top 20 of 24 experiments, by highest val_acc", ".report-text")
 	x.see(".report-samples img")
 
 	// A mistake is named with its line, and its button leads there.
@@ -95,7 +95,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	// The draft outlives the page, and the list leads back to it.
 	x.goTo("/reports")
 	x.click(".report-drafts a", "vit-small")
-	x.read("The best 3 of 24", ".report-text")
+	x.read("Top 3 of 24", ".report-text")
 	x.press("Ctrl+s")
 	x.until(`location.pathname === "/reports/1"`)
 	x.read("학습률 0.0003 <b>채택</b>", ".report-text li")
@@ -248,7 +248,7 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 	eval[bool](x, `localStorage.clear(), true`)
 	x.goTo("/queue?find=dogs")
 	saveForLab("고양이")
-	x.read("minji has saved a view named 고양이", "dialog")
+	x.read("minji already saved a view named 고양이", "dialog")
 	x.accessible()
 	x.press("Escape")
 	menu("고양이 (shared by minji)")

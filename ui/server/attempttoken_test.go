@@ -86,7 +86,7 @@ func TestExperimentsActForTheirPerson(t *testing.T) {
 
 	l.apply(&fsm.Finish{Token: attempt, Node: gpu3.ID(), Class: fsm.ClassCompleted, ExitCode: new(int)})
 	for range 20 { // what is left of it in the background goes on asking, and locks nobody out
-		if w := l.ask("GET", "/api/me", token, ""); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "has ended") {
+		if w := l.ask("GET", "/api/me", token, ""); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "this token expired when attempt") {
 			t.Fatalf("after the end: %d %s", w.Code, w.Body)
 		}
 	}

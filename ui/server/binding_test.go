@@ -90,7 +90,7 @@ func TestOnlyVerifiedAddressesMatchAdmissionRules(t *testing.T) {
 
 	// A rule with a name is for the user of that name. Claiming it gains neither the role nor the name.
 	u.refuses(l, verified("3", "dean", "tim@other.example"), "cvlab user sign-in dean tim@other.example")
-	u.refuses(l, verified("3", "dean", "tim@uni.example"), "already in use")
+	u.refuses(l, verified("3", "dean", "tim@uni.example"), "already taken")
 	u.admits(l, verified("1", "dean", "eve@uni.example"), "eve", fsm.Member)
 	l.patchUser("dean", `{"signs_in_as": "dean@other.example"}`, http.StatusOK)
 	u.admits(l, verified("4", "d", "dean@other.example"), "dean", fsm.Admin)
@@ -113,8 +113,8 @@ func TestALoginTakesOverNobody(t *testing.T) {
 		u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
 		l.submit("ana", fsm.Spec{})
 		l.apply(&fsm.SetReaders{Project: "thesis", Add: []string{"bob"}, Admin: true})
-		u.refuses(l, verified("1", "ana", "ana@other.example"), "already in use")
-		u.refuses(l, verified("1", "Bob@other.example", "bob@other.example"), "already in use")
+		u.refuses(l, verified("1", "ana", "ana@other.example"), "already taken")
+		u.refuses(l, verified("1", "Bob@other.example", "bob@other.example"), "already taken")
 		u.refuses(l, unverified("auth0|1", "ana", "ana@uni.example"), "cvlab user bind ana &#39;auth0|1&#39;")
 		u.refuses(l, verified("", "tim", "tim@uni.example"), "no subject")
 
@@ -124,18 +124,18 @@ func TestALoginTakesOverNobody(t *testing.T) {
 		u.refuses(l, verified("1", "old2031", "eve@other.example"), "does not identify")
 		l.patchUser("kim", `{"signs_in_as": "kim2031@uni.example"}`, http.StatusOK)
 		u.refuses(l, verified("1", "kim2031@uni.example", "eve@other.example"), "does not identify")
-		u.refuses(l, unverified("1", "kim", "kim2031@uni.example"), "already in use")
+		u.refuses(l, unverified("1", "kim", "kim2031@uni.example"), "already taken")
 		u.admits(l, verified("2", "k", "kim2031@uni.example"), "kim", fsm.Member)
 
 		// From then on only issuer and subject count.
 		u.admits(l, verified("2", "ana", "married@uni.example"), "kim", fsm.Member)
-		u.refuses(l, verified("3", "kim", "kim2031@uni.example"), "already in use")
+		u.refuses(l, verified("3", "kim", "kim2031@uni.example"), "already taken")
 		l.patchUser("new", `{"signs_in_as": "new@uni.example"}`, http.StatusOK)
 		l.submit("new", fsm.Spec{})
 		l.ask("DELETE", "/api/users/new", tokenAdmin, "")
 		u.refuses(l, verified("4", "new", "new@uni.example"), "cvlab user unblock new")
 		u = l.withUniversity(`{"who": "*", "role": "member"}`, "")
-		u.refuses(l, verified("2", "kim", "kim2031@uni.example"), "already in use")
+		u.refuses(l, verified("2", "kim", "kim2031@uni.example"), "already taken")
 	})
 }
 
@@ -145,7 +145,7 @@ func TestARegisteredUserGetsNoUnixAccountByName(t *testing.T) {
 	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
 	l.apply(&fsm.SignIn{Name: "old", Subject: u.URL + " 1", As: []string{"old"}}) // by an older release
 	lee := verified("2", "lee@other.example", "lee@other.example")
-	u.refuses(l, lee, "until the upgrade")
+	u.refuses(l, lee, "until the cluster upgrade")
 	l.apply(&fsm.Raise{Version: fsm.VersionOfIdentity})
 	u.admits(l, lee, "lee", fsm.Member)
 	u.admits(l, verified("1", "renamed", "old@uni.example"), "old", fsm.Member)
@@ -189,7 +189,7 @@ func TestAdministratorsBindListAndRemoveUsers(t *testing.T) {
 	if w := l.ask("GET", "/api/me", "", "", session); w.Code != http.StatusUnauthorized {
 		t.Errorf("after unbinding: status %d", w.Code)
 	}
-	u.refuses(l, verified("1", "ana", "ana@uni.example"), "already in use")
+	u.refuses(l, verified("1", "ana", "ana@uni.example"), "already taken")
 
 	// A user with nothing but an account at the provider is listed, also when signed out.
 	chris := verified("2", "chris", "chris@uni.example")

@@ -212,7 +212,7 @@ func TestDiffOfTwoExperiments(t *testing.T) {
 
 func TestCodeInAFewWords(t *testing.T) {
 	s := api.CodeSnapshot{Files: []api.CodeFile{{Size: 1500}}, Branch: "main", Changed: 1}
-	if got := s.Summary(); got != "1 file, 2 KiB of main with 1 changed file" {
+	if got := s.Summary(); got != "1 file, 2 KiB on main with 1 changed file" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -25,9 +25,9 @@ func TestFilesOfEarlierRuns(t *testing.T) {
 	}
 	for body, says := range map[string]string{
 		`{"command":["x"],"files":{"a":"9/b"}}`:       "experiment 9, which does not exist",
-		`{"command":["x"],"files":{"../a":"1/b"}}`:    "cannot be the place of a file",
-		`{"command":["x"],"files":{"a":"latest"}}`:    "names no file of an earlier run",
-		`{"command":["x"],"files":{"a":"1/../../b"}}`: "names no file of an earlier run",
+		`{"command":["x"],"files":{"../a":"1/b"}}`:    "is not a valid destination",
+		`{"command":["x"],"files":{"a":"latest"}}`:    "does not refer to a file of an earlier run",
+		`{"command":["x"],"files":{"a":"1/../../b"}}`: "does not refer to a file of an earlier run",
 	} {
 		if w := l.ask("POST", "/api/queue/add", tokenAna, body); w.Code/100 != 4 || !strings.Contains(w.Body.String(), says) {
 			t.Errorf("%s: %d %s", body, w.Code, w.Body)

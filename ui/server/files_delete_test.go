@@ -31,11 +31,11 @@ func TestDeletingFiles(t *testing.T) {
 		{"a reader", tokenViewer, `{"ids":[2]}`, 403, ""},
 		{"nothing named", tokenAna, `{}`, 400, ""},
 		{"what waits", tokenAna, `{"ids":[5]}`, 409, "cvlab cancel 5"},
-		{"what another one needs", tokenAna, `{"ids":[1]}`, 409, "experiment 9, which is pending"},
-		{"all of a project, only asked", tokenAna, `{"select":{"project":"cats"},"dry_run":true}`, 200, `"experiments":[2],"message":"experiment 1 keeps`},
+		{"what another one needs", tokenAna, `{"ids":[1]}`, 409, "experiment 9 (pending)"},
+		{"all of a project, only asked", tokenAna, `{"select":{"project":"cats"},"dry_run":true}`, 200, `"experiments":[2],"message":"the files of experiment 1 were not deleted, because`},
 		{"too young", tokenAna, `{"select":{"project":"cats","older_than":"90d"}}`, 404, ""},
 		{"one of them", tokenAna, `{"ids":[1,2]}`, 200, `"bytes":1048576`},
-		{"again", tokenAna, `{"ids":[2]}`, 409, "deleted already"},
+		{"again", tokenAna, `{"ids":[2]}`, 409, "already deleted"},
 	} {
 		if w := l.ask("POST", "/api/queue/delete", c.token, c.body); w.Code != c.code || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s: status %d, want %d with %q: %s", c.name, w.Code, c.code, c.want, w.Body)

@@ -50,7 +50,7 @@ func TestAStartingNodeTellsHowItIs(t *testing.T) {
 		l.srv.Local = &fsm.Access{ID: "node-x", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf("cvu_local")}
 		for fresh, sentence := range map[cluster.Freshness]string{
 			cluster.CatchingUp: "this machine is catching up",
-			cluster.Empty:      "this machine does not know the queue yet: it waits for gpu2 or gpu3",
+			cluster.Empty:      "this machine has not received the queue yet; waiting for gpu2 or gpu3",
 		} {
 			l.setFresh(fresh)
 			if w := l.ask("GET", "/api/cluster", "cvu_local", ""); w.Code != http.StatusOK {
@@ -88,7 +88,7 @@ func TestWithoutALeaderTheLastKnownStateIsLabelled(t *testing.T) {
 	if len(told) != 1 || told[0] != want {
 		t.Errorf("told %+v, want %+v", told, want)
 	}
-	if _, err := ask("cvu_made-after-the-power-cut"); err == nil || !strings.Contains(err.Error(), "cannot ask whether it is new") {
+	if _, err := ask("cvu_made-after-the-power-cut"); err == nil || !strings.Contains(err.Error(), "cannot check for newer tokens") {
 		t.Errorf("a token that may be new: %v", err)
 	}
 	told = nil

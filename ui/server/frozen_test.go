@@ -35,11 +35,11 @@ func TestSentences(t *testing.T) {
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	one := 1
 	says := map[fsm.Class]string{
-		fsm.ClassUserError: "ValueError: bad lr", fsm.ClassHostOOM: "the machine's memory was full and the kernel killed it; its largest process used 12.5 GiB",
-		fsm.ClassGPUOOM: "the GPU's memory was full: CUDA out of memory", fsm.ClassGPUFault: "the GPU fell off the bus",
-		fsm.ClassTimeLimit: "ran longer than its time limit of 1h0m0s", fsm.ClassCancelled: "cancelled",
-		fsm.ClassPreempted: "node gpu1 was drained by ana; a checkpoint was written", fsm.ClassNodeLost: "node gpu1 was not heard for 5m31s",
-		fsm.ClassSupervisorLost: "its supervisor ended without saying how the job did", fsm.ClassStartFailed: `"python3" is not in the PATH /bin`,
+		fsm.ClassUserError: "ValueError: bad lr", fsm.ClassHostOOM: "Out of host memory: killed by the kernel (largest process: 12.5 GiB)",
+		fsm.ClassGPUOOM: "Out of GPU memory: CUDA out of memory", fsm.ClassGPUFault: "the GPU fell off the bus",
+		fsm.ClassTimeLimit: "Time limit exceeded (1h)", fsm.ClassCancelled: "cancelled",
+		fsm.ClassPreempted: "Machine gpu1 was drained by ana; checkpoint saved", fsm.ClassNodeLost: "Machine gpu1 went offline (no response for 5m31s)",
+		fsm.ClassSupervisorLost: "Supervisor exited without reporting a result", fsm.ClassStartFailed: `"python3" is not in the PATH /bin`,
 	}
 	var text strings.Builder
 	fmt.Fprintln(&text, sh.Outcome(&fsm.Attempt{Node: nodeA, State: fsm.AttemptAssigned}))
@@ -64,13 +64,13 @@ func TestFrozenIsShown(t *testing.T) {
 	token := l.state.View().Experiment(3).Token
 	since := time.Now().Add(-6 * time.Minute).UTC().Truncate(time.Second)
 	l.devices = []api.Device{{ID: nodeA, Frozen: []api.Frozen{{Token: token, Experiment: 3, Since: since, Lease: 300}}}}
-	want := "frozen since " + since.Local().Format("15:04") + ": no contact with the cluster for 5m; it resumes when the node reconnects"
+	want := "Frozen since " + since.Local().Format("15:04") + ": no cluster contact for 5m; resumes when the node reconnects"
 
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince == nil || !d.FrozenSince.Equal(since) {
 		t.Errorf("the experiment says %q, %v", d.Reason, d.FrozenSince)
 	}
-	if a := d.Attempts[0]; a.FrozenSince == nil || !a.FrozenSince.Equal(since) || a.Sentence != "runs on gpu1, "+want {
+	if a := d.Attempts[0]; a.FrozenSince == nil || !a.FrozenSince.Equal(since) || a.Sentence != "running on gpu1; "+want {
 		t.Errorf("the attempt says %q, %v", a.Sentence, a.FrozenSince)
 	}
 	q := decoded[api.Queue](t, l.ask("GET", "/api/queue?sort=id", tokenViewer, ""))
@@ -93,7 +93,7 @@ func TestSilentMachineIsTold(t *testing.T) {
 	l := story(t)
 	heard := 9.5
 	l.devices = []api.Device{{ID: nodeA, State: "stale", LastHeard: &heard}}
-	want := "gpu1 is silent, and may still run it; if that machine is off for good: cvlab remove gpu1 --it-is-off"
+	want := "gpu1 is unreachable. The experiment may still be running there; if the machine is permanently off, run: cvlab remove gpu1 --it-is-off"
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince != nil || !strings.HasSuffix(d.Attempts[0].Sentence, want) {
 		t.Errorf("the experiment says %q, its attempt %q", d.Reason, d.Attempts[0].Sentence)
@@ -102,7 +102,7 @@ func TestSilentMachineIsTold(t *testing.T) {
 		t.Errorf("why: %q", x.Sentence)
 	}
 	leased := &fsm.Attempt{Node: nodeA, Lease: fsm.Duration(5 * time.Minute)}
-	if text := present.Unheard(leased, map[string]string{nodeA: "gpu1"}); !strings.HasSuffix(text.String(), "it starts elsewhere soon after 5m of silence") {
+	if text := present.Unheard(leased, map[string]string{nodeA: "gpu1"}); !strings.HasSuffix(text.String(), "Requeuing after 5m without contact; the experiment may still be running there") {
 		t.Errorf("with a lease: %s", text)
 	}
 }
@@ -150,7 +150,7 @@ func TestDrainNow(t *testing.T) {
 	}
 	for range 2 { // to ask again is harmless
 		w := l.ask("POST", "/api/devices/gpu1/drain", tokenAdmin, `{"now":true}`, api.HeaderKey+": drain-1")
-		if w.Code != 200 || l.state.View().Attempt(token).Preempting.String() != "node gpu1 was drained by root" {
+		if w.Code != 200 || l.state.View().Attempt(token).Preempting.String() != "Machine gpu1 was drained by root" {
 			t.Errorf("status %d: %+v", w.Code, l.state.View().Attempt(token))
 		}
 	}

@@ -31,7 +31,7 @@ func TestGangIsShownWithItsParts(t *testing.T) {
 	if d.Node != "gpu1" || !cmp.Equal(d.Nodes, []string{"gpu1", "gpu2"}) || !cmp.Equal(d.GPUs, []string{gpuA, "GPU-b"}) || d.Spec.Device != "2 machines with 1 GPU each" {
 		t.Errorf("on %s of %v with %v, needs %q", d.Node, d.Nodes, d.GPUs, d.Spec.Device)
 	}
-	if a := d.Attempts[0]; a.Sentence != "runs on gpu1 and gpu2" || len(a.Parts) != 2 || a.Parts[1].Node != "gpu2" || a.Parts[1].Sentence != "runs on gpu2" {
+	if a := d.Attempts[0]; a.Sentence != "running on gpu1 and gpu2" || len(a.Parts) != 2 || a.Parts[1].Node != "gpu2" || a.Parts[1].Sentence != "running on gpu2" {
 		t.Errorf("attempt %+v", a)
 	}
 	for _, query := range []string{"node=gpu2", "node=" + nodeB, "text=node:gpu2"} {
@@ -46,7 +46,7 @@ func TestGangIsShownWithItsParts(t *testing.T) {
 	}
 	l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCancelled})
 	d = get()
-	if a := d.Attempts[0]; !strings.HasPrefix(a.Sentence, "failed with exit code 1 on gpu2") || !strings.HasPrefix(a.Parts[0].Sentence, "was cancelled on gpu1") {
+	if a := d.Attempts[0]; !strings.HasPrefix(a.Sentence, "failed with exit code 1 on gpu2") || !strings.HasPrefix(a.Parts[0].Sentence, "cancelled on gpu1") {
 		t.Errorf("in the end: %+v", a)
 	}
 	var said []string

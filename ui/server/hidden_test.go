@@ -53,7 +53,7 @@ cvlab:
 			t.Fatalf("%d: %s", w.Code, w.Body)
 		}
 		added := decoded[api.Added](t, w)
-		if !strings.Contains(fmt.Sprint(added.Warnings), "secrets in the submission") {
+		if !strings.Contains(fmt.Sprint(added.Warnings), "the submission contains secrets") {
 			t.Errorf("nobody is warned: %+v", added.Warnings)
 		}
 		for _, e := range added.Experiments {
@@ -160,7 +160,7 @@ func TestCopiesUseTheRealValues(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got.Config, want)
 	}
 	w = l.ask("POST", "/api/queue/add", tokenBob, string(edited))
-	if w.Code != 403 || !strings.Contains(w.Body.String(), "has secrets of ana") {
+	if w.Code != 403 || !strings.Contains(w.Body.String(), "contains ana's secrets") {
 		t.Errorf("another member: %d, %s", w.Code, w.Body)
 	}
 	rerun := fmt.Sprintf("/api/queue/%d/rerun", ids[2])

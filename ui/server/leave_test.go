@@ -45,8 +45,8 @@ func TestDrainNowNoticesAnOldServer(t *testing.T) {
 		message string
 		want    error
 	}{
-		{"gpu1 gets no new work; what runs there goes on", client.ErrOldServer},
-		{"gpu1 gets no new work; what runs there is stopped after a checkpoint and goes on elsewhere", nil},
+		{"gpu1 is draining: it accepts no new work, and running experiments continue", client.ErrOldServer},
+		{"gpu1 is draining: it accepts no new work, and running experiments are stopped after a checkpoint and resume elsewhere", nil},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			var body struct{ Now bool }

@@ -57,10 +57,10 @@ func TestLimitsForAllToRead(t *testing.T) {
 func TestSubmissionAboveALimit(t *testing.T) {
 	l := newLab(t)
 	l.ask("PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "waiting": 0}`)
-	if w := l.ask("POST", "/api/queue/preview", tokenAna, command+`}`); w.Code != 200 || !strings.Contains(w.Body.String(), "would be refused: ana has") {
+	if w := l.ask("POST", "/api/queue/preview", tokenAna, command+`}`); w.Code != 200 || !strings.Contains(w.Body.String(), "would be rejected: queue limit exceeded: ana has") {
 		t.Errorf("the preview does not say it: %d %s", w.Code, w.Body)
 	}
-	if w := l.ask("POST", "/api/queue/add", tokenAna, command+`}`); w.Code != 409 || !strings.Contains(w.Body.String(), "ana's limit, which is 0") {
+	if w := l.ask("POST", "/api/queue/add", tokenAna, command+`}`); w.Code != 409 || !strings.Contains(w.Body.String(), "ana's limit of 0") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if w := l.ask("POST", "/api/queue/add", tokenBob, command+`}`); w.Code != 201 {
@@ -80,7 +80,7 @@ func TestUrgentAndPassingOthers(t *testing.T) {
 		return decoded[api.Added](t, w)
 	}
 	lowered := add(tokenAna, "urgent")
-	if e := lowered.Experiments[0]; e.Priority != fsm.High || !strings.Contains(fmt.Sprint(lowered.Warnings), "not urgent") {
+	if e := lowered.Experiments[0]; e.Priority != fsm.High || !strings.Contains(fmt.Sprint(lowered.Warnings), "not allowed to use urgent") {
 		t.Errorf("priority %s, %+v", e.Priority, lowered.Warnings)
 	}
 	if e := add(tokenAdmin, "urgent").Experiments[0]; e.Priority != fsm.Urgent {

@@ -81,7 +81,7 @@ func TestNothingOutlivesTheTokenThatCreatedIt(t *testing.T) {
 		colleague := l.mint(bearerOf(first), "/api/tokens", `{"kind":"user","user":"lee","role":"member"}`)
 
 		said := decoded[api.MessageAnswer](t, l.ask("DELETE", "/api/tokens/"+first.ID, tokenAdmin, "")).Message
-		if !strings.Contains(said, "signed out: 3") || !strings.Contains(said, child.ID) {
+		if !strings.Contains(said, "signed out its browser sessions: 3") || !strings.Contains(said, child.ID) {
 			t.Errorf("revoking says %q, want three sessions and %s", said, child.ID)
 		}
 		for name, header := range derived {

@@ -186,7 +186,7 @@ func TestFollowFromPendingOverARetryToTheEnd(t *testing.T) {
 	l.write(second, "again\n")
 	within(t, "the second attempt", func() bool {
 		s, n := f.so()
-		return s == "epoch 1 한글\nagain\n" && slices.Contains(n, "attempt 2 begins on gpu1")
+		return s == "epoch 1 한글\nagain\n" && slices.Contains(n, "attempt 2 is starting on gpu1")
 	})
 	l.finish(second, fsm.ClassUserError, 7)
 	if err := f.group.Wait(); err != nil {
@@ -245,7 +245,7 @@ func TestFollowOfOutputThatIsGone(t *testing.T) {
 	if err := f.group.Wait(); err != nil || f.final.Class != fsm.ClassStartFailed {
 		t.Errorf("ended with %+v, %v", f.final, err)
 	}
-	if _, notes := f.so(); len(notes) != 1 || !strings.Contains(notes[0], "cannot be reached") {
+	if _, notes := f.so(); len(notes) != 1 || !strings.Contains(notes[0], "is currently unavailable") {
 		t.Errorf("notes: %q", notes)
 	}
 }

@@ -51,7 +51,7 @@ func TestNodesWithDifferentKits(t *testing.T) {
 	if got := preview(agentConfig); !strings.Contains(got, "gpu3 88e8974 with changes (1a2b3c4d)") || !strings.Contains(got, "gpu1 aa10c0f") {
 		t.Errorf("different kits: preview warns %q", got)
 	}
-	if got := warned(); len(got) != 1 || !strings.HasPrefix(got[0], "gpu3: its cvlab-kit is at 88e8974 with changes (1a2b3c4d), not at aa10c0f") {
+	if got := warned(); len(got) != 1 || !strings.HasPrefix(got[0], "gpu3: cvlab-kit is at 88e8974 with changes (1a2b3c4d) here but at aa10c0f") {
 		t.Errorf("nodes: %q", got)
 	}
 	for what, body := range map[string]string{

@@ -36,16 +36,16 @@ func TestRefusedParametersSayWhatWasMeant(t *testing.T) {
 		"/api/queue?stauts=running":                "did you mean status?",
 		"/api/queue?q=vit":                         "did you mean text?",
 		"/api/queue?start_date=2026-12-19":         "did you mean since?",
-		"/api/queue?zebra=1":                       "possible: consistent, cursor, index, limit, node, project, since, sort, status",
-		"/api/queue?status=runing":                 "possible: [pending running",
+		"/api/queue?zebra=1":                       "expected one of: consistent, cursor, index, limit, node, project, since, sort, status",
+		"/api/queue?status=runing":                 "valid statuses: [pending running",
 		"/api/queue?project=cats&project=dogs":     "more than once",
-		"/api/queue?text=val%":                     "is written %25",
+		"/api/queue?text=val%":                     "% as %25",
 		"/api/queue?consistent=perhaps":            "1 or 0",
-		"/api/queue/1/why?attempt=2":               "possible: consistent",
+		"/api/queue/1/why?attempt=2":               "expected one of: consistent",
 		"/api/metrics?ids=1":                       "did you mean id?",
-		"/api/queue?since=19.12.2026":              "write 2026-12-19",
+		"/api/queue?since=19.12.2026":              "use 2026-12-19",
 		"/api/queue?since=today&zone=Asia/Atlants": "Asia/Seoul or",
-		"/api/queue?text=ended>19.12.2026":         "write 2026-12-19",
+		"/api/queue?text=ended>19.12.2026":         "use 2026-12-19",
 	} {
 		w := l.ask("GET", query, tokenViewer, "")
 		if refused := decoded[api.Error](t, w); w.Code != 400 || !strings.Contains(refused.Hint+refused.Detail, want) {

@@ -187,7 +187,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 			t.Errorf("%s: %d, want %q: %s", what, w.Code, want, w.Body)
 		}
 	}
-	refused("another browser's sign-in", "start again", func(back url.Values) { back.Set("state", "x") })
+	refused("another browser's sign-in", "sign in again", func(back url.Values) { back.Set("state", "x") })
 	refused("a code that is not known", "invalid_grant", func(back url.Values) { back.Set("code", "x") })
 
 	// ana has a token here already, so the university's ana is her only when an administrator says so.

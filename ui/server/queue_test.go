@@ -193,7 +193,7 @@ func TestDetailTellsTheWholeStory(t *testing.T) {
 func TestWhy(t *testing.T) {
 	l := story(t)
 	for id, want := range map[int]string{
-		1: "completed on gpu1", 2: "failed with exit code 3 on gpu1", 3: "runs on gpu1", 4: "waits for a GPU", 5: "until Monday",
+		1: "completed on gpu1", 2: "failed with exit code 3 on gpu1", 3: "running on gpu1", 4: "waits for a GPU", 5: "until Monday",
 	} {
 		x := decoded[api.Explanation](t, l.ask("GET", fmt.Sprintf("/api/queue/%d/why", id), tokenViewer, ""))
 		if !strings.HasPrefix(x.Sentence, want) || x.ID != uint64(id) || x.Nodes == nil || x.Blocking == nil {

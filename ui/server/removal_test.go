@@ -54,7 +54,7 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 		// Before the upgrade a retry is not held: the response warns of it, and removing again helps.
 		l.finish(retried, fsm.ClassUserError, 1)
 		early := v.Version() < fsm.VersionOfIdentity
-		if strings.Contains(got.Message, "until the upgrade") != early {
+		if strings.Contains(got.Message, "until the cluster upgrade") != early {
 			t.Errorf("the response is %q", got.Message)
 		}
 		if early {

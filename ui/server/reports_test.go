@@ -25,7 +25,7 @@ func TestTwoPeopleWriteAReport(t *testing.T) {
 	l.want(403, "PATCH", "/api/reports/1", tokenBob, `{"text": "x", "revision": 1}`)
 	l.want(200, "PATCH", "/api/reports/1", tokenAna, `{"shared": true}`)
 	l.want(200, "PATCH", "/api/reports/1", tokenBob, `{"text": "a\nb\nC\n", "revision": 2}`)
-	if refusal := decoded[api.Error](t, l.want(412, "PATCH", "/api/reports/1", tokenAna, `{"text": "A\nb\nc\n", "revision": 2}`)); !strings.Contains(refusal.Error(), "bob has saved revision 3") {
+	if refusal := decoded[api.Error](t, l.want(412, "PATCH", "/api/reports/1", tokenAna, `{"text": "A\nb\nc\n", "revision": 2}`)); !strings.Contains(refusal.Error(), "bob saved revision 3") {
 		t.Errorf("ana hears %v", refusal)
 	}
 	merged := decoded[api.ReportMerged](t, l.want(200, "POST", "/api/reports/1/merge", tokenAna, `{"base": "a\nb\nc\n", "text": "A\nb\nc\n"}`))

@@ -84,7 +84,7 @@ func TestEditsDependOnWhatWasRead(t *testing.T) {
 			if first.Code != 200 || first.Header().Get("ETag") == seen || first.Header().Get("ETag") != l.ask("GET", path, tokenAdmin, "").Header().Get("ETag") {
 				t.Errorf("version %d, %s: %d, %s", version, path, first.Code, first.Body)
 			}
-			if w := edit(`{"notes":"theirs"}`, seen); w.Code != 412 || !strings.Contains(w.Body.String(), "read it again") {
+			if w := edit(`{"notes":"theirs"}`, seen); w.Code != 412 || !strings.Contains(w.Body.String(), "fetch it again") {
 				t.Errorf("version %d, %s: an edit of what has changed: %d, %s", version, path, w.Code, w.Body)
 			}
 			if w := edit(`{"add_tags":["c"],"remove_tags":["a"]}`, "*"); w.Code != 200 {

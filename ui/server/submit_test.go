@@ -122,30 +122,30 @@ func TestBadSubmissions(t *testing.T) {
 		status     int
 		says       string
 	}{
-		{"nothing", `{}`, 400, "neither config nor command"},
-		{"no JSON", `config: x`, 400, "not the JSON"},
-		{"half JSON", `{"config": "x"`, 400, "not the JSON"},
-		{"two values", `{"config":"a: 1"} {"config":"a: 1"}`, 400, "more than one"},
-		{"array", `[]`, 400, "not the JSON"},
-		{"null config", `{"config":null}`, 400, "neither"},
+		{"nothing", `{}`, 400, "a config or a command is required"},
+		{"no JSON", `config: x`, 400, "invalid JSON"},
+		{"half JSON", `{"config": "x"`, 400, "invalid JSON"},
+		{"two values", `{"config":"a: 1"} {"config":"a: 1"}`, 400, "unexpected data after the JSON value"},
+		{"array", `[]`, 400, "invalid JSON"},
+		{"null config", `{"config":null}`, 400, "a config or a command is required"},
 		{"unknown field", `{"config":"a: 1","prioritty":"high"}`, 400, "prioritty"},
 		{"number as config", `{"config":7}`, 400, "number"},
 		{"broken YAML", "{\"config\":\"a: 1\\n\\tb: 2\\n\"}", 400, ""},
-		{"code", `{"config":"a: 1","code":"abc"}`, 404, "no machine that answers has the code"},
-		{"priority word", `{"config":"a: 1","priority":"asap"}`, 422, "low, normal, high, urgent"},
+		{"code", `{"config":"a: 1","code":"abc"}`, 404, "was not found on any reachable machine"},
+		{"priority word", `{"config":"a: 1","priority":"asap"}`, 422, "low, normal, high or urgent"},
 		{"priority number", `{"config":"a: 1","priority":5}`, 400, "number"},
 		{"negative GPUs", `{"config":"a: 1","gpus":-1}`, 422, "gpus"},
 		{"2^63 GPUs", `{"config":"a: 1","gpus":9223372036854775808}`, 400, "number"},
 		{"many GPUs", `{"config":"a: 1","gpus":1000000}`, 422, "gpus"},
 		{"negative retries", `{"config":"a: 1","retries":-2}`, 422, "retries"},
-		{"negative time", `{"config":"a: 1","time_limit":-1}`, 400, "negative"},
+		{"negative time", `{"config":"a: 1","time_limit":-1}`, 400, "between 0 and 100 years"},
 		{"NaN time", `{"config":"a: 1","time_limit":"NaN"}`, 400, "duration"},
 		{"endless time", `{"config":"a: 1","time_limit":1e300}`, 400, "duration"},
 		{"name with newline", `{"config":"a: 1","name":"a\nb"}`, 422, "control"},
 		{"name of 4 KiB", `{"config":"a: 1","name":"` + strings.Repeat("x", 4096) + `"}`, 422, "limit"},
 		{"missing parent", `{"config":"a: 1","after":[99]}`, 404, "99"},
 		{"config and command", `{"config":"a: 1","command":["x"]}`, 400, "either"},
-		{"two keys", `{"config":"a: 1","key":"k2"}`, 400, "differ"},
+		{"two keys", `{"config":"a: 1","key":"k2"}`, 400, "does not match"},
 	} {
 		l := newLab(t)
 		header := []string{}
@@ -272,7 +272,7 @@ func TestSubmissionInAnotherEncoding(t *testing.T) {
 	l := newLab(t)
 	w := l.ask("POST", "/api/queue/add", tokenAna, "{\"config\":\n\"project: \xbe\xf3\"}")
 	e := decoded[api.Error](t, w)
-	if w.Code != http.StatusBadRequest || !strings.Contains(e.Detail, "not UTF-8") || len(e.Problems) != 1 || e.Problems[0].Line != 2 {
+	if w.Code != http.StatusBadRequest || !strings.Contains(e.Detail, "not valid UTF-8") || len(e.Problems) != 1 || e.Problems[0].Line != 2 {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

@@ -21,7 +21,7 @@ func TestRevokedTokenSignsItsBrowsersOut(t *testing.T) {
 
 	w := l.ask("DELETE", "/api/tokens/id-ana", tokenAdmin, "")
 	said := decoded[api.MessageAnswer](t, w).Message
-	if w.Code != http.StatusOK || !strings.Contains(said, "signed out: 1") || !strings.HasSuffix(said, "cvlab token revoke old") {
+	if w.Code != http.StatusOK || !strings.Contains(said, "signed out its browser sessions: 1") || !strings.HasSuffix(said, "cvlab token revoke old") {
 		t.Errorf("revoking says %d %q; want what has ended, and how to end the session of before", w.Code, said)
 	}
 	node2 := newLab(t) // another node of the same cluster

@@ -12,7 +12,7 @@ import (
 
 // P6: a cluster that cannot decide says so in a sentence that names the machines.
 func TestTroubleIsToldByName(t *testing.T) {
-	const sentence = "gpu2 and gpu3 are out of disk space; free some there"
+	const sentence = "gpu2 and gpu3 are out of disk space; free up space there"
 	for _, c := range []struct {
 		kind      error
 		status    int
@@ -43,9 +43,9 @@ func TestTroubleIsToldByName(t *testing.T) {
 // Anybody may ask whether a node is ready, so the machines of the lab are not named to them.
 func TestReadinessOfAStalledLeader(t *testing.T) {
 	l := newLab(t)
-	l.trouble = "nothing was committed for 4s: gpu2 does not answer"
+	l.trouble = "no change has been committed for 4s: gpu2 is not responding"
 	w := l.ask("GET", "/readyz", "", "")
-	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "commits nothing") || strings.Contains(w.Body.String(), "gpu2") {
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "cannot commit changes") || strings.Contains(w.Body.String(), "gpu2") {
 		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 	if s := decoded[api.ClusterStatus](t, l.ask("GET", "/api/cluster", tokenViewer, "")); s.Trouble != l.trouble {

@@ -11,7 +11,7 @@ import (
 func TestWhatNoMachineHasIsSaid(t *testing.T) {
 	l := story(t)
 	for body, want := range map[string]string{
-		`{"command":["true"],"device":"gpu9"}`: "no machine is called gpu9",
+		`{"command":["true"],"device":"gpu9"}`: "no machine is named gpu9",
 		`{"command":["true"],"gpus":9}`:        "no machine has 9 GPUs",
 		`{"command":["true"],"device":"gpu1"}`: "",
 		`{"command":["true"],"gpus":1}`:        "",

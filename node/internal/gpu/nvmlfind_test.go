@@ -105,7 +105,7 @@ func TestNVMLTellsOfFaultyCards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, says := range []string{"", "1 memory error that", "faulty memory", "restart the machine", ""} {
+	for i, says := range []string{"", "1 uncorrectable memory error:", "faulty memory", "reboot the machine", ""} {
 		if g := gpus[i]; (g.State == OK) != (says == "") || !strings.Contains(g.Trouble.String(), says) {
 			t.Errorf("gpu %d is %s: %s", i, g.State, g.Trouble)
 		}

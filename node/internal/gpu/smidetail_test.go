@@ -82,12 +82,12 @@ func TestTheConditionOfACard(t *testing.T) {
 	for _, c := range []struct{ name, log, from, to, says string }{
 		{"healthy", healthy, "", "", ""},
 		{"healthy, newer", ampere, "", "", ""},
-		{"double-bit error", healthy, double + "0", double + "2", "2 memory errors that could not be corrected"},
-		{"page to retire", healthy, "<pending_retirement>No", "<pending_retirement>Yes", "until then: restart the machine, or"},
+		{"double-bit error", healthy, double + "0", double + "2", "2 uncorrectable memory errors"},
+		{"page to retire", healthy, "<pending_retirement>No", "<pending_retirement>Yes", "until a reset remaps its faulty memory: reboot the machine, or"},
 		{"row to remap", ampere, "pending>No", "pending>Yes", "faulty memory"},
-		{"no spare left", ampere, "failure>No", "failure>Yes", "have the card replaced"},
+		{"no spare left", ampere, "failure>No", "failure>Yes", "replace the GPU"},
 		{"reset asked for", ampere, "action>None", "action>Drain and Reset", "nvidia-smi -r -i 3"},
-		{"restart asked for", ampere, "action>None", "action>Reboot", "restart the machine"},
+		{"restart asked for", ampere, "action>None", "action>Reboot", "reboot the machine"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if !strings.Contains(c.log, c.from) {

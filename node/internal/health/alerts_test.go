@@ -88,9 +88,9 @@ func TestAsides(t *testing.T) {
 		want  string
 	}{
 		{[]executor.Found{{Token: "1-1", State: executor.Running}, alive}, ""},
-		{[]executor.Found{q("junk")}, "an attempt directory was put aside: junk; it lies in /q"},
-		{[]executor.Found{q("a"), q("b")}, "2 attempt directories were put aside: a, b; they lie in /q"},
-		{[]executor.Found{q("a"), q("b"), q("c"), q("d")}, "4 attempt directories were put aside: a, b, c and others; they lie in /q"},
+		{[]executor.Found{q("junk")}, "quarantined 1 attempt directory in /q: junk"},
+		{[]executor.Found{q("a"), q("b")}, "quarantined 2 attempt directories in /q: a, b"},
+		{[]executor.Found{q("a"), q("b"), q("c"), q("d")}, "quarantined 4 attempt directories in /q: a, b, c and others"},
 	} {
 		got := ""
 		for _, m := range Quarantined(c.found, "/q") {

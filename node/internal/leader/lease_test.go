@@ -57,7 +57,7 @@ func TestSilentNodeLosesItsExperiment(t *testing.T) {
 		}
 		l.reports(leaseTick, gpu1, gpu2)
 		now := l.state.View().Attempt(a.Token)
-		if now.Open() || now.Class != fsm.ClassNodeLost || !strings.HasSuffix(now.Message.String(), "was not heard for 5m31s") && !strings.HasSuffix(now.Message.String(), "was not heard for 5m32s") {
+		if now.Open() || now.Class != fsm.ClassNodeLost || !strings.HasSuffix(now.Message.String(), "(no response for 5m31s)") && !strings.HasSuffix(now.Message.String(), "(no response for 5m32s)") {
 			t.Fatalf("%s, %q, %q after the wait", now.State, now.Class, now.Message)
 		}
 		l.reports(15*time.Second, gpu1, gpu2)
@@ -89,7 +89,7 @@ func TestSilentPartOfAGang(t *testing.T) {
 		}
 		l.renewing(2*time.Second, a)
 		now := l.state.View().Attempt(a.Token)
-		if p := now.On(silent); p.Class != fsm.ClassNodeLost || !strings.Contains(p.Message.String(), "was not heard for") {
+		if p := now.On(silent); p.Class != fsm.ClassNodeLost || !strings.Contains(p.Message.String(), "went offline (no response for") {
 			t.Errorf("its part is %q, %q", p.Class, p.Message)
 		}
 		l.renewing(time.Hour, a) // which is heard, so it may take its time

@@ -71,18 +71,18 @@ func TestOutlook(t *testing.T) {
 		voters, alive, nodes int
 		want                 string
 	}{
-		{0, 0, 0, "nobody votes yet"},
+		{0, 0, 0, "the cluster has no voters yet"},
 		{1, 1, 1, "add two more"},
-		{1, 1, 2, "a alone decides"},
-		{1, 0, 2, "only 0 of 1 voters answer (none)"},
-		{3, 3, 3, "any one machine may fail"},
-		{3, 2, 3, "if one more fails, nothing can be changed"},
-		{3, 1, 3, "only 1 of 3 voters answer (a); nothing can be changed until 2 do"},
-		{5, 5, 7, "any 2 machines may fail"},
-		{5, 4, 7, "any one machine may fail"},
-		{5, 3, 7, "if one more fails"},
-		{5, 2, 7, "only 2 of 5 voters answer (a, b); nothing can be changed until 3 do"},
-		{7, 7, 9, "any 3 machines may fail"},
+		{1, 1, 2, "a is the only voter"},
+		{1, 0, 2, "quorum lost: 0 of 1 voters are online (none)"},
+		{3, 3, 3, "tolerates the failure of any one machine"},
+		{3, 2, 3, "one more failure loses quorum, which blocks changes"},
+		{3, 1, 3, "quorum lost: 1 of 3 voters are online (a); changes are blocked until 2 are online"},
+		{5, 5, 7, "tolerates the failure of any 2 machines"},
+		{5, 4, 7, "tolerates the failure of any one machine"},
+		{5, 3, 7, "one more failure loses quorum"},
+		{5, 2, 7, "quorum lost: 2 of 5 voters are online (a, b); changes are blocked until 3 are online"},
+		{7, 7, 9, "tolerates the failure of any 3 machines"},
 	} {
 		if got := outlook(list(c.voters), list(c.alive), c.nodes).String(); !strings.Contains(got, c.want) {
 			t.Errorf("%d of %d voters, %d nodes: %q, want %q", c.alive, c.voters, c.nodes, got, c.want)
@@ -148,8 +148,8 @@ func TestEstimate(t *testing.T) {
 		x    sched.Explanation
 		want string
 	}{
-		{"the first that ends", sched.Explanation{Lack: 1, Blocking: []uint64{1, 2, 3}}, "experiment 2 ends in about 1m30s (median of 5 earlier epochs)"},
-		{"one is ahead", sched.Explanation{Lack: 1, Ahead: 1, Blocking: []uint64{1, 2, 3}}, "experiment 1 ends in about 10m0s (median of 5 earlier epochs), and 1 ahead of it take the slots that become free earlier"},
+		{"the first that ends", sched.Explanation{Lack: 1, Blocking: []uint64{1, 2, 3}}, "experiment 2 finishes in about 1m30s (median of 5 earlier epochs)"},
+		{"one is ahead", sched.Explanation{Lack: 1, Ahead: 1, Blocking: []uint64{1, 2, 3}}, "experiment 1 finishes in about 10m0s (median of 5 earlier epochs); slots that free up sooner go to the 1 ahead in line"},
 		{"more are ahead than can be told", sched.Explanation{Lack: 1, Ahead: 2, Blocking: []uint64{1, 2, 3}}, ""},
 		{"several at once", sched.Explanation{Lack: 2, Blocking: []uint64{1, 2}}, ""},
 		{"nobody tells", sched.Explanation{Lack: 1, Blocking: []uint64{3}}, ""},

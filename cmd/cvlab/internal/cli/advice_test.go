@@ -17,8 +17,8 @@ func TestStaleLine(t *testing.T) {
 		age  time.Duration
 		want string
 	}{
-		{3 * time.Minute, "as of 05:47 (3m00s ago): this cluster has no leader; gpu1 waits for gpu2 or gpu3"},
-		{50 * time.Hour, "as of 2026-05-02 03:50 (2d02h ago): this cluster has no leader; gpu1 waits for gpu2 or gpu3"},
+		{3 * time.Minute, "as of 05:47 (3m00s ago): the cluster has no leader; gpu1 is waiting for gpu2 or gpu3"},
+		{50 * time.Hour, "as of 2026-05-02 03:50 (2d02h ago): the cluster has no leader; gpu1 is waiting for gpu2 or gpu3"},
 	} {
 		if got := staleLine(api.Stale{Node: "gpu1", Age: c.age, WaitsFor: "gpu2 or gpu3"}, now); got != c.want {
 			t.Errorf("%q", got)

@@ -28,15 +28,15 @@ func TestTryAKit(t *testing.T) {
 		kit  Kit
 		want string // part of what is said; "" when it starts
 	}{
-		{"a checkout without a package", Kit{Dir: dir}, "No module named 'no_such_package'; run there: cd " + dir + " && uv sync"},
+		{"a checkout without a package", Kit{Dir: dir}, "No module named 'no_such_package'; on that machine, run: cd " + dir + " && uv sync"},
 		{"no checkout", Kit{Dir: filepath.Join(dir, "gone")}, "gone has no main.py"},
 		{"a command", Kit{Dir: dir, Command: []string{python, "{kit}/good.py", "--config", "{config}"}}, ""},
-		{"a command without a package", Kit{Dir: dir, Command: []string{python, "-u", "{kit}/bad.py", "{config}"}}, "No module named 'no_such_package'; install it there for " + python},
+		{"a command without a package", Kit{Dir: dir, Command: []string{python, "-u", "{kit}/bad.py", "{config}"}}, "No module named 'no_such_package'; install it for " + python + " on that machine"},
 		{"a module", Kit{Command: []string{python, "-m", "json.tool"}}, ""},
 		{"a module that is not there", Kit{Command: []string{python, "-m", "no_such_package", "{config}"}}, "No module named 'no_such_package'"},
 		{"another program", Kit{Command: []string{"sh", "-c", "exit 3"}}, ""},
-		{"a program that is not there", Kit{Command: []string{"no-such-program", "train.py"}}, "there is no program no-such-program"},
-		{"an interpreter that is not there", Kit{Command: []string{dir + "/python3", "train.py"}}, "there is no program " + dir + "/python3"},
+		{"a program that is not there", Kit{Command: []string{"no-such-program", "train.py"}}, "program no-such-program not found"},
+		{"an interpreter that is not there", Kit{Command: []string{dir + "/python3", "train.py"}}, "program " + dir + "/python3 not found"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := c.kit.Try(t.Context(), nil, env)

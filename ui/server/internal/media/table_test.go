@@ -86,8 +86,8 @@ func TestWhatIsLeftOutIsSaidWithItsLine(t *testing.T) {
 		"label,pred\na,a\n\nb,b,c\nb,b\n":        "line 4: the row has 3 cells",
 		"label,pred\na,a\nb,\n":                  "line 3: column pred is empty",
 		",cat,dog\ncat,5,x\ndog,0,7\n":           `line 2: "x" in column dog`,
-		"1,2,3\n4,5,6\n":                         "is not drawn as a confusion matrix",
-		strings.Repeat("a,b\n", MaxTableBytes/3): "is longer than 32 MiB",
+		"1,2,3\n4,5,6\n":                         "is not a valid confusion matrix",
+		strings.Repeat("a,b\n", MaxTableBytes/3): "exceeds 32 MiB",
 	} {
 		if notes := ReadTable("confusion.csv", []byte(text), 0, 10).Notes; len(notes) != 1 || !strings.Contains(notes[0].Text, want) {
 			t.Errorf("%.40q gives %+v, want %s", text, notes, want)

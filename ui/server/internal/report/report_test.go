@@ -107,14 +107,14 @@ func TestBlocksShowTheBestFirst(t *testing.T) {
 	v := sweepState(t).For("ana")
 	for options, want := range map[string]string{
 		"sweep: 2":                                    "[3 2 1 4] [4 experiments, by highest val/acc]",
-		"project: '고양이 #1'; top: 2":                   "[3 2] [The best 2 of 4 experiments, by highest val/acc]",
+		"project: '고양이 #1'; top: 2":                   "[3 2] [Top 2 of 4 experiments, by highest val/acc]",
 		"sweep: #1; rank: loss":                       "[1 2 3 4] [4 experiments, by lowest loss]",
-		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[4] [The best 1 of 4 experiments, by highest speed]",
+		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[4] [Top 1 of 4 experiments, by highest speed]",
 		"search: user:me lr<0.05":                     "[3 2] [2 experiments, by highest val/acc]",
-		"runs: [#1, 3 - 5]; search: lr<1; # a remark": "[3 1] [2 experiments, by highest val/acc 1 experiment of a private project is not shown]",
-		"runs: 5":         "[] [1 experiment of a private project is not shown]",
-		"project: secret": "[] [No experiment matches yet]",
-		"search: canary":  "[] [No experiment matches yet]",
+		"runs: [#1, 3 - 5]; search: lr<1; # a remark": "[3 1] [2 experiments, by highest val/acc 1 experiment in a private project is hidden]",
+		"runs: 5":         "[] [1 experiment in a private project is hidden]",
+		"project: secret": "[] [No matching experiments yet]",
+		"search: canary":  "[] [No matching experiments yet]",
 	} {
 		c := contentOf(t, v, fence("table", options))
 		ids := []uint64{}
@@ -170,21 +170,21 @@ func TestMistakesHaveTheirLines(t *testing.T) {
 	v := sweepState(t).For("ana")
 	for text, want := range map[string]string{
 		fence("chart", "sweep: 1; metric: loss"):                                      "5 did you mean metrics?",
-		fence("chart", "sweep: 1; columns: lr"):                                       "5 a chart block has no option columns",
+		fence("chart", "sweep: 1; columns: lr"):                                       "5 unknown option columns in a chart block",
 		fence("chart", "sweep: 1; metrics: mAP"):                                      "5 choose from speed, val/acc, val/loss",
 		fence("chart", "sweep: 1; ; smoothing: 1"):                                    "6 from 0 to 0.999",
-		fence("Table", "sweep: 1; sweep: 2"):                                          "5 already given",
+		fence("Table", "sweep: 1; sweep: 2"):                                          "5 already set",
 		fence("table", "sweep: 1; columns: lr, wd"):                                   "5 no metric or setting wd",
 		fence("table", "sweep: 1; rank: speed"):                                       "5 add goal: min or goal: max",
-		fence("table", "top: 5"):                                                      "3 say which experiments",
-		fence("table", "runs: 1, 77"):                                                 "4 there is no experiment 77",
+		fence("table", "top: 5"):                                                      "3 selects no experiments",
+		fence("table", "runs: 1, 77"):                                                 "4 experiment 77 not found",
 		fence("table", "runs: 1-999999999999"):                                        "4 at most 10000",
 		fence("table", "search: ended>soon"):                                          "4 soon",
-		fence("pictures", "runs: 1; files: a["):                                       "5 not a pattern",
-		"```table\nruns: 1\n\nSome text\n":                                            "6 ends with a line of three backticks",
-		"- a\n\n  ```table\n  runs: x\n  ```\n":                                       "6 not a number or a range",
-		"one\ntwo ![x](https://example.org/x.png)":                                    "4 loads no pictures from elsewhere",
-		"<<<<<<< ana\na\n=======\nb\n>>>>>>> bob\n":                                   "3 two people changed these lines",
+		fence("pictures", "runs: 1; files: a["):                                       "5 invalid file pattern",
+		"```table\nruns: 1\n\nSome text\n":                                            "6 close the block with a line of three backticks",
+		"- a\n\n  ```table\n  runs: x\n  ```\n":                                       "6 not an experiment ID or range",
+		"one\ntwo ![x](https://example.org/x.png)":                                    "4 cannot load external images",
+		"<<<<<<< ana\na\n=======\nb\n>>>>>>> bob\n":                                   "3 two users edited these lines",
 		strings.Repeat("> ", 100_000):                                                 "3 too complex",
 		strings.Repeat("|a", 60_000) + "\n" + strings.Repeat("|-", 60_000) + "\nb":    "5 too complex",
 		"[a]: /" + strings.Repeat("x", 200_000) + "\n\n" + strings.Repeat("[a] ", 50): "5 too complex",
@@ -204,7 +204,7 @@ func TestPicturesAreTheNewestThatMatch(t *testing.T) {
 		"dog_*":          "samples/dog_2.png samples/dog_9.png samples/dog_10.png",
 		"./plots/":       "plots/pr [all].png",
 		"pr [all].png":   "plots/pr [all].png",
-		"samples/*.jpeg": "No picture matches samples/*.jpeg; one of its pictures is samples/dog_10.png",
+		"samples/*.jpeg": "No image matches samples/*.jpeg; this experiment has images such as samples/dog_10.png",
 	} {
 		found := Reader{View: v, Source: files{}}.Pictures(t.Context(), []*fsm.Experiment{v.Experiment(1)}, pattern, 3)[0]
 		got := found.Note
@@ -255,7 +255,7 @@ func TestExport(t *testing.T) {
 	for l, wants := range map[message.Language][]string{
 		message.English: {
 			`<h2 id="section-one">One</h2>`, `<h3 id="section-two">`, `☑`, `href="https://lab/runs/1"`, `&lt;img src=x`, `&lt;b&gt;0.1`, `<strong>0.9000</strong>`,
-			`base64,YSBiLnBuZw==`, `samples/cat_10.png`, `The curves of &lt;b&gt;0.01 could not be read`, `Line 16: `,
+			`base64,YSBiLnBuZw==`, `samples/cat_10.png`, `Could not load the curves of &lt;b&gt;0.01`, `Line 16: `,
 			`d="M56.0 210.5h0M464.0 19.5h0"`, `>0.8</text>`, // a gap at the missing value, between the ends of both axes
 		},
 		message.Korean: {`lang="ko"`, "<th>실험</th>", "<td>완료</td>", "val/acc 높은 순", ">스텝<", "비공개 프로젝트의 실험 1개"},

@@ -198,8 +198,8 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 
 // isNews says whether an end is news to its owner. That they cancelled it themselves is not; a reason in their own words has no code.
 func isNews(e api.Experiment) bool {
-	_, coded := e.Codes["message"]
-	return e.EndedAt != nil && (e.Status != fsm.Cancelled || coded && e.Message != message.New("state.cancelled_by", "user", e.User).String())
+	reason, coded := e.Codes["message"]
+	return e.EndedAt != nil && (e.Status != fsm.Cancelled || coded && reason != message.New("state.cancelled_by", "user", e.User))
 }
 
 // lineOf is the same for the experiments of one sweep.
