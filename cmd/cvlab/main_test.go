@@ -125,7 +125,7 @@ func TestNoServer(t *testing.T) {
 	code := run([]string{"queue"}, strings.NewReader(""), &out, &errs)
 	want := "cvlab: cannot reach a cvlab server at http://127.0.0.1:1: connection refused\n" +
 		"On a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000\n" +
-		"Learn more: cvlab help troubleshooting#no-cvlab-server-answers\n"
+		"Learn more: cvlab help troubleshooting#cannot-reach-a-cvlab-server\n"
 	if code != exitUnreachable || errs.String() != want {
 		t.Errorf("exit code %d, said\n%swant %d and\n%s", code, errs.String(), exitUnreachable, want)
 	}

@@ -173,7 +173,7 @@ func TestManual(t *testing.T) {
 
 // The words of a page that browsers and GitHub show in the same way.
 func TestElements(t *testing.T) {
-	source := "Ports <8000> &amp; `a < b` of [gpu](gpus.md#sizes), [its design](../../../fsm/DESIGN.md) and [포트](../ko/network.md#포트).\n\n![A picture](../pictures/queue.png)"
+	source := "Ports <8000> &amp; `a < b` of [gpu](gpus.md#memory-sizes), [its design](../../../fsm/DESIGN.md) and [포트](../ko/network.md#포트).\n\n![A picture](../pictures/queue.png)"
 	body, err := outlines{}.body(message.English, "install", source, parse(source))
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +182,7 @@ func TestElements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `[["p",{},"Ports \u003c8000\u003e \u0026 ",["code",{},"a \u003c b"]," of ",["a",{"href":"/help/gpus#sizes"},"gpu"],", ","its design"," and ",["a",{"href":"/help/network#ports"},"포트"],"."],"\n",["p",{},["img",{"alt":"A picture","src":"/help/pictures/queue.png"}]],"\n"]`
+	want := `[["p",{},"Ports \u003c8000\u003e \u0026 ",["code",{},"a \u003c b"]," of ",["a",{"href":"/help/gpus#memory-sizes"},"gpu"],", ","its design"," and ",["a",{"href":"/help/network#ports"},"포트"],"."],"\n",["p",{},["img",{"alt":"A picture","src":"/help/pictures/queue.png"}]],"\n"]`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

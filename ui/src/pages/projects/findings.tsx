@@ -49,7 +49,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
           <section class="effects" aria-labelledby="effects">
             <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
             <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
-            <p class="muted small"><a href="/help/sweeps#which-settings-matter">{t("sweeps.how")}</a></p>
+            <p class="muted small"><a href="/help/sweeps#hyperparameter-importance">{t("sweeps.how")}</a></p>
           </section>
         )}
         {effect && by && (

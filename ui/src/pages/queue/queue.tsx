@@ -138,7 +138,7 @@ export default function Queue() {
 
   return (
     <>
-      <Head title={t("nav.queue")} help="pages#the-queue" />
+      <Head title={t("nav.queue")} help="pages#queue" />
       <div class="body whole">
         <div class="bar-top queue-top">
           <nav class="tabs" aria-label={t("queue.states")}>
