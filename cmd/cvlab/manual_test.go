@@ -34,13 +34,14 @@ const manual = "../../ui/docs"
 // TestManual does what the manual says. The words behind the language of a fenced block say what to do with it; neither GitHub nor our pages show
 // them:
 //
-//	```sh run              run it with bash. It has to end with exit code 0, or with 3 for "run=3"
-//	```text output         what the block before prints: these lines in this order, others may stand between them; … stands for anything
-//	```python file=a.py    write it to that file, for the blocks below
-//	```sh node=gpu2        "cvlab up" or "cvlab join …": start a node of that name, with these options
-//	```sh run on=gpu2      run it on that machine, not on the first one
+//	```sh run              run it with bash, and expect exit code 0, or 3 for "run=3"
+//	```text output         the expected output of the previous block: these lines in order,
+//	                       possibly with others in between; … matches any text
+//	```python file=a.py    write it to that file, for use by later blocks
+//	```sh node=gpu2        "cvlab up" or "cvlab join …": start a node with that name and options
+//	```sh run on=gpu2      run it on that machine instead of the first
 //	```yaml settings       a settings file
-//	```yaml other          no YAML of ours
+//	```yaml other          YAML that cvlab does not read
 //
 // Each page has a lab of its own: an empty directory ~/vision, in which its blocks run one after another, and a node "gpu1" with two pretended GPUs, unless
 // the page starts that one itself. So its first experiment has number 1. Configs run on the built-in example. http://127.0.0.1:8000 stands for that node.

@@ -13,11 +13,11 @@ import (
 
 // The placeholders of commands, and of the values of environment variables:
 //
-//	{lr}  {{lr}}    the value, as one word; cvlab-kit writes the second
-//	{--lr}          the option with its value: --lr 0.1; of a list with all its items: --layers 500 500; of true alone: --amp; of
-//	                false and null nothing
-//	{layers...}     the items of a list, each as a word
-//	{config.yaml}   the path of the file with the experiment's own config; {config.json} is the same as JSON
+//	{lr}  {{lr}}    the value, as one argument; the second form is cvlab-kit's
+//	{--lr}          the option and its value (--lr 0.1), all items of a list (--layers 500 500),
+//	                the bare option for true (--amp), and nothing for false or null
+//	{layers...}     the items of a list, as separate arguments
+//	{config.yaml}   the path of the experiment's config file; {config.json} is the same in JSON
 //
 // A dollar before a brace makes it the shell's own ${key}.
 var placeholder = pattern(`\$?(?:\{\{([A-Za-z_][A-Za-z0-9_.-]*)\}\}|\{(-{0,2}[A-Za-z_][A-Za-z0-9_.-]*)\})`)

@@ -1,4 +1,4 @@
-"""Trains a small model as one of several ranks and says what came of it. It finds the others by its environment alone."""
+"""Trains a small model as one of several ranks and prints the result. Peers are found through the environment."""
 import os
 
 import torch
@@ -6,7 +6,7 @@ import torch.distributed as dist
 
 dist.init_process_group("gloo")
 rank, ranks = dist.get_rank(), dist.get_world_size()
-torch.manual_seed(rank)  # each rank begins with other weights and has other samples; only the averaging makes them agree
+torch.manual_seed(rank)  # ranks start with different weights and samples, so only averaging makes them agree
 model = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(8, 1))
 optimizer = torch.optim.SGD(model.parameters(), lr=0.05)
 for _ in range(20):

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The node ends with its program, but not on an upgrade. What it has written stays, and so do experiments that run.
+# Stop the node when the package is removed, but not on an upgrade. Its data is left in place, and
+# running experiments continue.
 case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then

@@ -1,7 +1,7 @@
-"""Import what a kit's main program imports, and run nothing of it.
+"""Execute the imports of a kit's main program without running the program.
 
-    kittry.py PATH        a program: its imports at the top level
-    kittry.py -m MODULE   a module, found as Python finds it
+    kittry.py PATH        the top-level imports of a script
+    kittry.py -m MODULE   those of a module, resolved as by python -m
 """
 
 import ast
@@ -30,6 +30,6 @@ def main() -> None:
 
 try:
     main()
-except BaseException as e:  # also SystemExit, by which some packages say that something is missing
+except BaseException as e:  # includes SystemExit, which some packages raise for a missing dependency
     print(f"{type(e).__name__}: {e}".strip(), file=sys.stderr)
     sys.exit(3)

@@ -1,4 +1,4 @@
-"""Saves two checkpoints of a training, one epoch apart: finetune.py DIRECTORY frozen|all"""
+"""Saves two checkpoints of a training run, one epoch apart: finetune.py DIRECTORY frozen|all"""
 import os
 import sys
 

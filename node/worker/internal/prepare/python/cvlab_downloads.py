@@ -1,7 +1,8 @@
-"""Runs of one machine, and the ranks of one run, share their data sets. This lets one process at a time download into a directory.
+"""Serialize downloads into a dataset directory, which the runs and ranks of a machine share.
 
-torchvision looks whether a data set is there, writes the archive under its final name, and unpacks it over what is there. Of several processes that
-do so at once, some find half a file. With this module the others wait, and then find the data set whole. Nothing changes for who downloads alone.
+torchvision checks whether a dataset exists, writes the archive under its final name, and extracts
+it over any existing files. If several processes do so concurrently, some read a partial file. With
+this module, the others wait and then find the complete dataset. A single process is unaffected.
 """
 
 import contextlib
@@ -18,12 +19,12 @@ from typing import Any, Callable, Iterator, Optional
 mine = threading.local()  # has the attribute "turn" while this thread may download
 
 
-METHODS = "download", "_download", "parse_archives"  # that write into self.root
+METHODS = "download", "_download", "parse_archives"  # methods that write into self.root
 
 
 def take_turns(datasets: Any) -> None:
-    """Let the data sets of torchvision be downloaded by one process at a time."""
-    if hasattr(datasets, "cvlab_takes_turns"):  # a run that another run has submitted may find this module twice
+    """Patch torchvision's datasets so that only one process downloads at a time."""
+    if hasattr(datasets, "cvlab_takes_turns"):  # a run submitted by another run may load this module twice
         return
     datasets.cvlab_takes_turns = True
     datasets.utils.extract_archive = once(datasets.utils.extract_archive)
@@ -38,7 +39,7 @@ def take_turns(datasets: Any) -> None:
 
 
 def method_in_turn(plain: Callable[..., Any]) -> Callable[..., Any]:
-    """Change a method that downloads into self.root."""
+    """Wrap a method that downloads into self.root with the directory lock."""
 
     @functools.wraps(plain)
     def download(self: Any, *args: Any, **kwargs: Any) -> Any:
@@ -49,14 +50,14 @@ def method_in_turn(plain: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def making_in_turn(plain: Callable[..., None]) -> Callable[..., None]:
-    """Change a data set that downloads while it is made."""
+    """Wrap the constructor of a dataset that downloads during initialization."""
 
     @functools.wraps(plain)
     def make(self: Any, *args: Any, **kwargs: Any) -> None:
         try:
             given = inspect.signature(plain).bind(self, *args, **kwargs).arguments
         except TypeError:
-            given = {}  # the call below says what is wrong
+            given = {}  # the call below raises the error
         with turn(given["root"]) if given.get("download") and "root" in given else contextlib.nullcontext():
             plain(self, *args, **kwargs)
 
@@ -65,7 +66,7 @@ def making_in_turn(plain: Callable[..., None]) -> Callable[..., None]:
 
 @contextlib.contextmanager
 def turn(directory: Any) -> Iterator[None]:
-    """Wait until no other process of this machine downloads into a directory. Where it cannot be locked, nobody waits."""
+    """Wait for exclusive access to a directory on this machine; proceed if it cannot be locked."""
     if hasattr(mine, "turn"):
         yield
         return
@@ -80,7 +81,11 @@ def turn(directory: Any) -> Iterator[None]:
 
 
 def lock(directory: str) -> Optional[int]:
-    """Lock the directory itself: that leaves no file behind, ends with the process, and works on file servers, among the runs of one machine."""
+    """Lock the directory itself and return its descriptor, or None on failure.
+
+    Such a lock leaves no file behind, is released when the process exits, and also works on file
+    servers, among the runs of one machine.
+    """
     place = None
     try:
         os.makedirs(directory, exist_ok=True)
@@ -98,7 +103,7 @@ def lock(directory: str) -> Optional[int]:
 
 
 def once(plain: Callable[..., Any]) -> Callable[..., Any]:
-    """Do not unpack again what lies there whole: some data sets do so each time, while other runs read the files."""
+    """Skip archives that are fully extracted; some datasets re-extract while other runs are reading."""
 
     @functools.wraps(plain)
     def extract(from_path: Any, to_path: Any = None, remove_finished: bool = False) -> Any:
@@ -111,7 +116,7 @@ def once(plain: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def is_unpacked(archive: Any, to: Any) -> bool:
-    """Say whether all files of an archive are in a directory, as long as they should be, and those of a tar as old."""
+    """Report whether a directory has all files of an archive, with matching sizes and, for tar, mtimes."""
     try:
         if zipfile.is_zipfile(archive):
             with zipfile.ZipFile(archive) as packed:

@@ -1,7 +1,8 @@
-"""Python reads this at its start, in every run of cvlab. It leaves Python as it was, but for torchvision's data sets: see cvlab_downloads.
+"""Startup hook for every cvlab run. It only affects torchvision's datasets; see cvlab_downloads.
 
-Your own sitecustomize is read as well: this one takes itself out of the way, and imports the next. To go without: env -u PYTHONPATH python ...
-It imports nothing that Python has not imported by then, and Python 2 can read it.
+Your own sitecustomize still loads: this module removes itself from the path and imports the next
+one. To disable it, run: env -u PYTHONPATH python ...
+It imports only modules that Python has already loaded, and is valid Python 2.
 """
 
 import os
@@ -11,7 +12,7 @@ here = os.path.dirname(os.path.abspath(__file__))
 
 
 class Finder(object):
-    """Finds torchvision.datasets as Python would, and has it changed once it is imported. Who does not import it pays nothing."""
+    """Patches torchvision.datasets after a normal import. Other programs pay no cost."""
 
     looks = False
 
@@ -38,7 +39,7 @@ class Finder(object):
                 downloads = util.module_from_spec(ours)
                 ours.loader.exec_module(downloads)
                 downloads.take_turns(module)
-            except Exception as error:  # a run never fails because of this
+            except Exception as error:  # this hook must never fail a run
                 sys.stderr.write("cvlab: cannot coordinate dataset downloads with other runs: %r\n" % error)
 
         try:
@@ -52,4 +53,4 @@ if sys.version_info >= (3, 7):
     sys.meta_path.insert(0, Finder())
 sys.path[:] = [entry for entry in sys.path if not entry or os.path.abspath(entry) != here]
 sys.modules.pop("sitecustomize", None)
-import sitecustomize  # noqa: E402, F401  where there is none, Python hears that from here as it would without this file
+import sitecustomize  # noqa: E402, F401  if there is none, Python gets the usual ImportError

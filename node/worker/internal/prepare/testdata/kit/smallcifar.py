@@ -1,4 +1,4 @@
-"""Write a CIFAR-10 of a few random pictures, in the form that torchvision reads."""
+"""Write a CIFAR-10 dataset of a few random images, in the format that torchvision reads."""
 
 import os
 import pickle

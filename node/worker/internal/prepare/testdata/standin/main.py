@@ -1,4 +1,4 @@
-"""A stand-in for cvlab-kit: as little as trains the configs of these tests, in the same shape."""
+"""A minimal substitute for cvlab-kit that has the same structure and trains the test configs."""
 
 import argparse
 

@@ -1,4 +1,4 @@
-"""Make the parts that a config names: CATEGORY: NAME(KEY=VALUE), or CATEGORY: {PART: NAME}."""
+"""Create the components that a config names: CATEGORY: NAME(KEY=VALUE), or CATEGORY: {PART: NAME}."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Config(dict[str, Any]):
 
 
 def make(cfg: Config, category: str, text: str, *args: Any, **kwargs: Any) -> Any:
-    """Import the module of a part and call the class in it, with the config and what stands in brackets."""
+    """Import a component's module and instantiate its class with the config and the given arguments."""
     call = ast.parse(text, mode="eval").body
     own = {k.arg: getattr(k.value, "id", None) or ast.literal_eval(k.value) for k in call.keywords} if isinstance(call, ast.Call) else {}
     name = call.func.id if isinstance(call, ast.Call) else call.id
