@@ -59,7 +59,7 @@ func (r *Runner) end(ctx context.Context, token string, req supervisor.Request) 
 	if req.GraceS != nil {
 		sig = unix.SIGKILL
 	}
-	r.log.Warn("supervisor does not answer, sending a signal", "token", token, "signal", unix.SignalName(sig), "error", err)
+	r.log.Warn("supervisor is not responding; sending a signal", "token", token, "signal", unix.SignalName(sig), "error", err)
 	if pidfd != nil {
 		return r.unlessEnded(a, supervisor.SignalProcess(pidfd, sig))
 	}

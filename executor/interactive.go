@@ -22,11 +22,11 @@ func (r *Runner) Terminal(token string) (http.RoundTripper, error) {
 func (r *Runner) Listens(token string, port uint16) (bool, error) {
 	a, err := r.running(token)
 	if err != nil {
-		return false, fmt.Errorf("look at attempt %s: %w", token, err)
+		return false, fmt.Errorf("inspect attempt %s: %w", token, err)
 	}
 	life, err := supervisor.ReadLife(a.dir)
 	if err != nil {
-		return false, fmt.Errorf("look at attempt %s: %w", token, err)
+		return false, fmt.Errorf("inspect attempt %s: %w", token, err)
 	}
 	return supervisor.Listens(life, port), nil
 }
@@ -35,11 +35,11 @@ func (r *Runner) Listens(token string, port uint16) (bool, error) {
 func (r *Runner) DialPort(ctx context.Context, token string, port uint16) (net.Conn, error) {
 	a, err := r.running(token)
 	if err != nil {
-		return nil, fmt.Errorf("reach attempt %s: %w", token, err)
+		return nil, fmt.Errorf("connect to attempt %s: %w", token, err)
 	}
 	life, err := supervisor.ReadLife(a.dir)
 	if err != nil {
-		return nil, fmt.Errorf("reach attempt %s: %w", token, err)
+		return nil, fmt.Errorf("connect to attempt %s: %w", token, err)
 	}
 	return supervisor.DialPort(ctx, life, port)
 }
@@ -51,7 +51,7 @@ func (r *Runner) Use(ctx context.Context, token string) error {
 		return err
 	}
 	if _, err := supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpUse}); err != nil {
-		return fmt.Errorf("keep attempt %s: %w", token, err)
+		return fmt.Errorf("report activity of attempt %s: %w", token, err)
 	}
 	return nil
 }

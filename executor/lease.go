@@ -74,11 +74,11 @@ type Standing struct {
 func (r *Runner) Standing(ctx context.Context, token string) (Standing, error) {
 	a, err := r.lookup(token)
 	if err != nil {
-		return Standing{}, fmt.Errorf("look at attempt %s: %w", token, err)
+		return Standing{}, fmt.Errorf("inspect attempt %s: %w", token, err)
 	}
 	answer, err := supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpStatus})
 	if err != nil {
-		return Standing{}, fmt.Errorf("look at attempt %s: %w", token, err)
+		return Standing{}, fmt.Errorf("inspect attempt %s: %w", token, err)
 	}
 	return Standing{Frozen: answer.Frozen, For: time.Duration(answer.FrozenNS), Held: answer.Held}, nil
 }

@@ -127,7 +127,7 @@ func (r *Runner) identify(name, dir string) (supervisor.Record, bool, error) {
 		err = errors.New("not a directory")
 	}
 	if err == nil && !supervisor.ValidToken(name) {
-		err = errors.New("its name is no token")
+		err = errors.New("its name is not a token")
 	}
 	if err != nil {
 		return supervisor.Record{}, false, err
@@ -139,14 +139,14 @@ func (r *Runner) identify(name, dir string) (supervisor.Record, bool, error) {
 	rec, err := supervisor.ReadRecord(dir)
 	if err != nil && alive {
 		if life, lifeErr := supervisor.ReadLife(dir); lifeErr == nil {
-			r.log.Error("attempt record is damaged, going on with the process record: the job runs", "token", name, "error", err)
+			r.log.Error("attempt record is damaged, but the job is running; using the process record", "token", name, "error", err)
 			rec, err = supervisor.Record{
 				Token: life.Token, Nonce: life.Nonce, Experiment: life.Experiment, Attempt: life.Attempt, BootID: life.BootID,
 			}, nil
 		}
 	}
 	if err == nil && rec.Token != name {
-		err = fmt.Errorf("the record in it is of attempt %s", rec.Token)
+		err = fmt.Errorf("its record belongs to attempt %s", rec.Token)
 	}
 	return rec, alive, err
 }
@@ -159,7 +159,7 @@ func (r *Runner) attach(token string, life supervisor.Life, err error) *os.File 
 			return f
 		}
 	}
-	r.log.Warn("no handle on the supervisor, watching its lock", "token", token, "error", err)
+	r.log.Warn("could not attach to the supervisor; polling its lock", "token", token, "error", err)
 	return nil
 }
 
@@ -170,7 +170,7 @@ func (r *Runner) setAside(name, dir string, alive bool, why error) Found {
 		r.mu.Lock()
 		r.unknown[name] = true
 		r.mu.Unlock()
-		r.log.Error("a supervisor stands over an attempt whose records are damaged; nothing new starts here until it ends",
+		r.log.Error("a running attempt has damaged records; no new attempt starts here until its supervisor exits",
 			"dir", dir, "error", why)
 		return f
 	}
@@ -185,6 +185,6 @@ func (r *Runner) setAside(name, dir string, alive bool, why error) Found {
 	if err != nil {
 		f.Err = errors.Join(why, fmt.Errorf("move to quarantine: %w", err))
 	}
-	r.log.Error("attempt directory put aside", "dir", dir, "to", to, "error", f.Err)
+	r.log.Error("attempt directory quarantined", "dir", dir, "to", to, "error", f.Err)
 	return f
 }

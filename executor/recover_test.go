@@ -210,7 +210,7 @@ func TestRunningJobSurvivesItsDamagedRecord(t *testing.T) {
 	if found["1-1"].State != Quarantined || !found["1-1"].Alive || !b.Occupied("1-1") || !slices.Equal(b.living(), []int{pid}) {
 		t.Fatalf("found %+v, living %v", found, b.living())
 	}
-	if err := b.Prepare(t.Context(), b.job("1-2", "true")); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "end that process") {
+	if err := b.Prepare(t.Context(), b.job("1-2", "true")); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "stop that process") {
 		t.Errorf("got %v", err)
 	}
 	kill(t, super, unix.SIGTERM)

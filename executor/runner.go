@@ -27,7 +27,7 @@ const (
 
 var (
 	// ErrExists is returned by Prepare for a token that has a record here already.
-	ErrExists = errors.New("this attempt has a record here already")
+	ErrExists = errors.New("this attempt already has a record here")
 	// ErrTombstone is returned for a token that is settled: it can never be launched again.
 	ErrTombstone = errors.New("this attempt is settled")
 	// ErrBusy is returned by Prepare while another attempt of the same experiment may still run here.
@@ -35,7 +35,7 @@ var (
 	// ErrUnknown is returned for a token that has no record here.
 	ErrUnknown = errors.New("no such attempt here")
 	// ErrState is returned when the attempt is not at the step the call is for.
-	ErrState = errors.New("attempt is at another step")
+	ErrState = errors.New("attempt is in the wrong state")
 )
 
 // Options say where a Runner works.
@@ -183,7 +183,7 @@ func (r *Runner) Prepare(ctx context.Context, job Job) error {
 		return fmt.Errorf("prepare attempt %s: %w", job.Token, err)
 	}
 	if job.BootID != "" && job.BootID != r.opts.BootID {
-		return fmt.Errorf("prepare attempt %s: it is for boot %s, this is %s", job.Token, job.BootID, r.opts.BootID)
+		return fmt.Errorf("prepare attempt %s: it is for boot %s, but the current boot is %s", job.Token, job.BootID, r.opts.BootID)
 	}
 	a := &attempt{token: job.Token, dir: r.dir(job.Token), rec: r.record(job), done: make(chan struct{})}
 	r.mu.Lock()
@@ -248,7 +248,7 @@ func (r *Runner) admitLocked(job Job) error {
 			delete(r.unknown, name) // it has ended; the next Recover puts it aside
 			continue
 		}
-		return fmt.Errorf("%w: a supervisor stands over %s and its records are damaged; end that process, then try again",
+		return fmt.Errorf("%w: the records in %s are damaged and its supervisor is still running; stop that process, then try again",
 			ErrBusy, dir)
 	}
 	return nil

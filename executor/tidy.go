@@ -27,9 +27,9 @@ const (
 func (r *Runner) Tidy(ctx context.Context) error {
 	for {
 		if n, err := r.tidy(time.Now()); err != nil {
-			r.log.Warn("old records of attempts could not be removed; trying again tomorrow", "removed", n, "error", err)
+			r.log.Warn("could not remove old attempt records; trying again tomorrow", "removed", n, "error", err)
 		} else if n > 0 {
-			r.log.Info("old records of attempts were removed", "attempts", n)
+			r.log.Info("removed old attempt records", "attempts", n)
 		}
 		if err := backoff.Sleep(ctx, tidyEvery); err != nil {
 			return err

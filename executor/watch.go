@@ -90,7 +90,7 @@ func (r *Runner) untilGone(ctx context.Context, a *attempt) error {
 			return nil
 		}
 		if err != nil {
-			r.log.Warn("look at supervisor", "token", a.token, "error", err)
+			r.log.Warn("check supervisor", "token", a.token, "error", err)
 		}
 		if err := backoff.Sleep(ctx, lockPoll); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 	if rec.BootID == r.opts.BootID {
 		if err := r.sweep(ctx, dir, rec); err != nil {
 			why = message.Decode(why).String() + "; " + err.Error()
-			r.log.Error("a lost attempt's processes will not die", "token", rec.Token, "error", err)
+			r.log.Error("could not kill the processes of a lost attempt", "token", rec.Token, "error", err)
 		}
 	}
 	lost := Exit{
@@ -130,7 +130,7 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 	}
 	r.log.Error("attempt lost", "token", rec.Token, "why", why)
 	if err := supervisor.WriteExit(dir, lost); err != nil {
-		r.log.Error("write down a lost attempt", "token", rec.Token, "error", err)
+		r.log.Error("record a lost attempt", "token", rec.Token, "error", err)
 	}
 	return Lost, lost
 }
@@ -149,6 +149,6 @@ func (r *Runner) sweep(ctx context.Context, dir string, rec supervisor.Record) e
 func (r *Runner) keepDamaged(dir string) {
 	path := filepath.Join(dir, supervisor.ExitFile)
 	if err := os.Rename(path, path+".damaged"); err != nil && !errors.Is(err, os.ErrNotExist) {
-		r.log.Warn("keep damaged exit record", "error", err)
+		r.log.Warn("preserve damaged exit record", "error", err)
 	}
 }

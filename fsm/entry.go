@@ -260,7 +260,7 @@ func (env *envelope) readBody(c Command) error {
 	}
 	g, is := c.(*Group)
 	if !is || env.Body != nil {
-		return errors.New("only a group may be compressed, and it has no other body then")
+		return errors.New("only a group may be compressed, and it must not have another body")
 	}
 	return g.decompress(env.Snappy)
 }

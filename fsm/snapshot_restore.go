@@ -142,7 +142,7 @@ func (r *snapshotReader) fill(b *block) error {
 		case bytes.Equal(line, endLine(r.lines, r.sum.Sum(nil))): // as bytes: JSON would also read "Lines", which is one flipped bit away
 			r.ended = true
 		default:
-			r.err = fmt.Errorf("%w: checksum differs after %d lines", ErrDamagedSnapshot, r.lines)
+			r.err = fmt.Errorf("%w: checksum mismatch after %d lines", ErrDamagedSnapshot, r.lines)
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func readHeader(line []byte) (uint64, error) {
 		return 0, fmt.Errorf("%w: header: %w", ErrDamagedSnapshot, err)
 	}
 	if h.Format != snapshotFormat {
-		return 0, fmt.Errorf("%w: format %d, this program reads %d", ErrDamagedSnapshot, h.Format, snapshotFormat)
+		return 0, fmt.Errorf("%w: unsupported format %d, want %d", ErrDamagedSnapshot, h.Format, snapshotFormat)
 	}
 	return h.Index, nil
 }
@@ -193,11 +193,11 @@ func readRecord(line []byte) (any, error) {
 	table, rest, named := bytes.Cut(rest, []byte(lineRecord))
 	body, ends := bytes.CutSuffix(rest, []byte(lineEnd))
 	if !begins || !named || !ends {
-		return nil, errors.New("it is no record of a table")
+		return nil, errors.New("not a table record")
 	}
 	record := newRecord(string(table))
 	if record == nil {
-		return nil, fmt.Errorf("table %q is not known", table)
+		return nil, fmt.Errorf("unknown table %q", table)
 	}
 	if err := strictjson.Unmarshal(body, record); err != nil {
 		return nil, fmt.Errorf("record of %s: %w", table, err)

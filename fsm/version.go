@@ -14,39 +14,41 @@ import (
 //
 //	1  messages are stored as English text
 //	2  messages are stored as codes with arguments
-//	3  experiments have an environment, an image and more kinds of dependency; broken machines are kept from work
-//	4  a state that is dated far ahead is set back to what the machines' clocks show;
-//	   names stay with their machines;
-//	   losses of machines are forgotten when an attempt has published a checkpoint;
-//	   an attempt remembers when its checkpoint was written
-//	5  jobs run and act as the person who submitted them;
-//	   a move may leave out experiments whose turn does not depend on their places;
-//	   the manifests of published checkpoints name their files' contents as the archive does;
-//	   people and projects have secrets, sealed for each machine;
-//	   a browser that was signed in with a token is signed out when that is revoked;
-//	   machines tell the certificates by which programs know them;
-//	   people are told of the ends of runs, of idle GPUs and of lost machines
-//	6  people and projects have limits, and a move may leave the experiments of others where they are;
-//	   the state keeps what each person has used of GPUs and how long they waited, and machines tell how long GPUs were held idle;
-//	   the files of runs have sizes, and are deleted by people and when their keep time is over;
-//	   attempts and experiments know the place of their end in the log;
-//	   single tags are added and removed, and a change of what somebody else has changed meanwhile can be refused;
-//	   an entry says through which coding assistant a person has asked;
-//	   people sign in with the account of their university;
-//	   an interactive experiment has one attempt, and its end says nothing about its machine
-//	7  a project may name its readers;
-//	   the password of the mail server is sealed like a secret;
-//	   the state keeps recent usage, run times and progress for fair share and forecasts, and a move overrules the computed order;
-//	   machines are reserved and promised, and attempts are preempted;
+//	3  experiments have an environment, an image and more kinds of dependency;
+//	   faulty machines receive no work
+//	4  a state time that is far in the future is reset to the machines' clocks;
+//	   a machine retains its name;
+//	   an experiment's count of lost machines is reset when an attempt publishes a checkpoint;
+//	   an attempt records when its checkpoint was written
+//	5  jobs run and act as the user who submitted them;
+//	   a move may omit experiments whose turn does not depend on their position;
+//	   manifests of published checkpoints identify file contents as the archive does;
+//	   users and projects have secrets, encrypted for each machine;
+//	   revoking a token signs out the browsers that were signed in with it;
+//	   machines publish the certificates by which clients authenticate them;
+//	   users are notified of finished runs, idle GPUs and offline machines
+//	6  users and projects have limits, and a move may leave other users' experiments in place;
+//	   the state records GPU usage and wait time per user, and machines report idle GPU time;
+//	   run files have sizes, and are deleted by users or when their retention period expires;
+//	   attempts and experiments record the log index at which they ended;
+//	   tags are added and removed individually, and conflicting edits can be rejected;
+//	   an entry records the coding assistant through which a user made the request;
+//	   users sign in with their university account;
+//	   an interactive experiment has one attempt, whose result does not reflect on its machine
+//	7  a project may list its readers;
+//	   the mail server's password is encrypted like a secret;
+//	   the state records recent usage, run times and progress for fair share and forecasts,
+//	   and a move overrides the computed order;
+//	   machines can be reserved and promised, and attempts can be preempted;
 //	   small attempts share a GPU, and one that runs out of GPU memory gets more
-//	8  views and reports are saved for the lab;
-//	   the audit log says to what a priority was set;
-//	   a search proposes its trials one after another, and stops those that fall behind
+//	8  the lab has saved views and reports;
+//	   the audit log records the new value of a priority;
+//	   a search proposes its trials sequentially, and stops those that fall behind
 //	9  submissions that arrive together share an entry
-//	10 such an entry is compressed, and brings the digests of its submissions
-//	11 release e41a3922 writes new entries to a journal first; later programs only read it
+//	10 a shared entry is compressed, and includes the digests of its submissions
+//	11 release e41a3922 writes new entries to a journal first; later releases only read it
 //	12 replicas compare their digests at marked entries; a raise may skip versions;
-//	   a token may end with the token that created it; removing a user stops their work;
+//	   a token may expire with the token that created it; removing a user stops their work;
 //	   a user of an identity provider is bound to its issuer and subject
 const (
 	Oldest = 1
@@ -85,11 +87,11 @@ const VersionOfCertificates = 5
 const VersionOfOrigins = 5
 
 // ErrNewerState marks a state that an older program cannot follow: the cluster has gone on to a version of which it knows nothing.
-var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and start it again; " +
-	"cvlab version says which one a machine has")
+var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and restart; " +
+	"cvlab version shows a machine's version")
 
 // ErrNotYet marks a command that the cluster does not take yet, since some of its machines run an older program.
-var ErrNotYet = errors.New("the cluster takes this only after an upgrade of all its machines; cvlab cluster shows their versions")
+var ErrNotYet = errors.New("this requires an upgrade of all machines in the cluster; cvlab cluster shows their versions")
 
 // VersionOfDirectRaise is the first version that a Raise can reach from any earlier one. Programs
 // that know only older versions refuse to skip, so those are reached one at a time.
@@ -136,7 +138,7 @@ func (v View) Version() int { return v.meta.version() }
 // supported refuses a state version that this program does not know.
 func supported(version int) error {
 	if version > Newest {
-		return fmt.Errorf("%w (state version %d, this program knows up to %d)", ErrNewerState, version, Newest)
+		return fmt.Errorf("%w (state version %d, this binary supports up to %d)", ErrNewerState, version, Newest)
 	}
 	return nil
 }

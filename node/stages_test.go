@@ -112,7 +112,7 @@ func TestAHungDiskEndsTheNodeAllTheSame(t *testing.T) {
 				return fmt.Errorf("run: %w", raftlog.ErrDiskHangs)
 			}}, {"beside", writes}},
 			[]loop{{"worker", writes}})
-		if !errors.Is(err, raftlog.ErrDiskHangs) || !strings.HasPrefix(err.Error(), "cluster: run: the disk does not answer") {
+		if !errors.Is(err, raftlog.ErrDiskHangs) || !strings.HasPrefix(err.Error(), "cluster: run: the disk is not responding") {
 			t.Errorf("got %v", err)
 		}
 		if took := time.Since(began); took > 4*time.Second {

@@ -90,7 +90,7 @@ func (a *Archive) Warnings() []string {
 	if !a.catalog.full.Load() {
 		return a.asides
 	}
-	return append(slices.Clone(a.asides), "the archive is full: what other machines make is not copied here until there is room; give it more with --archive-size, or free some disk")
+	return append(slices.Clone(a.asides), "the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space")
 }
 
 func open(o Options) (*Archive, error) {

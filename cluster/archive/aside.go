@@ -21,9 +21,9 @@ func putAside(o Options, cause error) error {
 	}
 	to := o.Dir + asideMark + time.Now().UTC().Format("20060102T150405.000Z")
 	if err := os.Rename(o.Dir, to); err != nil {
-		return errors.Join(cause, fmt.Errorf("put the damaged archive aside: %w", err))
+		return errors.Join(cause, fmt.Errorf("quarantine the damaged archive: %w", err))
 	}
-	o.Logger.Warn("the archive could not be opened and was put aside; a new one begins, and other machines fill it again", "lies_in", to, "error", cause)
+	o.Logger.Warn("the archive could not be opened and was quarantined; a new one will be filled from other machines", "lies_in", to, "error", cause)
 	return nil
 }
 
@@ -44,9 +44,9 @@ func (c *catalog) remake() error {
 	if err == nil && !c.store.Gone() {
 		return nil
 	}
-	c.logger.Warn("somebody has removed the archive of copies; a new one begins, and other machines fill it again", "directory", c.dir)
+	c.logger.Warn("the archive was deleted; a new one will be filled from other machines", "directory", c.dir)
 	if err := c.makeDirs(); err != nil {
-		return fmt.Errorf("make the archive again: %w", err)
+		return fmt.Errorf("recreate the archive: %w", err)
 	}
 	c.recalled()
 	c.mu.Lock()
@@ -63,7 +63,7 @@ func (c *catalog) remake() error {
 func findAsides(dir string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(dir))
 	if err != nil {
-		return nil, fmt.Errorf("look for archives that were put aside: %w", err)
+		return nil, fmt.Errorf("list quarantined archives: %w", err)
 	}
 	var all []string
 	for _, e := range entries {
@@ -76,8 +76,8 @@ func findAsides(dir string) ([]string, error) {
 	case 0:
 		return nil, nil
 	case 1:
-		return []string{"the archive of copies was damaged and put aside; it lies in " + all[0] + " and may be deleted once the others' copies are here again"}, nil
+		return []string{"the archive was damaged and quarantined in " + all[0] + "; you can delete it once the copies from other machines are restored"}, nil
 	default:
-		return []string{fmt.Sprintf("the archive of copies was damaged and put aside %d times, last as %s; what was put aside may be deleted once the others' copies are here again", n, all[n-1])}, nil
+		return []string{fmt.Sprintf("the archive was damaged and quarantined %d times, most recently in %s; you can delete the quarantined archives once the copies from other machines are restored", n, all[n-1])}, nil
 	}
 }

@@ -85,25 +85,25 @@ func (ev *evictor) keepSpace(ctx context.Context) error {
 	said := false
 	return every(ctx, spaceEvery, func() {
 		if err := ev.catalog.remake(); err != nil {
-			ev.logger.Warn("the archive was removed and cannot be made again", "error", err)
+			ev.logger.Warn("the archive was deleted and could not be recreated", "error", err)
 			return
 		}
 		budget, used, free, spare, err := ev.limits()
 		if err != nil {
-			ev.logger.Warn("nobody knows how full the archive is", "error", err)
+			ev.logger.Warn("could not measure the archive's disk usage", "error", err)
 			return
 		}
 		over := max(used-budget, int64(spare)-int64(free))
 		if over > 0 {
 			freed, err := ev.evict(ctx, over)
 			if err != nil && ctx.Err() == nil {
-				ev.logger.Warn("the archive is too large, and nothing could be given up", "error", err)
+				ev.logger.Warn("the archive is over its size limit, and eviction failed", "error", err)
 			}
 			over -= freed
 		}
 		ev.catalog.full.Store(over > 0)
 		if over > 0 && !said {
-			ev.logger.Warn("the archive is full: what other machines make is not copied here until there is room; give it more with --archive-size, or the disk",
+			ev.logger.Warn("the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space",
 				"used", used, "budget", budget, "disk_free", free)
 		}
 		said = over > 0
@@ -193,7 +193,7 @@ func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
 	}
 	more, err := ev.prune(ctx)
 	if freed += more; freed > 0 {
-		ev.logger.Info("the archive gave up copies that other machines have, or that nobody needs", "bytes", freed)
+		ev.logger.Info("evicted copies that are unneeded or stored on other machines", "bytes", freed)
 	}
 	return freed, err
 }
@@ -283,7 +283,7 @@ func (ev *evictor) dropTrees() (int, error) {
 			continue
 		}
 		if err := os.Remove(ev.trees.treePath(d)); err != nil {
-			return dropped, fmt.Errorf("give up a tree: %w", err)
+			return dropped, fmt.Errorf("evict a tree: %w", err)
 		}
 		dropped++
 	}

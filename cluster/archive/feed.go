@@ -35,7 +35,7 @@ func (rp *replicator) feed(ctx context.Context) error {
 					g.Go(func() error {
 						err := rp.topo.peers.with(ctx, node, func(l *link) error { return rp.feedOne(ctx, node, l) })
 						if err != nil && ctx.Err() == nil {
-							rp.logger.Info("growing files are not copied for now", "to", node, "error", err)
+							rp.logger.Info("could not replicate growing files; will retry", "to", node, "error", err)
 							_ = backoff.Sleep(ctx, retryAfter)
 						}
 						mu.Lock()

@@ -128,7 +128,7 @@ func fetchFile(ctx context.Context, root *os.Root, name string, f ManifestFile, 
 		return fmt.Errorf("%w: %w", ErrWrite, err)
 	}
 	if copied.Path = f.Path; copied != f {
-		return fmt.Errorf("%w: its %d bytes are others", ErrDamaged, copied.Size)
+		return fmt.Errorf("%w: the content of its %d bytes differs", ErrDamaged, copied.Size)
 	}
 	return nil
 }

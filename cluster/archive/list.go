@@ -121,7 +121,7 @@ func encodeCursor(last string) string { return base64.RawURLEncoding.EncodeToStr
 func decodeCursor(after string) (string, error) {
 	last, err := base64.RawURLEncoding.DecodeString(after)
 	if err != nil {
-		return "", fmt.Errorf("list files from %.100q on: %w: %w", after, fs.ErrInvalid, err)
+		return "", fmt.Errorf("list files starting at %.100q: %w: %w", after, fs.ErrInvalid, err)
 	}
 	return string(last), nil
 }

@@ -66,7 +66,7 @@ const (
 )
 
 // ErrDamaged is wrapped by errors about a checkpoint that is not what was published, or not there any more.
-var ErrDamaged = errors.New("the checkpoint is not what was published")
+var ErrDamaged = errors.New("the checkpoint differs from the published version")
 
 // Size is the sum over all files in bytes.
 func (m Manifest) Size() uint64 {
@@ -101,7 +101,7 @@ func DecodeManifest(data []byte, k fsm.Checkpoint) (Manifest, error) {
 	var m Manifest
 	sum := sha256.Sum256(data)
 	if hex.EncodeToString(sum[:]) != k.Digest {
-		return m, fmt.Errorf("read the manifest: %w: its digest is another one", ErrDamaged)
+		return m, fmt.Errorf("read the manifest: %w: digest mismatch", ErrDamaged)
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
@@ -109,13 +109,13 @@ func DecodeManifest(data []byte, k fsm.Checkpoint) (Manifest, error) {
 		return m, fmt.Errorf("read the manifest: %w: %w", ErrDamaged, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return m, fmt.Errorf("read the manifest: %w: something follows it", ErrDamaged)
+		return m, fmt.Errorf("read the manifest: %w: unexpected trailing data", ErrDamaged)
 	}
 	if err := m.validate(); err != nil {
 		return m, fmt.Errorf("read the manifest: %w: %w", ErrDamaged, err)
 	}
 	if m.Path != k.Path || m.Experiment != k.Experiment || m.Attempt != k.Attempt || len(m.Files) != k.Files || m.Size() != k.Size {
-		return m, fmt.Errorf("read the manifest: %w: it is of another checkpoint", ErrDamaged)
+		return m, fmt.Errorf("read the manifest: %w: it belongs to another checkpoint", ErrDamaged)
 	}
 	return m, nil
 }
@@ -123,9 +123,9 @@ func DecodeManifest(data []byte, k fsm.Checkpoint) (Manifest, error) {
 func (m Manifest) validate() error {
 	switch {
 	case m.Version != 1 && m.Version != 2:
-		return fmt.Errorf("version %d, this program knows 1 and 2", m.Version)
+		return fmt.Errorf("unsupported version %d, want 1 or 2", m.Version)
 	case !ValidCheckpoint(m.Path):
-		return fmt.Errorf("%q is no path below the run directory", m.Path)
+		return fmt.Errorf("%q is not a path inside the run directory", m.Path)
 	case len(m.Files) == 0 || len(m.Files) > MaxCheckpointFiles:
 		return fmt.Errorf("%d files, want 1 to %d", len(m.Files), MaxCheckpointFiles)
 	}
@@ -135,11 +135,11 @@ func (m Manifest) validate() error {
 		case !f.summed(m.Version):
 			return fmt.Errorf("%q has no digest of version %d", f.Path, m.Version)
 		case !validPath(f.Path) || f.Path != m.Path && !strings.HasPrefix(f.Path, m.Path+"/"):
-			return fmt.Errorf("%q is not below %q", f.Path, m.Path)
+			return fmt.Errorf("%q is not inside %q", f.Path, m.Path)
 		case i > 0 && m.Files[i-1].Path >= f.Path:
-			return fmt.Errorf("%q is not in its place", f.Path)
+			return fmt.Errorf("%q is out of order", f.Path)
 		case total+f.Size < total:
-			return errors.New("its sizes are more than there can be")
+			return errors.New("its file sizes are out of range")
 		}
 		total += f.Size
 	}

@@ -21,7 +21,7 @@ func (c *catalog) flushing(ctx context.Context) error {
 	lost := int64(0)
 	return every(ctx, flushEvery, func() {
 		if err := c.store.Sync(); err != nil {
-			c.logger.Warn("what has arrived in the archive is not durable yet", "error", err)
+			c.logger.Warn("could not sync received data to the archive", "error", err)
 		}
 		if now := c.store.Lost(); now != lost {
 			lost = now
@@ -53,7 +53,7 @@ func (c *catalog) checkAll(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		c.logger.Warn("copies could not all be looked at", "error", err)
+		c.logger.Warn("could not check all copies", "error", err)
 	}
 }
 
@@ -232,7 +232,7 @@ func (rp *replicator) bringTo(ctx context.Context, o *ownRun, to, awake []string
 		}
 		_, err := rp.bring(ctx, o, node, over)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) {
-			rp.logger.Info("a run is not copied yet", "experiment", o.run.Experiment, "to", node, "error", err)
+			rp.logger.Info("a run is not replicated yet", "experiment", o.run.Experiment, "to", node, "error", err)
 		}
 		all = all && err == nil && o.has(node)
 	}

@@ -59,7 +59,7 @@ func (p *peers) connect(ctx context.Context, node string) (*link, error) {
 	defer p.mu.Unlock()
 	if err != nil {
 		p.down[node] = time.Now()
-		return nil, fmt.Errorf("reach the archive of node %s: %w", node, err)
+		return nil, fmt.Errorf("connect to the archive of node %s: %w", node, err)
 	}
 	delete(p.down, node)
 	return newLink(node, conn), nil
@@ -73,7 +73,7 @@ func (p *peers) isDown(node string) bool {
 }
 
 // errUsedUp tells with that a connection has worked, and cannot be used again.
-var errUsedUp = errors.New("the connection is used up")
+var errUsedUp = errors.New("the connection is no longer usable")
 
 // with lends a connection for some questions. They may be asked a second time if an idle connection had died.
 func (p *peers) with(ctx context.Context, node string, ask func(*link) error) error {

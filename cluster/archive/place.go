@@ -113,7 +113,7 @@ var errDeleted = fmt.Errorf("the files of this run were deleted: %w", fs.ErrNotE
 func (tp *topology) deleted(run runs.Ref) bool { return tp.cluster != nil && tp.cluster.Deleted(run) }
 
 // errAway is why the own machine of a run was not asked.
-var errAway = errors.New("the machine that ran it does not answer")
+var errAway = errors.New("the machine that ran it is unreachable")
 
 // places gives the machines to ask for a run, the best first: its own, which knows most, then those that should have copies, then all others.
 func (tp *topology) places(run runs.Ref) []string {

@@ -111,10 +111,10 @@ func (p *Publisher) link(ctx context.Context, run *RunDir, name string) error {
 	for _, f := range files {
 		to := filepath.Join(p.Records, unpublished, filepath.FromSlash(f.path))
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-			return fmt.Errorf("keep a checkpoint: %w", err)
+			return fmt.Errorf("store a checkpoint: %w", err)
 		}
 		if err := linkFile(run, f, to); err != nil {
-			return fmt.Errorf("keep %s: %w", f.path, err)
+			return fmt.Errorf("store %s: %w", f.path, err)
 		}
 	}
 	// The job may replace the first names at any time, so the second ones must be durable.
@@ -147,7 +147,7 @@ func (d *RunDir) syncParents(name string) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("look at %s: %w", name, err)
+		return fmt.Errorf("stat %s: %w", name, err)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (p *Publisher) Keep(seq uint64, manifest []byte) error {
 		err = os.Rename(filepath.Join(p.Records, unpublished), to)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("keep a checkpoint: %w", err)
+		return fmt.Errorf("store a checkpoint: %w", err)
 	}
 	// To the disk: a checkpoint whose manifest was lost in a power cut could not be told from a damaged one.
 	if err := atomicfile.Write(filepath.Join(p.Records, manifestFile(seq)), manifest, 0o600); err != nil {
@@ -240,7 +240,7 @@ func (p *Publisher) Keep(seq uint64, manifest []byte) error {
 // Discard lets go of what was read and not kept.
 func (p *Publisher) Discard() error {
 	if err := os.RemoveAll(filepath.Join(p.Records, unpublished)); err != nil {
-		return fmt.Errorf("let go of a checkpoint: %w", err)
+		return fmt.Errorf("release a checkpoint: %w", err)
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (s *sender) lacks(n int) ([]bool, error) {
 		return nil, err
 	}
 	if len(reply) != n {
-		return nil, fmt.Errorf("hear node %s: %d answers to %d questions", s.link.node, len(reply), n)
+		return nil, fmt.Errorf("receive from node %s: %d responses to %d requests", s.link.node, len(reply), n)
 	}
 	lacks := make([]bool, n)
 	for i, b := range reply {

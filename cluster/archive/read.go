@@ -67,7 +67,7 @@ func (rd *reader) revAt(ctx context.Context, node string, run runs.Ref) (rev, er
 // Open implements Archive.Open.
 func (rd *reader) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
 	if !store.ValidPath(path) {
-		return nil, fmt.Errorf("open %.200q: %w: it is no path below a run directory", path, fs.ErrInvalid)
+		return nil, fmt.Errorf("open %.200q: %w: not a path inside a run directory", path, fs.ErrInvalid)
 	}
 	var best *runs.Reader
 	var refused error
@@ -175,7 +175,7 @@ func (rd *reader) Sum(ctx context.Context, run runs.Ref, path string, part runs.
 func sumOf(ctx context.Context, f *runs.Reader, part runs.Part) ([]byte, error) {
 	size := int64(part.Most)
 	if part.From < 0 || size < 0 || f.Size < part.From+size {
-		return nil, fmt.Errorf("sum %s: %w", f.Path, runs.ErrChanged)
+		return nil, fmt.Errorf("checksum %s: %w", f.Path, runs.ErrChanged)
 	}
 	sum := sha256.New()
 	n, err := io.Copy(sum, &contextReader{ctx, io.NewSectionReader(f, part.From, size)})
@@ -183,7 +183,7 @@ func sumOf(ctx context.Context, f *runs.Reader, part runs.Part) ([]byte, error) 
 		err = runs.ErrChanged
 	}
 	if err != nil {
-		return nil, fmt.Errorf("sum %s: %w", f.Path, err)
+		return nil, fmt.Errorf("checksum %s: %w", f.Path, err)
 	}
 	return sum.Sum(nil), nil
 }

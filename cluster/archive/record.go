@@ -40,7 +40,7 @@ const recordMagic = "cvlabrun1\n"
 func (r *record) encode() ([]byte, error) {
 	head, err := json.Marshal(r)
 	if err != nil {
-		return nil, fmt.Errorf("write down a run's files: %w", err)
+		return nil, fmt.Errorf("write the file record of a run: %w", err)
 	}
 	list, err := store.EncodeListing(r.entries)
 	if err != nil {
@@ -55,12 +55,12 @@ func (r *record) encode() ([]byte, error) {
 func decodeRecord(data []byte) (*record, error) {
 	end := len(data) - len(store.Digest{})
 	if end < 0 || store.Sum(data[:end]) != store.Digest(data[end:]) {
-		return nil, fmt.Errorf("read what is kept of a run: %w", store.ErrDamaged)
+		return nil, fmt.Errorf("read the file record of a run: %w", store.ErrDamaged)
 	}
 	rest, ok := bytes.CutPrefix(data[:end], []byte(recordMagic))
 	head, list, ok2 := bytes.Cut(rest, []byte("\n"))
 	if !ok || !ok2 {
-		return nil, fmt.Errorf("read what is kept of a run: %w", store.ErrDamaged)
+		return nil, fmt.Errorf("read the file record of a run: %w", store.ErrDamaged)
 	}
 	r := &record{}
 	err := json.Unmarshal(head, r)
@@ -71,7 +71,7 @@ func decodeRecord(data []byte) (*record, error) {
 		r.entries, err = store.DecodeListing(list)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read what is kept of a run: %w: %w", store.ErrDamaged, err)
+		return nil, fmt.Errorf("read the file record of a run: %w: %w", store.ErrDamaged, err)
 	}
 	return r, nil
 }
@@ -80,7 +80,7 @@ func decodeRecord(data []byte) (*record, error) {
 func checkRun(r runs.Ref) error {
 	plain := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
 	if r.Token.IsZero() || r.Node == "" || len(r.Node) > 64 || strings.ContainsFunc(r.Node, plain) || r.Attempt < 0 {
-		return fmt.Errorf("%w: that is no run", fs.ErrInvalid)
+		return fmt.Errorf("%w: not a valid run", fs.ErrInvalid)
 	}
 	return nil
 }
@@ -159,14 +159,14 @@ func (c *catalog) readRecord(run runs.Ref) (*record, error) {
 	name := filepath.Join(c.runDir(run), "record")
 	data, err := os.ReadFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("read what is kept of attempt %s: %w", run.Token, err)
+		return nil, fmt.Errorf("read the file record of attempt %s: %w", run.Token, err)
 	}
 	r, err := decodeRecord(data)
 	if err == nil && keyOf(r.Run) != keyOf(run) {
-		err = fmt.Errorf("%w: it is another run's", store.ErrDamaged)
+		err = fmt.Errorf("%w: it belongs to another run", store.ErrDamaged)
 	}
 	if err != nil {
-		c.logger.Warn("what is kept of a run is damaged and put aside; it comes again from other machines", "file", name, "error", err)
+		c.logger.Warn("quarantined the damaged file record of a run; it will be restored from other machines", "file", name, "error", err)
 		c.noteGone(run)
 		return nil, errors.Join(fs.ErrNotExist, os.Rename(name, name+".damaged"))
 	}
@@ -200,7 +200,7 @@ func (c *catalog) writeRecord(r *record) error {
 		err = atomicfile.Write(name, data, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("write down a run's files: %w", err)
+		return fmt.Errorf("write the file record of a run: %w", err)
 	}
 	c.note(r)
 	return nil
@@ -226,7 +226,7 @@ func (c *catalog) check(run runs.Ref) error {
 	if lost == 0 {
 		return nil
 	}
-	c.logger.Warn("copies were lost or damaged here; they come again from other machines", "token", run.Token, "files", lost)
+	c.logger.Warn("local copies were lost or damaged; they will be restored from other machines", "token", run.Token, "files", lost)
 	r.Rev, r.Ended = 1, false
 	return c.writeRecord(r)
 }
@@ -251,7 +251,7 @@ func (c *catalog) recall(list []runs.Ref) {
 func (c *catalog) allRuns() ([]runs.Ref, error) {
 	dirs, err := os.ReadDir(c.runsDir())
 	if err != nil {
-		return nil, fmt.Errorf("list what is kept: %w", err)
+		return nil, fmt.Errorf("list file records: %w", err)
 	}
 	var list []runs.Ref
 	for _, d := range dirs {

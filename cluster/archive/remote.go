@@ -97,7 +97,7 @@ func (rd *reader) readAt(ctx context.Context, node string, q question) (piece, e
 	}
 	p, err := decodePiece(q.Path, data)
 	if err != nil {
-		err = fmt.Errorf("hear node %s: %w", node, err)
+		err = fmt.Errorf("receive from node %s: %w", node, err)
 	}
 	return p, err
 }
@@ -142,7 +142,7 @@ type remote struct {
 func (r *remote) fetch(at int64, most int) (piece, error) {
 	p, err := r.reader.readAt(r.ctx, r.node, question{Ask: askRead, Run: r.run, Path: r.path, From: at, Most: most, Version: r.version})
 	if err == nil && len(p.data) == 0 && at < r.size {
-		err = fmt.Errorf("read %s: %w: it has become shorter", r.path, io.ErrUnexpectedEOF)
+		err = fmt.Errorf("read %s: %w: the file was truncated", r.path, io.ErrUnexpectedEOF)
 	}
 	return p, err
 }

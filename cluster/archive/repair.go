@@ -72,7 +72,7 @@ func (rep *repairer) letGo(ctx context.Context, present []string, has map[string
 		rep.catalog.release(run)
 	}
 	if err != nil && ctx.Err() == nil {
-		rep.logger.Warn("copies that others have are still here", "error", err)
+		rep.logger.Warn("could not remove redundant copies", "error", err)
 	}
 }
 
@@ -96,7 +96,7 @@ func (rep *repairer) letGoRun(ctx context.Context, run runs.Ref, to []string) er
 func (rep *repairer) adopt(ctx context.Context, present []string) {
 	list, err := rep.catalog.keptRuns()
 	if err != nil {
-		rep.logger.Warn("copies are not looked after", "error", err)
+		rep.logger.Warn("could not maintain copies", "error", err)
 		return
 	}
 	for _, run := range list {
@@ -160,7 +160,7 @@ func (rep *repairer) repairAt(ctx context.Context, node string, due []rev, prese
 			return err
 		}
 		if len(has.Revs) != len(part) {
-			return fmt.Errorf("hear node %s: %d answers to %d questions", node, len(has.Revs), len(part))
+			return fmt.Errorf("receive from node %s: %d responses to %d requests", node, len(has.Revs), len(part))
 		}
 		for i, r := range part {
 			if has.Revs[i].Rev >= r.Rev {
@@ -208,12 +208,12 @@ func (rep *repairer) passRecord(ctx context.Context, s *sender, r *record) error
 		}
 		err := s.stored(ctx, e.Content)
 		if errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrMissing) {
-			rep.logger.Warn("a copy is damaged and not passed on", "token", run.Token, "path", e.Path, "error", err)
+			rep.logger.Warn("not replicating a damaged copy", "token", run.Token, "path", e.Path, "error", err)
 			r.entries[i].Dropped = true
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("pass on %s of attempt %s: %w", e.Path, run.Token, err)
+			return fmt.Errorf("replicate %s of attempt %s: %w", e.Path, run.Token, err)
 		}
 	}
 	rep.logger.Info("a run was copied to another machine", "token", run.Token, "to", node, "bytes", s.sent)

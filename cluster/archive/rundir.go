@@ -90,7 +90,7 @@ func (d *RunDir) Close() error {
 // inParent calls do with the directory that has a name, and with the last part of the name.
 func (d *RunDir) inParent(name string, do func(dir int, base string) error) error {
 	if !filepath.IsLocal(name) {
-		return fmt.Errorf("%w: it leads out of the run's directory", fs.ErrInvalid)
+		return fmt.Errorf("%w: the path escapes the run directory", fs.ErrInvalid)
 	}
 	above, base := path.Split(path.Clean(name))
 	if above == "" {
@@ -111,7 +111,7 @@ func (d *RunDir) Stat(name string) (fs.FileInfo, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look at %s: %w", name, err)
+		return nil, fmt.Errorf("stat %s: %w", name, err)
 	}
 	return info, nil
 }

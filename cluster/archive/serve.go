@@ -73,7 +73,7 @@ func (srv *server) serve(ctx context.Context, l net.Listener) error {
 				stop()
 				s.end()
 				if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
-					srv.logger.Debug("a connection of the archive ended", "node", s.link.node, "error", err)
+					srv.logger.Debug("an archive connection closed", "node", s.link.node, "error", err)
 				}
 				return nil
 			})
@@ -153,7 +153,7 @@ func (s *session) run(ctx context.Context) error {
 		case frameQuestion:
 			err = s.question(ctx, buf)
 		default:
-			err = fmt.Errorf("hear node %s: it sent %q", s.link.node, kind)
+			err = fmt.Errorf("receive from node %s: unexpected frame %q", s.link.node, kind)
 		}
 		if err != nil {
 			return err
@@ -255,10 +255,10 @@ func (s *session) tail(p []byte) error {
 	head, data, _ := bytes.Cut(p, []byte("\n"))
 	var q question
 	if err := json.Unmarshal(head, &q); err != nil {
-		return fmt.Errorf("hear node %s: %w", s.link.node, err)
+		return fmt.Errorf("receive from node %s: %w", s.link.node, err)
 	}
 	if err := checkRun(q.Run); err != nil || q.Run.Node != s.link.node || !store.ValidPath(q.Path) || q.From < 0 {
-		return fmt.Errorf("hear node %s: %w: a tail of nothing", s.link.node, fs.ErrInvalid)
+		return fmt.Errorf("receive from node %s: %w: invalid tail", s.link.node, fs.ErrInvalid)
 	}
 	if s.srv.topo.deleted(q.Run) {
 		s.fail(errDeleted)
@@ -282,7 +282,7 @@ func (s *session) question(ctx context.Context, p []byte) error {
 	head, rest, _ := bytes.Cut(p, []byte("\n"))
 	var q question
 	if err := json.Unmarshal(head, &q); err != nil {
-		return fmt.Errorf("hear node %s: %w", s.link.node, err)
+		return fmt.Errorf("receive from node %s: %w", s.link.node, err)
 	}
 	s.drain()
 	err := s.failure()
@@ -312,7 +312,7 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 		}
 	case askCommit, askSettle:
 		if s.taken == (runs.Ref{}) {
-			return a, nil, fmt.Errorf("%w: first say which run", fs.ErrInvalid)
+			return a, nil, fmt.Errorf("%w: no run is selected", fs.ErrInvalid)
 		}
 	}
 	switch q.Ask {
@@ -358,7 +358,7 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 			a.Has = append(a.Has, serr == nil)
 		}
 	default:
-		err = fmt.Errorf("%w: %.40q is no question of this version", fs.ErrInvalid, q.Ask)
+		err = fmt.Errorf("%w: this version does not support request %.40q", fs.ErrInvalid, q.Ask)
 	}
 	return a, data, err
 }
@@ -373,7 +373,7 @@ func firstDigest(q question) Digest {
 // begin takes a run for this connection.
 func (s *session) begin(run runs.Ref) (answer, error) {
 	if run.Node == s.srv.topo.self {
-		return answer{}, fmt.Errorf("%w: the run is of this machine", fs.ErrInvalid)
+		return answer{}, fmt.Errorf("%w: the run belongs to this machine", fs.ErrInvalid)
 	}
 	if s.srv.topo.deleted(run) { // by a machine that was away
 		return answer{}, errDeleted
@@ -401,7 +401,7 @@ func (s *session) commit(data []byte) (answer, error) {
 		return answer{}, err
 	}
 	if keyOf(r.Run) != keyOf(s.taken) {
-		return answer{}, fmt.Errorf("%w: it is the record of another run", fs.ErrInvalid)
+		return answer{}, fmt.Errorf("%w: the record belongs to another run", fs.ErrInvalid)
 	}
 	if s.srv.topo.deleted(r.Run) {
 		return answer{}, errDeleted
@@ -411,7 +411,7 @@ func (s *session) commit(data []byte) (answer, error) {
 		return answer{}, err
 	}
 	if s.link.node != r.Run.Node && (old.Rev > r.Rev || old.Ended && !r.Ended) {
-		return answer{}, fmt.Errorf("%w: a newer one is here", fs.ErrInvalid)
+		return answer{}, fmt.Errorf("%w: a newer record is already stored", fs.ErrInvalid)
 	}
 	for i, e := range r.entries {
 		if was, ok := old.entry(e.Path); ok && was.Content == e.Content {
@@ -422,7 +422,7 @@ func (s *session) commit(data []byte) (answer, error) {
 			continue
 		}
 		if err := whole(s.srv.store, e.Content, s.pins); err != nil {
-			return answer{}, fmt.Errorf("keep %s: %w", e.Path, err)
+			return answer{}, fmt.Errorf("store %s: %w", e.Path, err)
 		}
 	}
 	if err := s.srv.catalog.writeRecord(r); err != nil {

@@ -91,7 +91,7 @@ func (c *catalog) appendTail(run runs.Ref, path string, at int64, data []byte) e
 			err = atomicfile.WriteCached(name, append(tailHead(path), data...), 0o600)
 		}
 		if err != nil {
-			return fmt.Errorf("keep the copy of %s: %w", path, err)
+			return fmt.Errorf("store the copy of %s: %w", path, err)
 		}
 		return nil
 	}
@@ -101,10 +101,10 @@ func (c *catalog) appendTail(run runs.Ref, path string, at int64, data []byte) e
 	}
 	defer t.Close()
 	if at > t.Size() {
-		return fmt.Errorf("keep the copy of %s: %d bytes are missing before byte %d", path, at-t.Size(), at)
+		return fmt.Errorf("store the copy of %s: %d bytes are missing before byte %d", path, at-t.Size(), at)
 	}
 	if _, err := t.file.WriteAt(data, t.head+at); err != nil {
-		return fmt.Errorf("keep the copy of %s: %w", path, err)
+		return fmt.Errorf("store the copy of %s: %w", path, err)
 	}
 	return nil
 }

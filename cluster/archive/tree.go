@@ -65,7 +65,7 @@ func (ts *treeStore) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) 
 			return Digest{}, fmt.Errorf("save a tree of files: %w", err)
 		}
 		if !store.ValidPath(f.Path) || f.Link != "" && !linkStays(f) {
-			return Digest{}, fmt.Errorf("save a tree of files: %.200q: %w: it leads out of the tree", f.Path, fs.ErrInvalid)
+			return Digest{}, fmt.Errorf("save a tree of files: %.200q: %w: the path escapes the tree", f.Path, fs.ErrInvalid)
 		}
 		if len(entries) >= store.MaxEntries {
 			return Digest{}, fmt.Errorf("save a tree of files: %w: more than %d files", ErrTooLarge, store.MaxEntries)
@@ -169,7 +169,7 @@ func (ts *treeStore) readTree(d Digest) ([]byte, error) {
 		return nil, fmt.Errorf("open tree %s: %w", d, err)
 	}
 	if store.Sum(data) != d {
-		ts.logger.Warn("the list of a tree is damaged and put aside; it comes again from other machines", "file", name)
+		ts.logger.Warn("quarantined the damaged listing of a tree; it will be restored from other machines", "file", name)
 		return nil, errors.Join(fmt.Errorf("open tree %s: %w", d, fs.ErrNotExist), os.Rename(name, name+".damaged"))
 	}
 	return data, nil
@@ -201,7 +201,7 @@ func (ts *treeStore) healTree(ctx context.Context, d Digest) error {
 			}
 		}
 		if err != nil && !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) {
-			return fmt.Errorf("mend tree %s: %w", d, err)
+			return fmt.Errorf("repair tree %s: %w", d, err)
 		}
 	}
 	return ts.fetchTree(ctx, d)
@@ -254,7 +254,7 @@ func (ts *treeStore) unpackFile(root *os.Root, e store.Entry) error {
 	}
 	if e.Link != "" {
 		if !linkStays(TreeFile{Path: e.Path, Link: e.Link}) {
-			return fmt.Errorf("%w: its link leads out of the tree", fs.ErrInvalid)
+			return fmt.Errorf("%w: the link points outside the tree", fs.ErrInvalid)
 		}
 		return root.Symlink(e.Link, e.Path)
 	}

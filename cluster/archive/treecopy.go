@@ -23,7 +23,7 @@ func (ts *treeStore) plant(data []byte) error {
 			continue
 		}
 		if err := whole(ts.store, e.Content, pins); err != nil {
-			return fmt.Errorf("keep %s: %w", e.Path, err)
+			return fmt.Errorf("store %s: %w", e.Path, err)
 		}
 	}
 	_, err = ts.keepTree(data)
@@ -97,7 +97,7 @@ func (ts *treeStore) Spread(ctx context.Context, d Digest) error {
 
 // fetchTree brings a tree to this machine from whoever has it.
 func (ts *treeStore) fetchTree(ctx context.Context, d Digest) error {
-	return ts.topo.withOther(ctx, d, fmt.Errorf("open tree %s: no machine that answers has it: %w", d, fs.ErrNotExist), ts.fetchTreeFrom)
+	return ts.topo.withOther(ctx, d, fmt.Errorf("open tree %s: no reachable machine has it: %w", d, fs.ErrNotExist), ts.fetchTreeFrom)
 }
 
 // withOther does something about a tree with one of the other machines that answer, those first that should have it. none is the error if there is no
@@ -132,7 +132,7 @@ func (ts *treeStore) fetchTreeFrom(ctx context.Context, d Digest, node string) e
 			return err
 		}
 		if store.Sum(data) != d {
-			return fmt.Errorf("hear node %s: tree %s: %w", node, d, store.ErrDamaged)
+			return fmt.Errorf("receive from node %s: tree %s: %w", node, d, store.ErrDamaged)
 		}
 		entries, err := store.DecodeListing(data)
 		if err != nil {

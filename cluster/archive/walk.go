@@ -82,11 +82,11 @@ func (w *walker) look(ctx context.Context, name string, below []string, seen boo
 		return nil // deleted meanwhile
 	case err != nil:
 	case !store.ValidPath(name):
-		err = errors.New("such a name is not kept")
+		err = errors.New("the archive does not support this file name")
 	case name == runs.Records:
-		err = errors.New("the name is cvlab's own")
+		err = errors.New("the name is reserved by cvlab")
 	case info.IsDir() && depth <= 1:
-		err = fmt.Errorf("directories go deeper than %d", maxDepth)
+		err = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 	case info.IsDir():
 		w.last = name
 		return w.walk(ctx, name, below, depth-1)

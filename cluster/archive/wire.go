@@ -95,8 +95,8 @@ type answer struct {
 }
 
 var (
-	errBusy = errors.New("somebody else is sending it")
-	errFull = errors.New("the archive there is full")
+	errBusy = errors.New("another transfer of it is in progress")
+	errFull = errors.New("the remote archive is full")
 )
 
 // failure is a kind of what may go wrong at a peer, with its code, the first byte of the sentence; any other has a '-'.
@@ -125,7 +125,7 @@ func codeOf(err error) byte {
 // failureOf makes an error of what a peer has said.
 func failureOf(node string, payload []byte) error {
 	if len(payload) == 0 {
-		return fmt.Errorf("node %s: it failed without a word", node)
+		return fmt.Errorf("node %s: failed without an error message", node)
 	}
 	for _, f := range failures() {
 		if f.code == payload[0] {
@@ -187,15 +187,15 @@ func (l *link) next(patience time.Duration) (frame, int, error) {
 		deadline = time.Now().Add(patience)
 	}
 	if err := l.conn.SetReadDeadline(deadline); err != nil {
-		return 0, 0, fmt.Errorf("hear node %s: %w", l.node, err)
+		return 0, 0, fmt.Errorf("receive from node %s: %w", l.node, err)
 	}
 	if _, err := io.ReadFull(l.in, l.head[:]); err != nil {
-		return 0, 0, fmt.Errorf("hear node %s: %w", l.node, err)
+		return 0, 0, fmt.Errorf("receive from node %s: %w", l.node, err)
 	}
 	l.heard++
 	n := binary.BigEndian.Uint32(l.head[1:])
 	if n > maxFrame {
-		return 0, 0, fmt.Errorf("hear node %s: a frame of %d bytes", l.node, n)
+		return 0, 0, fmt.Errorf("receive from node %s: invalid frame size %d", l.node, n)
 	}
 	return frame(l.head[0]), int(n), nil
 }
@@ -203,14 +203,14 @@ func (l *link) next(patience time.Duration) (frame, int, error) {
 // payload reads the rest of a frame; buf is used if it has room.
 func (l *link) payload(n int, buf []byte) ([]byte, error) {
 	if err := l.conn.SetReadDeadline(time.Now().Add(stall)); err != nil {
-		return nil, fmt.Errorf("hear node %s: %w", l.node, err)
+		return nil, fmt.Errorf("receive from node %s: %w", l.node, err)
 	}
 	if cap(buf) < n {
 		buf = make([]byte, n)
 	}
 	buf = buf[:n]
 	if _, err := io.ReadFull(l.in, buf); err != nil {
-		return nil, fmt.Errorf("hear node %s: %w", l.node, err)
+		return nil, fmt.Errorf("receive from node %s: %w", l.node, err)
 	}
 	return buf, nil
 }
@@ -228,7 +228,7 @@ func (l *link) expect(want frame, buf []byte) ([]byte, error) {
 	case kind == frameFailure:
 		return nil, failureOf(l.node, data)
 	case kind != want:
-		return nil, fmt.Errorf("hear node %s: it answered %q, not %q", l.node, kind, want)
+		return nil, fmt.Errorf("receive from node %s: got response %q, want %q", l.node, kind, want)
 	}
 	return data, nil
 }
@@ -241,7 +241,7 @@ func (l *link) ask(q question, more ...[]byte) (answer, error) {
 		return a, err
 	}
 	if err := json.Unmarshal(data, &a); err != nil {
-		return a, fmt.Errorf("hear node %s: %w", l.node, err)
+		return a, fmt.Errorf("receive from node %s: %w", l.node, err)
 	}
 	return a, nil
 }
@@ -257,7 +257,7 @@ func (l *link) askData(q question, want frame, more ...[]byte) ([]byte, error) {
 func (l *link) put(q question, more ...[]byte) error {
 	text, err := json.Marshal(q)
 	if err != nil {
-		return fmt.Errorf("ask node %s: %w", l.node, err)
+		return fmt.Errorf("request to node %s: %w", l.node, err)
 	}
 	return l.write(frameQuestion, append([][]byte{append(text, '\n')}, more...)...)
 }

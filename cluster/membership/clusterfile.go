@@ -74,9 +74,9 @@ func decodeClusterFile(data []byte) (ClusterFile, error) {
 func (f ClusterFile) check() error {
 	switch {
 	case f.Format != fileFormat:
-		return fmt.Errorf("format %d, this program reads %d", f.Format, fileFormat)
+		return fmt.Errorf("unsupported format %d, want %d", f.Format, fileFormat)
 	case f.Phase != PhaseFounding && f.Phase != PhaseJoined && f.Phase != PhaseMember:
-		return fmt.Errorf("phase %q is not known", f.Phase)
+		return fmt.Errorf("unknown phase %q", f.Phase)
 	case f.ID == "" || f.Epoch == 0:
 		return errors.New("no cluster ID or epoch")
 	case len(f.GossipKeys) == 0:

@@ -79,7 +79,7 @@ func (g *Gossip) note(n *memberlist.Node, alive bool) {
 
 // NotifyConflict implements memberlist.ConflictDelegate: a second machine may have this key; see duplicates.
 func (d delegate) NotifyConflict(have, other *memberlist.Node) {
-	d.log.Debug("two addresses gossip as one node: it has moved, or its data directory was copied",
+	d.log.Debug("two addresses use the same node ID: the node has moved, or its data directory was copied",
 		"node", have.Name, "known_at", have.Address(), "also_at", other.Address())
 	d.dispute(have.Name)
 	d.Duplicates.hint(have, other)

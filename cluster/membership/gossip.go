@@ -86,7 +86,7 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 			break
 		}
 		if port != 0 || try == 9 {
-			return nil, fmt.Errorf("listen for gossip on %s: %w; is another node running here, or Triton, which takes 8000 to 8002? choose another port with --gossip", addr, err)
+			return nil, fmt.Errorf("listen for gossip on %s: %w; another node or Triton (ports 8000 to 8002) may be using the port; choose another with --gossip", addr, err)
 		}
 	}
 	return &Gossip{
@@ -145,7 +145,7 @@ func (g *Gossip) Open(o GossipOptions) error {
 	}
 	ip, err := ResolveIP(host)
 	if err != nil { // its name may be known when the network is up
-		g.log.Warn("the others may not find this machine until its name can be looked up", "name", host, "error", err)
+		g.log.Warn("other nodes may not reach this machine until its name resolves", "name", host, "error", err)
 		ip = net.ParseIP(likelyAddress())
 	}
 	config := gossipConfig(o)
@@ -281,7 +281,7 @@ func (g *Gossip) Close() error {
 		return g.transport.Shutdown()
 	}
 	if err := g.list.Leave(500 * time.Millisecond); err != nil {
-		g.log.Debug("say good-bye", "error", err)
+		g.log.Debug("leave gossip", "error", err)
 	}
 	if err := g.list.Shutdown(); err != nil {
 		return fmt.Errorf("close gossip: %w", err)

@@ -26,7 +26,7 @@ func (g *Gossip) describe(m Description) error {
 		return err
 	}
 	if len(text) > maxMeta {
-		return fmt.Errorf("this node's description has %d bytes, at most %d: shorten its version or address", len(text), maxMeta)
+		return fmt.Errorf("this node's metadata has %d bytes, the limit is %d: shorten its version or address", len(text), maxMeta)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -99,5 +99,5 @@ func (g *Gossip) ReachUDP(n *fsm.Node) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no packet came back: %w", err)
+	return fmt.Errorf("no response packet: %w", err)
 }

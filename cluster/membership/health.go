@@ -52,7 +52,7 @@ type Report struct {
 
 const reportHeader = 1 + 8 + 8 + 8 + 1
 
-var errShortReport = errors.New("report is cut off")
+var errShortReport = errors.New("report is truncated")
 
 func (r Report) Encode() []byte {
 	b := make([]byte, 0, reportHeader+len(r.Node)+len(r.Payload))
@@ -80,11 +80,11 @@ func decodeReport(b []byte) (Report, error) {
 	r.Payload = slices.Clone(b[reportHeader+n:])
 	switch {
 	case r.Kind != KindReport && r.Kind != KindState:
-		return Report{}, fmt.Errorf("report of kind %q is not known", r.Kind)
+		return Report{}, fmt.Errorf("unknown report kind %q", r.Kind)
 	case r.Node == "":
-		return Report{}, errors.New("report of no node")
+		return Report{}, errors.New("report has no node ID")
 	case len(r.Payload) > MaxPayload:
-		return Report{}, fmt.Errorf("report of %d bytes, at most %d", len(r.Payload), MaxPayload)
+		return Report{}, fmt.Errorf("report has %d bytes, the limit is %d", len(r.Payload), MaxPayload)
 	}
 	return r, nil
 }

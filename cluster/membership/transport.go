@@ -107,7 +107,7 @@ func (t *transport) pause(err error) bool {
 func (t *transport) FinalAdvertiseAddr(address string, port int) (net.IP, int, error) {
 	ip := net.ParseIP(address)
 	if ip == nil {
-		return nil, 0, fmt.Errorf("%q is no address to gossip at", address)
+		return nil, 0, fmt.Errorf("%q is not a valid gossip address", address)
 	}
 	if short := ip.To4(); short != nil {
 		ip = short

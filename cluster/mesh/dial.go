@@ -122,7 +122,7 @@ func (m *Mesh) sayHello(c *Conn, t target) error {
 	}
 	var a answer
 	if err := ReadFrame(c, helloLimit, &a); err != nil {
-		return fmt.Errorf("wait for the peer's answer: %w", err)
+		return fmt.Errorf("wait for the peer's response: %w", err)
 	}
 	c.peer = belonging{a.Cluster, a.Epoch}
 	m.compare(belonging{cluster, epoch}, c.peerID, c.peer)

@@ -60,7 +60,7 @@ func readBody(r io.Reader, limit int) ([]byte, error) {
 	}
 	size := int64(binary.BigEndian.Uint32(header[:]))
 	if size > int64(limit) {
-		return nil, fmt.Errorf("read frame of %d bytes, at most %d: %w", size, limit, ErrFrameTooLarge)
+		return nil, fmt.Errorf("read frame of %d bytes, the limit is %d: %w", size, limit, ErrFrameTooLarge)
 	}
 	body := bytes.NewBuffer(make([]byte, 0, min(size, trustedSize)+bytes.MinRead))
 	if _, err := io.CopyN(body, r, size); err != nil {

@@ -31,11 +31,11 @@ type answer struct {
 // Reasons why a connection is not made. Test with errors.Is; the error that wraps them says who, where and what to do.
 var (
 	// ErrWrongPeer: another key answers at the address.
-	ErrWrongPeer = errors.New("another node answers")
+	ErrWrongPeer = errors.New("a different node responded")
 	// ErrOtherCluster: the peer belongs to another cluster, or one of the two belongs to none.
-	ErrOtherCluster = errors.New("other cluster")
+	ErrOtherCluster = errors.New("cluster mismatch")
 	// ErrOtherEpoch: one of the two missed a recovery of the cluster.
-	ErrOtherEpoch = errors.New("other cluster epoch")
+	ErrOtherEpoch = errors.New("cluster epoch mismatch")
 	// ErrNotMember: the peer does not know this node as a member. One peer may merely be behind: ask a majority before
 	// believing it.
 	ErrNotMember = errors.New("not a member")
@@ -69,7 +69,7 @@ func errorOfCode(code string) error {
 	case codeBusy:
 		return ErrBusy
 	}
-	return fmt.Errorf("a reason this version does not know, %q", code)
+	return fmt.Errorf("unknown reason %q", code)
 }
 
 // RefusedError says why a peer that proved its key would not talk, in one sentence. It unwraps to one of the Err values.
@@ -96,11 +96,11 @@ func (e *RefusedError) Error() string {
 	peer := fmt.Sprintf("node %s at %s", e.Peer, e.Addr)
 	switch {
 	case errors.Is(e.Err, ErrOtherCluster):
-		return fmt.Sprintf("%s %s, this node %s", peer, belongs(e.PeerCluster), belongs(e.OwnCluster))
+		return fmt.Sprintf("%s %s, but this node %s", peer, belongs(e.PeerCluster), belongs(e.OwnCluster))
 	case errors.Is(e.Err, ErrOtherEpoch):
 		return e.epochSentence(peer)
 	case errors.Is(e.Err, ErrNotMember):
-		return fmt.Sprintf("%s does not know this node as a member of cluster %q: it was removed, or must join first", peer, e.PeerCluster)
+		return fmt.Sprintf("%s does not recognize this node as a member of cluster %q: this node was removed, or must join first", peer, e.PeerCluster)
 	case errors.Is(e.Err, ErrUnknownProtocol):
 		return fmt.Sprintf("%s does not serve protocol %q: it is starting, or runs another version", peer, e.Protocol)
 	case errors.Is(e.Err, ErrBusy):
@@ -120,7 +120,7 @@ func (e *RefusedError) epochSentence(peer string) string {
 
 func belongs(cluster string) string {
 	if cluster == "" {
-		return "is in no cluster yet"
+		return "has not joined a cluster yet"
 	}
 	return fmt.Sprintf("belongs to cluster %q", cluster)
 }
@@ -139,7 +139,7 @@ func (e *WrongPeerError) Unwrap() error { return ErrWrongPeer }
 
 // Error returns one sentence.
 func (e *WrongPeerError) Error() string {
-	return fmt.Sprintf("node %s was dialled at %s, but node %s answers there: the machine was set up anew or its address was given to another", e.Want, e.Addr, e.Got)
+	return fmt.Sprintf("expected node %s at %s, but node %s responded: the machine was reinstalled or its address was reassigned", e.Want, e.Addr, e.Got)
 }
 
 // refusal is the accepting side's decision; nil is "welcome".
@@ -169,13 +169,13 @@ func (b belonging) judge(h hello, open, member bool) *refusal {
 	}
 	switch {
 	case other:
-		return &refusal{codeOtherCluster, fmt.Sprintf("this node %s, you to %q", belongs(b.cluster), h.Cluster)}
+		return &refusal{codeOtherCluster, fmt.Sprintf("this node %s, the caller to %q", belongs(b.cluster), h.Cluster)}
 	case open:
 		return nil
 	case h.Epoch != b.epoch:
-		return &refusal{codeOtherEpoch, fmt.Sprintf("this node is at epoch %d, you at %d", NthEpoch(b.epoch), NthEpoch(h.Epoch))}
+		return &refusal{codeOtherEpoch, fmt.Sprintf("this node is at epoch %d, the caller at %d", NthEpoch(b.epoch), NthEpoch(h.Epoch))}
 	case !member:
-		return &refusal{codeNotMember, "you are not a member"}
+		return &refusal{codeNotMember, "the caller is not a member"}
 	}
 	return nil
 }

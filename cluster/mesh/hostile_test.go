@@ -274,7 +274,7 @@ func TestDiallerJudgesTheAnswer(t *testing.T) {
 		{"welcome from another cluster", text(answer{OK: true, Cluster: "office", Epoch: 1}), ErrOtherCluster, `belongs to cluster "office"`},
 		{"welcome from another epoch", text(answer{OK: true, Cluster: "lab", Epoch: 7}), ErrOtherEpoch, "at cluster epoch 7"},
 		{"a code from the future", text(answer{Code: "too-\x1b[31mhot", Error: "x", Cluster: "lab", Epoch: 1}), nil, `"too-\x1b[31mhot"`},
-		{"a giant", []byte{0xff, 0xff, 0xff, 0xff}, ErrFrameTooLarge, "wait for the peer's answer"},
+		{"a giant", []byte{0xff, 0xff, 0xff, 0xff}, ErrFrameTooLarge, "wait for the peer's response"},
 		{"hang-up", nil, context.DeadlineExceeded, "did not complete the handshake"},
 	}
 	for _, tt := range tests {

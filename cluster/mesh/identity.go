@@ -159,7 +159,7 @@ func readKey(path string) (crypto.Signer, error) {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("look at identity key: %w", err)
+		return nil, fmt.Errorf("stat identity key: %w", err)
 	}
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("identity key %s is not a regular file", path)
@@ -202,7 +202,7 @@ func parseKey(text []byte) (crypto.Signer, error) {
 func createKey(path string) (crypto.Signer, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make identity key: %w", err)
+		return nil, fmt.Errorf("generate identity key: %w", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

@@ -53,17 +53,17 @@ func NewJoinToken() (JoinToken, error) {
 // person who pasted it and never repeats the text.
 func ParseJoinToken(s string) (JoinToken, error) {
 	if len(s) > tokenTextLimit {
-		return JoinToken{}, errors.New("that is too long for a join token: paste the token alone")
+		return JoinToken{}, errors.New("the join token is too long: paste only the token")
 	}
 	text := strings.ToLower(strings.TrimSpace(s))
 	if text == "" {
-		return JoinToken{}, errors.New("the join token is empty: make one with `cvlab token create --join` on a machine of the cluster")
+		return JoinToken{}, errors.New("the join token is empty: create one with `cvlab token create --join` on a machine in the cluster")
 	}
 	prefix, rest, _ := strings.Cut(text, "_")
 	if prefix != tokenPrefix {
-		return JoinToken{}, errors.New("that is not a join token: a join token begins with " + tokenPrefix + "_")
+		return JoinToken{}, errors.New("not a join token: join tokens start with " + tokenPrefix + "_")
 	}
-	damaged := errors.New("the join token is mistyped or cut off: copy it again")
+	damaged := errors.New("the join token is mistyped or truncated: copy it again")
 	parts := strings.Split(rest, "_")
 	if len(parts) != 3 {
 		return JoinToken{}, damaged

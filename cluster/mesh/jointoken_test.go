@@ -70,7 +70,7 @@ func TestEverySlipOfTheHandIsFound(t *testing.T) {
 			}
 		}
 		if i > len("cvj1_") {
-			if _, err := ParseJoinToken(text[:i]); err == nil || !strings.Contains(err.Error(), "is mistyped or cut off") {
+			if _, err := ParseJoinToken(text[:i]); err == nil || !strings.Contains(err.Error(), "is mistyped or truncated") {
 				t.Fatalf("cut after %d characters: %v", i, err)
 			}
 		}
@@ -80,9 +80,9 @@ func TestEverySlipOfTheHandIsFound(t *testing.T) {
 func TestJoinTokenErrorsAreForPeople(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                        "is empty",
-		"cvu_abcdef":              "begins with cvj1_",
-		"gpu1:8001":               "begins with cvj1_",
-		"cvj1_a_b":                "is mistyped or cut off",
+		"cvu_abcdef":              "start with cvj1_",
+		"gpu1:8001":               "start with cvj1_",
+		"cvj1_a_b":                "is mistyped or truncated",
 		strings.Repeat("x", 1000): "too long",
 	} {
 		if _, err := ParseJoinToken(text); err == nil || !strings.Contains(err.Error(), want) {

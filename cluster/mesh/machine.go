@@ -130,7 +130,7 @@ func (m Marks) equal(o Marks) bool {
 }
 
 // ErrCopied refuses a key that belongs to another machine.
-var ErrCopied = errors.New("this disk looks copied from another machine")
+var ErrCopied = errors.New("this disk appears to be copied from another machine")
 
 // BindMachine compares a machine's marks with those kept at path beside the key, and keeps them. The error wraps ErrCopied
 // when the key was made on another machine. Marks that are missing or damaged are made anew; known is false then.

@@ -173,7 +173,7 @@ func (m *Mesh) acceptLoop(ctx context.Context, group *errgroup.Group) error {
 			if errors.Is(err, net.ErrClosed) {
 				return nil
 			}
-			m.log.WarnContext(ctx, "cannot take connections", "error", err, "retry_in", pause)
+			m.log.WarnContext(ctx, "cannot accept connections", "error", err, "retry_in", pause)
 			select {
 			case <-time.After(pause):
 				pause = min(2*pause, longest)
@@ -217,14 +217,14 @@ func (m *Mesh) Close() error {
 // connection slips through between the two.
 func (m *Mesh) CloseMember(nodeID string) {
 	if n := m.conns.cutMember(nodeID); n > 0 {
-		m.log.Info("cut connections of node", "node", nodeID, "count", n)
+		m.log.Info("closed connections of node", "node", nodeID, "count", n)
 	}
 }
 
 // Cut cuts the open connections for which stale says so; it is asked with the node on the other end and the addresses of both.
 func (m *Mesh) Cut(stale func(peer string, local, remote netip.Addr) bool) {
 	if n := m.conns.cut(stale); n > 0 {
-		m.log.Info("cut connections between addresses that have changed", "count", n)
+		m.log.Info("closed connections whose addresses have changed", "count", n)
 	}
 }
 
@@ -245,10 +245,10 @@ func (m *Mesh) tlsConfig(verify func(id string) error) *tls.Config {
 		SessionTicketsDisabled: true, // a resumed session would skip the proof of the key
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if state.NegotiatedProtocol != alpn {
-				return errors.New("peer does not speak " + alpn)
+				return errors.New("peer does not support " + alpn)
 			}
 			if len(state.PeerCertificates) == 0 {
-				return errors.New("peer shows no certificate")
+				return errors.New("peer presented no certificate")
 			}
 			return verify(FingerprintID(state.PeerCertificates[0]))
 		},

@@ -75,10 +75,10 @@ func TestDialIsRefusedInOneSentence(t *testing.T) {
 		says     string
 	}{
 		{"other cluster", func(a, b *node) { a.peerList.belong("office", 1) }, "raft", ErrOtherCluster,
-			`belongs to cluster "lab", this node belongs to cluster "office"`},
+			`belongs to cluster "lab", but this node belongs to cluster "office"`},
 		{"peer is in no cluster", func(a, b *node) { b.peerList.belong("", 0) }, "raft", ErrOtherCluster,
-			`is in no cluster yet, this node belongs to cluster "lab"`},
-		{"dialler is in no cluster", func(a, b *node) { a.peerList.belong("", 0) }, "raft", ErrOtherCluster, "this node is in no cluster yet"},
+			`has not joined a cluster yet, but this node belongs to cluster "lab"`},
+		{"dialler is in no cluster", func(a, b *node) { a.peerList.belong("", 0) }, "raft", ErrOtherCluster, "this node has not joined a cluster yet"},
 		{"dialler missed a recovery", func(a, b *node) { b.peerList.belong("lab", 2) }, "raft", ErrOtherEpoch, "without this node, which must join again"},
 		{"peer missed a recovery", func(a, b *node) { a.peerList.belong("lab", 2) }, "raft", ErrOtherEpoch, "without that node, which must join again"},
 		{"dialler is no member", func(a, b *node) { b.peerList.remove(a.id) }, "raft", ErrNotMember, `as a member of cluster "lab"`},

@@ -10,7 +10,7 @@ import (
 const sealSize = len(`"00000000"`) + 1
 
 // ErrSeal marks a text whose checksum is not that of its content.
-var ErrSeal = errors.New("its checksum is not that of its content")
+var ErrSeal = errors.New("checksum mismatch")
 
 // Seal puts the checksum of a text (CRC-32C) behind it as a last line. The small files that a node's identity stands on
 // carry one: JSON and keys have many neighbours one flipped bit away that read as well.

@@ -54,7 +54,7 @@ func (m *Mesh) welcome(ctx context.Context, c *Conn) error {
 	m.compare(belonging{cluster, epoch}, c.peerID, c.peer)
 	place, refused := m.decide(c, belonging{cluster, epoch}, h)
 	if refused != nil {
-		m.log.InfoContext(ctx, "refused a connection", "from", c.RemoteAddr(), "node", c.peerID, "protocol", h.Protocol,
+		m.log.InfoContext(ctx, "rejected a connection", "from", c.RemoteAddr(), "node", c.peerID, "protocol", h.Protocol,
 			"code", refused.code, "reason", refused.text)
 		err := WriteFrame(c, refused.answer(cluster, epoch))
 		c.Close()
@@ -81,10 +81,10 @@ func (m *Mesh) decide(c *Conn, own belonging, h hello) (*queue, *refusal) {
 	}
 	q := m.serving(h.Protocol)
 	if q == nil {
-		return nil, &refusal{codeUnknownProtocol, "nobody serves this protocol here"}
+		return nil, &refusal{codeUnknownProtocol, "this node does not serve the protocol"}
 	}
 	if !q.reserve() {
-		return nil, &refusal{codeBusy, fmt.Sprintf("%d connections wait already", queueLength)}
+		return nil, &refusal{codeBusy, fmt.Sprintf("%d connections are already waiting", queueLength)}
 	}
 	return q, nil
 }

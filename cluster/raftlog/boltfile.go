@@ -64,7 +64,7 @@ func (f *boltFile) readMeta() error {
 			continue
 		}
 		if found && m.pageSize != f.pageSize {
-			return errors.New("meta pages of two sizes")
+			return errors.New("the meta pages specify different page sizes")
 		}
 		if !found || m.txid > best {
 			best, f.pageSize, f.root, f.pages = m.txid, m.pageSize, m.root, m.pages
@@ -76,7 +76,7 @@ func (f *boltFile) readMeta() error {
 	}
 	if f.pages < 2 || f.pages > uint64(f.size/f.pageSize) {
 		if !f.lenient {
-			return fmt.Errorf("%d pages of %d bytes in a file of %d bytes: it was cut off", f.pages, f.pageSize, f.size)
+			return fmt.Errorf("%d pages of %d bytes in a file of %d bytes: the file is truncated", f.pages, f.pageSize, f.size)
 		}
 		f.pages = uint64(f.size / f.pageSize)
 	}
@@ -116,13 +116,13 @@ func (f *boltFile) metaAt(i, offset int64) (boltMeta, error) {
 	m := boltMeta{pageSize: int64(le.Uint32(b[8:])), root: le.Uint64(b[16:]), pages: le.Uint64(b[40:]), txid: le.Uint64(b[48:])}
 	switch {
 	case le.Uint64(buf) != uint64(i) || le.Uint16(buf[8:]) != boltMetaFlag:
-		return m, errors.New("its header is wrong")
+		return m, errors.New("invalid header")
 	case le.Uint32(b) != boltMagic || le.Uint32(b[4:]) != boltVersion:
-		return m, errors.New("it is not of a bbolt file")
+		return m, errors.New("not a bbolt file")
 	case le.Uint64(b[56:]) != sum.Sum64():
-		return m, errors.New("its checksum is wrong")
+		return m, errors.New("checksum mismatch")
 	case m.pageSize < 1024 || m.pageSize > boltMaxPage || m.pageSize&(m.pageSize-1) != 0:
-		return m, fmt.Errorf("pages of %d bytes", m.pageSize)
+		return m, fmt.Errorf("invalid page size %d", m.pageSize)
 	}
 	return m, nil
 }
@@ -131,12 +131,12 @@ func (f *boltFile) metaAt(i, offset int64) (boltMeta, error) {
 func (f *boltFile) walkRoot(ctx context.Context) error {
 	return f.walkPage(ctx, f.root, nil, nil, 0, func(flags uint32, key, value []byte) error {
 		if flags != boltBucket || len(value) < 16 {
-			return f.pass(fmt.Errorf("%q in the root is no bucket", key))
+			return f.pass(fmt.Errorf("root key %q is not a bucket", key))
 		}
 		name := string(key)
 		leaf := func(flags uint32, k, v []byte) error {
 			if flags != 0 {
-				return f.pass(fmt.Errorf("a bucket inside of bucket %s", name))
+				return f.pass(fmt.Errorf("nested bucket in bucket %s", name))
 			}
 			return f.visit(name, k, v)
 		}
@@ -182,10 +182,10 @@ func parsePage(data []byte, id uint64) (boltPage, error) {
 	le := binary.NativeEndian
 	p := boltPage{flags: le.Uint16(data[8:]), count: int(le.Uint16(data[10:])), data: data}
 	if le.Uint64(data) != id {
-		return p, fmt.Errorf("it says that it is page %d", le.Uint64(data))
+		return p, fmt.Errorf("its header identifies it as page %d", le.Uint64(data))
 	}
 	if p.flags != boltBranch && p.flags != boltLeaf {
-		return p, fmt.Errorf("its type is %#x", p.flags)
+		return p, fmt.Errorf("unexpected type %#x", p.flags)
 	}
 	if p.flags == boltBranch && p.count == 0 {
 		return p, errors.New("a branch without children")
@@ -194,7 +194,7 @@ func parsePage(data []byte, id uint64) (boltPage, error) {
 	for i := range p.count {
 		at, key, value := p.element(i)
 		if at != next || key == 0 || at+key+value > uint64(len(data)) {
-			return p, fmt.Errorf("element %d lies where none can be", i)
+			return p, fmt.Errorf("element %d has an invalid position", i)
 		}
 		next = at + key + value
 	}
@@ -276,7 +276,7 @@ func (f *boltFile) walkPage(ctx context.Context, id uint64, low, high []byte, de
 
 func (f *boltFile) readPage(id uint64, depth int) (boltPage, error) {
 	if id < 2 || id >= f.pages || depth > boltDepth {
-		return boltPage{}, errors.New("it is outside of the file")
+		return boltPage{}, errors.New("it is outside the file")
 	}
 	header := make([]byte, boltHeader)
 	if _, err := f.r.ReadAt(header, int64(id)*f.pageSize); err != nil {
@@ -284,7 +284,7 @@ func (f *boltFile) readPage(id uint64, depth int) (boltPage, error) {
 	}
 	overflow := uint64(binary.NativeEndian.Uint32(header[12:]))
 	if overflow >= f.pages-id {
-		return boltPage{}, errors.New("it reaches beyond the end of the file")
+		return boltPage{}, errors.New("it extends beyond the end of the file")
 	}
 	for n := id; n <= id+overflow; n++ {
 		if f.seen[n] {

@@ -103,7 +103,7 @@ func (s *ChecksummedLog) checked(op func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = Damage(s.path, "what was read of it", fmt.Errorf("%v", r))
+			err = Damage(s.path, "memory-mapped data", fmt.Errorf("%v", r))
 		}
 	}()
 	return op()
@@ -219,7 +219,7 @@ func (s *ChecksummedLog) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-var errChecksum = errors.New("its checksum is wrong")
+var errChecksum = errors.New("checksum mismatch")
 
 func entrySum(l *raft.Log, more []byte) uint32 {
 	head := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term)
@@ -237,13 +237,13 @@ func addEntrySum(l *raft.Log) []byte {
 // checkEntrySum checks the checksum and takes it off.
 func checkEntrySum(l *raft.Log, index, from uint64) error {
 	if l.Index != index {
-		return fmt.Errorf("it says that it is entry %d", l.Index)
+		return fmt.Errorf("its content identifies it as entry %d", l.Index)
 	}
 	if index < from && len(l.Extensions) == 0 {
 		return nil
 	}
 	if len(l.Extensions) < entrySumSize || l.Extensions[0] != entrySumVersion {
-		return errors.New("it carries no checksum")
+		return errors.New("missing checksum")
 	}
 	more := l.Extensions[entrySumSize:]
 	if binary.BigEndian.Uint32(l.Extensions[1:]) != entrySum(l, more) {

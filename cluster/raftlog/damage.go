@@ -13,7 +13,7 @@ import (
 )
 
 // ErrDamaged marks files in the data directory that this program cannot go on from; see DamageError.
-var ErrDamaged = errors.New("this node's knowledge of its cluster is damaged")
+var ErrDamaged = errors.New("this node's cluster state is damaged")
 
 // DamageError says which file is damaged, how, and what a person can do. It is an ErrDamaged.
 type DamageError struct {
@@ -42,18 +42,18 @@ func (e *DamageError) Error() string {
 	if e.Part != "" {
 		fmt.Fprintf(&b, "%s: ", e.Part)
 	}
-	fmt.Fprintf(&b, "%v), so this node must not take part under its old identity: it could forget what it has promised to the others. "+
-		"Experiments that run here go on. ", e.Err)
-	join := fmt.Sprintf("make a token on another member with: cvlab token create --join, and here run: cvlab join %s --as-new", e.peer())
-	alone := "to see what can be saved, run here: cvlab recover"
+	fmt.Fprintf(&b, "%v), so this node cannot rejoin under its old identity: it may have lost votes or entries that it acknowledged. "+
+		"Running experiments continue. ", e.Err)
+	join := fmt.Sprintf("create a token on another member with: cvlab token create --join, then run here: cvlab join %s --as-new", e.peer())
+	alone := "to see what can be recovered, run here: cvlab recover"
 	switch {
 	case e.Members > 0:
-		fmt.Fprintf(&b, "To come back as a new node, %s (it stops what runs here, after asking, and keeps the damaged files). "+
-			"If the other members are lost for good, %s.", join, alone)
+		fmt.Fprintf(&b, "To rejoin as a new node, %s (after confirmation, this stops the experiments on this machine; the damaged files are preserved). "+
+			"If the other members are permanently lost, %s.", join, alone)
 	case e.Members == 0:
 		fmt.Fprintf(&b, "This node is the only member of its cluster; %s.", alone)
 	default:
-		fmt.Fprintf(&b, "If it has other members, %s. If it was alone, %s.", join, alone)
+		fmt.Fprintf(&b, "If the cluster has other members, %s. If this was its only member, %s.", join, alone)
 	}
 	return b.String()
 }

@@ -10,13 +10,13 @@ import (
 // Why Run ends a node that cannot rely on its disk: it would hold up the others, or say what it did not write.
 var (
 	// ErrDisk is each of the following. The caller must end the process soon, and must not wait for what uses the disk.
-	ErrDisk = errors.New("this node stops, and running experiments go on")
+	ErrDisk = errors.New("this node is stopping, but running experiments continue")
 	// ErrDiskHangs: an operation does not end.
-	ErrDiskHangs = fmt.Errorf("the disk does not answer: %w", ErrDisk)
+	ErrDiskHangs = fmt.Errorf("the disk is not responding: %w", ErrDisk)
 	// ErrDiskFull: a write found no room, and the reserve is used up.
 	ErrDiskFull = fmt.Errorf("the disk is full; free some space: %w", ErrDisk)
 	// ErrDiskFailed: a write failed for another reason.
-	ErrDiskFailed = fmt.Errorf("the disk took no write: %w", ErrDisk)
+	ErrDiskFailed = fmt.Errorf("a disk write failed: %w", ErrDisk)
 )
 
 // noSpace says whether a write failed because the file system or the owner's share of it is full. bbolt has some of its

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAGapInTheLogIsDamageUnlessASnapshotCoversIt(t *testing.T) {
-	for snapshot, refusal := range map[uint64]string{29: "", 20: "entries 21 to 29 are in no snapshot"} {
+	for snapshot, refusal := range map[uint64]string{29: "", 20: "entries 21 to 29 are in neither the log nor an intact snapshot"} {
 		dir := t.TempDir()
 		must(t, Create(dir, Beginning{Term: 1, Snapshot: raft.SnapshotMeta{Index: snapshot, Term: 1}, State: raft.SnapshotSink.Close}))
 		db, err := openStore(filepath.Join(dir, logFile))

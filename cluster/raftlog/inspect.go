@@ -44,10 +44,10 @@ func inspect(dir string, log *slog.Logger) (inspection, error) {
 	path := filepath.Join(dir, logFile)
 	last, marked, err := readLastIndex(dir)
 	if err != nil {
-		log.Warn("the last-index file of the log is damaged; it is made anew", "error", err)
+		log.Warn("the last-index file of the log is damaged; recreating it", "error", err)
 	}
 	if there, err := Exists(dir); err != nil {
-		return found, fmt.Errorf("look at the consensus log: %w", err)
+		return found, fmt.Errorf("inspect the consensus log: %w", err)
 	} else if !there {
 		return found, nil
 	}
@@ -64,14 +64,14 @@ func inspect(dir string, log *slog.Logger) (inspection, error) {
 		return found, nil
 	case errors.Is(err, context.DeadlineExceeded):
 		found.skipped = true
-		log.Warn("the log is too large to be checked before it is used; it is checked as it is read", "path", path, "limit", limit)
+		log.Warn("the log is too large to verify at startup; entries are verified as they are read", "path", path, "limit", limit)
 	case errors.Is(err, ErrDamaged):
 		return found, err
 	case err != nil:
 		return found, Damage(path, "", err)
 	}
 	if found.snapshots, err = surveySnapshots(dir, found.lenient()); err != nil {
-		return found, fmt.Errorf("look at the snapshots: %w", err)
+		return found, fmt.Errorf("inspect the snapshots: %w", err)
 	}
 	if found.skipped {
 		return found, nil
@@ -89,13 +89,13 @@ func (i inspection) connects(dir string, last LastIndex, marked bool) error {
 	switch {
 	case i.log.last > best && i.log.first > best+1:
 		return Damage(filepath.Join(dir, snapshotDir), reason,
-			fmt.Errorf("entries %d to %d are in no snapshot that is whole, and not in the log", best+1, i.log.first-1))
+			fmt.Errorf("entries %d to %d are in neither the log nor an intact snapshot", best+1, i.log.first-1))
 	case i.snapshots.badIndex > max(best, i.log.last):
 		return Damage(filepath.Join(dir, snapshotDir), reason,
-			fmt.Errorf("what it held up to entry %d is nowhere else", i.snapshots.badIndex))
+			fmt.Errorf("it held the only copy of the state up to entry %d", i.snapshots.badIndex))
 	case marked && last.holds(bootid.Current()) && last.Last > max(best, i.log.last):
 		return Damage(filepath.Join(dir, logFile), "",
-			fmt.Errorf("it ends with entry %d, and had %d entries", max(best, i.log.last), last.Last))
+			fmt.Errorf("it ends with entry %d, but previously had %d entries", max(best, i.log.last), last.Last))
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (i inspection) quarantine(raftDir string, log *slog.Logger) error {
 		if err != nil {
 			return err
 		}
-		log.Warn("a damaged snapshot was quarantined; it is not needed, the log reaches back far enough",
+		log.Warn("quarantined a damaged snapshot; it is not needed because the log covers its entries",
 			"error", i.snapshots.bad[name], "to", to)
 	}
 	return nil

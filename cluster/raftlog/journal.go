@@ -81,7 +81,7 @@ func parseJournal(content []byte, last uint64) (entries []*raft.Log, err error) 
 	case len(content) != journalSize:
 		err = fmt.Errorf("it has %d bytes instead of %d", len(content), journalSize)
 	case binary.BigEndian.Uint32(content[markerSize+4:]) != recordSum(marker):
-		err = errors.New("the checksum of its header is wrong")
+		err = errors.New("header checksum mismatch")
 	}
 	var format codec.MsgpackHandle
 	next := last + 1

@@ -141,7 +141,7 @@ func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
 		refusal  string
 	}{
 		{"the newest after a power cut", "j", true, ""},
-		{"the newest after kill -9", "j", false, "ends with entry 9, and had 10"},
+		{"the newest after kill -9", "j", false, "ends with entry 9, but previously had 10"},
 		{"an earlier one after a power cut", "e", true, "journal is damaged (entry 5 is missing)"},
 	} {
 		t.Run(c.story, func(t *testing.T) {

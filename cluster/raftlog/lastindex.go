@@ -18,7 +18,7 @@ import (
 const lastIndexSize = 256
 
 // noteLastIndex is what a write to the file is called among the operations on the disk.
-const noteLastIndex = "write down how far the log reaches"
+const noteLastIndex = "record the last log index"
 
 // LastIndexFile remembers outside of the log how far the log reaches, in DATA/raft/watermark. A log whose newest entries have
 // vanished without a trace would else look whole. It is written without waiting for the disk, so after a power cut it is
@@ -64,7 +64,7 @@ func decodeLastIndex(text []byte) (LastIndex, error) {
 		return m, err
 	}
 	if !sealed {
-		return m, errors.New("it has no checksum")
+		return m, errors.New("missing checksum")
 	}
 	return m, json.Unmarshal(body, &m)
 }

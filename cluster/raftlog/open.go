@@ -58,7 +58,7 @@ func Open(o Options) (_ *Log, err error) {
 	found, err := inspect(o.Dir, o.Logger)
 	if errors.Is(err, ErrDamaged) && !o.Member {
 		// A start was cut short before anything was promised on this log.
-		o.Logger.Warn("an unfinished log is made anew", "error", err)
+		o.Logger.Warn("recreating an incomplete log", "error", err)
 		found, err = inspection{}, os.RemoveAll(o.Dir)
 		err = errors.Join(err, atomicfile.MkdirAll(o.Dir, 0o700))
 	}
@@ -68,7 +68,7 @@ func Open(o Options) (_ *Log, err error) {
 	path := filepath.Join(o.Dir, logFile)
 	// A member's log may be empty, if it never heard from a leader; but it is one that this program has made.
 	if o.Member && found.reach() == 0 && !found.log.adopted && !found.skipped {
-		return nil, Damage(path, "", errors.New("there is nothing in it"))
+		return nil, Damage(path, "", errors.New("it contains no data"))
 	}
 	if err := found.quarantine(o.Dir, o.Logger); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func Open(o Options) (_ *Log, err error) {
 		return nil, fmt.Errorf("open consensus log: %w", err)
 	}
 	l.Last, err = openLastIndex(o.Dir, bootid.Current(), last, func(err error) {
-		o.Logger.Warn("the last-index file of the log cannot be written; the log itself is whole", "error", err)
+		o.Logger.Warn("could not write the last-index file; the log itself is intact", "error", err)
 	})
 	if err != nil {
 		return nil, err

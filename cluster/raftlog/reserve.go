@@ -34,10 +34,10 @@ func (r *reserve) take() error {
 	defer r.mu.Unlock()
 	f, err := os.OpenFile(r.path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
-		return fmt.Errorf("make the reserve file: %w", err)
+		return fmt.Errorf("create the reserve file: %w", err)
 	}
 	if err := errors.Join(fill(f, r.size), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("make the reserve file: %w", errors.Join(err, os.Remove(r.path)))
+		return fmt.Errorf("create the reserve file: %w", errors.Join(err, os.Remove(r.path)))
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func OpenSpace(dir string, limits DiskLimits, log *slog.Logger) (*Space, error) 
 	s := &Space{dir: dir, limits: limits, reserve: newReserve(dir, limits.Reserve), log: log, changed: make(chan struct{})}
 	if !s.reserve.held() {
 		if err := s.reserve.take(); err != nil {
-			log.Warn("no reserve for a full disk could be made", "error", err)
+			log.Warn("could not reserve emergency disk space", "error", err)
 		}
 	}
 	s.Set(limits.judge(u, s.reserve.held(), ""))
@@ -54,7 +54,7 @@ func RoomToStart(dir string, limits DiskLimits) error {
 	case u.free < want:
 		return fmt.Errorf("%w: %s has less than the %d MiB free that the node needs", ErrDiskFull, dir, want>>20+1)
 	case u.noFiles:
-		return fmt.Errorf("%w: no further file can be made in %s (its inodes are used up)", ErrDiskFull, dir)
+		return fmt.Errorf("%w: cannot create more files in %s (out of inodes)", ErrDiskFull, dir)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func RoomToStart(dir string, limits DiskLimits) error {
 func (s *Space) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := s.step(); err != nil {
-			s.log.Warn("look after the disk", "error", err)
+			s.log.Warn("monitor the disk", "error", err)
 		}
 		_ = backoff.Sleep(ctx, time.Second)
 	}
@@ -93,7 +93,7 @@ func (s *Space) step() error {
 func (s *Space) MakeRoom() bool {
 	freed, err := s.reserve.release()
 	if err != nil {
-		s.log.Error("the reserve for a full disk could not be given up", "error", err)
+		s.log.Error("could not release the emergency disk space", "error", err)
 	}
 	s.Set(DiskFull)
 	return freed

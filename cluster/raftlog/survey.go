@@ -62,7 +62,7 @@ func surveyLog(ctx context.Context, path string, strict bool, each func(*raft.Lo
 		return s, err
 	}
 	if strict && s.last > 0 && s.term < s.lastTerm {
-		return s, fmt.Errorf("its term is %d, and its newest entry of term %d", s.term, s.lastTerm)
+		return s, fmt.Errorf("its current term is %d, but its newest entry has term %d", s.term, s.lastTerm)
 	}
 	return s, nil
 }
@@ -81,7 +81,7 @@ func (v *logVisitor) visit(bucket string, key, value []byte) error {
 	switch bucket {
 	case "conf":
 		if name := string(key); name != checksummedFrom && !slices.Contains(stableKeys(), name) {
-			err = fmt.Errorf("value %q is not known", key)
+			err = fmt.Errorf("unknown value %q", key)
 		}
 		v.values[string(key)] = value
 	case "logs":
@@ -89,7 +89,7 @@ func (v *logVisitor) visit(bucket string, key, value []byte) error {
 			err = v.entry(key, value)
 		}
 	default:
-		err = fmt.Errorf("bucket %q is not known", bucket)
+		err = fmt.Errorf("unknown bucket %q", bucket)
 	}
 	if v.strict {
 		return err
@@ -154,7 +154,7 @@ func (v *logVisitor) add(index uint64, l *raft.Log) error {
 	}
 	err := checkEntrySum(l, index, from)
 	if err == nil && v.strict && l.Term < v.s.lastTerm {
-		err = fmt.Errorf("it is of term %d, behind one of %d", l.Term, v.s.lastTerm)
+		err = fmt.Errorf("it has term %d, but follows an entry of term %d", l.Term, v.s.lastTerm)
 	}
 	if err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)

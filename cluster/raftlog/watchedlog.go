@@ -106,7 +106,7 @@ func (w *WatchedLog) fail(doing string, err error) {
 
 // Hang ends the store because an operation does not.
 func (w *WatchedLog) Hang(op Operation) error {
-	w.fail(op.Name, fmt.Errorf("%w: to %s in %s has taken %v so far", ErrDiskHangs, op.Name, w.path, op.Age.Round(100*time.Millisecond)))
+	w.fail(op.Name, fmt.Errorf("%w: the attempt to %s in %s has taken %v so far", ErrDiskHangs, op.Name, w.path, op.Age.Round(100*time.Millisecond)))
 	return w.Failure()
 }
 
@@ -147,7 +147,7 @@ func (w *WatchedLog) write(name string, do func() error) error {
 	defer w.answered()
 	err := w.watched(name, do)
 	// A transaction that found no room has left the store as it was, so it may be done again.
-	if noSpace(err) && w.watched("make room", func() error { return errUnless(w.room()) }) == nil {
+	if noSpace(err) && w.watched("free space", func() error { return errUnless(w.room()) }) == nil {
 		err = w.watched(name, do)
 	}
 	if err != nil {

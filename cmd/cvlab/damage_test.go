@@ -85,7 +85,7 @@ func TestDamageStory(t *testing.T) {
 	m3.kill()
 	flip(t, filepath.Join(m3.dir, "raft", "raft.db"))
 	said, code = m3.runs(nil, "up")
-	refusedWith(t, said, code, "raft.db is damaged", "Experiments that run here go on", "cvlab token create --join", "--as-new")
+	refusedWith(t, said, code, "raft.db is damaged", "Running experiments continue", "cvlab token create --join", "--as-new")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job did not survive the refusal")
 	}

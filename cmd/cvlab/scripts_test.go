@@ -38,7 +38,7 @@ pathlib.Path("src/train.py").write_text("print('shipped', 7)")
 assert lab.submit([sys.executable, "train.py"], code="src", device="cpu").wait(120).logs() == "shipped 7\n"
 
 for wrong, said in [
-    (lambda: lab.submit("echo {lr}", {"lr": [1, 2]}, device="cpu"), "makes 2 runs"),
+    (lambda: lab.submit("echo {lr}", {"lr": [1, 2]}, device="cpu"), "creates 2 runs"),
     (lambda: lab.submit("echo", colour="red"), "colour"),
     (lambda: lab.runs(state="running"), "did you mean status?"),
     (lambda: run.metrics("los"), "it has loss"),

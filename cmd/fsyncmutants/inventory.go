@@ -42,7 +42,7 @@ func match(sites []site, inventory string) (map[string]test, error) {
 		delete(unused, s.id)
 	}
 	for _, id := range slices.Sorted(maps.Keys(unused)) {
-		errs = append(errs, fmt.Errorf("%s: this sync is gone; restore it, or update cmd/fsyncmutants/syncs.txt", id))
+		errs = append(errs, fmt.Errorf("%s: this sync no longer exists; restore it, or update cmd/fsyncmutants/syncs.txt", id))
 	}
 	return tests, errors.Join(errs...)
 }

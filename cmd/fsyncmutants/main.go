@@ -82,7 +82,7 @@ func run(ctx context.Context, root, inventory, pattern string, out io.Writer) er
 	if count == 0 {
 		return fmt.Errorf("no tested sync matches %q; see syncs.txt", pattern)
 	}
-	fmt.Fprintf(out, "%d of %d removed syncs were noticed\n", count-len(survivors), count)
+	fmt.Fprintf(out, "%d of %d removed syncs were detected\n", count-len(survivors), count)
 	return errors.Join(survivors...)
 }
 

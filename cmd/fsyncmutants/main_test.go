@@ -93,7 +93,7 @@ func TestASyncThatNoTestMissesIsReported(t *testing.T) {
 	if err == nil || err.Error() != "TestSave passes without p/p.go syncTwice f.Sync; strengthen the test" {
 		t.Errorf("got %v", err)
 	}
-	if !strings.Contains(out.String(), "3 of 4 removed syncs were noticed") {
+	if !strings.Contains(out.String(), "3 of 4 removed syncs were detected") {
 		t.Errorf("got:\n%s", &out)
 	}
 }
@@ -104,10 +104,10 @@ func TestAnInventoryThatDiffersIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, text := range map[string]string{
-		"save NoSync: add this sync":    strings.Replace(sampleInventory, "\tp/p.go save NoSync\n", "", 1),
-		"old f.Sync: this sync is gone": sampleInventory + "\tp/p.go old f.Sync\n",
-		"repeated":                      sampleInventory + "\tp/p.go save NoSync\n",
-		"malformed":                     sampleInventory + "unneeded:\n",
+		"save NoSync: add this sync":             strings.Replace(sampleInventory, "\tp/p.go save NoSync\n", "", 1),
+		"old f.Sync: this sync no longer exists": sampleInventory + "\tp/p.go old f.Sync\n",
+		"repeated":                               sampleInventory + "\tp/p.go save NoSync\n",
+		"malformed":                              sampleInventory + "unneeded:\n",
 	} {
 		if _, err := match(sites, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

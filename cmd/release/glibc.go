@@ -34,7 +34,7 @@ func (b builder) node(ctx context.Context, arch string) error {
 	}
 	dir, err := os.MkdirTemp("", "cvlab-release")
 	if err != nil {
-		return fmt.Errorf("make a directory for the stand-ins: %w", err)
+		return fmt.Errorf("create a directory for the stub libraries: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	if err := b.standIns(ctx, cc, arch, dir); err != nil {
@@ -144,7 +144,7 @@ func (b builder) compile(ctx context.Context, cc, source, dir, name string, args
 func runsWith(program, version string) error {
 	file, err := elf.Open(program)
 	if err != nil {
-		return fmt.Errorf("read the program: %w", err)
+		return fmt.Errorf("read the binary: %w", err)
 	}
 	defer file.Close()
 	symbols, err := file.ImportedSymbols()
@@ -156,9 +156,9 @@ func runsWith(program, version string) error {
 		wants, versioned := strings.CutPrefix(s.Version, "GLIBC_")
 		switch {
 		case versioned && newer(wants, version):
-			missing = append(missing, fmt.Errorf("%s wants %s of glibc %s", program, s.Name, wants))
+			missing = append(missing, fmt.Errorf("%s requires %s from glibc %s", program, s.Name, wants))
 		case !versioned && !strings.HasPrefix(s.Name, "nvml"):
-			missing = append(missing, fmt.Errorf("%s wants %s, which is missing in glibc/symbols.txt", program, s.Name))
+			missing = append(missing, fmt.Errorf("%s requires %s, which is missing from glibc/symbols.txt", program, s.Name))
 		}
 	}
 	return errors.Join(missing...)

@@ -34,8 +34,8 @@ func run(args []string, stderr io.Writer) int {
 	b := builder{log: stderr}
 	flags := flag.NewFlagSet("release", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	flags.StringVar(&b.out, "out", "release", "directory to write to")
-	only := flags.String("only", "linux/amd64,linux/arm64,packages,clients", "parts to build, with commas between them")
+	flags.StringVar(&b.out, "out", "release", "output directory")
+	only := flags.String("only", "linux/amd64,linux/arm64,packages,clients", "comma-separated list of parts to build")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -57,7 +57,7 @@ type builder struct {
 
 func (b builder) build(ctx context.Context, parts []string) error {
 	if err := os.MkdirAll(b.out, 0o755); err != nil {
-		return fmt.Errorf("make the directory: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	for _, part := range parts {
 		var err error
@@ -69,7 +69,7 @@ func (b builder) build(ctx context.Context, parts []string) error {
 		case "packages":
 			err = b.packages(ctx)
 		default:
-			err = errors.New("there is no such part; see --help")
+			err = errors.New("unknown part; see --help")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", part, err)

@@ -76,7 +76,7 @@ func TestVersionsOfARM(t *testing.T) {
 
 func TestParts(t *testing.T) {
 	var said strings.Builder
-	if code := run([]string{"-out", t.TempDir(), "-only", "linux/vax"}, &said); code != 1 || !strings.Contains(said.String(), "linux/vax: there is no such part") {
+	if code := run([]string{"-out", t.TempDir(), "-only", "linux/vax"}, &said); code != 1 || !strings.Contains(said.String(), "linux/vax: unknown part") {
 		t.Errorf("code %d, %q", code, said.String())
 	}
 	if code := run([]string{"-help"}, io.Discard); code != 0 {

@@ -27,7 +27,7 @@ func (b builder) packages(ctx context.Context) error {
 	}
 	dir, err := os.MkdirTemp("", "cvlab-packages")
 	if err != nil {
-		return fmt.Errorf("make a directory for the packages' files: %w", err)
+		return fmt.Errorf("create a directory for the package files: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	if err := prepare(dir); err != nil {
@@ -58,7 +58,7 @@ func (b builder) packages(ctx context.Context) error {
 		}
 	}
 	if made == 0 {
-		return fmt.Errorf("there is no program for Linux in %s; build linux/amd64 or linux/arm64 first", b.out)
+		return fmt.Errorf("no Linux binary in %s; build linux/amd64 or linux/arm64 first", b.out)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func prepare(dir string) error {
 		err = os.CopyFS(dir, below)
 	}
 	if err != nil {
-		return fmt.Errorf("write the packages' files: %w", err)
+		return fmt.Errorf("write the package files: %w", err)
 	}
 	return nil
 }

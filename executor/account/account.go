@@ -67,7 +67,7 @@ func (a *Account) borrow() error {
 	gid, _ := unix.SetfsgidRetGid(-1)
 	uid, _ := unix.SetfsuidRetUid(-1)
 	if uint32(uid) != a.UID || uint32(gid) != a.GID {
-		return errors.Join(fmt.Errorf("act as user %d: this machine does not allow it", a.UID), gerr, uerr)
+		return errors.Join(fmt.Errorf("act as user %d: not permitted on this machine", a.UID), gerr, uerr)
 	}
 	return nil
 }

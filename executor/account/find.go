@@ -22,9 +22,9 @@ var (
 	// ErrUnknown is returned when the machine has no account of the name.
 	ErrUnknown = errors.New("this machine has no such account")
 	// ErrSystem is returned for root and for the accounts of services.
-	ErrSystem = errors.New("it belongs to the system")
+	ErrSystem = errors.New("it is a system account")
 	// ErrSilent is returned when the machine's own tools do not say who has an account.
-	ErrSilent = errors.New("the machine does not say who has an account")
+	ErrSilent = errors.New("account lookup failed on this machine")
 )
 
 // findTime is how long the machine may take to look up an account: one that a directory service knows comes over the network.
@@ -52,7 +52,7 @@ func Find(ctx context.Context, name string) (*Person, error) {
 	for word := range strings.FieldsSeq(out) {
 		gid, err := strconv.ParseUint(word, 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("%w: id -G says %q", ErrSilent, out)
+			return nil, fmt.Errorf("%w: id -G printed %q", ErrSilent, out)
 		}
 		if uint32(gid) != p.GID {
 			p.Groups = append(p.Groups, uint32(gid))
@@ -88,12 +88,12 @@ func entry(ctx context.Context, name string) (*Person, error) {
 	}
 	f := strings.Split(strings.TrimSpace(line), ":")
 	if len(f) != 7 {
-		return nil, fmt.Errorf("%w: getent says %q", ErrSilent, line)
+		return nil, fmt.Errorf("%w: getent printed %q", ErrSilent, line)
 	}
 	uid, err1 := strconv.ParseUint(f[2], 10, 32)
 	gid, err2 := strconv.ParseUint(f[3], 10, 32)
 	if err := errors.Join(err1, err2); err != nil {
-		return nil, fmt.Errorf("%w: getent says %q", ErrSilent, line)
+		return nil, fmt.Errorf("%w: getent printed %q", ErrSilent, line)
 	}
 	return &Person{Account: Account{UID: uint32(uid), GID: uint32(gid), Umask: 0o022}, Name: f[0], Home: f[5], Shell: f[6]}, nil
 }
@@ -119,7 +119,7 @@ func ask(ctx context.Context, program string, args ...string) (string, error) {
 	c.WaitDelay = time.Second
 	out, err := c.Output()
 	if ctx.Err() != nil {
-		return "", fmt.Errorf("%s has not answered for %s", program, findTime)
+		return "", fmt.Errorf("%s did not respond within %s", program, findTime)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", program, err)

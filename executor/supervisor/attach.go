@@ -32,7 +32,7 @@ func Attach(l Life) (*os.File, error) {
 	f := os.NewFile(uintptr(fd), "pidfd")
 	if !hasEnv(l.Supervisor.PID, nonceVar+"="+l.Nonce) {
 		f.Close()
-		return nil, fmt.Errorf("attach to supervisor %d: another program has this number", l.Supervisor.PID)
+		return nil, fmt.Errorf("attach to supervisor %d: the PID belongs to another process", l.Supervisor.PID)
 	}
 	return f, nil
 }
@@ -100,7 +100,7 @@ func Sweep(ctx context.Context, nonce, group string) error {
 			return nil
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {
-			return fmt.Errorf("kill what a lost supervisor left: %d processes remain: %w", found, err)
+			return fmt.Errorf("kill the processes of a lost supervisor: %d processes remain: %w", found, err)
 		}
 	}
 }

@@ -27,15 +27,15 @@ type cgroup struct {
 func newCgroup(token, mark string) (*cgroup, error) {
 	base, err := ownCgroup()
 	if err != nil {
-		return nil, fmt.Errorf("make cgroup: %w", err)
+		return nil, fmt.Errorf("create cgroup: %w", err)
 	}
 	path := filepath.Join(base, "cvlab-"+token+"-"+mark)
 	if err := os.Mkdir(path, 0o755); err != nil {
-		return nil, fmt.Errorf("make cgroup: %w", err)
+		return nil, fmt.Errorf("create cgroup: %w", err)
 	}
 	dir, err := os.Open(path)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make cgroup: %w", err), os.Remove(path))
+		return nil, errors.Join(fmt.Errorf("create cgroup: %w", err), os.Remove(path))
 	}
 	return &cgroup{path: path, dir: dir}, nil
 }

@@ -120,14 +120,14 @@ func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, erro
 			return pid, nil
 		}
 		attr.Sys.UseCgroupFD = false // Linux before 5.7 cannot, or the program is at fault: without it we know
-		log.Info("start in the cgroup, trying by another way", "error", err)
+		log.Info("could not start the job in its cgroup; trying a fallback", "error", err)
 		leave, err := group.enter()
 		if err != nil {
-			log.Info("no cgroup of its own for the job, its processes will be found by walking", "error", err)
+			log.Info("the job has no cgroup; its processes will be found by scanning /proc", "error", err)
 		}
 		defer func() {
 			if err := leave(); err != nil {
-				log.Warn("the supervisor stays in the job's cgroup, so the group will not be used", "error", err)
+				log.Warn("the supervisor could not leave the job's cgroup, so the group will not be used", "error", err)
 			}
 		}()
 	}
@@ -211,11 +211,11 @@ func plainOOM(log *slog.Logger) func() {
 		return func() {}
 	}
 	if err := os.WriteFile(file, []byte("0"), 0); err != nil {
-		log.Warn("give the job an ordinary OOM score", "error", err)
+		log.Warn("reset the job's OOM score", "error", err)
 	}
 	return func() {
 		if err := os.WriteFile(file, old, 0); err != nil {
-			log.Info("take the OOM score back", "error", err)
+			log.Info("restore the supervisor's OOM score", "error", err)
 		}
 	}
 }

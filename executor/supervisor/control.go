@@ -39,7 +39,7 @@ const (
 )
 
 // ErrRefused is returned when the supervisor answered and would not.
-var ErrRefused = errors.New("supervisor refused")
+var ErrRefused = errors.New("supervisor rejected the request")
 
 // Request is one line on the control socket.
 type Request struct {
@@ -82,9 +82,9 @@ func DecodeRequest(line []byte) (Request, error) {
 	}
 	switch {
 	case r.Version != Version:
-		return Request{}, fmt.Errorf("decode request: version %d, this supervisor speaks %d", r.Version, Version)
+		return Request{}, fmt.Errorf("decode request: version %d, this supervisor supports %d", r.Version, Version)
 	case r.GraceS != nil && (*r.GraceS < 0 || *r.GraceS > 1e6):
-		return Request{}, errors.New("decode request: grace_s must lie between 0 and 1000000")
+		return Request{}, errors.New("decode request: grace_s must be between 0 and 1000000")
 	}
 	return r, nil
 }
@@ -100,14 +100,14 @@ func Ask(ctx context.Context, dir string, nonce string, req Request) (Answer, er
 	defer cancel()
 	conn, err := dial(ctx, dir, SocketFile)
 	if err != nil {
-		return Answer{}, fmt.Errorf("ask supervisor: %w", err)
+		return Answer{}, fmt.Errorf("request to supervisor: %w", err)
 	}
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	var a Answer
 	if err := converse(conn, req, &a); err != nil {
-		return Answer{}, fmt.Errorf("ask supervisor: %w", err)
+		return Answer{}, fmt.Errorf("request to supervisor: %w", err)
 	}
 	if !a.OK {
 		return a, fmt.Errorf("%w: %s", ErrRefused, a.Error)
@@ -221,13 +221,13 @@ func (s *server) serve(ctx context.Context, conn *net.UnixConn) {
 		_, err = conn.Write(append(line, '\n'))
 	}
 	if err != nil {
-		s.log.Warn("answer on control socket", "error", err)
+		s.log.Warn("respond on control socket", "error", err)
 	}
 }
 
 func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
 	if err := checkPeer(conn); err != nil {
-		s.log.Warn("control request refused", "error", err)
+		s.log.Warn("control request rejected", "error", err)
 		return Answer{Error: err.Error()}
 	}
 	line, err := readLine(conn)
@@ -239,7 +239,7 @@ func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
 		return Answer{Error: err.Error()}
 	}
 	if subtle.ConstantTimeCompare([]byte(req.Nonce), []byte(s.nonce)) != 1 {
-		s.log.Warn("control request refused", "error", "wrong nonce", "op", req.Op)
+		s.log.Warn("control request rejected", "error", "wrong nonce", "op", req.Op)
 		return Answer{Error: "wrong nonce: this is the supervisor of another attempt"}
 	}
 	q := ask{req: req, reply: make(chan Answer, 1)}
@@ -259,7 +259,7 @@ func checkPeer(conn *net.UnixConn) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("look at caller: %w", err)
+		return fmt.Errorf("identify caller: %w", err)
 	}
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return fmt.Errorf("caller's user %d is not this supervisor's", cred.Uid)

@@ -86,7 +86,7 @@ func (j *job) endInOrder(grace time.Duration) {
 		}
 		j.tell(p.Proc, unix.SIGCONT) // a stopped process would not see it
 	}
-	j.log.Info("those who handle SIGTERM are told first", "processes", len(first), "held", len(hold), "grace", grace)
+	j.log.Info("signaling processes that handle SIGTERM first", "processes", len(first), "held", len(hold), "grace", grace)
 	j.timer.Reset(min(saveLook, grace))
 }
 
@@ -189,7 +189,7 @@ func (j *job) lookAtRest() {
 		return
 	}
 	why := idled(left)
-	j.log.Info("stopping what the job left behind", "processes", why)
+	j.log.Info("stopping the job's remaining processes", "processes", why)
 	if !j.rest.main.failed && len(left) > 0 {
 		j.message = why.Encode()
 		j.say(why.String())
@@ -298,7 +298,7 @@ func (j *job) tell(p Proc, sig unix.Signal) bool {
 	err := signalProc(p, sig)
 	if err != nil && !errors.Is(err, unix.ESRCH) && !j.refused[p] {
 		j.refused[p] = true
-		j.log.Warn("a process of the job cannot be signalled", "pid", p.PID, "signal", unix.SignalName(sig), "error", err)
+		j.log.Warn("could not signal a process of the job", "pid", p.PID, "signal", unix.SignalName(sig), "error", err)
 	}
 	return err == nil
 }

@@ -30,10 +30,10 @@ func (j *job) keepLease(now time.Duration) {
 	case LeaseWarn:
 		if j.phase <= draining {
 			n := j.hand(unix.SIGUSR1, request{ReasonLeaseExpired, message.New("job.lease_ended", "lease", j.lease.String()).Encode()})
-			j.log.Warn("no word from the cluster, the job is told to write a checkpoint", "lease", j.lease.String(), "left", j.lease.Warning(), "reached", n)
+			j.log.Warn("no contact with the cluster; requesting a checkpoint", "lease", j.lease.String(), "left", j.lease.Warning(), "reached", n)
 		}
 	case LeaseFreeze:
-		j.log.Warn("no word from the cluster for the whole lease, the job is frozen", "lease", j.lease.String())
+		j.log.Warn("lease expired without contact with the cluster; freezing the job", "lease", j.lease.String())
 		j.freeze(now)
 	case LeaseKill:
 		j.fence(ReasonLeaseExpired, message.New("job.lease_ended", "lease", j.lease.String()))
@@ -63,7 +63,7 @@ func (j *job) freeze(now time.Duration) {
 func (j *job) opFreeze(r Request) {
 	if j.held == "" {
 		j.held = cmp.Or(r.Why, message.New("job.frozen_on_request").Encode())
-		j.log.Warn("frozen for good", "why", j.held)
+		j.log.Warn("frozen permanently", "why", j.held)
 	}
 	j.freeze(Boottime())
 }
@@ -83,7 +83,7 @@ func (j *job) opRenew(r Request) {
 	now := Boottime()
 	j.keepLease(now) // what is over is frozen first: only a question sent after that thaws
 	if j.lease.Renew(time.Duration(r.SentNS), now) && j.ice != nil && j.held == "" && j.phase != killing {
-		j.log.Info("the cluster has answered, the job goes on")
+		j.log.Info("lease renewed; resuming the job")
 		if err := j.ice.thaw(); err != nil {
 			j.log.Error("thaw", "error", err)
 		}

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrLocked is returned when somebody stands over the attempt already.
-var ErrLocked = errors.New("a supervisor already stands over this attempt")
+var ErrLocked = errors.New("this attempt already has a supervisor")
 
 // Create makes the directory of an attempt, complete and synced, or leaves nothing under its name. It is built under a
 // name that starts with a dot and renamed at the end, so that a crash leaves rubbish that everybody can tell from a

@@ -127,7 +127,7 @@ func TestRunRefusesASecondLife(t *testing.T) {
 		says  string
 	}{
 		"settled":   {Bury, "settled"},
-		"ended":     {func(d string) error { return WriteExit(d, sampleExit()) }, "exit record already"},
+		"ended":     {func(d string) error { return WriteExit(d, sampleExit()) }, "already has an exit record"},
 		"no exit":   {func(d string) error { return os.Remove(filepath.Join(d, ExitFile)) }, "exit record"},
 		"damaged":   {func(d string) error { return os.Truncate(filepath.Join(d, RecordFile), 20) }, "damaged"},
 		"launched":  {putLife, "launched before"},

@@ -66,7 +66,7 @@ func (f *freezer) round(now time.Duration) bool {
 func (f *freezer) thaw() error {
 	var errs []error
 	if f.grouped && !f.group.freeze(false) {
-		errs = append(errs, errors.New("the kernel does not thaw the group"))
+		errs = append(errs, errors.New("the kernel did not thaw the cgroup"))
 	}
 	for p := range f.stopped {
 		if err := signalProc(p, unix.SIGCONT); err != nil && !errors.Is(err, unix.ESRCH) { // it may have been killed meanwhile

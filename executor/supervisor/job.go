@@ -129,7 +129,7 @@ func (j *job) warnLimit() {
 		j.say(message.New("job.time_limit_near", "limit", j.rec.Limits.TimeLimit, "left", limitWarning(j.rec.Limits.TimeLimit)).String())
 	}
 	n := j.hand(unix.SIGUSR1, request{ReasonTimeLimit, j.limitReached()})
-	j.log.Info("its time limit is near, the job is told to write a checkpoint", "limit", j.rec.Limits.TimeLimit, "reached", n)
+	j.log.Info("time limit is near; requesting a checkpoint", "limit", j.rec.Limits.TimeLimit, "reached", n)
 }
 
 func (j *job) limitReached() string {

@@ -128,7 +128,7 @@ func readAddress(text string) (netip.AddrPort, error) {
 	n, err := strconv.ParseUint(port, 16, 16)
 	addr, ok := netip.AddrFromSlice(raw)
 	if err != nil || !ok {
-		return netip.AddrPort{}, fmt.Errorf("read the address %q: it is none", text)
+		return netip.AddrPort{}, fmt.Errorf("read the address %q: invalid format", text)
 	}
 	return netip.AddrPortFrom(addr, uint16(n)), nil
 }

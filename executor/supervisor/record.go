@@ -133,13 +133,13 @@ func ValidToken(token string) bool {
 func (r Record) Validate() error {
 	switch {
 	case r.Version != Version:
-		return fmt.Errorf("version %d, this program speaks %d", r.Version, Version)
+		return fmt.Errorf("unsupported version %d, want %d", r.Version, Version)
 	case !ValidToken(r.Token):
-		return fmt.Errorf("token %q is not a name of letters, digits, '.', '_', '-'", r.Token)
+		return fmt.Errorf("token %q must consist of letters, digits, '.', '_' and '-'", r.Token)
 	case len(r.Nonce) < 16 || len(r.Nonce) > 128:
 		return errors.New("nonce must have 16 to 128 characters")
 	case r.Attempt < 1:
-		return fmt.Errorf("attempt %d, they count from 1", r.Attempt)
+		return fmt.Errorf("attempt %d is invalid: numbers start at 1", r.Attempt)
 	case len(r.Argv) == 0 || r.Argv[0] == "":
 		return errors.New("no command to run")
 	case !strings.HasPrefix(r.Dir, "/"):
@@ -147,11 +147,11 @@ func (r Record) Validate() error {
 	case r.Limits.Grace < 0 || r.Limits.TimeLimit < 0 || r.Limits.Linger < 0:
 		return errors.New("a time limit is negative")
 	case r.Terminal != nil && r.Terminal.IdleLimit < 0:
-		return errors.New("the limit for idling is negative")
+		return errors.New("the idle timeout is negative")
 	case r.Limits.Lease < 0 || r.LeaseStart < 0:
 		return errors.New("a lease is negative")
 	case !slices.Contains([]string{"", ContactFreeze, ContactKill, ContactKeep}, r.ContactLoss):
-		return fmt.Errorf("%q is nothing to do on loss of contact", r.ContactLoss)
+		return fmt.Errorf("%q is not a valid action on loss of contact", r.ContactLoss)
 	}
 	if err := r.Account.Validate(); err != nil {
 		return err
@@ -162,7 +162,7 @@ func (r Record) Validate() error {
 func (r Record) checkStrings() error {
 	for _, s := range append(append([]string{r.Dir, r.Nonce}, r.Argv...), r.Env...) {
 		if strings.ContainsRune(s, 0) {
-			return errors.New("a command, path or variable has a zero byte in it")
+			return errors.New("a command, path or variable contains a zero byte")
 		}
 	}
 	for _, e := range r.Env {
@@ -211,7 +211,7 @@ func DecodeExit(data []byte) (Exit, error) {
 		return Exit{}, fmt.Errorf("decode exit record: %w", err)
 	}
 	if e.Version != Version || !ValidToken(e.Token) || e.Reason == "" {
-		return Exit{}, fmt.Errorf("decode exit record: %w: version, token or reason", ErrDamaged)
+		return Exit{}, fmt.Errorf("decode exit record: %w: invalid version, token or reason", ErrDamaged)
 	}
 	return e, nil
 }
@@ -233,7 +233,7 @@ func DecodeLife(data []byte) (Life, error) {
 		return Life{}, fmt.Errorf("decode process record: %w", err)
 	}
 	if l.Version != Version || !ValidToken(l.Token) || l.Supervisor.PID < 1 || l.Job.PID < 0 {
-		return Life{}, fmt.Errorf("decode process record: %w: version, token or process", ErrDamaged)
+		return Life{}, fmt.Errorf("decode process record: %w: invalid version, token or process", ErrDamaged)
 	}
 	return l, nil
 }

@@ -86,7 +86,7 @@ func DecodeRenames(data []byte) (Renames, error) {
 		return Renames{}, fmt.Errorf("decode renames: %w", err)
 	}
 	if r.Version != Version || len(r.Newest) > KeptRenames {
-		return Renames{}, fmt.Errorf("decode renames: %w: version or length", ErrDamaged)
+		return Renames{}, fmt.Errorf("decode renames: %w: invalid version or length", ErrDamaged)
 	}
 	last := uint64(0)
 	for _, one := range r.Newest {
@@ -121,7 +121,7 @@ func (s *standing) noteRenames() func() {
 	if r, err := s.watchRenames(dir); err == nil {
 		running.Go(func() { r.run(ctx) })
 	} else {
-		s.log.Info("the checkpoint directory cannot be watched and is looked at every few seconds", "error", err)
+		s.log.Info("could not watch the checkpoint directory; polling it every few seconds", "error", err)
 		running.Go(func() { (&lookedRenames{dir: dir, seen: map[string]stamp{}}).run(ctx, s.storeRenames) })
 	}
 	return func() {
@@ -231,6 +231,6 @@ func (s *standing) storeRenames(known Renames) {
 		return
 	}
 	if err := WriteRenames(s.path, known); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Error("note renamed checkpoints", "error", err) // the next rename writes these too
+		s.log.Error("record renamed checkpoints", "error", err) // the next rename writes these too
 	}
 }

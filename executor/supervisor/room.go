@@ -61,7 +61,7 @@ func (r *outputRoom) run(ctx context.Context) {
 	}
 	for !r.off {
 		if err := r.look(); err != nil {
-			r.log.Warn("keep room for the output", "error", err)
+			r.log.Warn("reserve space for the output", "error", err)
 		}
 		if backoff.Sleep(ctx, r.pause()) != nil {
 			r.release()
@@ -87,7 +87,7 @@ func fillTime(free float64) time.Duration {
 func (r *outputRoom) look() error {
 	info, err := r.out.Stat()
 	if err != nil {
-		return fmt.Errorf("look at the output: %w", err)
+		return fmt.Errorf("inspect the output: %w", err)
 	}
 	size := info.Size()
 	if size+r.ahead/2 < r.reserved {
@@ -97,7 +97,7 @@ func (r *outputRoom) look() error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		if !r.full {
 			r.full = true
-			r.log.Warn("the disk is full; the output goes on in the room that was kept for it", "bytes", r.reserved-size)
+			r.log.Warn("the disk is full; output continues in its reserved space", "bytes", r.reserved-size)
 		}
 		if err = r.giveUpMiddle(size); err == nil {
 			err = r.take(size)
@@ -132,21 +132,21 @@ func (r *outputRoom) giveUpMiddle(size int64) error {
 	}
 	start := max(from+block, r.hole.to)
 	if err := unix.Fallocate(int(r.out.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, start, to-start); err != nil {
-		return fmt.Errorf("give up the middle of the output: %w", err)
+		return fmt.Errorf("discard the middle of the output: %w", err)
 	}
 	r.hole = span{from, to}
 	// Not through the job's descriptor: what is written to that goes to the end.
 	f, err := OpenRegular(r.path, os.O_WRONLY)
 	if err != nil {
-		return fmt.Errorf("mark what was given up: %w", err)
+		return fmt.Errorf("mark the discarded output: %w", err)
 	}
 	defer f.Close()
 	note := make([]byte, block)
 	copy(note, fmt.Sprintf("\n[cvlab: the disk was full; %d bytes of output were dropped here, up to offset %d]\n", to-from, to))
 	if _, err := f.WriteAt(note, from); err != nil {
-		return fmt.Errorf("mark what was given up: %w", err)
+		return fmt.Errorf("mark the discarded output: %w", err)
 	}
-	r.log.Warn("the disk is full; the middle of the output was given up", "from", from, "to", to)
+	r.log.Warn("the disk is full; discarded the middle of the output", "from", from, "to", to)
 	return nil
 }
 
@@ -160,6 +160,6 @@ func (r *outputRoom) release() {
 		err = r.out.Truncate(info.Size())
 	}
 	if err != nil {
-		r.log.Warn("give back the room of the output", "error", err)
+		r.log.Warn("release the output's reserved space", "error", err)
 	}
 }

@@ -129,7 +129,7 @@ func TestRoomWhereThereIsNone(t *testing.T) {
 	var said bytes.Buffer
 	r := newOutputRoom(f, f.Name(), slog.New(slog.NewTextHandler(&said, nil)))
 	r.run(t.Context()) // comes back although the context goes on
-	if n := bytes.Count(said.Bytes(), []byte("keep room")); n != 1 {
+	if n := bytes.Count(said.Bytes(), []byte("reserve space")); n != 1 {
 		t.Errorf("said %d times: %s", n, said.String())
 	}
 }

@@ -41,7 +41,7 @@ func (s *standing) noteShared() func() {
 	}
 	f, err := m.watch()
 	if err != nil {
-		s.log.Info("what the job leaves in shared memory will stay there", "error", err)
+		s.log.Info("the job's shared memory files will not be cleaned up", "error", err)
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -158,9 +158,9 @@ func (m *sharedMemory) free() {
 	}
 	for path := range left {
 		if err := os.Remove(path); err != nil && !os.IsNotExist(err) {
-			m.log.Warn("the job has left a file in shared memory", "path", path, "error", err)
+			m.log.Warn("could not remove a shared memory file of the job", "path", path, "error", err)
 			continue
 		}
-		m.log.Info("removed what the job has left in shared memory", "path", path)
+		m.log.Info("removed the job's leftover shared memory files", "path", path)
 	}
 }

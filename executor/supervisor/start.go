@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNoConfirmation is returned when a supervisor ended before it said how the start went.
-var ErrNoConfirmation = errors.New("supervisor ended without a word")
+var ErrNoConfirmation = errors.New("supervisor exited without reporting its status")
 
 // Launch describes the supervisor of one attempt.
 type Launch struct {

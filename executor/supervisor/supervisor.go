@@ -148,7 +148,7 @@ func takeLock(t task) (*os.File, error) {
 	}
 	named, err := os.Stat(t.dir)
 	if err != nil || !os.SameFile(given, named) {
-		return nil, errors.Join(errors.New("take over lock: it is of another directory"), err, dir.Close())
+		return nil, errors.Join(errors.New("take over lock: it belongs to another directory"), err, dir.Close())
 	}
 	return dir, nil
 }
@@ -159,13 +159,13 @@ func (s *standing) load() error {
 		return err
 	}
 	if nonce, ok := os.LookupEnv(nonceVar); ok && nonce != s.rec.Nonce {
-		return errors.New("check attempt: the nonce is of another attempt")
+		return errors.New("check attempt: the nonce belongs to another attempt")
 	}
 	if Buried(s.path) {
 		return errors.New("check attempt: it is settled (tombstone)")
 	}
 	if _, err := ReadExit(s.path); !errors.Is(err, ErrBlank) {
-		return errors.Join(errors.New("check attempt: it has an exit record already"), err)
+		return errors.Join(errors.New("check attempt: it already has an exit record"), err)
 	}
 	if _, err := ReadLife(s.path); !errors.Is(err, ErrBlank) {
 		return errors.Join(errors.New("check attempt: it was launched before"), err)
@@ -261,7 +261,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	return err
 }
 
-var errLeaseOver = errors.New("no word from the cluster for its whole lease before it could start")
+var errLeaseOver = errors.New("its lease expired without contact with the cluster before it could start")
 
 // lease is the lease as the record has it, or as it was renewed between the record and the start.
 func (s *standing) lease() Lease {
@@ -282,7 +282,7 @@ func (s *standing) prepare() (*os.File, *server, error) {
 	}
 	var err error
 	if s.group, err = newCgroup(s.rec.Token, Mark(s.rec.Nonce)); err != nil {
-		s.log.Info("no cgroup of its own for the job, its processes will be found by walking", "error", err)
+		s.log.Info("the job has no cgroup; its processes will be found by scanning /proc", "error", err)
 	}
 	if err := s.writeLife(Proc{}); err != nil {
 		return nil, nil, err
@@ -299,7 +299,7 @@ func (s *standing) prepare() (*os.File, *server, error) {
 	}
 	if a := s.rec.Account; a != nil { // programs open /dev/stderr, which needs the right to the file
 		if err := out.Chown(int(a.UID), int(a.GID)); err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("give the output file to its owner: %w", err), out.Close())
+			return nil, nil, errors.Join(fmt.Errorf("change the owner of the output file: %w", err), out.Close())
 		}
 	}
 	return out, ctl, nil
@@ -339,7 +339,7 @@ func noCore(log *slog.Logger) {
 	}
 	lim.Cur = 0
 	if err := unix.Setrlimit(unix.RLIMIT_CORE, &lim); err != nil {
-		log.Info("turn core dumps off", "error", err)
+		log.Info("disable core dumps", "error", err)
 	}
 }
 

@@ -152,7 +152,7 @@ func (t *terminal) show(text []byte, byJob bool) {
 	defer t.mu.Unlock()
 	n, err := t.out.Write(text)
 	if err != nil {
-		t.log.Warn("write what the terminal shows", "error", err)
+		t.log.Warn("write terminal output", "error", err)
 	}
 	t.size += int64(n)
 	if byJob {

@@ -44,7 +44,7 @@ func Try(ctx context.Context, argv []string) (means string, err error) {
 	defer cancel()
 	c := exec.CommandContext(ctx, argv[0], append(argv[1:len(argv):len(argv)], trialWord)...)
 	if os.Getenv(trialVar) != "" { // argv is not cvlab, but a program that makes trials itself, such as its tests
-		return "", message.Err("trial.start", "error", "a trial within a trial")
+		return "", message.Err("trial.start", "error", "nested self-test")
 	}
 	c.Env, c.Dir = environ(trialVar+"=1"), "/"
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -120,12 +120,12 @@ func try(log *slog.Logger) (string, error) {
 	}
 	fd, err := unix.MemfdCreate("trial", unix.MFD_CLOEXEC)
 	if err != nil {
-		return "", fmt.Errorf("make a file in memory: %w", err)
+		return "", fmt.Errorf("create an in-memory file: %w", err)
 	}
 	out := os.NewFile(uintptr(fd), "trial")
 	defer out.Close()
 	if _, err := unix.FcntlInt(out.Fd(), unix.F_SETFL, unix.O_APPEND); err != nil {
-		return "", fmt.Errorf("make a file in memory: %w", err)
+		return "", fmt.Errorf("create an in-memory file: %w", err)
 	}
 	nonce := rand.Text()
 	group, err := newCgroup("trial", Mark(nonce))

@@ -52,7 +52,7 @@ type connKey struct{}
 func (s *standing) serveTerminal(ctx context.Context, t *terminal) {
 	l, err := listenOn(s.dir, TerminalFile)
 	if err != nil {
-		s.log.Error("nobody can work with this job", "error", err)
+		s.log.Error("the job's terminal is unavailable", "error", err)
 		return
 	}
 	srv := &http.Server{
@@ -66,7 +66,7 @@ func (s *standing) serveTerminal(ctx context.Context, t *terminal) {
 				err = checkPeer(conn)
 			}
 			if err != nil {
-				s.log.Warn("somebody was refused the terminal", "error", err)
+				s.log.Warn("rejected a terminal connection", "error", err)
 				http.Error(w, err.Error(), http.StatusForbidden)
 				return
 			}
@@ -145,7 +145,7 @@ func (t *terminal) serveView(w http.ResponseWriter, r *http.Request) {
 	if errors.Is(err, errExited) {
 		_ = conn.Close(websocket.StatusNormalClosure, "") // the other end may be gone
 	}
-	t.log.Info("somebody has left the terminal", "why", err)
+	t.log.Info("a terminal client disconnected", "why", err)
 }
 
 // begin enters the viewer, and gives what it is shown before it goes on from the end: nothing when it says where it was.
@@ -223,7 +223,7 @@ func (v *view) tell(ctx context.Context) error {
 			stuck = time.Now()
 			continue
 		case v.sent < size && time.Since(stuck) > viewerPatience: // it comes back by itself, if it is only slow
-			return errors.New("the other side takes nothing")
+			return errors.New("the client is not reading")
 		case exit != nil && v.sent == size:
 			if !whole && backoff.Sleep(ctx, settle) == nil && v.grown(size) {
 				continue
@@ -244,7 +244,7 @@ func (v *view) tell(ctx context.Context) error {
 			err := v.conn.Ping(ping)
 			cancel()
 			if err != nil {
-				return fmt.Errorf("the other side is silent: %w", err)
+				return fmt.Errorf("the client is not responding: %w", err)
 			}
 		}
 	}
@@ -265,18 +265,18 @@ func (v *view) listen(ctx context.Context) error {
 	for {
 		kind, data, err := v.conn.Read(ctx)
 		if err != nil {
-			return fmt.Errorf("read the keyboard: %w", err)
+			return fmt.Errorf("read terminal input: %w", err)
 		}
 		if kind == websocket.MessageBinary {
 			v.use()
 			if _, err := v.master.Write(data); err != nil && !errors.Is(err, io.ErrClosedPipe) {
-				return fmt.Errorf("hand on what was typed: %w", err)
+				return fmt.Errorf("forward terminal input: %w", err)
 			}
 			continue
 		}
 		var c conversation.Control
 		if err := json.Unmarshal(data, &c); err != nil { // not strict: a newer client may say more
-			return fmt.Errorf("read the keyboard: %w", err)
+			return fmt.Errorf("read terminal input: %w", err)
 		}
 		if c.Rows > 0 && c.Columns > 0 {
 			if err := v.resize(c.Rows, c.Columns); err != nil {

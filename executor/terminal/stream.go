@@ -59,7 +59,7 @@ func upload(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(),
 				used()
 			}
 			if err := ws.Write(ctx, websocket.MessageBinary, buffer[:n]); err != nil {
-				return fmt.Errorf("send a piece of a stream: %w", err)
+				return fmt.Errorf("send stream data: %w", err)
 			}
 		}
 		switch {
@@ -85,9 +85,9 @@ func download(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(
 			if over {
 				return nil
 			}
-			return fmt.Errorf("receive a piece of a stream: %w", err)
+			return fmt.Errorf("receive stream data: %w", err)
 		case over:
-			return errors.New("receive a piece of a stream: it goes on after its end")
+			return errors.New("receive stream data: unexpected data after the end of the stream")
 		case len(data) == 0:
 			over = true
 			if half, can := conn.(interface{ CloseWrite() error }); can {

@@ -56,12 +56,12 @@ func alone(s *fsm.Spec, ordinal int) (string, error) {
 	}
 	r, err := new(Grid).chosen(s, ordinal)
 	if err != nil {
-		return "", fmt.Errorf("read the config of experiment %d of its batch: %w", ordinal, err)
+		return "", fmt.Errorf("read the config of experiment %d of its sweep: %w", ordinal, err)
 	}
 	r.whole = true
 	text, err := r.render()
 	if err != nil {
-		return "", fmt.Errorf("write the config of experiment %d of its batch: %w", ordinal, err)
+		return "", fmt.Errorf("write the config of experiment %d of its sweep: %w", ordinal, err)
 	}
 	root, err := load(text)
 	if err != nil || readBlock(root, &report{}).whole {

@@ -23,7 +23,7 @@ func Argv(s *fsm.Spec, ordinal int, dir string) ([]string, error) {
 	}
 	values, err := fillers(s, ordinal, dir)
 	if err != nil {
-		return nil, fmt.Errorf("fill the command of experiment %d of its batch: %w", ordinal, err)
+		return nil, fmt.Errorf("expand the command of experiment %d of its sweep: %w", ordinal, err)
 	}
 	if s.Shell != "" {
 		return shellArgv(s.Shell, values), nil
@@ -43,7 +43,7 @@ func Argv(s *fsm.Spec, ordinal int, dir string) ([]string, error) {
 func Environ(s *fsm.Spec, ordinal int, dir string) (map[string]string, error) {
 	values, err := fillers(s, ordinal, dir)
 	if err != nil {
-		return nil, fmt.Errorf("fill the variables of experiment %d of its batch: %w", ordinal, err)
+		return nil, fmt.Errorf("expand the variables of experiment %d of its sweep: %w", ordinal, err)
 	}
 	env := maps.Clone(s.Env)
 	for name, text := range env { // any order: each is filled by itself

@@ -16,7 +16,7 @@ func Flat(s *fsm.Spec, ordinal int) ([]fsm.Param, error) {
 	}
 	root, err := load(text)
 	if err != nil {
-		return nil, fmt.Errorf("read the config of experiment %d of its batch: %w", ordinal, err)
+		return nil, fmt.Errorf("read the config of experiment %d of its sweep: %w", ordinal, err)
 	}
 	var list []fsm.Param
 	flatten(root, "", func(key string, v *value) { list = append(list, fsm.Param{Key: key, Value: v.json()}) })

@@ -206,7 +206,7 @@ type ForeignError struct {
 }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("submission %d has secrets of somebody else: %s", e.Submission, strings.Join(e.Keys, ", "))
+	return fmt.Sprintf("submission %d contains another user's secrets: %s", e.Submission, strings.Join(e.Keys, ", "))
 }
 
 // FillIn puts the real values in place of the placeholders in a request. stored gives the spec of a submission, nil if there is none, and whether the

@@ -65,7 +65,7 @@ func (g *Grid) Render(s *fsm.Spec, ordinal int, d Handed) (string, error) {
 	}
 	text, err := g.render(s, ordinal, d)
 	if err != nil {
-		return "", fmt.Errorf("write the config of experiment %d of its batch: %w", ordinal, err)
+		return "", fmt.Errorf("write the config of experiment %d of its sweep: %w", ordinal, err)
 	}
 	return text, nil
 }
@@ -99,12 +99,12 @@ func (g *Grid) choose(s *fsm.Spec, ordinal int) (*value, []pick, error) {
 	n := 1
 	for _, a := range s.Axes {
 		if len(a.Values) == 0 || n > MaxSweep/len(a.Values) {
-			return nil, nil, errors.New("the axes of the spec make no sense")
+			return nil, nil, errors.New("the axes of the spec are invalid")
 		}
 		n *= len(a.Values)
 	}
 	if ordinal < 0 || ordinal >= n {
-		return nil, nil, fmt.Errorf("the batch has only %d experiments", n)
+		return nil, nil, fmt.Errorf("the sweep has only %d experiments", n)
 	}
 	if err := g.read(s.Config); err != nil || g.whole {
 		return g.root, nil, err
@@ -120,7 +120,7 @@ func pickFrom(axes []axis, s *fsm.Spec, ordinal int) ([]pick, error) {
 		c := 0
 		if len(a.values) > 1 {
 			if len(choice) == 0 || s.Axes[len(s.Axes)-len(choice)].Key != a.key || choice[0] >= len(a.values) {
-				return nil, errors.New("the axes of the spec are not those of its config")
+				return nil, errors.New("the axes of the spec do not match its config")
 			}
 			c, choice = choice[0], choice[1:]
 		} else if s.NeedsKit() { // cvlab-kit does this itself; its text stays as it is
@@ -129,7 +129,7 @@ func pickFrom(axes []axis, s *fsm.Spec, ordinal int) ([]pick, error) {
 		picks = append(picks, pick{a, a.values[c]})
 	}
 	if len(choice) > 0 {
-		return nil, errors.New("the axes of the spec are not those of its config")
+		return nil, errors.New("the axes of the spec do not match its config")
 	}
 	return picks, nil
 }

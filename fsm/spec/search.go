@@ -128,7 +128,7 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 		return nil, err
 	}
 	if !slices.EqualFunc(keys, s.Search.Ranges, func(k searched, r fsm.Range) bool { return k.Key == r.Key && len(k.choices) == len(r.Choices) }) {
-		return nil, errors.New("the ranges of the spec are not those of its config")
+		return nil, errors.New("the ranges of the spec do not match its config")
 	}
 	for i, k := range keys {
 		p := pick{axis{key: k.Key, pair: k.said}, &value{kind: yaml.ScalarNode, tag: "!!str", text: NotChosen, plain: true}}

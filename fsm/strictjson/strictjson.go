@@ -17,7 +17,7 @@ func Unmarshal(data []byte, v any) error {
 	}
 	// Decoder.More would accept a trailing closing bracket.
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something follows the JSON value")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }

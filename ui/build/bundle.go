@@ -74,7 +74,7 @@ func bundle(root string) (map[string][]byte, error) {
 	for from, to := range map[string]string{"src/index.html": "index.html", "src/icon.svg": "icon.svg", "third_party/LICENSES": "licenses.txt"} {
 		data, err := os.ReadFile(filepath.Join(root, from))
 		if err != nil {
-			return nil, fmt.Errorf("copy into the pages: %w", err)
+			return nil, fmt.Errorf("copy into the web UI: %w", err)
 		}
 		files[to] = data
 	}
@@ -91,7 +91,7 @@ func nameChunks(files map[string][]byte, out string, result api.BuildResult) err
 		}
 	}
 	if err := json.Unmarshal([]byte(result.Metafile), &meta); err != nil {
-		return fmt.Errorf("read what esbuild made: %w", err)
+		return fmt.Errorf("read the esbuild output: %w", err)
 	}
 	var renames []string
 	taken := map[string]bool{}

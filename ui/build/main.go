@@ -11,10 +11,10 @@ import (
 )
 
 func main() {
-	thirdParty := flag.String("third-party", "", "make the modules of this directory from its node_modules instead")
+	thirdParty := flag.String("third-party", "", "instead of the web UI, build the modules of this directory from its node_modules")
 	flag.Parse()
 	if err := run(*thirdParty); err != nil {
-		fmt.Fprintln(os.Stderr, "build the pages:", err)
+		fmt.Fprintln(os.Stderr, "build the web UI:", err)
 		os.Exit(1)
 	}
 }
@@ -38,15 +38,15 @@ func run(thirdParty string) error {
 		return err
 	}
 	if err := os.RemoveAll("dist"); err != nil {
-		return fmt.Errorf("remove the old pages: %w", err)
+		return fmt.Errorf("remove the old web UI: %w", err)
 	}
 	for name, data := range files {
 		at := filepath.Join("dist", name)
 		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
-			return fmt.Errorf("write the pages: %w", err)
+			return fmt.Errorf("write the web UI: %w", err)
 		}
 		if err := os.WriteFile(at, data, 0o644); err != nil {
-			return fmt.Errorf("write the pages: %w", err)
+			return fmt.Errorf("write the web UI: %w", err)
 		}
 	}
 	return nil

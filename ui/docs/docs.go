@@ -49,12 +49,12 @@ func Source(l message.Language, topic string) (string, message.Language, error) 
 func Pictures() (map[string][]byte, error) {
 	names, err := fs.Glob(files, "pictures/*")
 	if err != nil {
-		return nil, fmt.Errorf("list the pictures of the manual: %w", err)
+		return nil, fmt.Errorf("list the images of the manual: %w", err)
 	}
 	all := map[string][]byte{}
 	for _, name := range names {
 		if all[name], err = files.ReadFile(name); err != nil {
-			return nil, fmt.Errorf("read a picture of the manual: %w", err)
+			return nil, fmt.Errorf("read an image of the manual: %w", err)
 		}
 	}
 	return all, nil

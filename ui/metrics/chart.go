@@ -40,7 +40,7 @@ func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
 // Draw is Chart for a series of the list. It gives ErrNoSeries if its file was written anew since.
 func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	if w.Want < 1 || w.Want > MaxBuckets || !(w.Smoothing >= 0 && w.Smoothing <= MaxSmoothing) {
-		return nil, fmt.Errorf("chart of %q: %d points smoothed by %v; ask for 1 to %d, 0 to %v", s.Key, w.Want, w.Smoothing, MaxBuckets, MaxSmoothing)
+		return nil, fmt.Errorf("chart of %q: %d points with smoothing %v; use 1 to %d points and smoothing from 0 to %v", s.Key, w.Want, w.Smoothing, MaxBuckets, MaxSmoothing)
 	}
 	if len(s.parts) == 0 {
 		return nil, fmt.Errorf("chart of %q: %w", s.Key, ErrNoSeries)

@@ -117,7 +117,7 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 	s.data = slices.Grow(s.data[:0], int((to-from)*size))[:(to-from)*size]
 	if _, err := f.ReadAt(s.data, from*size); err != nil {
 		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%s is shorter than it should be: %w", f.Name(), errDamaged)
+			err = fmt.Errorf("%s is truncated: %w", f.Name(), errDamaged)
 		}
 		return fmt.Errorf("read series: %w", err)
 	}

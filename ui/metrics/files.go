@@ -33,7 +33,7 @@ const (
 func (d Dir) Find(context.Context) (found []runs.File, err error) {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {
-		return nil, fmt.Errorf("look for metrics: %w", err)
+		return nil, fmt.Errorf("find metrics: %w", err)
 	}
 	defer root.Close()
 	seen := 0
@@ -61,7 +61,7 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look for metrics: %w", err)
+		return nil, fmt.Errorf("find metrics: %w", err)
 	}
 	return found, nil
 }

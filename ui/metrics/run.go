@@ -125,7 +125,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look for metrics: %w", err)
+		return false, fmt.Errorf("find metrics: %w", err)
 	}
 	names, left := mostLikely(files)
 	r.mu.Lock()

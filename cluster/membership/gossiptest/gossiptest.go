@@ -48,7 +48,7 @@ type Sender struct {
 func Dial(t testing.TB, addr, cluster string, key []byte) *Sender {
 	t.Helper()
 	if to, err := netip.ParseAddrPort(addr); err != nil || !to.Addr().IsLoopback() {
-		t.Fatalf("%q is no port on loopback", addr)
+		t.Fatalf("%q is not a loopback address with a port", addr)
 	}
 	conn, err := net.Dial("udp", addr)
 	s := &Sender{t: t, conn: conn, label: cluster, key: key}
@@ -143,7 +143,7 @@ func (s *Sender) NextAck() int {
 		b = b[2+2*int(b[1]):]
 	}
 	if b[0] != kindAck {
-		s.t.Fatalf("the answer is of kind %d", b[0])
+		s.t.Fatalf("unexpected response type %d", b[0])
 	}
 	var ack struct{ SeqNo int }
 	s.must(codec.NewDecoderBytes(b[1:], &codec.MsgpackHandle{}).Decode(&ack))

@@ -79,7 +79,7 @@ func (c checkpoint) encode() ([]byte, error) {
 // decodeCheckpoint checks the sum before it looks at anything else. Errors wrap ErrDamaged and say what is wrong.
 func decodeCheckpoint(data []byte) (checkpoint, error) {
 	if len(data) < headerAt+sha256.Size || string(data[:len(checkpointMagic)]) != checkpointMagic {
-		return checkpoint{}, fmt.Errorf("%w: it does not begin as one, or is cut short", ErrDamaged)
+		return checkpoint{}, fmt.Errorf("%w: it is not a checkpoint, or is truncated", ErrDamaged)
 	}
 	body, sum := data[:len(data)-sha256.Size], data[len(data)-sha256.Size:]
 	if want := sha256.Sum256(body); !bytes.Equal(sum, want[:]) {
@@ -97,7 +97,7 @@ func decodeCheckpoint(data []byte) (checkpoint, error) {
 	numbers := rest[size:]
 	for _, n := range h.Lengths {
 		if n < 0 || n > len(numbers)/8 {
-			return checkpoint{}, fmt.Errorf("%w: it holds fewer numbers than its header says", ErrDamaged)
+			return checkpoint{}, fmt.Errorf("%w: it has fewer numbers than its header specifies", ErrDamaged)
 		}
 		t := make([]float64, n)
 		for i := range t {
@@ -106,7 +106,7 @@ func decodeCheckpoint(data []byte) (checkpoint, error) {
 		h.tensors, numbers = append(h.tensors, t), numbers[8*n:]
 	}
 	if len(numbers) > 0 {
-		return checkpoint{}, fmt.Errorf("%w: it holds more numbers than its header says", ErrDamaged)
+		return checkpoint{}, fmt.Errorf("%w: it has more numbers than its header specifies", ErrDamaged)
 	}
 	return h.checkpoint, nil
 }
@@ -114,16 +114,16 @@ func decodeCheckpoint(data []byte) (checkpoint, error) {
 // fits says why the position cannot be one of a run over n samples in batches batches, or nil.
 func (p position) fits(n, batches int) error {
 	if p.Epoch < 0 || p.Batch < 0 || p.Batch >= batches || len(p.History) != p.Epoch || p.Correct < 0 {
-		return fmt.Errorf("%w: it stands at an impossible place, epoch %d, batch %d", ErrDamaged, p.Epoch, p.Batch)
+		return fmt.Errorf("%w: impossible position: epoch %d, batch %d", ErrDamaged, p.Epoch, p.Batch)
 	}
 	sorted := slices.Sorted(slices.Values(p.Order))
 	for i, v := range sorted {
 		if i != v {
-			return fmt.Errorf("%w: its order of samples is not one", ErrDamaged)
+			return fmt.Errorf("%w: its sample order is not a permutation", ErrDamaged)
 		}
 	}
 	if len(sorted) != n {
-		return fmt.Errorf("it was made with %d samples to train on, this program has %d", len(sorted), n)
+		return fmt.Errorf("it was created with %d training samples, but this program has %d", len(sorted), n)
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func loadCheckpoint(path string, damaged func(error)) (c checkpoint, from string
 		return checkpoint{}, "", err
 	}
 	if len(list) == 0 {
-		return checkpoint{}, "", fmt.Errorf("resume: no checkpoint (epoch_0001.ckpt or so) in %s", path)
+		return checkpoint{}, "", fmt.Errorf("resume: no checkpoint (such as epoch_0001.ckpt) in %s", path)
 	}
 	for i, s := range slices.Backward(list) {
 		from = filepath.Join(path, s.name)
@@ -271,7 +271,7 @@ func readCheckpoint(path string) (checkpoint, error) {
 // writeFile replaces a file as a whole, in a directory that is made when it is missing.
 func writeFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("make the directory of %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("create the directory of %s: %w", filepath.Base(path), err)
 	}
 	return atomicfile.Write(path, data, 0o644)
 }

@@ -82,8 +82,8 @@ func TestSealedNonsenseIsRefused(t *testing.T) {
 		"its header is longer":  append(body, sum[:]...),
 		"is not readable":       sealed("{", nil),
 		"fewer numbers":         sealed(`{"lengths":[1,1]}`, make([]byte, 15)),
-		"it holds fewer":        sealed(`{"lengths":[-1]}`, make([]byte, 8)),
-		"holds fewer numbers":   sealed(`{"lengths":[9223372036854775807]}`, make([]byte, 8)),
+		"it has fewer":          sealed(`{"lengths":[-1]}`, make([]byte, 8)),
+		"has fewer numbers":     sealed(`{"lengths":[9223372036854775807]}`, make([]byte, 8)),
 		"more numbers than its": sealed(`{"lengths":[1]}`, make([]byte, 9)),
 	} {
 		if _, err := decodeCheckpoint(data); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), want) {

@@ -112,7 +112,7 @@ func (k *keys) config() Config {
 	c.BatchSize = k.whole("batch_size", 32, 1, 1<<16)
 	c.Optimizer.LR = k.number("lr", 0, 1000)
 	if c.Optimizer.LR == 0 {
-		k.fail("lr: 0 learns nothing; give a number above 0")
+		k.fail("lr: 0 learns nothing; use a number above 0")
 	}
 	c.Optimizer.Momentum = k.number("momentum", 0, 0.999999)
 	c.Optimizer.WeightDecay = k.number("weight_decay", 0, 1)

@@ -1,12 +1,12 @@
-"""The experiments of a lab from a notebook or a script, in one file without dependencies (Python 3.8 or newer).
+"""A single-file cvlab client for notebooks and scripts, without dependencies (Python 3.8 or newer).
 
-    cvlab example client > cvlab_client.py       put it beside your notebook
+    cvlab example client > cvlab_client.py       save it next to your notebook
 
     from cvlab_client import Lab
 
-    lab = Lab()                                              # as "cvlab login" or CVLAB_SERVER_URL and CVLAB_TOKEN say
+    lab = Lab()                                              # uses "cvlab login", or CVLAB_SERVER_URL and CVLAB_TOKEN
     run = lab.submit("python train.py --lr 0.1", gpus=1, code=".")
-    run.follow()                                             # its output, until it ends
+    run.follow()                                             # stream its output until it finishes
     run.status, run.metrics("loss")                          # 'completed', Curve(steps=[...], values=[...])
     run.download("best.pt")
 
@@ -18,7 +18,8 @@
     pandas.DataFrame(sweep.table())
     plt.plot(*best.metrics("val_acc"))
 
-When the machine that answers goes down, the next one is asked. What is submitted is submitted once, however often it has to be sent.
+If a machine goes down, the client fails over to the next one. Submissions are idempotent, so a
+retried request never creates a second run.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ ENDED = ("completed", "failed", "cancelled")
 
 
 class Refused(Exception):
-    """The lab has said no: status is the code of HTTP, detail says why, and hint what to do."""
+    """The server rejected a request: status is the HTTP status, detail the cause, hint the next step."""
 
     def __init__(self, status: int, problem: Mapping[str, Any]) -> None:
         self.status = status
@@ -59,11 +60,11 @@ class Refused(Exception):
 
 
 class Unreachable(ConnectionError):
-    """No machine of the lab answers."""
+    """No machine of the lab responds."""
 
 
 class Curve(NamedTuple):
-    """One metric over the steps of a run; plt.plot(*curve) draws it. A value that is no number is nan."""
+    """One metric over the steps of a run; plt.plot(*curve) draws it. Missing values are nan."""
 
     steps: List[float]
     values: List[float]
@@ -78,28 +79,28 @@ class File(NamedTuple):
 
 
 class Run:
-    """One experiment. It knows what the lab said of it last; refresh() asks again."""
+    """One experiment. It caches the last response; refresh() reloads it."""
 
     def __init__(self, lab: "Lab", data: Dict[str, Any]) -> None:
         self.lab = lab
         self.data = data
         """All fields of GET /api/queue/ID."""
 
-    id = property(lambda self: int(self.data["id"]), doc="Its number.")
+    id = property(lambda self: int(self.data["id"]), doc="The experiment ID.")
     name = property(lambda self: str(self.data["name"]))
     project = property(lambda self: str(self.data["project"]))
     status = property(lambda self: str(self.data["status"]), doc="pending, running, held, completed, failed or cancelled.")
-    message = property(lambda self: str(self.data.get("reason") or self.data["message"]), doc="Why it waits, or how it ended.")
+    message = property(lambda self: str(self.data.get("reason") or self.data["message"]), doc="Why it is pending, or how it finished.")
     tags = property(lambda self: list(self.data["tags"]))
 
     @property
     def params(self) -> Dict[str, Any]:
-        """Its values of the keys that its sweep varies."""
+        """The run's values for the keys that its sweep varies."""
         return dict(self.data["params"])
 
     @property
     def ended(self) -> bool:
-        """Whether nothing more happens by itself."""
+        """Whether the run has reached a final status."""
         return self.status in ENDED
 
     def __repr__(self) -> str:
@@ -110,17 +111,17 @@ class Run:
         return f"/api/queue/{self.id}"
 
     def refresh(self) -> "Run":
-        """Asks how it is now."""
+        """Reloads the run."""
         self.data = self.lab.request("GET", self._path)
         return self
 
     def wait(self, timeout: Optional[float] = None) -> "Run":
-        """Returns when it has ended, also after retries. TimeoutError after so many seconds."""
+        """Waits until the run finishes, including retries. Raises TimeoutError after timeout seconds."""
         self.data = self.lab._wait(self._path, {}, lambda now: now["status"] in ENDED, timeout)
         return self
 
     def follow(self, file: Any = None) -> "Run":
-        """Prints its output as it comes, until it ends."""
+        """Streams the run's output until it finishes."""
         out = file or sys.stdout
         for name, data in self.lab._stream(self._path + "/logs", {}):
             if name == "log":
@@ -133,16 +134,16 @@ class Run:
         return self.refresh()
 
     def logs(self, tail: Optional[int] = None) -> str:
-        """Its output so far, or only the last lines."""
+        """Returns the output so far, or only its last tail lines."""
         query = {} if tail is None else {"tail": tail}
         return self.lab._read("GET", self._path + "/logs", query).decode("utf-8", "replace")
 
     def why(self) -> str:
-        """Why it waits, or how it ended, in one sentence."""
+        """Explains in one sentence why the run is pending, or how it finished."""
         return str(self.lab.request("GET", self._path + "/why")["sentence"])
 
     def value(self, metric: str, which: str = "last") -> float:
-        """The last, min or max value of a metric; nan if there is none."""
+        """Returns the last, min or max value of a metric, or nan if there is none."""
         number = self.data["metrics"].get(metric, {}).get(which)
         return float("nan") if number is None else float(number)
 
@@ -153,7 +154,7 @@ class Run:
     def metrics(self, name: None = ..., points: int = ...) -> Dict[str, Curve]: ...
 
     def metrics(self, name: Optional[str] = None, points: int = 1000) -> Union[Curve, Dict[str, Curve]]:
-        """The curve of one metric, or of all by name. Longer ones are thinned to so many points."""
+        """Returns one metric's curve, or all curves by name, downsampled to the given number of points."""
         query: Dict[str, Any] = {"points": points}
         if name is not None:
             query["key"] = name
@@ -166,7 +167,7 @@ class Run:
         return curves[name]
 
     def files(self) -> List[File]:
-        """The files that it has written."""
+        """Lists the files that the run has written."""
         found: List[File] = []
         query: Dict[str, Any] = {}
         while True:
@@ -177,11 +178,11 @@ class Run:
             query = {"cursor": page["next"]}
 
     def read(self, path: str) -> bytes:
-        """The content of one of its files."""
+        """Returns the content of one of the run's files."""
         return self.lab._read("GET", f"{self._path}/files/{quote(path)}")
 
     def download(self, path: str, to: Union[str, "os.PathLike[str]", None] = None) -> Path:
-        """Copies one of its files here, or to another name or directory. A transfer that breaks off goes on where it was."""
+        """Downloads a file to the current directory or the given path. An interrupted transfer resumes."""
         target = Path(to if to is not None else Path(path).name)
         if target.is_dir():
             target = target / Path(path).name
@@ -192,42 +193,42 @@ class Run:
         return target
 
     def cancel(self) -> "Run":
-        """Ends it, waiting or running."""
+        """Cancels the run, whether it is pending or running."""
         self.lab.request("POST", self._path + "/cancel")
         return self.refresh()
 
     def retry(self) -> "Run":
-        """Sends it back to the queue after it failed or was cancelled."""
+        """Requeues a failed or cancelled run."""
         self.lab.request("POST", self._path + "/retry")
         return self.refresh()
 
     def tag(self, *tags: str) -> "Run":
-        """Adds tags; those that others add at the same time stay."""
+        """Adds tags, preserving any that other users add concurrently."""
         self.lab.request("PATCH", self._path, body={"add_tags": list(tags)})
         return self.refresh()
 
     def untag(self, *tags: str) -> "Run":
-        """Takes tags away."""
+        """Removes tags."""
         self.lab.request("PATCH", self._path, body={"remove_tags": list(tags)})
         return self.refresh()
 
     def note(self, text: str) -> "Run":
-        """Replaces its notes."""
+        """Replaces the run's notes."""
         self.lab.request("PATCH", self._path, body={"notes": text})
         return self.refresh()
 
 
 class Sweep(Sequence[Run]):
-    """Several runs that were submitted together, in the order of their numbers."""
+    """Runs that were submitted together, ordered by ID."""
 
     def __init__(self, lab: "Lab", id: int) -> None:
         self.lab = lab
         self.id = id
-        """The number of the first; cvlab queue --sweep N shows all."""
+        """The ID of the first run; cvlab queue --sweep ID lists all runs."""
         self.refresh()
 
     def refresh(self) -> "Sweep":
-        """Asks how all are now."""
+        """Reloads all runs."""
         self.runs = self.lab.runs(sweep=self.id, sort="id")
         return self
 
@@ -248,13 +249,13 @@ class Sweep(Sequence[Run]):
         return f"<sweep {self.id}: {', '.join(f'{statuses.count(s)} {s}' for s in dict.fromkeys(statuses))}>"
 
     def wait(self, timeout: Optional[float] = None) -> "Sweep":
-        """Returns when all have ended. TimeoutError after so many seconds."""
+        """Waits until all runs finish. Raises TimeoutError after timeout seconds."""
         counts = {"sweep": self.id, "limit": 1}
         self.lab._wait("/api/queue", counts, lambda now: not any(n for s, n in now["counts"].items() if s not in ENDED), timeout)
         return self.refresh()
 
     def best(self, metric: str, goal: str = "max") -> Run:
-        """The run that reached the highest value of a metric, or with goal="min" the lowest."""
+        """Returns the run with the highest value of a metric, or the lowest with goal="min"."""
         if goal not in ("max", "min"):
             raise ValueError('goal is "max" or "min"')
         have = [r for r in self.runs if r.value(metric, goal) == r.value(metric, goal)]  # nan differs from itself
@@ -264,11 +265,11 @@ class Sweep(Sequence[Run]):
         return (max if goal == "max" else min)(have, key=lambda r: r.value(metric, goal))
 
     def table(self) -> List[Dict[str, Any]]:
-        """One row for each run, with its values and last metrics: pandas.DataFrame(sweep.table())."""
+        """Returns one row per run, with its parameters and last metrics: pandas.DataFrame(sweep.table())."""
         return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r.data["metrics"]}} for r in self.runs]
 
     def cancel(self) -> "Sweep":
-        """Ends all that have not ended."""
+        """Cancels all unfinished runs."""
         open_ones = [r.id for r in self.refresh().runs if not r.ended]
         if open_ones:
             self.lab.request("POST", "/api/queue/bulk", body={"action": "cancel", "ids": open_ones})
@@ -276,41 +277,49 @@ class Sweep(Sequence[Run]):
 
 
 class Lab:
-    """The machines of a lab. Without arguments it is the one that the command line finds: CVLAB_SERVER_URL (several separated by commas) with CVLAB_TOKEN or
-    CVLAB_TOKEN_FILE and CVLAB_FINGERPRINT, what "cvlab login" has kept, or this machine's node. certificates is a file of "cvlab certificate"; it is needed
-    where neither a fingerprint nor an authority says who answers."""
+    """A connection to the machines of a lab.
+
+    Without arguments, it finds the server as the command line does: from CVLAB_SERVER_URL (a
+    comma-separated list) with CVLAB_TOKEN or CVLAB_TOKEN_FILE and CVLAB_FINGERPRINT, from the saved
+    "cvlab login", or from this machine's node. certificates is a file from "cvlab certificate". It
+    is required if neither a fingerprint nor a certificate authority authenticates the server.
+    """
 
     def __init__(self, url: Optional[str] = None, token: Optional[str] = None, fingerprint: Optional[str] = None, certificates: Optional[str] = None) -> None:
         self._certificates = certificates
         self._servers, self._token = _find(url, token, fingerprint)
-        self._now = 0  # which server is asked first
-        self._met = False  # whether one has answered
-        self._wrote = ("", 0.0)  # the place in the log of the newest change that was made here, and when
+        self._now = 0  # index of the server to try first
+        self._met = False  # whether any server has responded
+        self._wrote = ("", 0.0)  # log index and time of this client's latest write
 
     def __repr__(self) -> str:
         return f"<lab at {self._servers[self._now].url}>"
 
     def submit(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]] = None, *, code: Optional[str] = None, **options: Any) -> Run:
-        """Submits one run: a command, as text or as a list of words, or a config, as text or as the name of its file. values are keys of the config, or
-        stand for {key} in the command. code is a directory whose files the run needs; the cvlab program sends them. All options of a config can
-        follow, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2, priority="high", env={"A": "1"}, after=[17].
-        With preemptible=True it may start on GPUs that are kept for others, and is stopped and queued again when they are needed."""
+        """Submits one run: a command (a string or argument list) or a config (text or file name).
+
+        values sets keys of the config, or replaces {key} in the command. code is a directory with
+        files that the run needs; the cvlab binary uploads them. Any config option can be passed as
+        a keyword, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2,
+        priority="high", env={"A": "1"} or after=[17]. With preemptible=True, the run may start on
+        GPUs that are reserved for others, and is stopped and requeued when they are needed.
+        """
         return self._submit(what, values, code, options, one=True)[0]
 
     def sweep(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]] = None, *, code: Optional[str] = None, **options: Any) -> Sweep:
-        """Submits one run for each combination of the lists in values, or in the config. Everything else is as in submit()."""
+        """Submits one run for each combination of the lists in values, or in the config. See submit() for the other arguments."""
         return self._submit(what, values, code, options, one=False)
 
     def run(self, id: int) -> Run:
-        """The run with this number."""
+        """Returns the run with this ID."""
         return Run(self, self.request("GET", f"/api/queue/{int(id)}"))
 
     def sweep_of(self, id: int) -> Sweep:
-        """The sweep whose first run has this number."""
+        """Returns the sweep whose first run has this ID."""
         return Sweep(self, id)
 
     def runs(self, limit: Optional[int] = None, **filters: Any) -> List[Run]:
-        """The runs that match, the newest first: project="vit", user="ana", status="failed", since="-7d", text="lr<0.01 val_acc>0.9", sort="-max.val_acc".
+        """Returns matching runs, newest first: project="vit", user="ana", status="failed", since="-7d", text="lr<0.01 val_acc>0.9", sort="-max.val_acc".
         Dates are in the time zone of this machine."""
         zone = time.strftime("%z")
         filters.setdefault("zone", f"{zone[:3]}:{zone[3:5]}")
@@ -325,14 +334,17 @@ class Lab:
         return found
 
     def events(self, *topics: str, **filters: Any) -> Iterator[Tuple[str, Dict[str, Any]]]:
-        """What happens from now on, as (topic, data): for topic, data in lab.events("ended", project="vit"). It goes on when a machine goes down."""
+        """Yields future events as (topic, data), and continues if a machine goes down.
+
+        for topic, data in lab.events("ended", project="vit"): ...
+        """
         return self._stream("/api/events", {**filters, "topic": list(topics)})
 
     def request(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None) -> Any:
-        """Any request of the API: lab.request("GET", "/api/devices")."""
+        """Sends any API request: lab.request("GET", "/api/devices")."""
         return json.loads(self._read(method, path, query, body) or b"null")
 
-    # How requests travel.
+    # Transport.
 
     def _submit(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]], code: Optional[str], options: Dict[str, Any], one: bool) -> Sweep:
         command, config = _read_what(what)
@@ -345,7 +357,7 @@ class Lab:
         if one:
             count = send(True)["count"]
             if count != 1:
-                raise ValueError(f"this makes {count} runs; submit them with lab.sweep(...)")
+                raise ValueError(f"this creates {count} runs; submit them with lab.sweep(...)")
         added = send(False)
         for problem in added.get("warnings") or []:
             if problem.get("codes", {}).get("message", {}).get("code", "").startswith("api.preempt_"):
@@ -353,10 +365,10 @@ class Lab:
         return Sweep(self, added["experiments"][0]["id"])
 
     def _by_program(self, command: List[str], config: str, sets: List[str], code: str, options: Mapping[str, Any], dry: bool) -> Dict[str, Any]:
-        """Lets "cvlab run" send the code: it knows which files belong to it, and leaves passwords out."""
+        """Uploads the code with "cvlab run", which selects the files and excludes credentials."""
         program = shutil.which("cvlab")
         if program is None:
-            raise FileNotFoundError("code= needs the cvlab program in the PATH; a command can also name files that all machines have")
+            raise FileNotFoundError("code= requires cvlab in the PATH; alternatively, use files that exist on all machines")
         args = [program, "run", "--json", "--code", os.fspath(code)] + (["--dry-run"] if dry else [])
         for text in sets:
             args += ["--set", text]
@@ -373,7 +385,7 @@ class Lab:
         return json.loads(done.stdout)
 
     def _open(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None, headers: Optional[Mapping[str, str]] = None, timeout: float = 30) -> http.client.HTTPResponse:
-        """Asks one server after the other until one gives an answer that counts. Writes have a key, so a repeat does nothing twice."""
+        """Tries each server until one responds conclusively. An idempotency key makes writes safe to retry."""
         send = {"Authorization": "Bearer " + self._token, "User-Agent": "cvlab-client.py", **(headers or {})}
         data = None
         if method != "GET":
@@ -381,13 +393,13 @@ class Lab:
             data = b"" if body is None else json.dumps(body).encode()
             if data:
                 send["Content-Type"] = "application/json"
-        elif time.monotonic() - self._wrote[1] < 10:  # by then every machine knows of it
+        elif time.monotonic() - self._wrote[1] < 10:  # after that, every machine has applied the write
             send.setdefault("X-Cvlab-Index", self._wrote[0])
         flat = urlencode({k: v for k, v in (query or {}).items() if v not in (None, "", [])}, doseq=True)
         target = path + ("?" + flat if flat else "")
         give_up = time.monotonic() + (30 if self._met else 0)
         pause = 0.1
-        failure: Exception = Unreachable("there is no server to ask")
+        failure: Exception = Unreachable("no server is configured")
         while True:
             for _ in range(len(self._servers)):
                 try:
@@ -410,7 +422,7 @@ class Lab:
             pause = min(2 * pause, 2)
 
     def _meet(self) -> None:
-        """Learns of the other machines from the first that answers, so that any of them may go down."""
+        """Discovers the other machines from the first that responds, for failover."""
         if self._met:
             return
         self._met = True
@@ -422,7 +434,7 @@ class Lab:
         self._servers += [_Server("https://" + n["http"], n["id"]) for n in nodes if n["http"] and n["id"] not in known]
 
     def _read(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None) -> bytes:
-        """The whole answer; one that breaks off is asked for again."""
+        """Returns the complete response body, and retries if it is interrupted."""
         key = {"Idempotency-Key": uuid.uuid4().hex} if method != "GET" else {}
         for attempt in range(5):
             try:
@@ -436,13 +448,13 @@ class Lab:
         raise AssertionError
 
     def _copy(self, path: str, out: Any) -> None:
-        """Writes a file as it comes, and goes on behind what is there when a transfer breaks off."""
+        """Streams a file to out, and resumes from the current offset if the transfer is interrupted."""
         for _ in range(100):
             have = out.tell()
             try:
                 answer = self._open("GET", path, headers={"Range": f"bytes={have}-"} if have else {})
             except Refused as e:
-                if have and e.status == 416:  # there is no more
+                if have and e.status == 416:  # the file is already complete
                     return
                 raise
             with answer:
@@ -457,10 +469,10 @@ class Lab:
                     continue
                 if size < 0 or out.tell() - have >= size:
                     return
-        raise Unreachable(f"{path} breaks off again and again")
+        raise Unreachable(f"the download of {path} was interrupted too many times")
 
     def _wait(self, path: str, query: Mapping[str, Any], done: Any, timeout: Optional[float]) -> Dict[str, Any]:
-        """Asks for an answer until it is the one that is waited for. The server holds each question back until there is news."""
+        """Long-polls until done accepts the response. The server holds each request until a change."""
         end = None if timeout is None else time.monotonic() + timeout
         index, heard = "", time.monotonic()
         while True:
@@ -479,17 +491,17 @@ class Lab:
             if done(now):
                 return now
             if end is not None and time.monotonic() >= end:
-                raise TimeoutError(f"not ended after {timeout} s")
+                raise TimeoutError(f"not finished after {timeout} s")
             index = answer.headers.get("X-Cvlab-Index") or ""
-            if not index:  # an older machine, which does not wait
+            if not index:  # an older server without long polling
                 time.sleep(1)
 
     def _stream(self, path: str, query: Mapping[str, Any]) -> Iterator[Tuple[str, Dict[str, Any]]]:
-        """Server-sent events, also over lost connections."""
+        """Yields server-sent events, and reconnects if the connection is lost."""
         last = ""
         while True:
             headers = {"Accept": "text/event-stream", **({"Last-Event-ID": last} if last else {})}
-            answer = self._open("GET", path, query, headers=headers, timeout=45)  # the server says something each 15 s
+            answer = self._open("GET", path, query, headers=headers, timeout=45)  # the server sends a keepalive every 15 s
             try:
                 with answer:
                     name, data = "", ""
@@ -513,7 +525,7 @@ class Lab:
 
 
 class _Server:
-    """Where a machine answers, and the ID by which it is known; none where an authority vouches for it."""
+    """A machine's address and fingerprint. The fingerprint is empty if a certificate authority is used."""
 
     def __init__(self, url: str, fingerprint: str = "") -> None:
         if "://" not in url:
@@ -524,7 +536,7 @@ class _Server:
         self.host, self.fingerprint = parts.hostname, fingerprint.strip().lower()
         self.port = parts.port or (443 if parts.scheme == "https" else 80)
         local = self.host in ("localhost", "::1") or self.host.startswith("127.")
-        self.secure = parts.scheme == "https" or bool(self.fingerprint) and not local  # a token does not travel in the clear without need
+        self.secure = parts.scheme == "https" or bool(self.fingerprint) and not local  # avoid sending the token in plaintext
         host = f"[{self.host}]" if ":" in self.host else self.host
         self.url = f"{'https' if self.secure else 'http'}://{host}:{self.port}"
 
@@ -542,7 +554,7 @@ class _Server:
             raise
 
     def _shake(self, sock: socket.socket, certificates: Optional[str]) -> ssl.SSLSocket:
-        """Makes sure who answers before anything is said: by the machine's key, or by an authority."""
+        """Authenticates the server by its key or a certificate authority, before any data is sent."""
         context = ssl.create_default_context(cafile=certificates or os.environ.get("REQUESTS_CA_BUNDLE") or None)
         if not self.fingerprint:
             return context.wrap_socket(sock, server_hostname=self.host)
@@ -551,14 +563,14 @@ class _Server:
         shown = _fingerprint(secure.getpeercert(True) or b"")
         if shown != self.fingerprint:
             secure.close()
-            raise ConnectionError(f"another machine answers: {shown}, not {self.fingerprint}")
+            raise ConnectionError(f"a different machine responded: {shown}, expected {self.fingerprint}")
         return secure
 
 
 def _fingerprint(certificate: bytes) -> str:
-    """The ID of a node: a digest of its public key, which is the sixth field of a certificate behind the version."""
+    """Returns a node's ID: a digest of its public key, the sixth certificate field after the version."""
 
-    def item(at: int) -> Tuple[int, int]:  # where the content of a DER item begins, and where it ends
+    def item(at: int) -> Tuple[int, int]:  # start and end offsets of a DER item's content
         length, at = certificate[at + 1], at + 2
         if length & 0x80:
             count = length & 0x7F
@@ -573,7 +585,7 @@ def _fingerprint(certificate: bytes) -> str:
 
 
 def _find(url: Optional[str], token: Optional[str], fingerprint: Optional[str]) -> Tuple[List[_Server], str]:
-    """The servers and the token, as the command line finds them."""
+    """Finds the servers and the token in the same way as the command line."""
     config = _config_dir()
     login, settings = _flat(config / "config.yaml"), {**_flat(Path("/etc/cvlab/cvlab.yaml")), **_flat(config / "cvlab.yaml")}
     data = Path(os.environ.get("CVLAB_DATA_DIR") or settings.get("data_dir") or _data_dir())
@@ -588,7 +600,7 @@ def _find(url: Optional[str], token: Optional[str], fingerprint: Optional[str]) 
     if ids == [""]:
         ids = [""] * len(names)
     if len(ids) != len(names):
-        raise ValueError(f"{len(names)} servers and {len(ids)} fingerprints: give one for each server, in the same order")
+        raise ValueError(f"{len(names)} servers and {len(ids)} fingerprints: specify one for each server, in the same order")
     servers = [_Server(u, i) for u, i in zip(names, ids)]
     signed_in = bool(login.get("server_url")) and _Server(login["server_url"]).url.split("//")[1] == servers[0].url.split("//")[1]
     if signed_in:
@@ -629,7 +641,7 @@ def _data_dir() -> Path:
 
 
 def _flat(file: Path) -> Dict[str, str]:
-    """The texts at the top of a YAML file, which is all that is needed of one here."""
+    """Returns the top-level strings of a YAML file, which is all that this client needs."""
     try:
         text = file.read_text()
     except OSError:
@@ -638,7 +650,7 @@ def _flat(file: Path) -> Dict[str, str]:
 
 
 def _read_what(what: Union[str, "os.PathLike[str]", Sequence[str]]) -> Tuple[List[str], str]:
-    """Tells a command from a config."""
+    """Determines whether the argument is a command or a config."""
     if not isinstance(what, (str, os.PathLike)):
         return [str(word) for word in what], ""
     text = os.fspath(what)

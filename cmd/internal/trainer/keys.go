@@ -146,7 +146,7 @@ func (k *keys) widths() []int {
 		out = append(out, n)
 	}
 	if len(out) < 1 || len(out) > 3 {
-		k.fail("hidden: '%s' has %d layers; give 1 to 3", pyText(k.raw["hidden"]), len(out))
+		k.fail("hidden: '%s' has %d layers; use 1 to 3", pyText(k.raw["hidden"]), len(out))
 	}
 	return out
 }

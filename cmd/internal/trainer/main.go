@@ -26,12 +26,12 @@ var runPy string
 //go:embed cvlab_client.py
 var clientPy string
 
-const usageText = `usage: cvlab example --config FILE [--fast]     train as a config says, with cvlab-kit's own flags
-       cvlab example train [flags]             train as flags say; with --config FILE, flags win
-       cvlab example config                    print a config that sweeps the example, ready for: cvlab run FILE
-       cvlab example search                    print a config that searches instead, and stops bad trials early
-       cvlab example python > cvlab_run.py     print a Python file for your own scripts: checkpoints, resuming, curves
-       cvlab example client > cvlab_client.py  print a Python file for notebooks: submit, wait, read results
+const usageText = `usage: cvlab example --config FILE [--fast]     train from a config, using cvlab-kit's flags
+       cvlab example train [flags]             train from flags, which override --config FILE
+       cvlab example config                    print a sweep config to submit with: cvlab run FILE
+       cvlab example search                    print a search config that stops bad trials early
+       cvlab example python > cvlab_run.py     print a Python helper for your own scripts: checkpoints, resuming, curves
+       cvlab example client > cvlab_client.py  print a Python client for notebooks: submit, wait, read results
 
 flags of train: --epochs N  --lr X  --batch-size N  --optimizer adam|adamw|sgd  --hidden N  --seed N  --momentum X
   --weight-decay X  --run-name NAME  --log-dir DIR  --project NAME  --epoch-seconds X  --resume FILE|DIR  --fail-at-epoch N
@@ -171,7 +171,7 @@ func (r *run) resume() error {
 		return nil
 	}
 	c, from, err := loadCheckpoint(r.places.resume, func(err error) {
-		fmt.Fprintf(r.stderr, "Warning: %v; trying the one before\n", err)
+		fmt.Fprintf(r.stderr, "Warning: %v; trying the previous checkpoint\n", err)
 	})
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (r *run) greet(gpus string, given bool) {
 		fmt.Fprintf(r.stdout, "Using device: cpu (CUDA_VISIBLE_DEVICES is not set; device: %q)\n", r.cfg.Device)
 	}
 	if m := r.cfg.resolved["model"]; !isMLP(m) {
-		fmt.Fprintf(r.stderr, "Warning: the built-in example knows no model %s; it trains its own on its own data\n", pyText(m))
+		fmt.Fprintf(r.stderr, "Warning: the built-in example has no model %s; using its own model and dataset\n", pyText(m))
 	}
 	fmt.Fprintf(r.stdout, "Training %s on %d handwritten digits, validating on %d, %s with lr %s\n",
 		r.cfg.Model(), r.train.Len(), r.val.Len(), r.cfg.Optimizer.Name, pyFloat(r.cfg.Optimizer.LR))

@@ -38,7 +38,7 @@ func (k *keys) lookup(in map[string]any, at, path string) any {
 			value, ok = m[part]
 		}
 		if !ok {
-			k.fail("%s: {{%s}} names no key of this config", at, path)
+			k.fail("%s: {{%s}} is not a key of this config", at, path)
 			return nil
 		}
 	}

@@ -72,7 +72,7 @@ func parseCall(s string) (call, error) {
 	}
 	inner, closed := strings.CutSuffix(rest, ")")
 	if !closed {
-		return call{}, fmt.Errorf("'%s' lacks its closing bracket", s)
+		return call{}, fmt.Errorf("'%s' is missing its closing bracket", s)
 	}
 	parts, err := splitList(inner)
 	if err != nil {

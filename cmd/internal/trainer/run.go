@@ -197,7 +197,7 @@ func (r *run) save() error {
 func (r *run) checkpoint() (checkpoint, error) {
 	state, err := r.source.MarshalBinary()
 	if err != nil {
-		return checkpoint{}, fmt.Errorf("save the random numbers: %w", err)
+		return checkpoint{}, fmt.Errorf("save the random state: %w", err)
 	}
 	return checkpoint{
 		Widths: r.cfg.widths(r.train.Features, r.train.Classes), Optimizer: r.cfg.Optimizer.Name, BatchSize: r.cfg.BatchSize,
@@ -212,10 +212,10 @@ func (r *run) restore(c checkpoint) error {
 		return err
 	}
 	if got, want := widthsText(c.Widths), widthsText(mine.Widths); got != want {
-		return fmt.Errorf("it holds a model of %s, the config asks for %s", got, want)
+		return fmt.Errorf("it contains a model of %s, but the config specifies %s", got, want)
 	}
 	if c.Optimizer != mine.Optimizer || c.BatchSize != mine.BatchSize {
-		return fmt.Errorf("it was made by %s with batches of %d, the config asks for %s with %d", c.Optimizer, c.BatchSize, mine.Optimizer, mine.BatchSize)
+		return fmt.Errorf("it was trained by %s with batches of %d, but the config specifies %s with %d", c.Optimizer, c.BatchSize, mine.Optimizer, mine.BatchSize)
 	}
 	if err := c.At.fits(r.train.Len(), r.batches()); err != nil {
 		return err

@@ -199,9 +199,9 @@ func TestContextEndsLikeSIGTERM(t *testing.T) {
 
 func TestRunsThatFail(t *testing.T) {
 	for want, text := range map[string]string{
-		"epoch 2 failed on purpose":         "epochs: 3\nfail_at_epoch: 2",
-		"use a smaller lr than 1000.0":      "lr: 1000\noptimizer: sgd(momentum=0.99, weight_decay=1)\nepochs: 50",
-		"save a checkpoint: make the direc": "epochs: 1\nrun_name: blocked",
+		"epoch 2 failed on purpose":           "epochs: 3\nfail_at_epoch: 2",
+		"use a smaller lr than 1000.0":        "lr: 1000\noptimizer: sgd(momentum=0.99, weight_decay=1)\nepochs: 50",
+		"save a checkpoint: create the direc": "epochs: 1\nrun_name: blocked",
 	} {
 		dir := t.TempDir()
 		if err := os.MkdirAll(filepath.Join(dir, "logs"), 0o700); err != nil {
@@ -221,9 +221,9 @@ func TestResumeRefusesWhatDoesNotFit(t *testing.T) {
 	dir := t.TempDir()
 	fit(t, dir, "epochs: 1")
 	for want, text := range map[string]string{
-		"it holds a model of 64-32-10, the config asks for 64-16-10":               "hidden: 16",
-		"it was made by adam with batches of 32, the config asks for sgd with 32":  "optimizer: sgd",
-		"it was made by adam with batches of 32, the config asks for adam with 64": "batch_size: 64",
+		"it contains a model of 64-32-10, but the config specifies 64-16-10":               "hidden: 16",
+		"it was trained by adam with batches of 32, but the config specifies sgd with 32":  "optimizer: sgd",
+		"it was trained by adam with batches of 32, but the config specifies adam with 64": "batch_size: 64",
 	} {
 		cfg := parse(t, text+"\nresume: "+filepath.Join(dir, "logs/experiment/checkpoints"))
 		r, err := newRun(cfg, newPlaces(cfg, func(string) string { return "" }), streams{io.Discard, io.Discard, nil})

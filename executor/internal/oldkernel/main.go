@@ -40,7 +40,7 @@ func run(args []string) error {
 		}
 	}
 	if err := install(refusals()[args[0]]); err != nil {
-		return fmt.Errorf("refuse system calls: %w", err)
+		return fmt.Errorf("block system calls: %w", err)
 	}
 	return unix.Exec(program, args[1:], os.Environ())
 }

@@ -17,7 +17,7 @@ func All() bool { return os.Getenv("CVLAB_TEST") == "all" }
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if All() {
-		t.Fatalf("CVLAB_TEST=all leaves nothing out, but "+format, args...)
+		t.Fatalf("CVLAB_TEST=all forbids skipping, but "+format, args...)
 	}
 	t.Skipf(format, args...)
 }
@@ -26,7 +26,7 @@ func Missing(t testing.TB, format string, args ...any) {
 func Machine(t testing.TB) {
 	t.Helper()
 	if !All() {
-		t.Skip("it wants the machine for itself: CVLAB_TEST=all runs it")
+		t.Skip("this test needs the entire machine; set CVLAB_TEST=all to run it")
 	}
 }
 
@@ -34,7 +34,7 @@ func Machine(t testing.TB) {
 func Root(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		Missing(t, "only root may do this")
+		Missing(t, "this test requires root")
 	}
 }
 
@@ -43,7 +43,7 @@ func Program(t testing.TB, name, pkg string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
-		Missing(t, "%s is not here: apt-get install %s", name, pkg)
+		Missing(t, "%s is not installed: apt-get install %s", name, pkg)
 	}
 	return path
 }
@@ -56,7 +56,7 @@ func Python(t testing.TB, modules string) string {
 			return python
 		}
 	}
-	Missing(t, "no Python here has %s: apt-get install python3-torch python3-torchvision python3-yaml python3-requests", modules)
+	Missing(t, "no installed Python has %s: apt-get install python3-torch python3-torchvision python3-yaml python3-requests", modules)
 	return ""
 }
 
@@ -64,7 +64,7 @@ func Python(t testing.TB, modules string) string {
 func Disk(t testing.TB, dir, options string) {
 	t.Helper()
 	if err := unix.Mount("cvlab-test", dir, "tmpfs", 0, options); err != nil {
-		Missing(t, "no file system can be mounted here: %v", err)
+		Missing(t, "cannot mount a file system: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil { // what still runs there may end later

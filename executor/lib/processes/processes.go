@@ -104,7 +104,7 @@ func FreeAddress() (string, error) {
 			return addr, nil
 		}
 	}
-	return "", errors.New("find a free port: a thousand tries found none that is free for both TCP and UDP")
+	return "", errors.New("find a free port: none is free for both TCP and UDP after 1000 tries")
 }
 
 // unused listens without SO_REUSEADDR, so that a connection in TIME_WAIT counts as a use of the port.

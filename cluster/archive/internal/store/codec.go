@@ -53,7 +53,7 @@ func (c *codec) open(k Chunk, buf []byte) ([]byte, error) {
 	if k.Zstd {
 		var err error
 		if content, err = c.dec.DecodeAll(k.Stored, grow(buf, k.Size)[:0]); err != nil {
-			return nil, fmt.Errorf("unpack a chunk: %w: %w", ErrDamaged, err)
+			return nil, fmt.Errorf("decompress a chunk: %w: %w", ErrDamaged, err)
 		}
 	}
 	if len(content) != k.Size || c.sum(content) != k.Digest {

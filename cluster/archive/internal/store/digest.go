@@ -45,7 +45,7 @@ func (d *Digest) UnmarshalText(text []byte) error {
 // Errors of this package.
 var (
 	// ErrMissing is wrapped when content is not here.
-	ErrMissing = errors.New("it is not in this archive")
+	ErrMissing = errors.New("not found in this archive")
 	// ErrDamaged is wrapped when stored bytes are not what was stored.
-	ErrDamaged = errors.New("it is damaged")
+	ErrDamaged = errors.New("data is damaged")
 )

@@ -166,7 +166,7 @@ func DecodeListing(data []byte) ([]Entry, error) {
 		entries = append(entries, e)
 	}
 	if len(r.data) > 0 {
-		return nil, fmt.Errorf("read a list of files: %w: something follows it", ErrDamaged)
+		return nil, fmt.Errorf("read a list of files: %w: unexpected trailing data", ErrDamaged)
 	}
 	if err := checkEntries(entries); err != nil {
 		return nil, fmt.Errorf("read a list of files: %w: %w", ErrDamaged, err)
@@ -182,18 +182,18 @@ func checkEntries(entries []Entry) error {
 	for i, e := range entries {
 		if dir := path.Dir(e.Path); dir != last {
 			if last = dir; throughFile(entries, dir) {
-				return fmt.Errorf("%.200q lies below a file", e.Path)
+				return fmt.Errorf("the parent of %.200q is a file", e.Path)
 			}
 		}
 		switch {
 		case !ValidPath(e.Path):
-			return fmt.Errorf("%.200q is no path below a directory", e.Path)
+			return fmt.Errorf("%.200q is not a valid relative path", e.Path)
 		case i > 0 && entries[i-1].Path >= e.Path:
-			return fmt.Errorf("%.200q is not in its place", e.Path)
+			return fmt.Errorf("%.200q is out of order", e.Path)
 		case len(e.Link) > MaxPath || e.Link != "" && e.Content != (Content{}):
-			return fmt.Errorf("%.200q is no link", e.Path)
+			return fmt.Errorf("%.200q is not a valid link", e.Path)
 		case e.Content.Size < 0:
-			return errors.New("a size is below zero")
+			return errors.New("negative size")
 		}
 	}
 	return nil

@@ -103,10 +103,10 @@ type packWriter struct {
 func newPack(dir string, number uint32) (*packWriter, error) {
 	f, err := os.OpenFile(packName(dir, number), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("begin a pack: %w", err)
+		return nil, fmt.Errorf("create a pack: %w", err)
 	}
 	if err := atomicfile.SyncDir(dir); err != nil {
-		return nil, errors.Join(fmt.Errorf("begin a pack: %w", err), f.Close(), os.Remove(f.Name()))
+		return nil, errors.Join(fmt.Errorf("create a pack: %w", err), f.Close(), os.Remove(f.Name()))
 	}
 	return &packWriter{number: number, file: f}, nil
 }
@@ -167,7 +167,7 @@ func (p *packWriter) seal() error {
 		err = syncPack(p.file.Name())
 	}
 	if err != nil {
-		return fmt.Errorf("end a pack: %w", err)
+		return fmt.Errorf("finish a pack: %w", err)
 	}
 	return p.file.Close()
 }

@@ -112,7 +112,7 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 func (s *Store) thin(n uint32, live *filter) (bool, error) {
 	rows, err := s.table(n)
 	if err != nil {
-		s.logger.Warn("a pack of the archive cannot be read and stays", "pack", packName(s.dir, n), "error", err)
+		s.logger.Warn("could not read an archive pack; leaving it in place", "pack", packName(s.dir, n), "error", err)
 		return false, nil
 	}
 	var used []row

@@ -82,7 +82,7 @@ func (f *File) readLocked(p []byte, at int64) (int, error) {
 		if f.held != i {
 			chunk, err := f.get(f.parts[i].Digest)
 			if err == nil && len(chunk) != f.parts[i].Size {
-				err = fmt.Errorf("read chunk %s: %w: its size is another one", f.parts[i].Digest, ErrDamaged)
+				err = fmt.Errorf("read chunk %s: %w: size mismatch", f.parts[i].Digest, ErrDamaged)
 			}
 			if err != nil {
 				return done, err

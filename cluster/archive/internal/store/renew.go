@@ -29,7 +29,7 @@ func (s *Store) Renew() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := atomicfile.MkdirAll(s.dir, 0o700); err != nil {
-		return fmt.Errorf("make the archive again: %w", err)
+		return fmt.Errorf("recreate the archive: %w", err)
 	}
 	table, err := openIndex(s.dir)
 	if err != nil {

@@ -29,7 +29,7 @@ func (s *Store) salvage(n uint32) error {
 		lost++
 	}
 	s.lost.Add(int64(lost))
-	s.logger.Warn("the table of a pack of the archive was damaged and is written anew; what was lost comes again", "pack", packName(s.dir, n), "whole", len(rows), "lost", lost)
+	s.logger.Warn("rebuilding the damaged table of an archive pack; lost data will be replicated again", "pack", packName(s.dir, n), "whole", len(rows), "lost", lost)
 	return nil
 }
 

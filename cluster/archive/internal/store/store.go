@@ -146,11 +146,11 @@ func (s *Store) table(n uint32) ([]row, error) {
 func (s *Store) mend(n uint32) ([]row, error) {
 	f, err := os.OpenFile(packName(s.dir, n), os.O_RDWR, 0)
 	if err != nil {
-		return nil, fmt.Errorf("mend a pack: %w", err)
+		return nil, fmt.Errorf("repair a pack: %w", err)
 	}
 	info, err := f.Stat()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("mend a pack: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("repair a pack: %w", err), f.Close())
 	}
 	rows, end, err := scan(f, info.Size(), s.codec)
 	if err != nil {
