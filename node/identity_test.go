@@ -96,7 +96,7 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 			said := begin(t, dir, "A", raftlog.ErrDamaged)
-			for _, want := range []string{datadir.KeyFile, "cvlab recover", "go on"} {
+			for _, want := range []string{datadir.KeyFile, "cvlab recover", "Running experiments continue"} {
 				if !strings.Contains(said, want) {
 					t.Errorf("%q is not in: %s", want, said)
 				}
