@@ -11,26 +11,27 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// State gives this node's replica of the state.
+// State returns this node's replica of the state.
 func (m *Member) State() *fsm.State { return m.replica.State }
 
-// ID gives this node's ID.
+// ID returns this node's ID.
 func (m *Member) ID() string { return m.id }
 
-// ClusterID gives the ID of the cluster.
+// ClusterID returns the cluster's ID.
 func (m *Member) ClusterID() string { return m.file.Get().ID }
 
-// Name gives the cluster's name.
+// Name returns the cluster's name.
 func (m *Member) Name() string { return m.file.Get().Name }
 
-// PeerListener gives the connections that members opened with DialPeer(…, "peer"); the node serves its internal HTTP
-// there. It is closed with the member.
+// PeerListener returns the listener for connections that members open with DialPeer(…, "peer"). The
+// node serves its internal HTTP API on it. It is closed with the member.
 func (m *Member) PeerListener() net.Listener { return m.listeners[protocolPeer] }
 
-// Lead calls fn once for every term this node wins, after its replica has applied everything that was committed before
-// that term. fn's context ends, with cause ErrTermEnded, when the term does; Lead waits for fn to return before it goes
-// on. Lead blocks until ctx ends and then returns nil, or returns the error fn returned while its term lasted. Several
-// may run at once.
+// Lead calls fn once for every term that this node wins, after its replica has applied all entries
+// committed before that term. When the term ends, fn's context is canceled with cause ErrTermEnded,
+// and Lead waits for fn to return before it continues. Lead blocks until ctx is done and then
+// returns nil, or returns the error that fn returned during its term. Multiple calls may run
+// concurrently.
 func (m *Member) Lead(ctx context.Context, fn func(ctx context.Context, term uint64) error) error {
 	return m.leader.Lead(ctx, fn)
 }
@@ -41,7 +42,8 @@ func (m *Member) Leader() (id string, known bool) { return m.leader.Leader() }
 // IsLeader reports whether this node believes that it leads. Only a commit proves it; see Barrier.
 func (m *Member) IsLeader() bool { return m.leader.IsLeader() }
 
-// LeaderChanged gives a channel that is closed when the leader may have changed. Take it before asking who leads.
+// LeaderChanged returns a channel that is closed when the leader may have changed. Get the channel
+// before calling Leader.
 func (m *Member) LeaderChanged() <-chan struct{} { return m.leader.Changed() }
 
 // WaitIndex blocks until this node's replica has applied the entry at index, or ctx is done.
@@ -58,8 +60,8 @@ func (m *Member) DialPeer(ctx context.Context, nodeID, protocol string) (net.Con
 	return m.location.DialPeer(ctx, nodeID, protocol)
 }
 
-// Meet contacts a member at an address that the user supplies. It reunites a cluster in which
-// every machine has changed its address.
+// Meet contacts a member at an address that the user supplies. It reunites a cluster in which every
+// machine has changed its address.
 func (m *Member) Meet(ctx context.Context, addr string) error { return m.contacts.Meet(ctx, addr) }
 
 // ReplicaCheck is the result of comparing a node's replica with those of the voters.
@@ -75,14 +77,14 @@ const (
 	ReplicaOverdue   = replicasync.Overdue
 )
 
-// Disk gives how much room this node's own data directory has.
+// Disk returns the free-space state of this node's data directory.
 func (m *Member) Disk() raftlog.DiskState { return m.space.State() }
 
-// DiskChanged gives a channel that is closed when Disk may have changed. Take it before Disk.
+// DiskChanged returns a channel that is closed when Disk may have changed. Call it before Disk.
 func (m *Member) DiskChanged() <-chan struct{} { return m.space.Changed() }
 
-// SyncTime gives how long this node's disk takes to make entries durable: 99 of 100 took no longer. It is 0 before the
-// first.
+// SyncTime returns the 99th percentile of the time that this node's disk takes to make entries
+// durable. It is 0 before the first write.
 func (m *Member) SyncTime() time.Duration {
 	p99, _ := m.raft.Log.Watch.SyncTime()
 	return p99
@@ -91,7 +93,7 @@ func (m *Member) SyncTime() time.Duration {
 // ReplicaCheck returns the result for this node.
 func (m *Member) ReplicaCheck() ReplicaCheck { return m.sync.Result() }
 
-// Problems says what is wrong with the cluster that somebody must look after.
+// Problems returns the cluster's problems that need a user's attention.
 func (m *Member) Problems() []message.Message {
 	now := time.Now()
 	return append(m.epochs.Problems(now), m.gossip.Duplicates.Present(now)...)

@@ -15,7 +15,7 @@ import (
 // BlockedPort describes a port of this node that another member could not reach.
 type BlockedPort = joinproto.BlockedPort
 
-// shut keeps that for a node without a leader; nil while nothing is known to be wrong.
+// shut holds the BlockedPort of a node that has no leader, or nil if no problem is known.
 type shut struct {
 	mu  sync.Mutex
 	now *BlockedPort
@@ -35,11 +35,12 @@ func (s *shut) set(now *BlockedPort) (news bool) {
 	return news
 }
 
-// BlockedPort gives what keeps the others from reaching this node, nil if nothing is known. LeaderChanged tells of news.
+// BlockedPort returns the port on which the others cannot reach this node, or nil if none is known.
+// LeaderChanged signals changes.
 func (re *reachability) BlockedPort() *BlockedPort { return re.shut.get() }
 
-// askWhetherReached finds out, while this node hears of no leader, whether that is because nobody reaches it. What it sends goes out through
-// a firewall that lets nothing in.
+// askWhetherReached checks, while this node knows no leader, whether the cause is that no member
+// can reach it. Its outgoing requests pass a firewall that blocks all incoming connections.
 func (re *reachability) askWhetherReached(ctx context.Context) error {
 	for {
 		news, pause := re.leader.Changed(), discovery.Leaderless*re.tuning.Heartbeat
@@ -72,7 +73,8 @@ func (re *reachability) tellShut(now *BlockedPort) {
 	}
 }
 
-// askReached asks members until one gives an answer; nil means that this node is reached, or that nobody answers.
+// askReached queries members until one responds. It returns nil if this node is reachable or no
+// member responds.
 func (re *reachability) askReached(ctx context.Context) *BlockedPort {
 	others := re.contacts.Others()
 	for _, p := range others[:min(discovery.RejoinTries, len(others))] {
@@ -88,7 +90,7 @@ func (re *reachability) askReached(ctx context.Context) *BlockedPort {
 	return nil
 }
 
-// openAll gives the command that opens the ports of this node.
+// openAll returns the command that opens this node's ports.
 func (re *reachability) openAll() string {
 	self := re.location.Self()
 	return openNode(self.HTTP, self.Mesh, self.Gossip)
@@ -104,8 +106,8 @@ func openNode(http, mesh, gossip string) string {
 	return membership.OpenPorts(ports...)
 }
 
-// Firewalled says that a member is heard and that the leader does not reach it. closed are the ports that do not answer; the others are the
-// addresses of the member.
+// Firewalled returns the message for a member that is heard from but that the leader cannot reach.
+// closed lists the ports that do not respond; the other arguments are the member's addresses.
 func Firewalled(name string, closed []string, http, mesh, gossip string) message.Message {
 	if len(closed) == 0 {
 		return message.New("cluster.member_unreachable", "node", name)
@@ -113,7 +115,8 @@ func Firewalled(name string, closed []string, http, mesh, gossip string) message
 	return message.New("cluster.member_firewalled", "node", name, "ports", closed, "command", openNode(http, mesh, gossip))
 }
 
-// reaches answers opReach: the leader tries the port, since it is the leader that must get through. Whoever knows none tries it itself.
+// reaches serves opReach. The leader probes the port, because it is the leader that must get
+// through. A node that knows no leader probes the port itself.
 func (re *reachability) reaches(ctx context.Context, asker string, r joinproto.Request) joinproto.Response {
 	if !re.peers.IsMember(asker) {
 		return joinproto.Response{Status: joinproto.StatusRefused, Error: "not a member"}

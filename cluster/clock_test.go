@@ -12,7 +12,8 @@ import (
 
 const elevenYears = 11 * 365 * 24 * time.Hour
 
-// A machine of two that both were right sets its clock wrong: the time goes on as it was, seen from both, until it is right again.
+// One of two machines with correct clocks gets a wrong clock. The cluster's time continues
+// unchanged on both until that clock is corrected.
 func TestTwoClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		<-time.After(time.Until(membership.Oldest().Add(24 * time.Hour)))
@@ -55,7 +56,7 @@ func TestTwoClocks(t *testing.T) {
 	})
 }
 
-// ahead lets a machine believe that it is eleven years later.
+// ahead sets a machine's clock eleven years ahead.
 func ahead(set func(*Options)) func(*Options) {
 	return func(o *Options) {
 		set(o)
@@ -88,7 +89,7 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 			return len(w) == 1 && w[m[2].member.id].Sentence.Code() == "cluster.clock_ahead"
 		})
 	}
-	for _, other := range m[:2] { // all start again, so that nobody knows anybody's clock, and the wrong one leads
+	for _, other := range m[:2] { // restart all to forget clocks; the wrong one leads
 		_ = other.stop()
 	}
 	_ = m[2].stop()
@@ -103,7 +104,7 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_ = leader.member.raft.TransferTo(ctx, m[2].member.id) // tried again
+		_ = leader.member.raft.TransferTo(ctx, m[2].member.id) // retried
 		return false
 	})
 	check(m[2], "it leads")
@@ -118,11 +119,11 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 	}
 	heard("low")
 	_ = m[2].stop()
-	m[2].start(again) // its clock was set right, so its present life is dated before its last one
+	m[2].start(again) // corrected clock: this start predates the last
 	heard("ok")
 }
 
-// The state that an older version has dated eleven years ahead find back.
+// A state that an older version dated eleven years ahead returns to the correct time.
 func TestFactsFindBack(t *testing.T) {
 	t.Parallel()
 	all := tunedLab(t, 3, func(o *Tuning) { o.ClockSteady = 400 * time.Millisecond })

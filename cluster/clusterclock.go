@@ -11,10 +11,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// clockWait is how long a new leader waits for the clocks of the others before it goes by its own. They come with the first gossip.
+// clockWait is how long a new leader waits for the other members' clocks before it uses its own.
+// They arrive with the first gossip.
 const clockWait = time.Second
 
-// clusterClock gives the cluster's time, whatever this machine's own clock says.
+// clusterClock provides the cluster's time, even if this machine's clock is wrong.
 type clusterClock struct {
 	id       string
 	log      *slog.Logger
@@ -22,13 +23,14 @@ type clusterClock struct {
 	gossip   *membership.Gossip
 	state    *fsm.State
 	clocks   *membership.Clocks
-	compared atomic.Bool // with the clocks of most members, or that took too long
+	compared atomic.Bool // with most members' clocks, or timed out
 }
 
-// Now is the cluster's time, whatever this machine's own clock says.
+// Now returns the cluster's time, even if this machine's clock is wrong.
 func (c *clusterClock) Now() time.Time { return c.clocks.Now(c.clockState()).UTC() }
 
-// Ends is when something ends that is good for a time from now on. State that is dated ahead would else say that it has ended already.
+// Ends returns the expiry time of something that is valid for life from now. It counts from the
+// state's time if that is ahead, because the state would otherwise treat it as already expired.
 func (c *clusterClock) Ends(life time.Duration) time.Time {
 	now := c.Now()
 	if dated := c.state.View().Time(); dated.After(now) {
@@ -39,7 +41,7 @@ func (c *clusterClock) Ends(life time.Duration) time.Time {
 
 func (c *clusterClock) readClocks() membership.Reading { return c.clocks.Read(c.clockState()) }
 
-// clockState gives how many members there are, and the state's time.
+// clockState returns the number of members and the state's time.
 func (c *clusterClock) clockState() (members int, dated time.Time) {
 	v := c.state.View()
 	for range v.Nodes() {
@@ -51,7 +53,7 @@ func (c *clusterClock) clockState() (members int, dated time.Time) {
 	return members, dated
 }
 
-// compareClocks waits until the clocks of most members are known, once after a start.
+// compareClocks waits, once after startup, until the clocks of most members are known.
 func (c *clusterClock) compareClocks(ctx context.Context) {
 	if c.compared.Load() {
 		return
@@ -77,7 +79,8 @@ func (c *clusterClock) compareClocks(ctx context.Context) {
 	c.compared.Store(true)
 }
 
-// knowsClocks says whether most members have told their clocks, or run a program that does not.
+// knowsClocks reports whether most members have either sent their clocks or run a binary that does
+// not send them.
 func (c *clusterClock) knowsClocks() bool {
 	members, known := 0, 0
 	for n := range c.state.View().Nodes() {
@@ -90,7 +93,7 @@ func (c *clusterClock) knowsClocks() bool {
 	return members == 0 || 2*known > members
 }
 
-// watchClock says in this machine's own log when its clock is wrong, and when it is right again.
+// watchClock logs locally when this machine's clock becomes wrong, and when it is correct again.
 func (c *clusterClock) watchClock(ctx context.Context) error {
 	wrong := false
 	for {
@@ -113,8 +116,9 @@ func (c *clusterClock) watchClock(ctx context.Context) error {
 	}
 }
 
-// keepClock sets State that is dated ahead back to what most clocks show, once they have shown it for long enough: after a power cut
-// some are wrong until they have asked a time server.
+// keepClock resets a state whose time is in the future to the time of most clocks, once they have
+// agreed for long enough. After a power cut, some clocks are wrong until they sync with a time
+// server.
 func (c *clusterClock) keepClock(ctx context.Context, commit func(context.Context, fsm.Entry) (fsm.Result, error)) error {
 	tick := time.NewTicker(c.tuning.ClockSteady / 4)
 	defer tick.Stop()
@@ -140,13 +144,13 @@ func (c *clusterClock) keepClock(ctx context.Context, commit func(context.Contex
 	}
 }
 
-// WrongClock is a machine whose clock is far from what most others show.
+// WrongClock describes a machine whose clock is far from most others.
 type WrongClock struct {
 	Ahead    time.Duration // negative when it is behind
 	Sentence message.Message
 }
 
-// WrongClocks gives those of the members that are heard, by ID.
+// WrongClocks returns the wrong clocks among the live members, keyed by node ID.
 func (c *clusterClock) WrongClocks() map[string]WrongClock {
 	r, wrong := c.readClocks(), map[string]WrongClock{}
 	for n := range c.state.View().Nodes() {
@@ -172,7 +176,7 @@ func (c *clusterClock) WrongClocks() map[string]WrongClock {
 	return wrong
 }
 
-// lengthOf says a length of time in its greatest unit.
+// lengthOf formats a duration in its largest unit.
 func lengthOf(d time.Duration) message.Message {
 	const day = 24 * time.Hour
 	for _, u := range []struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// diagnosis says in sentences what is wrong with the cluster, naming the machines.
+// diagnosis produces messages that describe the cluster's problems and name the machines involved.
 type diagnosis struct {
 	id       string
 	gossip   *membership.Gossip
@@ -28,7 +28,8 @@ type diagnosis struct {
 	diskOf   func(id string) raftlog.DiskState
 }
 
-// diskNote says which of these nodes have no room; nothing if all have.
+// diskNote returns a message naming the given nodes that are short of disk space, or the zero
+// Message if none is.
 func (d *diagnosis) diskNote(ids []string) message.Message {
 	var full, low []string
 	for _, id := range ids {
@@ -52,8 +53,8 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 	return message.New("cluster.free_disk", "nodes", parts)
 }
 
-// OutOfSpace says why no new experiments are taken now, naming the machines: too few voters have disk space for them. It says nothing when
-// enough have.
+// OutOfSpace explains that new experiments are rejected because too few voters have disk space, and
+// names the machines. It returns the zero Message if enough voters have space.
 func (d *diagnosis) OutOfSpace() message.Message {
 	all, short := d.raft.Voters(), 0
 	for _, id := range all {
@@ -67,7 +68,7 @@ func (d *diagnosis) OutOfSpace() message.Message {
 	return d.diskNote(all)
 }
 
-// DiskNote names the members that have no room; it says nothing when all have.
+// DiskNote names the members that are short of disk space. It returns the zero Message if none is.
 func (d *diagnosis) DiskNote() message.Message {
 	var ids []string
 	for n := range d.state.View().Nodes() {
@@ -76,7 +77,8 @@ func (d *diagnosis) DiskNote() message.Message {
 	return d.diskNote(ids)
 }
 
-// Trouble says why nothing can be decided now, naming the machines; nothing when changes can be made, as far as this node knows.
+// Trouble explains why the cluster cannot commit changes, and names the machines. It returns the
+// zero Message if this node knows of no such problem.
 func (d *diagnosis) Trouble() message.Message {
 	if reason := d.stall.reason(); reason != nil {
 		return message.Of(reason)
@@ -87,7 +89,7 @@ func (d *diagnosis) Trouble() message.Message {
 	return message.Message{}
 }
 
-// leaderless says why there is no leader, or why this node hears of none.
+// leaderless explains why there is no leader, or why this node knows of none.
 func (d *diagnosis) leaderless() message.Message {
 	if shut := d.reach.BlockedPort(); shut != nil {
 		return shut.Message()
@@ -99,7 +101,8 @@ func (d *diagnosis) stalled() message.Message {
 	return d.because(message.New("cluster.not_committing", "time", stallLimit), message.Message{})
 }
 
-// because adds to what happened who is the reason: who has no room, who does not answer, who answers and takes nothing.
+// because appends the causes to a message: the voters that are short of disk space, do not respond,
+// or respond but accept no entries.
 func (d *diagnosis) because(what, otherwise message.Message) message.Message {
 	all := d.raft.Voters()
 	var silent, stuck, rest []string
@@ -138,7 +141,7 @@ func (d *diagnosis) because(what, otherwise message.Message) message.Message {
 	return message.New("cluster.reason", "what", what, "reason", message.All(reasons))
 }
 
-// closed says that the leader does not reach a member.
+// closed returns the message for a member that the leader cannot reach.
 func (m MemberStatus) closed() message.Message {
 	if len(m.Closed) == 0 {
 		return message.New("cluster.unreachable", "node", cmp.Or(m.Name, m.ID))
@@ -146,7 +149,8 @@ func (m MemberStatus) closed() message.Message {
 	return message.New("cluster.unreachable_ports", "node", cmp.Or(m.Name, m.ID), "ports", m.Closed)
 }
 
-// MajorityRoom gives the room whose loss alone would take the majority away, and how many of the voters are there; "" if there is none.
+// MajorityRoom returns the room whose loss alone would break the quorum, and the number of voters
+// in it. It returns "" if there is none.
 func MajorityRoom(v fsm.View, ids []string) (room string, count int) {
 	votes := map[string]int{}
 	for _, id := range ids {
@@ -162,10 +166,12 @@ func MajorityRoom(v fsm.View, ids []string) (room string, count int) {
 	return "", 0
 }
 
-// patience is how long a call tries at least, so that callers that try again by themselves do so calmly.
+// patience is the minimum time that a call keeps trying, so that callers with their own retry loop
+// do not spin.
 const patience = time.Second
 
-// givesUp ends the search for a leader early when there has been none for longer than an election takes.
+// givesUp returns an error that stops the search for a leader early if there has been none for
+// longer than an election takes.
 func (d *diagnosis) givesUp(err error, began time.Time) error {
 	now := time.Now()
 	if !errors.Is(err, ErrNoLeader) || d.leader.Missing(now) < d.leader.WithoutLeader() || now.Sub(began) < patience {

@@ -18,18 +18,19 @@ import (
 )
 
 const (
-	// duplicateLimit bounds what a starting node spends on looking for another process with its key. Members that are off must
-	// not hold up a start.
+	// duplicateLimit is the timeout for a starting node's search for another process with its key.
+	// Offline members must not delay startup.
 	duplicateLimit = 700 * time.Millisecond
-	// duplicateTick is how often a running node looks for its own.
+	// duplicateTick is how often a running node checks for a duplicate of itself.
 	duplicateTick = 2 * time.Second
 )
 
-// ErrDuplicate refuses to start a node whose key another live process uses: the data directory was copied. The second one never
-// opens the log, or the two would vote twice.
+// ErrDuplicate prevents a node from starting when another live process uses its key, which means
+// that the data directory was copied. The second process never opens the log, or the node could
+// vote twice.
 var ErrDuplicate = errors.New("another machine uses this node's key")
 
-// duplicates finds other processes that use the key of a node.
+// duplicates detects multiple processes that use the same node key.
 type duplicates struct {
 	id       string
 	log      *slog.Logger
@@ -39,13 +40,15 @@ type duplicates struct {
 	gossip   *membership.Gossip
 	state    *fsm.State
 	location *discovery.Locator
-	// instance names this process: two that answer with one key and different instances are two machines with one key.
+	// instance identifies this process. Two responses with the same key and different instances
+	// come from two machines that share a key.
 	instance        string
 	trustDuplicates bool // for tests
 }
 
-// checkDuplicate looks for a live process with this node's key where this node was last, as it remembers and as the others do.
-// This node's own port answers nobody yet.
+// checkDuplicate looks for a live process with this node's key at the node's last address,
+// according to both its own record and the other members. This node's own port does not respond
+// yet.
 func (d *duplicates) checkDuplicate(ctx context.Context, f membership.ClusterFile) error {
 	if d.trustDuplicates {
 		return nil
@@ -69,12 +72,14 @@ func (d *duplicates) checkDuplicate(ctx context.Context, f membership.ClusterFil
 	return nil
 }
 
-// sameKey refuses to join a machine with this one's key, or a cluster that has one: a disk was copied with the key on it.
+// sameKey returns the error for joining a machine that has this node's key, or a cluster with such
+// a machine. It means that a disk was cloned with the key on it.
 func sameKey(address string) error {
 	return message.Err("cluster.same_key", "address", address).Because(ErrDuplicate)
 }
 
-// duplicateOf gives where another process answers with the key of a machine that wants to join, "" if none does.
+// duplicateOf returns the address at which another process responds with the key of a joining
+// machine, or "" if there is none.
 func (d *duplicates) duplicateOf(ctx context.Context, joins fsm.Node) string {
 	if joins.ID == d.id {
 		return d.location.MeshAddr()
@@ -91,7 +96,8 @@ func (d *duplicates) duplicateOf(ctx context.Context, joins fsm.Node) string {
 	return n.Mesh
 }
 
-// askWhereabouts asks some members where they know this node to be, and waits for the first answer.
+// askWhereabouts requests this node's last known address from a few members and waits for the first
+// response.
 func (d *duplicates) askWhereabouts(ctx context.Context, f membership.ClusterFile) []string {
 	peers := membership.Without(f.Peers, d.id)
 	ctx, cancel := context.WithCancel(ctx)
@@ -124,7 +130,8 @@ func (d *duplicates) askWhereabouts(ctx context.Context, f membership.ClusterFil
 	return places
 }
 
-// watchDuplicates proves hints that a second machine uses a node's key, and looks for its own by itself.
+// watchDuplicates verifies hints that a second machine uses a node's key, and periodically checks
+// for a duplicate of this node.
 func (d *duplicates) watchDuplicates(ctx context.Context) error {
 	tick := time.NewTicker(duplicateTick)
 	defer tick.Stop()
@@ -135,7 +142,7 @@ func (d *duplicates) watchDuplicates(ctx context.Context) error {
 		case c := <-d.gossip.Duplicates.Conflicts:
 			d.proveDuplicate(ctx, c)
 		case <-tick.C:
-			// A copy writes its own address into the registry when it is up.
+			// A clone writes its own address to the registry once it is up.
 			if n := d.state.View().Node(d.id); n != nil && n.Mesh != d.location.MeshAddr() && n.Mesh != "" {
 				d.proveDuplicate(ctx, membership.Conflict{Node: d.id, Mesh: [2]string{d.location.MeshAddr(), n.Mesh}})
 			}
@@ -143,7 +150,8 @@ func (d *duplicates) watchDuplicates(ctx context.Context) error {
 	}
 }
 
-// proveDuplicate raises the alarm if two processes answer with one key. A node that has moved answers once.
+// proveDuplicate raises an alarm if two processes respond with the same key. A node that has only
+// moved responds as one process.
 func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) {
 	if c.Mesh[0] == c.Mesh[1] {
 		return
@@ -172,7 +180,8 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 		return
 	}
 	d.log.Error("two machines use the same key", "node", c.Node, "problem", alarm)
-	// Neither of the two hears of the other by gossip: a node's own name is nothing that others can tell it.
+	// Neither process learns of the other through gossip, because a node does not accept gossip
+	// about its own name.
 	for i, addr := range c.Mesh {
 		if c.Node != d.id || addr != d.location.MeshAddr() {
 			d.askWho(ctx, c.Node, addr, c.Mesh[1-i])
@@ -180,7 +189,8 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 	}
 }
 
-// askWho gives the process that answers as a node at an address, "" if none does; duplicate is told to it.
+// askWho returns the instance of the process that responds as node id at addr, or "" if none does.
+// It passes other to that process as the address of a duplicate.
 func (d *duplicates) askWho(ctx context.Context, id, addr, other string) string {
 	conn, err := d.mesh.Dial(ctx, id, addr, joinproto.Protocol)
 	if err != nil {
@@ -194,8 +204,9 @@ func (d *duplicates) askWho(ctx context.Context, id, addr, other string) string 
 	return a.Instance
 }
 
-// who answers opWho to anybody: it tells nothing but that this is one process and not another. A member may add where it
-// has found a duplicate, which is proven before it is believed.
+// who serves opWho for any caller, since the response only distinguishes this process from others.
+// A member may also pass the address of a duplicate that it found, which is verified before it is
+// trusted.
 func (d *duplicates) who(asker, other string) joinproto.Response {
 	if other != "" && d.peers.IsMember(asker) {
 		d.gossip.Duplicates.Suspect(membership.Conflict{Node: d.id, Mesh: [2]string{d.location.MeshAddr(), other}})

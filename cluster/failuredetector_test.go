@@ -15,12 +15,13 @@ func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
 		calm(tuning)
 		tuning.SlowDisk, tuning.SuccessionStep = time.Hour, 2*time.Second
 	})
-	if followers[0].member.ID() > followers[1].member.ID() { // voters stand in the order of their IDs
+	// Voters stand in the order of their IDs.
+	if followers[0].member.ID() > followers[1].member.ID() {
 		slices.Reverse(followers)
 	}
 	first, second := followers[0], followers[1]
 	term := leader.member.raft.CurrentTerm()
-	release := first.disk.Hang() // it gets one more message, and no other until that is written
+	release := first.disk.Hang() // receives one more message, then blocks on it
 	defer release()
 	for i := range 20 {
 		submit(t, leader, fmt.Sprint("with the second only ", i))
@@ -41,12 +42,13 @@ func TestAVoteRequestReachesAVoterThatWasRestarted(t *testing.T) {
 	id, addr := to.server()
 	ask := func() {
 		t.Helper()
-		request := &raft.RequestVoteRequest{RPCHeader: from.Header()} // of term 0, so it changes nothing
+		// Term 0, so it changes nothing.
+		request := &raft.RequestVoteRequest{RPCHeader: from.Header()}
 		if err := from.Transport.RequestVote(id, addr, request, &raft.RequestVoteResponse{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ask() // its connection is kept
+	ask() // the connection is cached
 	if err := to.stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
-// Frames come from strangers: reading one must never panic, whatever it holds.
+// Frames come from untrusted peers, so reading one must never panic, whatever it contains.
 func FuzzFrames(f *testing.F) {
 	for _, v := range []any{
 		joinproto.Request{Op: joinproto.OpJoin, Token: "t", Proof: []byte("p")}, joinproto.Response{Status: joinproto.StatusOK, ID: "x"},

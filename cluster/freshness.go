@@ -9,27 +9,29 @@ import (
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 )
 
-// Freshness is how far a node's replica can be believed now.
+// Freshness describes how up to date a node's replica is.
 type Freshness int
 
 const (
-	// CatchingUp: there is a leader, or may be one in a moment, and the replica does not have everything yet that was committed
-	// before the node heard of it.
+	// CatchingUp means that there is a leader, or may be one shortly, and the replica still lacks
+	// entries that were committed before the node learned of that leader.
 	CatchingUp Freshness = iota
-	// Fresh: the replica had all that, and has followed its leader since.
+	// Fresh means that the replica has caught up and has followed its leader since.
 	Fresh
-	// Stale: there is no leader. The replica is the last known state, and what others have committed since is not in it.
+	// Stale means that there is no leader. The replica holds the last known state and lacks
+	// anything that others have committed since.
 	Stale
-	// Empty is Stale where nothing was ever known.
+	// Empty is like Stale, but the replica has never held any state.
 	Empty
 )
 
-// freshness is a Freshness that can be waited for. Safe for concurrent use.
+// freshness holds a Freshness whose changes can be waited for. It is safe for concurrent use.
 type freshness struct {
 	mu      sync.Mutex
 	now     Freshness
 	changed chan struct{}
-	// at is when the replica was the newest state, for a time without a leader; zero if it never was.
+	// at is when the replica was last known to be current, for use while there is no leader. It is
+	// zero if the replica never was.
 	at time.Time
 }
 
@@ -79,7 +81,7 @@ type freshnessTracker struct {
 	reads   *reads
 }
 
-// Age is how long ago this node's replica was the newest state; 0 on the leader.
+// Age returns how long ago this node's replica was last known to be current. It is 0 on the leader.
 func (f *freshnessTracker) Age() time.Duration {
 	now, _ := f.fresh.get()
 	if contact := f.leader.LastContact(); now == Fresh && contact >= 0 {
@@ -90,18 +92,20 @@ func (f *freshnessTracker) Age() time.Duration {
 		at = last
 	}
 	if at.IsZero() {
-		return 24 * time.Hour // nothing was ever known
+		return 24 * time.Hour // the replica has never held any state
 	}
 	return max(0, f.clock.Now().Sub(at))
 }
 
-// Freshness says how far this node's replica can be believed, and gives a channel that is closed when that changes.
+// Freshness returns how up to date this node's replica is, and a channel that is closed when that
+// changes.
 func (f *freshnessTracker) Freshness() (now Freshness, changed <-chan struct{}) { return f.fresh.get() }
 
-// keepFresh finds out whenever this node finds a leader, after its start or after a time without one, whether its replica has
-// everything. It wakes only on news of a leader.
+// keepFresh checks whether the replica has caught up each time this node finds a leader, after
+// startup or after a period without one. It wakes only on leader changes.
 func (f *freshnessTracker) keepFresh(ctx context.Context) error {
-	// After a power cut all machines start at once, and their first election takes longer than others.
+	// After a power cut all machines start simultaneously, and their first election takes longer
+	// than usual.
 	patience := time.Now().Add(2 * f.leader.WithoutLeader())
 	stalled := false
 	for {
@@ -124,12 +128,12 @@ func (f *freshnessTracker) keepFresh(ctx context.Context) error {
 			}
 			err := f.reads.Barrier(ctx)
 			if err == nil {
-				f.clock.compareClocks(ctx) // who signs in here is judged by the cluster's time
+				f.clock.compareClocks(ctx) // sign-ins are checked against the cluster's time
 				f.fresh.set(Fresh)
 				continue
 			}
 			if stalled = errors.Is(err, ErrStalled); stalled {
-				f.fresh.set(f.lastKnown()) // the leader itself cannot say what the newest state is
+				f.fresh.set(f.lastKnown()) // even the leader cannot confirm the latest state
 			}
 			again = time.After(retryFresh)
 		}
@@ -142,10 +146,10 @@ func (f *freshnessTracker) keepFresh(ctx context.Context) error {
 	}
 }
 
-// retryFresh is how soon a leader is asked again that could not say what is committed.
+// retryFresh is the delay before a retry when the leader could not confirm what is committed.
 const retryFresh = 200 * time.Millisecond
 
-// lastKnown is what the replica is worth without a leader.
+// lastKnown returns the replica's freshness while there is no leader.
 func (f *freshnessTracker) lastKnown() Freshness {
 	if id, _, _ := f.replica.State.View().Cluster(); id == "" {
 		return Empty

@@ -12,7 +12,8 @@ func waitFresh(t *testing.T, m *machine, want Freshness) {
 	eventually(t, m.name+" is as fresh as wanted", func() bool { now, _ := m.member.Freshness(); return now == want })
 }
 
-// After a power cut with a minority back, nobody says what is committed. What was known stays known, and goes on from there.
+// When only a minority restarts after a power cut, no leader reports the commit index. The last
+// known state is preserved, and the cluster later continues from it.
 func TestTheLastKnownStateOutlivesAPowerCut(t *testing.T) {
 	t.Parallel()
 	all := lab(t, 3)

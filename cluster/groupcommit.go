@@ -11,24 +11,27 @@ import (
 )
 
 const (
-	// A larger submission gets an entry of its own. These bounds keep a full group below fsm.MaxEntry, and its answer below maxAnswer.
+	// A larger submission gets its own entry. These limits keep a full group below fsm.MaxEntry and
+	// its response below maxAnswer.
 	groupedBytes       = 16 << 10
 	groupedExperiments = 100
 )
 
-// groupCommit lets submissions that arrive together share an entry of the log. It has no timer and no goroutine: a submission that finds the
-// turn free goes at once, and else the first of those that wait commits for all.
+// groupCommit lets concurrent submissions share one log entry. It has no timer and no goroutine: a
+// submission is sent immediately if no entry is in flight, and otherwise the first waiting
+// submission commits for the whole group.
 type groupCommit struct {
-	// commit brings one entry into the log.
+	// commit commits one entry to the log.
 	commit func(context.Context, fsm.Entry) (fsm.Result, error)
-	// turn holds one while an entry is under way. With two at once the groups are smaller, and cost more than the overlap gains.
+	// turn holds a value while an entry is in flight. With two entries in flight the groups are
+	// smaller, which costs more than the overlap gains.
 	turn chan struct{}
 
 	mu   sync.Mutex
-	open *waitingGroup // nil while nobody waits
+	open *waitingGroup // nil while no submission is waiting
 }
 
-// waitingGroup is filled until its turn comes.
+// waitingGroup collects submissions until its turn comes.
 type waitingGroup struct {
 	entries []*fsm.Grouped
 	done    chan struct{} // closed once results or err is set
@@ -40,7 +43,8 @@ func newGroupCommit(commit func(context.Context, fsm.Entry) (fsm.Result, error))
 	return &groupCommit{commit: commit, turn: make(chan struct{}, 1)}
 }
 
-// asGrouped gives an entry as a part of a group, if it may be one. It needs a key, because a group is offered again when its outcome is unknown.
+// asGrouped converts an entry to a member of a group, and reports whether it may be grouped. The
+// entry needs an idempotency key, because a group is retried when its outcome is unknown.
 func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 	c, submits := e.Command.(*fsm.Submit)
 	if !submits || version < fsm.VersionOfGroups || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
@@ -53,7 +57,8 @@ func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Digest: digest, Submit: *c}, size <= groupedBytes
 }
 
-// submit gives the answer to one submission. The end of one caller's context does not end the others' entry.
+// submit returns the result of one submission. Canceling one caller's context does not cancel the
+// entry that it shares with others.
 func (g *groupCommit) submit(ctx context.Context, s *fsm.Grouped) (fsm.Result, error) {
 	g.mu.Lock()
 	if g.open == nil || len(g.open.entries) == fsm.MaxGroup {
@@ -77,8 +82,9 @@ func (g *groupCommit) submit(ctx context.Context, s *fsm.Grouped) (fsm.Result, e
 	return group.results[position], nil
 }
 
-// groupPatience is how long a group waits for its turn. Then it goes without one: entries that take so long wait for a leader or a disk, and
-// the callers should hear of that as soon as if they were alone.
+// groupPatience is how long a group waits for its turn before it is sent anyway. An entry that
+// takes this long is waiting for a leader or a disk, and the callers should learn that as soon as
+// they would without grouping.
 const groupPatience = 100 * time.Millisecond
 
 func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
@@ -102,10 +108,11 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	c := &fsm.Group{Submissions: make([]fsm.Grouped, len(group.entries))}
 	for i, s := range group.entries {
 		c.Submissions[i] = *s
-		c.Compress = c.Compress || s.Digest != nil // both came with one state version
+		c.Compress = c.Compress || s.Digest != nil // both were added in the same state version
 	}
 	all, err := g.commit(context.WithoutCancel(ctx), fsm.Entry{Command: c})
-	if group.results, group.err = all.Group, err; err == nil && all.Refused() { // as a whole, such as by a state that was restored to an older version
+	// The entire group, e.g. after a state rollback.
+	if group.results, group.err = all.Group, err; err == nil && all.Refused() {
 		group.results = slices.Repeat([]fsm.Result{all}, len(group.entries))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Each entry waits for a word from the test, so it decides what arrives together.
+// Each entry waits for a signal from the test, so the test controls which submissions are grouped.
 func TestSubmissionsThatWaitShareAnEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entries, proceed := make(chan fsm.Entry, 10), make(chan struct{})

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// outbox holds what is to be said, newest only: a health report that could not be sent in time is replaced by the next.
+// outbox holds the health reports to be sent. It retains only the newest: a report that could not
+// be sent in time is replaced by the next.
 type outbox struct {
 	id     string
 	log    *slog.Logger
@@ -27,12 +28,13 @@ type outbox struct {
 	start uint64
 	seq   uint64
 	last  []byte // last payload, sent again to a new leader
-	large []byte // published, too large for a broadcast, not sent yet
+	large []byte // unsent; too large for a broadcast
 	wake  chan struct{}
 }
 
-// outlive makes this life of the node later than a report that others know and that it has not made: the clock of an earlier life may have
-// been ahead, or the report is false. Otherwise they would take all that it says for old.
+// outlive advances this process's start time past a report that others attribute to this node but
+// that this process did not send. Either an earlier process's clock was ahead, or the report is
+// forged. The others would otherwise discard all of its reports as stale.
 func (b *outbox) outlive(start, seq uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,7 +53,7 @@ func (b *outbox) put(set func(*outbox)) {
 	}
 }
 
-// report numbers a message of this node.
+// report creates a report from this node with the next sequence number.
 func (b *outbox) report(kind byte, payload []byte) membership.Report {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,9 +61,10 @@ func (b *outbox) report(kind byte, payload []byte) membership.Report {
 	return membership.Report{Kind: kind, Start: b.start, Seq: b.seq, Applied: b.raft.AppliedIndex(), Node: b.id, Payload: payload}
 }
 
-// SendHealth tells the leader how this node feels; call it once a second. It returns at once. Up to 1,100 bytes go in
-// one packet that may be lost, more over a connection. The payload also stands in this node's own Health, and goes to a
-// new leader as soon as there is one. Over 64 KiB it is dropped.
+// SendHealth sends this node's health to the leader; call it once a second. It does not block. Up
+// to 1,100 bytes are sent in one packet, which may be lost, and larger payloads over a connection.
+// The payload also appears in this node's own Health, and is sent to a new leader as soon as there
+// is one. A payload over 64 KiB is dropped.
 func (b *outbox) SendHealth(payload []byte) {
 	if err := b.say(membership.KindReport, payload); err != nil {
 		b.log.Warn("could not send a health report", "error", err)
@@ -70,8 +73,9 @@ func (b *outbox) SendHealth(payload []byte) {
 	b.put(func(o *outbox) { o.last = payload })
 }
 
-// PublishHealth tells all nodes that something changed here. It returns at once; news replaces older news that is still on its
-// way. Nodes that miss it learn it with their next full exchange. Over 64 KiB it is dropped.
+// PublishHealth notifies all nodes of a change on this node. It does not block, and replaces an
+// older update that is still in transit. Nodes that miss the update get it with their next full
+// state exchange. A payload over 64 KiB is dropped.
 func (b *outbox) PublishHealth(payload []byte) {
 	if err := b.say(membership.KindState, payload); err != nil {
 		b.log.Warn("could not publish a health report", "error", err)
@@ -83,7 +87,7 @@ func (b *outbox) PublishHealth(payload []byte) {
 	b.put(func(o *outbox) { o.large = payload })
 }
 
-// say puts a payload into the own table.
+// say stores a payload in this node's own health table.
 func (b *outbox) say(kind byte, payload []byte) error {
 	if len(payload) > membership.MaxPayload {
 		return fmt.Errorf("%w: %d bytes, at most %d", membership.ErrTooLarge, len(payload), membership.MaxPayload)
@@ -92,17 +96,20 @@ func (b *outbox) say(kind byte, payload []byte) error {
 	return nil
 }
 
-// Health gives what is known of every node that ever spoke, in the order of their IDs. On the leader it is at most a
-// health report old; on other nodes as old as the last change.
+// Health returns the health of every node that has ever reported, sorted by ID. On the leader it is
+// at most one report interval old; on other nodes it dates from the last change.
 func (b *outbox) Health() []membership.Health { return b.gossip.Health.All(time.Now()) }
 
-// HealthChanged gives a channel that is closed when a node was heard. Take it before Health.
+// HealthChanged returns a channel that is closed when a node's report arrives. Call it before
+// Health.
 func (b *outbox) HealthChanged() <-chan struct{} { return b.gossip.Health.News() }
 
-// restReport is in how many Tuning.Balance a node says how far its replica is, if that has not changed.
+// restReport is the interval, in units of Tuning.Balance, at which a node reports its applied index
+// while that is unchanged.
 const restReport = 4
 
-// health reports sends what waits in the outbox, the last health report to each new leader, and how far the own replica is.
+// reportHealth sends the pending reports in the outbox, the last health report to each new leader,
+// and this replica's applied index.
 func (b *outbox) reportHealth(ctx context.Context) error {
 	last := ""
 	changed := b.state.Changed()
@@ -120,10 +127,10 @@ func (b *outbox) reportHealth(ctx context.Context) error {
 		case <-b.wake:
 			b.sendLast(leader)
 			b.sendState()
-			if changed != nil { // that report has said it, too
+			if changed != nil { // that report included the applied index
 				due = time.After(restReport * b.tuning.Balance)
 			}
-		case <-changed: // there may be more, so it is told a little later
+		case <-changed: // more may follow, so report a little later
 			changed, due = nil, time.After(b.tuning.Balance)
 		case <-due:
 			changed, due = b.state.Changed(), time.After(restReport*b.tuning.Balance)
@@ -142,7 +149,7 @@ func (b *outbox) sendLast(leader string) {
 	}
 }
 
-// sendState carries news that is too large for a broadcast to each node by itself.
+// sendState sends an update that is too large for a broadcast to each node individually.
 func (b *outbox) sendState() {
 	b.mu.Lock()
 	payload := b.large
@@ -157,7 +164,7 @@ func (b *outbox) sendState() {
 	}
 }
 
-// send gives one report to one node that gossip believes alive.
+// send sends a report to one node, if gossip considers it alive.
 func (b *outbox) send(node string, r membership.Report) {
 	if node == b.id {
 		return
@@ -167,7 +174,8 @@ func (b *outbox) send(node string, r membership.Report) {
 	}
 }
 
-// lastWord tells all nodes how this one feels, so that they can name it when it is gone.
+// lastWord broadcasts a final health report, so that the other nodes can report this node's
+// condition after it has stopped.
 func (b *outbox) lastWord() {
 	if b.health == nil {
 		return

@@ -8,15 +8,17 @@ import (
 )
 
 const (
-	// knownTick is how often it is noted that the replica is still the newest state while nothing changes.
+	// knownTick is how often an unchanged replica is recorded as still current.
 	knownTick = time.Minute
-	// knownSync is how long after a change the note is on the disk, for a power cut; for the end of the process it is there after knownPause.
+	// knownSync is how long after a change the record is synced and survives a power cut. It
+	// survives a process exit after knownPause.
 	knownSync = 5 * time.Second
-	// knownPause lets one note serve many entries.
+	// knownPause is the delay that lets one write of the record cover many entries.
 	knownPause = 50 * time.Millisecond
 )
 
-// noteKnown keeps beside the log how far the replica is, so that this node knows the state again after a start without a leader.
+// noteKnown records the replica's applied index next to the log, so that this node can restore the
+// state after a restart without a leader.
 func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 	var sync <-chan time.Time
 	noted := uint64(0)
@@ -31,8 +33,8 @@ func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 			f.note()
 			return nil
 		case <-changed:
-			f.note()                           // the first change after a rest is noted at once
-			_ = backoff.Sleep(ctx, knownPause) // the next select sees the end of ctx
+			f.note()                           // record the first change after idling immediately
+			_ = backoff.Sleep(ctx, knownPause) // the next select handles cancellation
 		case <-turned:
 		case <-time.After(knownTick):
 		case <-sync:
@@ -42,16 +44,17 @@ func (f *freshnessTracker) noteKnown(ctx context.Context) error {
 	}
 }
 
-// note gives the index that it has noted.
+// note records the applied index and returns it.
 func (f *freshnessTracker) note() uint64 {
 	v, at := f.replica.State.View(), f.clock.Now()
 	switch fresh, _ := f.Freshness(); {
 	case v.Index() == 0:
 		return 0
 	case fresh != Fresh:
-		at = v.Time() // it may have been the newest state later, too
+		at = v.Time() // it may also have been current later
 	}
-	// What raft has handed over is in this node's own log. The state may have more, if it was taken from another node.
+	// Entries that raft has delivered are in this node's own log. The state may be further ahead if
+	// it was fetched from another node.
 	index := f.replica.HandedOver()
 	f.raft.Log.Last.NoteApplied(index, at)
 	return index

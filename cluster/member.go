@@ -21,11 +21,12 @@ import (
 	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
-// protocolPeer is the mesh protocol the node serves its internal HTTP on.
+// protocolPeer is the mesh protocol on which the node serves its internal HTTP API.
 const protocolPeer = "peer"
 
-// Member is this machine's part in one cluster. Open makes it, Run lives it; every other method may be called by anybody
-// from Open on, and answers usefully while Run runs.
+// Member is this machine's membership in one cluster. Open creates it and Run runs it. All other
+// methods may be called from any goroutine after Open, and return useful results while Run is
+// running.
 type Member struct {
 	o      Options
 	id     string
@@ -40,9 +41,9 @@ type Member struct {
 	closeErr  error
 }
 
-// life says when the member takes no further change, because it ends.
+// life signals that the member is stopping and accepts no further changes.
 type life struct {
-	stopping chan struct{} // closed then
+	stopping chan struct{} // closed by stop
 	stopOnce sync.Once
 }
 
@@ -57,9 +58,10 @@ func (l *life) isStopping() bool {
 	}
 }
 
-// Open opens the member that this data directory holds, and founds or joins a cluster first if the directory holds none and the
-// options say so. Joining talks to the peer, bounded by ctx. No goroutine of this package runs before Run; those of raft
-// and memberlist do. A member that is never run must be closed with Close.
+// Open opens the member in the data directory. If the directory holds none, Open first founds or
+// joins a cluster as the options specify. Joining contacts the peer and is bounded by ctx. No
+// goroutine of this package runs before Run, but those of raft and memberlist do. A member that is
+// never run must be closed with Close.
 func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	o.Tuning = o.Tuning.withDefaults()
 	log, id := o.Logger.With("component", "cluster"), o.Identity.ID()
@@ -110,7 +112,7 @@ func Open(ctx context.Context, o Options) (_ *Member, err error) {
 	return m, nil
 }
 
-// enter makes sure that the directory belongs to a cluster.
+// enter ensures that the directory belongs to a cluster.
 func (m *Member) enter(ctx context.Context) error {
 	m.o.Mesh.Open(joinproto.Protocol)
 	f := m.file.Get()
@@ -132,7 +134,7 @@ func (m *Member) enter(ctx context.Context) error {
 	return ErrNoCluster
 }
 
-// resume takes the member up again where cluster.json says it was.
+// resume resumes the membership from the phase recorded in cluster.json.
 func (m *Member) resume(ctx context.Context, f membership.ClusterFile) error {
 	m.location.Settle(ctx, membership.MeshAddresses(f.Peers), f.Mesh)
 	have, err := raftlog.Exists(consensus.Dir(m.o.Dir))
@@ -172,14 +174,16 @@ func (m *Member) openRaft() error {
 	})
 }
 
-// Run takes part in the cluster until ctx ends, then hands over leadership (2 s at most), says good-bye to gossip and
-// closes everything. Membership does not change by it. The error is not nil when the node must not go on: an entry its
-// version does not understand (fsm.ErrUnknownCommand), ErrRemoved, ErrOutdated, ErrDisk, or something that broke. ErrMovesOn asks to open
-// the member again. With ErrDisk the node
-// is cut off already, and goroutines that wait for the disk may be left behind.
+// Run participates in the cluster until ctx is done. It then transfers leadership (2 s at most),
+// leaves gossip and closes everything. It does not change the cluster's membership. Run returns an
+// error if the node must not continue: fsm.ErrUnknownCommand for an entry that its version does not
+// understand, ErrRemoved, ErrOutdated, ErrDisk, or an unexpected failure. After ErrMovesOn the
+// caller should open the member again. After ErrDisk the node is already disconnected, and
+// goroutines blocked on the disk may be left behind.
 func (m *Member) Run(ctx context.Context) error {
 	group, gctx := errgroup.WithContext(ctx)
-	// Raft must be able to hear and speak until leadership is handed over, so the loops outlive gctx by that much.
+	// Raft must be able to send and receive until leadership is transferred, so the loops outlive
+	// gctx until then.
 	loops, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	group.Go(func() error {
@@ -219,8 +223,8 @@ func (m *Member) Run(ctx context.Context) error {
 	return errors.Join(err, closeErr)
 }
 
-// ownTerm is what the member itself does while it leads: it founds the cluster if that was not done, and keeps the right
-// number of voters.
+// ownTerm runs the member's own duties while it leads: it founds the cluster if necessary, and
+// maintains the right number of voters.
 func (m *Member) ownTerm(ctx context.Context, _ uint64) error {
 	if id, _, _ := m.replica.State.View().Cluster(); id == "" {
 		if err := m.commitFound(ctx); err != nil {
@@ -237,10 +241,12 @@ func (m *Member) ownTerm(ctx context.Context, _ uint64) error {
 	return group.Wait()
 }
 
-// loopsLimit is how long the loops may take to end after they were told to: looking for three lost members takes 15 s.
+// loopsLimit is how long the loops may take to exit after cancellation. Trying to contact three
+// unreachable members takes 15 s.
 const loopsLimit = 20 * time.Second
 
-// waitFor waits for the loops, but when they were told to end not for ever: one may be writing to a disk that hangs.
+// waitFor waits for the loops to exit. After cancellation the wait has a timeout, because a loop
+// may be writing to a hung disk.
 func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	ended := make(chan error, 1)
 	var left sync.WaitGroup
@@ -262,7 +268,7 @@ func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	}
 }
 
-// farewell hands over leadership while everything still works.
+// farewell transfers leadership while all parts are still running.
 func (m *Member) farewell(ctx context.Context) {
 	if m.replica.Failure() != nil || m.raft.Log.Watch.Failure() != nil || m.epochs.IsLeaving() {
 		return
@@ -272,7 +278,7 @@ func (m *Member) farewell(ctx context.Context) {
 	}
 }
 
-// watchReplica ends the member when its replica cannot go on, or when the registry says that it was removed.
+// watchReplica stops the member when its replica fails, or when the registry marks it as removed.
 func (m *Member) watchReplica(ctx context.Context) error {
 	for {
 		changed := m.replica.State.MembersChanged()
@@ -290,7 +296,7 @@ func (m *Member) watchReplica(ctx context.Context) error {
 	}
 }
 
-// Close closes what Open opened; Run does it by itself. It is safe to call twice.
+// Close releases the resources that Open acquired. Run calls it itself. It is safe to call twice.
 func (m *Member) Close() error {
 	m.life.stop()
 	m.closing.Do(func() {
@@ -307,7 +313,8 @@ func (m *Member) Close() error {
 	return m.closeErr
 }
 
-// servePeers accepts connections of one protocol until ctx ends and waits for their handlers.
+// servePeers returns a loop that accepts connections of one protocol until ctx is done, and then
+// waits for their handlers.
 func (m *Member) servePeers(protocol string, handle func(context.Context, net.Conn)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ln := m.listeners[protocol]

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
-// advised adds to a DamageError what is known of the other members.
+// advised adds information about the other members to a DamageError.
 func advised(err error, f membership.ClusterFile, self string) error {
 	d, ok := errors.AsType[*raftlog.DamageError](err)
 	if !ok || f.Phase == "" {
@@ -25,8 +25,9 @@ func advised(err error, f membership.ClusterFile, self string) error {
 	return err
 }
 
-// checkOwner says whether cluster.json and the key belong together. A key with a flipped bit is somebody else's key, and a
-// raft directory without cluster.json must not become part of a new cluster.
+// checkOwner returns an error unless cluster.json and the key belong together. A key with a flipped
+// bit is another node's key, and a raft directory without cluster.json must not become part of a
+// new cluster.
 func checkOwner(dataDir string, file *membership.FileStore, self string) error {
 	f := file.Get()
 	if f.Phase == "" {
@@ -42,7 +43,8 @@ func checkOwner(dataDir string, file *membership.FileStore, self string) error {
 	return nil
 }
 
-// Owner gives the node that a data directory belongs to, by its cluster.json; empty if that does not say.
+// Owner returns the node that a data directory belongs to according to its cluster.json, or "" if
+// that is unknown.
 func Owner(dataDir string) string {
 	f, err := recovery.OpenFile(dataDir)
 	if err != nil {
@@ -51,7 +53,8 @@ func Owner(dataDir string) string {
 	return f.Get().Node
 }
 
-// Damaged is a DamageError about a file of a data directory, with advice that fits what is known of the cluster.
+// Damaged returns a DamageError for a file in a data directory, with advice based on what is known
+// about the cluster.
 func Damaged(dataDir, file string, err error) error {
 	d := raftlog.Damage(filepath.Join(dataDir, file), "", err)
 	f, ferr := recovery.OpenFile(dataDir)

@@ -19,7 +19,7 @@ func poweredMachine(t *testing.T) (*powerloss.TestDisk, *machine) {
 	return disk, m
 }
 
-// boots returns the error with which a member fails to open in dir.
+// boots opens a member in dir and returns the error, if any.
 func boots(t *testing.T, dir string) error {
 	m := newMachine(t, "powered")
 	m.dir = dir
@@ -30,7 +30,7 @@ func boots(t *testing.T, dir string) error {
 	return errors.Join(m.member.Close(), m.mesh.Close())
 }
 
-// planIn reads all that the directory of a stopped member holds.
+// planIn reads the entire contents of a stopped member's directory.
 func planIn(t *testing.T, dir string) (*recovery.Recovery, error) {
 	id, err := mesh.LoadIdentity(filepath.Join(dir, "identity.pem"))
 	if err != nil {
@@ -75,7 +75,7 @@ func TestPowerLossOfAFounder(t *testing.T) {
 	})
 }
 
-// Once a machine has joined, it keeps its identity and its cluster, and never counts as damaged.
+// Once a machine has joined, it retains its identity and its cluster, and never counts as damaged.
 func TestPowerLossOfAJoiner(t *testing.T) {
 	first := lab(t, 1)[0]
 	disk, m := poweredMachine(t)
@@ -97,7 +97,7 @@ func TestPowerLossOfAJoiner(t *testing.T) {
 	})
 }
 
-// A recovery that was interrupted can be repeated. One that has written cluster.json is complete.
+// An interrupted recovery can be repeated. One that has written cluster.json is complete.
 func TestPowerLossDuringRecovery(t *testing.T) {
 	disk, m := poweredMachine(t)
 	m.start(found("lab"))

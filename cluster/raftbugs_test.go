@@ -47,7 +47,7 @@ func waitSameState(t *testing.T, a, b *machine) {
 	})
 }
 
-// hashicorp/raft#695.
+// Regression test for hashicorp/raft#695.
 func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, calm)
@@ -66,7 +66,7 @@ func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	}
 }
 
-// hashicorp/raft#696.
+// Regression test for hashicorp/raft#696.
 func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 	t.Parallel()
 	a, followers := votingLab(t, func(tuning *Tuning) {
@@ -86,7 +86,7 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 		}
 	}
 	eventually(t, "another voter leads", func() bool {
-		// c loses if a has just appended an entry, and then stands again.
+		// c loses the election if a has just appended an entry; it then starts another.
 		if leader, _ := c.member.Leader(); leader == a.member.id {
 			noError(t, c.probe().Stand(t.Context()))
 		}
@@ -95,7 +95,7 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 	release()
 	submit(t, a, "in between")
 	eventually(t, "the first leads again", func() bool {
-		_ = transfer(c, a) // it is tried again
+		_ = transfer(c, a) // retried
 		return a.member.IsLeader()
 	})
 	submit(t, a, "in its next term")
@@ -116,7 +116,7 @@ func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	}
 	release()
 	eventually(t, "the voter leads", func() bool {
-		_ = transfer(t.Context()) // it is tried again
+		_ = transfer(t.Context()) // retried
 		return to.member.IsLeader()
 	})
 }
@@ -154,7 +154,7 @@ func TestAFollowerCatchesUpWhenItsFirstResponseAfterASnapshotIsLost(t *testing.T
 	waitSameState(t, a, b)
 }
 
-// hashicorp/raft#697.
+// Regression test for hashicorp/raft#697.
 func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
 	t.Parallel()
 	for _, beyond := range []int{-3, 0, 300} {

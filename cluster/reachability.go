@@ -13,23 +13,26 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Reached is how another member answers on its ports; nil is an answer.
+// Reached is the result of probing another member's ports. A nil error means that the port
+// responded.
 type Reached struct {
-	// Node has the addresses that were tried.
+	// Node holds the addresses that were probed.
 	Node *fsm.Node
-	// From is the host that the member speaks from, if that is another one than where it does not answer: its address has changed, and what it
-	// was told to tell others has not.
+	// From is the host that the member connects from, if that differs from the host that does not
+	// respond. Its address has then changed, but its configured advertise address has not.
 	From string
-	// Mesh and Gossip are connections to its two ports, UDP is a packet to the port of gossip and one back.
+	// Mesh and Gossip are the results of connecting to its two ports, and UDP is the result of a
+	// packet round trip to the gossip port.
 	Mesh, Gossip, UDP error
 }
 
-// reachTime is how long a port may take. A lost packet is sent again by nobody here, so UDP is tried more than once.
+// reachTime is the timeout for probing a port. UDP does not retransmit lost packets, so it is tried
+// more than once.
 const (
 	reachTime = 2 * time.Second
 )
 
-// Reach tries the ports of all other members at once.
+// Reach probes the ports of all other members concurrently.
 func (re *reachability) Reach(ctx context.Context) []Reached {
 	var all []*Reached
 	var asked sync.WaitGroup
@@ -49,7 +52,7 @@ func (re *reachability) Reach(ctx context.Context) []Reached {
 	return out
 }
 
-// reach tries the ports of one member at once.
+// reach probes the ports of one member concurrently.
 func (re *reachability) reach(ctx context.Context, n *fsm.Node) Reached {
 	r := Reached{Node: re.whereItIs(n)}
 	n = r.Node
@@ -66,7 +69,8 @@ func (re *reachability) reach(ctx context.Context, n *fsm.Node) Reached {
 	return r
 }
 
-// whereItIs gives a member with the addresses that it has told last; the registry hears of a move a little later than gossip.
+// whereItIs returns a member with the addresses that it last announced. The registry learns of a
+// move slightly later than gossip.
 func (re *reachability) whereItIs(n *fsm.Node) *fsm.Node {
 	m, known := re.gossip.Member(n.ID)
 	if !known || !m.Alive || m.About.Mesh == "" || m.About.Gossip == "" {
@@ -77,7 +81,8 @@ func (re *reachability) whereItIs(n *fsm.Node) *fsm.Node {
 	return &now
 }
 
-// plainReason is what a failed connection came to, without the addresses that stand beside it anyway.
+// plainReason returns the cause of a failed connection without the addresses, which are shown next
+// to it anyway.
 func plainReason(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		err = op.Err

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
-// recovered gives three machines of which the third went on alone, while the other two were switched off.
+// recovered returns three machines, of which the third was recovered alone while the other two were
+// powered off.
 func recovered(t *testing.T) (survivor *machine, old []*machine) {
 	t.Helper()
 	all := lab(t, 3)
@@ -41,7 +42,7 @@ func TestAnOldMajorityGoesOnInTheRecoveredCluster(t *testing.T) {
 	survivor, old := recovered(t)
 	survivor.start(again)
 	submit(t, survivor, "after")
-	// The power is back: two of three voters, which elect a leader of their own.
+	// Power returns to two of the three voters, which elect their own leader.
 	for _, m := range old {
 		m.start(again)
 	}
@@ -60,7 +61,8 @@ func TestAnOldMajorityGoesOnInTheRecoveredCluster(t *testing.T) {
 	}
 }
 
-// The recovered machine is away while the old majority goes on and takes submissions: these must not vanish in silence.
+// While the recovered machine is offline, the old quorum continues and accepts submissions. These
+// must not be lost silently.
 func TestAnOldMajorityThatHasMoreStopsAndSaysSo(t *testing.T) {
 	t.Parallel()
 	survivor, old := recovered(t)
@@ -91,7 +93,8 @@ func TestAnOldMajorityThatHasMoreStopsAndSaysSo(t *testing.T) {
 	}
 }
 
-// Two people recover on two machines at once. The longer log wins, and the other machine goes on there.
+// Two users recover on two machines concurrently. The longer log wins, and the other machine
+// continues in that cluster.
 func TestOneOfTwoRecoveriesWins(t *testing.T) {
 	t.Parallel()
 	all := lab(t, 3)
@@ -142,7 +145,7 @@ func TestAMoveThatIsCutShort(t *testing.T) {
 	m := old[0]
 	const outdatedDir = "raft.outdated"
 	move := func() error { return recovery.FinishMove(m.dir, m.member.file.Get(), time.Now()) }
-	// The old log is aside, and cluster.json still says that it must be there: it comes back.
+	// The old log was set aside, but cluster.json still requires it, so it is restored.
 	rename(t, m.dir, "raft", outdatedDir)
 	if err := move(); err != nil {
 		t.Fatal(err)
@@ -150,7 +153,7 @@ func TestAMoveThatIsCutShort(t *testing.T) {
 	if have, err := raftlog.Exists(consensus.Dir(m.dir)); err != nil || !have {
 		t.Fatalf("the log did not come back: %v", err)
 	}
-	// cluster.json is that of the recovered cluster: the node begins with an empty log there.
+	// cluster.json belongs to the recovered cluster, so the node starts with an empty log.
 	f, err := recovery.OpenFile(survivor.dir)
 	if err != nil {
 		t.Fatal(err)

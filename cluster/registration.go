@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// registration keeps what the cluster's registry says of this node up to date, from its founding on.
+// registration keeps this node's entry in the cluster's registry up to date, starting when the
+// cluster is founded.
 type registration struct {
 	id        string
 	log       *slog.Logger
@@ -28,12 +29,13 @@ type registration struct {
 	location  *discovery.Locator
 	reads     *reads
 	proposals *proposals
-	accounts  fsm.AccountRule // of a new cluster
-	foundedAs int             // state version of a new cluster, 0 for the newest; for tests
+	accounts  fsm.AccountRule // for a new cluster
+	foundedAs int             // for tests: initial state version; 0 for newest
 }
 
-// found writes the new cluster's name and keys; openRaft then bootstraps a log of this server alone, and the first term
-// commits the Found entry. Each step may be repeated after a crash until the file says "member".
+// found writes the new cluster's name and keys. openRaft then bootstraps a log with only this
+// server, and the first term commits the Found entry. Each step can be repeated after a crash,
+// until the file's phase is "member".
 func (r *registration) found(ctx context.Context, f Founding) error {
 	key := make([]byte, membership.GossipKeySize)
 	if _, err := rand.Read(key); err != nil {
@@ -67,7 +69,7 @@ func (r *registration) commitFound(ctx context.Context) error {
 	return nil
 }
 
-// announceSelf brings the registry up to date with this node once after a start: addresses, boot, version.
+// announceSelf updates this node's addresses, boot and version in the registry once after startup.
 func (r *registration) announceSelf(ctx context.Context) error {
 	for {
 		err := r.Announce(ctx)
@@ -83,14 +85,16 @@ func (r *registration) announceSelf(ctx context.Context) error {
 	}
 }
 
-// Announce writes what Options.Self says now, and this node's addresses, into the registry, if they differ from what
-// stands there. The member does so once after every start; call it when the inventory has changed.
+// Announce writes the current result of Options.Self and this node's addresses to the registry, if
+// they differ from its entry. The member does so once after every start; call it when the inventory
+// has changed.
 func (r *registration) Announce(ctx context.Context) error {
 	if err := r.reads.Barrier(ctx); err != nil {
 		return fmt.Errorf("announce this node: %w", err)
 	}
 	if id, _, _ := r.state.View().Cluster(); id == "" {
-		return errors.New("announce this node: the cluster is still being created") // by an entry that says as much, and whose state version is not known here yet
+		// Found registers it; state version still unknown.
+		return errors.New("announce this node: the cluster is still being created")
 	}
 	self := r.location.Self()
 	if old := r.state.View().Node(r.id); old != nil && sameNode(*old, self) && !r.nameIsFree(self.Name) {
@@ -99,7 +103,8 @@ func (r *registration) Announce(ctx context.Context) error {
 	return r.describe(ctx, self)
 }
 
-// Reannounce is Announce also when nothing has changed: a name that another node had until now becomes this one's.
+// Reannounce is like Announce, but writes even if nothing has changed, so that this node gets a
+// name that another node has released.
 func (r *registration) Reannounce(ctx context.Context) error {
 	return r.describe(ctx, r.location.Self())
 }
@@ -115,15 +120,15 @@ func (r *registration) describe(ctx context.Context, self fsm.Node) error {
 	return nil
 }
 
-// sameNode compares what a node says of itself; the rest is the registry's. A name that was taken got a number behind
-// it there, which is no difference.
+// sameNode compares the fields that a node reports about itself; the registry owns the rest. The
+// registry appends a number to a name that is already taken, which does not count as a difference.
 func sameNode(old, self fsm.Node) bool {
 	if old.Name != self.Name && !strings.HasPrefix(old.Name, self.Name+"-") {
 		return false
 	}
 	self = self.With(&old)
 	self.Name = old.Name
-	// As it is stored: so no field is forgotten here, and an empty list is no difference.
+	// Compare the stored form, so that no field is missed and an empty list is not a difference.
 	was, err := json.Marshal(old)
 	is, err2 := json.Marshal(self)
 	return err == nil && err2 == nil && bytes.Equal(was, is)

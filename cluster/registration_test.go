@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Whatever a machine says of itself is announced when it has changed, also what is added to its description later.
+// A change to any field of a machine's description is announced, including fields that are added in
+// the future.
 func TestEachChangeOfANodeIsAnnounced(t *testing.T) {
 	old := fsm.Node{
 		ID: "id", Name: "gpu1-2", Draining: true, JoinedAt: time.Unix(1, 0), Labels: map[string]string{}, GPUs: []fsm.GPU{},

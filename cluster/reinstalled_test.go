@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A cluster of machines from one image: all want to be called ubuntu. One is off, and its address was given to another.
+// All machines of a cluster come from one image and request the name ubuntu. One is off, and its
+// address was assigned to another.
 func TestAnotherMachineOnTheAddressIsNotTheOldOne(t *testing.T) {
 	s, index := fsm.New(), uint64(0)
 	do := func(c fsm.Command) {
@@ -26,7 +27,7 @@ func TestAnotherMachineOnTheAddressIsNotTheOldOne(t *testing.T) {
 		return fsm.Node{ID: id, Name: "ubuntu", Mesh: "10.0.0.5:8001", Marks: mesh.ReadMarks(mark).Digests()}
 	}
 	founder := node("old", "machine 1")
-	founder.Marks = nil // there is no version yet
+	founder.Marks = nil // there is no state version yet
 	do(&fsm.Found{Cluster: "c", Name: "lab", Node: founder, Version: fsm.Newest})
 	do(&fsm.Update{Node: node("old", "machine 1")})
 	do(&fsm.Grant{Access: fsm.Access{ID: "join", Kind: fsm.AccessJoin, Secret: []byte("sixteen bytes ok"), Uses: 2}})

@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// manualMarks leaves it to the test to commit marks.
+// manualMarks disables periodic marks, so that the test commits them itself.
 func manualMarks(t *Tuning) { marksEvery(time.Hour)(t) }
 
 func marksEvery(interval time.Duration) func(*Tuning) {
@@ -112,7 +112,7 @@ func TestADifferingReplicaIsRepaired(t *testing.T) {
 			}
 			term := odd.member.raft.CurrentTerm()
 			corrupt(t, odd, "wrong")
-			takeSnapshot(t, odd) // the difference is on disk, too
+			takeSnapshot(t, odd) // persist the difference
 			commitMark(t, all[0])
 
 			check := waitReplica(t, odd, ReplicaRepaired)
@@ -149,7 +149,7 @@ func TestADifferingReplicaIsRepaired(t *testing.T) {
 }
 
 // The node crashed during a repair, with a wrong entry in its log. It resumes without waiting for
-// the leader's next mark, and the entry is gone afterwards.
+// the leader's next mark, and the entry is gone afterward.
 func TestARepairResumesAndDropsTheWrongEntry(t *testing.T) {
 	t.Parallel()
 	leader, followers := votingLab(t, manualMarks)
@@ -241,8 +241,8 @@ func TestARaiseIsAMark(t *testing.T) {
 	waitEqualReplicas(t, all...)
 }
 
-// The leader's own marks find no difference under load, across restarts and leader changes, or on a
-// node that starts from the leader's snapshot. They do find a real one.
+// The leader's periodic marks find no difference under load, across restarts and leader changes, or
+// on a node that starts from the leader's snapshot. They do find a real difference.
 func TestReplicasAreComparedContinuously(t *testing.T) {
 	t.Parallel()
 	often := marksEvery(400 * time.Millisecond)
@@ -308,7 +308,7 @@ func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 		}
 		return r.Close()
 	}
-	// This is the request of a follower of release e41a3922.
+	// A follower of release e41a3922 sends this request.
 	fetch := func() error {
 		conn, err := follower.DialPeer(t.Context(), leader.id, replicasync.Protocol)
 		if err != nil {
@@ -321,7 +321,7 @@ func TestASuspectLeaderDoesNotSpreadItsState(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range all {
-		m.probe().ClearMarks() // or a match would end the suspicion
+		m.probe().ClearMarks() // or a match would clear the suspect flag
 		m.member.replica.Suspect.Store(true)
 	}
 	if err := open(leader); !errors.Is(err, consensus.ErrSuspect) {

@@ -10,8 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// behind gives the names of the members that do not follow the cluster to a state version: those that do not support it, and those of
-// which nobody knows whether they do, because they do not answer.
+// behind returns the names of the members that hold back a state version: old are those that do not
+// support it, and silent are those whose support is unknown because they do not respond.
 func behind(members []MemberStatus, version int) (old, silent []string) {
 	for _, m := range members {
 		switch {
@@ -25,11 +25,12 @@ func behind(members []MemberStatus, version int) (old, silent []string) {
 	return old, silent
 }
 
-// raiseLook is how often a leader looks whether the state version can be raised. Versions change with releases, so it is seldom.
+// raiseLook is how often a leader checks whether the state version can be raised. Versions change
+// only with releases, so the check is infrequent.
 const raiseLook = 5 * time.Second
 
-// commonVersion returns the newest state version that all members are known to support. It leaves
-// out members whose program is unknown.
+// commonVersion returns the newest state version that all members are known to support. It ignores
+// members whose binary is unknown.
 func commonVersion(members []MemberStatus) int {
 	version := fsm.Newest
 	for _, m := range members {
@@ -40,7 +41,7 @@ func commonVersion(members []MemberStatus) int {
 	return version
 }
 
-// stateVersions raise the version of the replicated state to the newest that all members support.
+// stateVersions raises the version of the replicated state to the newest that all members support.
 type stateVersions struct {
 	id        string
 	log       *slog.Logger
@@ -55,8 +56,8 @@ type stateVersions struct {
 func (v *stateVersions) raiseVersions(ctx context.Context) error {
 	tick := time.NewTicker(min(raiseLook, v.tuning.RaiseAfter))
 	defer tick.Stop()
-	var ready int       // the version that all are ready for, 0 for none
-	var since time.Time // since when
+	var ready int       // version that all support; 0 for none
+	var since time.Time // when ready was set
 	for {
 		members := v.diagnosis.Members()
 		target := commonVersion(members)
@@ -80,7 +81,7 @@ func (v *stateVersions) raiseVersions(ctx context.Context) error {
 }
 
 // RaiseVersion raises the state to the newest version that all members support, without waiting.
-// Members whose program is unknown do not count: if it is too old, it says so when it starts.
+// Members whose binary is unknown are ignored: one that is too old reports that when it starts.
 func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, error) {
 	now, members := v.state.View().Version(), v.diagnosis.Members()
 	if now >= fsm.Newest {
@@ -96,7 +97,7 @@ func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, 
 	return target, nil
 }
 
-// raiseSteps returns the versions to commit in order to get from one state version to another.
+// raiseSteps returns the sequence of versions to commit to get from one state version to another.
 func raiseSteps(from, to int) []int {
 	if to >= fsm.VersionOfDirectRaise {
 		return []int{to}

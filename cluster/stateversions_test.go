@@ -29,7 +29,7 @@ func TestWhoIsBehind(t *testing.T) {
 	}
 }
 
-// ofBefore founds a cluster with the first state version, as an earlier program did.
+// ofBefore founds a cluster with the first state version, as an older binary did.
 func ofBefore(o *Options) { o.Found, o.foundedAs = &Founding{Name: "lab"}, fsm.Oldest }
 
 func labOfBefore(t *testing.T, after time.Duration) []*machine {
@@ -78,7 +78,7 @@ func TestTheStateIsRaisedInOneStep(t *testing.T) {
 	}
 }
 
-// Programs that know state version 11 at most refuse a raise that skips versions.
+// Binaries that support at most state version 11 reject a raise that skips versions.
 func TestARaiseForOlderProgramsSkipsNoVersion(t *testing.T) {
 	t.Parallel()
 	target := commonVersion([]MemberStatus{

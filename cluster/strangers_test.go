@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/recovery"
 )
 
-// Who does not have the cluster's gossip key is not heard, whatever it sends, and the members go on as before.
+// Anything from a sender without the cluster's gossip key is ignored, and the members are
+// unaffected.
 func TestGossipOfStrangersIsNotHeard(t *testing.T) {
 	all := lab(t, 2)
 	for _, m := range all {
@@ -34,7 +35,7 @@ func TestGossipOfStrangersIsNotHeard(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, _ = c.Write(junk) // it may be closed meanwhile
+			_, _ = c.Write(junk) // the peer may have closed it already
 			c.Close()
 		}
 	}
@@ -45,7 +46,7 @@ func TestGossipOfStrangersIsNotHeard(t *testing.T) {
 	}
 }
 
-// A member without a vote cannot unseat the leader, however far its log and its term claim to be.
+// A non-voter cannot depose the leader, whatever log index and term it claims.
 func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 	t.Parallel()
 	all := tunedLab(t, 4, steady)
@@ -101,7 +102,7 @@ func TestAMemberWithoutAVoteUnseatsNobody(t *testing.T) {
 	}
 }
 
-// steady keeps a busy test machine from causing elections.
+// steady lengthens the timeouts, so that a busy test machine does not cause elections.
 func steady(t *Tuning) { t.Heartbeat, t.Lease, t.RPC = 2*time.Second, 2*time.Second, 5*time.Second }
 
 func gossipTo(t *testing.T, m *machine) *gossiptest.Sender {
@@ -109,7 +110,7 @@ func gossipTo(t *testing.T, m *machine) *gossiptest.Sender {
 	return gossiptest.Dial(t, m.gossip, f.ID, f.GossipKeys[0])
 }
 
-// A node answers pings in the order of their arrival, so one that is passed over was dropped.
+// A node responds to pings in order of arrival, so a skipped ping was dropped.
 func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 	m := newMachine(t, "solo")
 	old := m.start(found("lab")).file.Get()
@@ -119,7 +120,7 @@ func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 	}
 	r, err := recovery.PlanRecovery(t.Context(), recovery.RecoverOptions{Dir: m.dir, Identity: m.id, Logger: testLog(t, m.name)})
 	if err == nil {
-		_, err = r.Carry(time.Now()) // which replaces the key
+		_, err = r.Carry(time.Now()) // replaces the gossip key
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +149,8 @@ func TestGossipNeedsThePresentKeyAndLabel(t *testing.T) {
 	}
 }
 
-// Who has the gossip key can say that a voter is elsewhere, and so that the voter cannot refute it. It is reached all the same.
+// A holder of the gossip key can claim a false address for a voter, in a way that the voter cannot
+// refute. The voter remains reachable.
 func TestAFalseAddressInGossipCutsNobodyOff(t *testing.T) {
 	t.Parallel()
 	all := tunedLab(t, 3, steady)

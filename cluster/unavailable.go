@@ -20,22 +20,25 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Unavailable is a member that is heard, and that the leader cannot count on: it neither votes nor works. The leader's health payload carries
-// the list to the others.
+// Unavailable describes a member that is heard from but that the leader cannot rely on. It neither
+// votes nor gets work. The leader's health payload distributes the list to the others.
 type Unavailable struct {
 	Node string `json:"n"`
-	// Stuck says that it answers and takes no entries. Else the leader does not reach it.
+	// Stuck is set if the member responds but accepts no entries. Otherwise the leader cannot reach
+	// it.
 	Stuck bool `json:"s,omitempty"`
-	// Closed are those of its ports that let nobody in, such as "8001/tcp"; none while they are being tried.
+	// Closed lists its ports that accept no connections, such as "8001/tcp". It is empty while they
+	// are being probed.
 	Closed []string `json:"c,omitempty"`
 }
 
-// retryPorts is the pause after which the ports of a machine that is not reached are tried again.
+// retryPorts is the interval between probes of an unreachable machine's ports.
 const retryPorts = 5 * time.Second
 
-// doubts are the members that this node, as the leader, cannot count on, with what their ports answered.
+// doubts holds the members that this node cannot rely on as the leader, with the results of their
+// port probes.
 type doubts struct {
-	// due holds one while there are ports to try.
+	// due holds a value while there are ports to probe.
 	due chan struct{}
 
 	mu     sync.Mutex
@@ -45,7 +48,8 @@ type doubts struct {
 
 func newDoubts() *doubts { return &doubts{due: make(chan struct{}, 1)} }
 
-// get gives the list. After a leader has lost its majority it still tells whom it had not reached.
+// get returns the list. After a leader has lost its quorum, the list still shows which members it
+// could not reach.
 func (d *doubts) get() []Unavailable {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,7 +76,8 @@ func (d *doubts) tried(closed map[string][]string) {
 	d.closed = closed
 }
 
-// reachability knows which members the leader reaches, and whether the others reach this node.
+// reachability tracks which members the leader can reach, and whether the others can reach this
+// node.
 type reachability struct {
 	id              string
 	log             *slog.Logger
@@ -90,8 +95,8 @@ type reachability struct {
 	readUnavailable func(payload []byte) []Unavailable // see Options.UnavailableOf
 }
 
-// Unavailable gives the members that are heard and that the leader cannot count on. On the leader it is at most a second old, elsewhere as old
-// as the leader's last word.
+// Unavailable returns the members that are heard from but that the leader cannot rely on. On the
+// leader the list is at most a second old; elsewhere it dates from the leader's last report.
 func (re *reachability) Unavailable() []Unavailable {
 	leader, known := re.leader.Leader()
 	if !known || leader == re.id {
@@ -103,7 +108,8 @@ func (re *reachability) Unavailable() []Unavailable {
 	return nil
 }
 
-// Follows says whether a member takes the leader's entries. Who does not gets no work: it would not hear of it.
+// Follows reports whether a member accepts the leader's entries. A member that does not is assigned
+// no work, because it would never learn of it.
 func (re *reachability) Follows(id string) bool {
 	if re.leader.IsLeader() {
 		return re.contact(id, time.Now()).Follows
@@ -111,7 +117,7 @@ func (re *reachability) Follows(id string) bool {
 	return !slices.ContainsFunc(re.Unavailable(), func(m Unavailable) bool { return m.Node == id })
 }
 
-// noteMissing keeps the list while this node leads.
+// noteMissing updates the list of unavailable members while this node leads.
 func (re *reachability) noteMissing(now time.Time) {
 	list := re.findMissing(now)
 	if re.doubts.set(list) {
@@ -127,7 +133,7 @@ func (re *reachability) noteMissing(now time.Time) {
 	}
 }
 
-// tryPorts finds out, while this node leads, which ports of the members that it does not reach are closed.
+// tryPorts probes, while this node leads, which ports of the unreachable members are closed.
 func (re *reachability) tryPorts(ctx context.Context) error {
 	re.doubts.tried(nil)
 	for {
@@ -151,7 +157,8 @@ func (re *reachability) tryPorts(ctx context.Context) error {
 	}
 }
 
-// findMissing lists who is heard and does not follow. Who was only just spoken to for the first time is not missing yet.
+// findMissing lists the members that are heard from but do not follow. A member that was only just
+// contacted for the first time is not listed yet.
 func (re *reachability) findMissing(now time.Time) []Unavailable {
 	var list []Unavailable
 	for n := range re.state.View().Nodes() {
@@ -167,7 +174,7 @@ func (re *reachability) findMissing(now time.Time) []Unavailable {
 	return list
 }
 
-// closedPorts tries the ports of some members at once.
+// closedPorts probes the ports of the given members concurrently.
 func (re *reachability) closedPorts(ctx context.Context, nodes map[string]*fsm.Node) map[string][]string {
 	closed, mu := map[string][]string{}, sync.Mutex{}
 	var g errgroup.Group
@@ -180,11 +187,11 @@ func (re *reachability) closedPorts(ctx context.Context, nodes map[string]*fsm.N
 			return nil
 		})
 	}
-	_ = g.Wait() // none gives an error
+	_ = g.Wait() // none returns an error
 	return closed
 }
 
-// Closed names the ports that did not answer, such as "8001/tcp".
+// Closed returns the ports that did not respond, such as "8001/tcp".
 func (r Reached) Closed() []string {
 	var closed []string
 	for _, p := range []struct {
@@ -199,7 +206,7 @@ func (r Reached) Closed() []string {
 	return closed
 }
 
-// contact gives how a member stands with this node as its leader.
+// contact returns a member's status as seen by this node as its leader.
 func (re *reachability) contact(id string, now time.Time) consensus.Contact {
 	if id == re.id {
 		return consensus.Contact{Reached: true, Follows: true, Took: true, Match: re.raft.LastIndex()}

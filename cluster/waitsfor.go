@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// WaitsFor names the machines without which there is no leader, such as "gpu2 or gpu3".
+// WaitsFor names the machines that are needed to elect a leader, such as "gpu2 or gpu3".
 func (d *diagnosis) WaitsFor() message.Message {
 	all := d.raft.Voters()
 	var silent []string
@@ -18,7 +18,7 @@ func (d *diagnosis) WaitsFor() message.Message {
 	return waitsFor(len(all), d.location.Names(silent))
 }
 
-// waitsFor says how many of the silent voters are needed for a majority.
+// waitsFor describes how many of the unreachable voters are needed for a quorum.
 func waitsFor(voters int, silent []string) message.Message {
 	needed := voters/2 + 1 - (voters - len(silent))
 	last := len(silent) - 1

@@ -17,12 +17,13 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
-// someone is a user whom this machine does not know.
+// someone returns an account that does not exist on this machine.
 func someone() *account.Account {
 	return &account.Account{UID: 2_100_000_001, GID: 2_100_000_002, Groups: []uint32{2_100_000_003}, Umask: 0o027}
 }
 
-// homeOf makes a directory that is open to its owner only, and the way to it open to all.
+// homeOf creates a directory that only its owner can access, below directories that all users can
+// traverse.
 func homeOf(t *testing.T, a *account.Account) string {
 	t.Helper()
 	home, err := os.MkdirTemp("", "home")
@@ -78,7 +79,8 @@ func TestJobsHaveTheRightsOfTheirAccount(t *testing.T) {
 	}
 }
 
-// Each way out is first shown to be open to a job of root's: a refusal is then due to the account, and not to a mistake in the script.
+// Each escape is first shown to work for a job that runs as root, so a failure is due to the
+// account and not to a mistake in the script.
 func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 	needs.Root(t)
 	needs.Program(t, "nsenter", "util-linux")
@@ -89,7 +91,8 @@ func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 	if err = errors.Join(err, os.WriteFile(setuid, id, 0o755), os.Chmod(setuid, 0o755|os.ModeSetuid)); err != nil {
 		t.Fatal(err)
 	}
-	// Nothing is changed. To open the memory of a process takes the same right as to trace it.
+	// The script modifies nothing. Opening a process's memory requires the same permission as
+	// tracing it.
 	const script = `exec 2>/dev/null
 		until [ -e "$0" ]; do sleep 0.01; done
 		[ "$(./id -u)" = 0 ] && echo setuid
@@ -102,7 +105,7 @@ func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 			[ -w "$0/../cgroup.procs" ] && echo leave-cgroup
 		fi
 		echo end`
-	// Setuid programs do nothing on a file system with nosuid, or under oldkernel's filter.
+	// Setuid has no effect on a file system mounted nosuid, or under oldkernel's filter.
 	allowed, direct := "", exec.Command(setuid, "-u")
 	direct.SysProcAttr = &syscall.SysProcAttr{Credential: a.Credential()}
 	if out, err := direct.Output(); err != nil {
@@ -141,7 +144,8 @@ func TestJobsCannotGainRightsOrLeave(t *testing.T) {
 	}
 }
 
-// A supervisor without the capabilities that open every file stands for root on a file server that does not trust it.
+// A supervisor without the capabilities that bypass file permissions simulates root on a file
+// server that does not trust it.
 func TestProgramInAHomeThatIsClosedToRoot(t *testing.T) {
 	needs.Root(t)
 	setpriv := needs.Program(t, "setpriv", "util-linux")
@@ -169,7 +173,7 @@ func TestProgramInAHomeThatIsClosedToRoot(t *testing.T) {
 			t.Errorf("%s: %+v, %q", argv[0], e, b.log(j.Token))
 		}
 	}
-	root := b.job("1-4", "tool") // the same as root: the test closes what it should
+	root := b.job("1-4", "tool") // control: as root, the same job must fail
 	root.Dir, root.Env = home, []string{"PATH=" + filepath.Dir(tool)}
 	b.start(root)
 	if e := b.wait(root.Token); e.Reason != supervisor.ReasonStartFailed {
@@ -177,13 +181,14 @@ func TestProgramInAHomeThatIsClosedToRoot(t *testing.T) {
 	}
 }
 
-// All of a job is found, frozen and killed, whatever its account.
+// All processes of a job are found, frozen and killed, whatever its account.
 func TestStoppingAnotherAccountsProcesses(t *testing.T) {
 	needs.Root(t)
 	a := someone()
 	b := newBench(t)
 	program := filepath.Join(homeOf(t, a), "program")
-	if err := unix.Link(os.Args[0], program); err != nil { // the test's own directory is closed to others
+	// Others cannot access the test's own directory.
+	if err := unix.Link(os.Args[0], program); err != nil {
 		text, err := os.ReadFile(os.Args[0])
 		if err == nil {
 			err = os.WriteFile(program, text, 0o755)

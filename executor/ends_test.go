@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
-// The ways in which people's scripts end before their work does.
+// The cases are the ways in which users' scripts exit before their work is done.
 func TestARunEndsWhenItsWorkEnds(t *testing.T) {
 	const work = `sleep 1.5; echo trained > "$0"`
 	for _, c := range []struct {
@@ -63,7 +63,7 @@ func TestIdleHelpersAreStoppedAndNamed(t *testing.T) {
 	}
 }
 
-// Whoever cuts off work that goes on in the background is told in the record: it is not complete.
+// If a stop interrupts background work, the exit record shows that the work is incomplete.
 func TestStopOfWorkInTheBackground(t *testing.T) {
 	b := newBench(t)
 	b.start(b.job("1-1", "sh", "-c", `(i=0; while :; do i=$((i+1)); [ $i != 50000 ] || echo works; done) &`))
@@ -116,11 +116,11 @@ sys.exit(p.wait())`}, 0},
 	}
 }
 
-// stirred says whether a process has a signal before it, or has not gone back to sleep after one.
+// stirred reports whether a process has a pending signal, or has not gone back to sleep after one.
 func stirred(pid int) bool {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		return false // a short one that has ended
+		return false // a short-lived process that has exited
 	}
 	asleep := false
 	for line := range strings.Lines(string(status)) {
@@ -138,7 +138,8 @@ func (b *bench) alive(token string) bool {
 	return !ended && err == nil && unix.Kill(b.life(token).Job.PID, 0) == nil
 }
 
-// A program that ends by the signal all the same has not failed: it ends for what it was asked for.
+// A program that dies of the checkpoint signal anyway has not failed. It exits with the reason for
+// which it was signaled.
 func TestADeathByOurRequestIsNoFailure(t *testing.T) {
 	b := newBench(t)
 	b.start(b.job("1-1", "sh", "-c", `trap 'trap - USR1; kill -USR1 $$' USR1; echo ready; while :; do sleep 0.02; done`))
@@ -151,7 +152,7 @@ func TestADeathByOurRequestIsNoFailure(t *testing.T) {
 	}
 }
 
-// Data loaders, the rest of the pipeline and the shell outlive who saves.
+// Data loaders, the rest of the pipeline and the shell outlive the process that saves.
 func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 	for _, c := range []struct{ name, script string }{
 		{"with a helper", `exec "$1" play save "$0"`},
@@ -163,7 +164,7 @@ func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 			b := newBench(t)
 			file := filepath.Join(t.TempDir(), "checkpoint")
 			j := b.job("1-1", "sh", "-c", c.script, file, os.Args[0])
-			j.Grace = time.Hour // the run must end without it
+			j.Grace = time.Hour // the run must exit before the grace period ends
 			b.start(j)
 			b.untilLog("1-1", "ready")
 			if err := b.Stop(t.Context(), "1-1", "enough"); err != nil {
@@ -181,17 +182,19 @@ func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 	}
 }
 
-// A shutdown sends SIGTERM to everybody, in any order: the work goes on later, whoever was first.
+// A shutdown sends SIGTERM to all processes, in any order. The work resumes later, whichever
+// process was signaled first.
 func TestShutdownIsNoFailure(t *testing.T) {
 	for _, c := range []struct {
 		name, script string
 		jobFirst     bool
-		apart        bool // each is gone before the next is told
+		apart        bool // each exits before the next is signaled
 	}{
 		{"the job first", `echo ready; exec sleep 1000`, true, false},
 		{"the job long before", `echo ready; exec sleep 1000`, true, true},
 		{"the supervisor first", `echo ready; exec sleep 1000`, false, false},
-		// These two save until the supervisor is told, too. The other order depends on time: TestShutdownAfterAnExit has a clock for it.
+		// These two keep saving until the supervisor is signaled too. The other order depends on
+		// timing, so TestShutdownAfterAnExit covers it with a fake clock.
 		{"a script that saves and leaves with 0", `trap 'until grep -q stopping "$0"; do sleep 0.01; done; exit 0' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
 		{"one that leaves with another code", `trap 'until grep -q stopping "$0"; do sleep 0.01; done; exit 1' TERM; echo ready; while :; do sleep 0.01; done`, true, false},
 		{"work in the background", `python3 -c 'print("ready", flush=True); import time; time.sleep(1000)' & exit 0`, true, false},
@@ -234,7 +237,7 @@ func TestTrial(t *testing.T) {
 	}
 }
 
-// A killed job leaves files in shared memory, where the next one's data loaders need the room.
+// A killed job leaves files in shared memory, where the next job's data loaders need the space.
 func TestSharedMemoryOfAnEndedRunIsFree(t *testing.T) {
 	b := newBench(t)
 	name := func(what string) string {

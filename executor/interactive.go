@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
-// Terminal gives what leads requests to the terminal of a running attempt.
+// Terminal returns a RoundTripper that routes requests to the terminal of a running attempt.
 func (r *Runner) Terminal(token string) (http.RoundTripper, error) {
 	a, err := r.running(token)
 	if err != nil {
@@ -18,7 +18,7 @@ func (r *Runner) Terminal(token string) (http.RoundTripper, error) {
 	return supervisor.ToTerminal(a.dir, a.rec.Nonce), nil
 }
 
-// Listens says whether a process of a running attempt waits for connections on a port.
+// Listens reports whether a process of a running attempt is listening on a port.
 func (r *Runner) Listens(token string, port uint16) (bool, error) {
 	a, err := r.running(token)
 	if err != nil {
@@ -31,7 +31,8 @@ func (r *Runner) Listens(token string, port uint16) (bool, error) {
 	return supervisor.Listens(life, port), nil
 }
 
-// DialPort connects to a port on which a process of a running attempt listens; supervisor.ErrNotListening if none does.
+// DialPort connects to a port on which a process of a running attempt listens. It returns
+// supervisor.ErrNotListening if none does.
 func (r *Runner) DialPort(ctx context.Context, token string, port uint16) (net.Conn, error) {
 	a, err := r.running(token)
 	if err != nil {
@@ -44,7 +45,8 @@ func (r *Runner) DialPort(ctx context.Context, token string, port uint16) (net.C
 	return supervisor.DialPort(ctx, life, port)
 }
 
-// Use notes that somebody works with an interactive attempt in another way than by its terminal. Others do not mind.
+// Use records activity in an interactive attempt from outside its terminal. It does nothing for
+// other attempts.
 func (r *Runner) Use(ctx context.Context, token string) error {
 	a, err := r.running(token)
 	if err != nil || a.rec.Terminal == nil {
@@ -56,7 +58,7 @@ func (r *Runner) Use(ctx context.Context, token string) error {
 	return nil
 }
 
-// Interactive gives the running attempts in which people work, each with its GPUs.
+// Interactive returns the running interactive attempts, each with its GPUs.
 func (r *Runner) Interactive() map[string][]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

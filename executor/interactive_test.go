@@ -24,7 +24,7 @@ import (
 	"github.com/deveronica/cvlab/executor/terminal"
 )
 
-// screen is a person's side of a terminal.
+// screen is the user's side of a terminal.
 type screen struct {
 	t     *testing.T
 	conn  *websocket.Conn
@@ -33,7 +33,7 @@ type screen struct {
 	exit  *terminal.Exit
 }
 
-// look opens the terminal of an attempt; from is as in the request.
+// look opens the terminal of an attempt. from is appended to the request's query.
 func (b *bench) look(token, from string) *screen {
 	b.t.Helper()
 	to, err := b.Terminal(token)
@@ -74,7 +74,7 @@ func (s *screen) step() error {
 	return nil
 }
 
-// until reads until the screen has shown a text.
+// until reads until the screen has shown text.
 func (s *screen) until(text string) {
 	s.t.Helper()
 	for !strings.Contains(s.shown.String(), text) {
@@ -111,7 +111,8 @@ func (b *bench) shell(token string, limit time.Duration, argv ...string) {
 	b.start(j)
 }
 
-// A person works in a shell: it is a real terminal, goes on where it was after the connection and the daemon were lost, and ends with its code.
+// An interactive shell has a real terminal, resumes at the same position after the connection and
+// the daemon are lost, and reports its exit code.
 func TestTerminal(t *testing.T) {
 	b := newBench(t)
 	b.shell("1-1", 0, "sh", "-i")
@@ -137,14 +138,14 @@ func TestTerminal(t *testing.T) {
 
 	from := s.at
 	_ = s.conn.CloseNow()
-	b, _ = b.again() // another daemon
+	b, _ = b.again() // restart the daemon
 	again := b.look("1-1", "&from="+strconv.FormatInt(from, 10))
 	again.typeIn("echo and $((1+1))\r")
 	again.until("and 2")
 	if strings.Contains(again.shown.String(), "code 130") {
 		t.Error("it was shown again what it had said that it knew")
 	}
-	other := b.look("1-1", "") // somebody who has seen nothing gets the newest part
+	other := b.look("1-1", "") // a new viewer gets the most recent output
 	other.until("and 2")
 	again.typeIn("exit 7\r")
 	if code := again.code(); code != 7 {
@@ -166,7 +167,8 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
-// A program that prints without end waits for who looks on, so that neither memory nor disk fill up and Ctrl-C is heard at once.
+// A program that prints endlessly waits for its viewer, so that neither memory nor disk fills up
+// and Ctrl-C takes effect immediately.
 func TestTerminalWaitsForItsReader(t *testing.T) {
 	b := newBench(t)
 	b.shell("1-1", 0, "sh", "-i")
@@ -178,7 +180,7 @@ func TestTerminalWaitsForItsReader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const most = 2 << 20 // what was read, and twice the window
+	const most = 2 << 20 // the bytes read, plus twice the window
 	pids := append(b.living(), b.life("1-1").Supervisor.PID)
 	var before int64
 	until(t, "the program to wait for its reader", func() bool { // nothing is read meanwhile
@@ -196,16 +198,18 @@ func TestTerminalWaitsForItsReader(t *testing.T) {
 	if s.shown.Len() > most {
 		t.Errorf("%d bytes were shown until Ctrl-C", s.shown.Len())
 	}
-	_ = s.conn.CloseNow() // and nobody holds up a program that nobody looks at
+	_ = s.conn.CloseNow() // without viewers, the program is not blocked
 	s = b.look("1-1", "")
 	s.typeIn("exit\r")
 	s.code()
 }
 
-// asleep says whether all threads of some processes wait for something other than a processor or a disk.
+// asleep reports whether all threads of the given processes are waiting for something other than
+// CPU or disk.
 func asleep(pids []int) bool {
 	for _, pid := range pids {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is right
+		// The pattern is valid.
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
 		for _, thread := range threads {
 			if text, err := os.ReadFile(thread); err == nil && !bytes.Contains(text, []byte("State:\tS")) {
 				return false
@@ -215,7 +219,7 @@ func asleep(pids []int) bool {
 	return true
 }
 
-// Much that is pasted arrives as a whole.
+// A large paste arrives intact.
 func TestTerminalTakesPastes(t *testing.T) {
 	b := newBench(t)
 	b.shell("1-1", 0, "sh", "-c", "stty -icanon -echo; echo ready; head -c 300000 | sha256sum")
@@ -229,7 +233,7 @@ func TestTerminalTakesPastes(t *testing.T) {
 	s.code()
 }
 
-// Nobody works in it: people are warned, and then it ends. What is running in it keeps it.
+// An idle terminal warns its users and then exits. A running computation keeps it alive.
 func TestIdleTerminalEnds(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
@@ -249,7 +253,7 @@ func TestIdleTerminalEnds(t *testing.T) {
 	}
 }
 
-// A port leads to a server of the attempt, and to nobody else's.
+// A port connects to the attempt's own server, and never to another one.
 func TestPorts(t *testing.T) {
 	b := newBench(t)
 	b.start(b.job("1-1", os.Args[0], "play", "serve", "127.0.0.1:0"))
@@ -263,7 +267,7 @@ func TestPorts(t *testing.T) {
 		return uint16(n)
 	}
 	first, second := port("1-1"), port("1-2")
-	mine := httptest.NewServer(http.NotFoundHandler()) // as the node's own
+	mine := httptest.NewServer(http.NotFoundHandler()) // simulates the node's own server
 	defer mine.Close()
 	_, text, _ := net.SplitHostPort(mine.Listener.Addr().String())
 	own, err := strconv.ParseUint(text, 10, 16)

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
-// A link in the place of the exit record is neither believed nor written through: the attempt is lost.
+// A symlink in place of the exit record is neither trusted nor written through, and the attempt is
+// lost.
 func TestJobReplacesItsExitRecord(t *testing.T) {
 	b, other := newBench(t), t.TempDir()
 	if err := supervisor.WriteExit(other, Exit{Token: "1-1", Reason: supervisor.ReasonExited}); err != nil {

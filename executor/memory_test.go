@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// The daemon is protected from the kernel's OOM killer. A job that inherited that would have everything else killed.
+// The daemon is protected from the kernel's OOM killer. If a job inherited that protection, the
+// kernel would kill everything else instead.
 func TestJobIsNotProtectedFromOOM(t *testing.T) {
 	const file = "/proc/self/oom_score_adj"
 	old, err := os.ReadFile(file)
@@ -32,7 +33,7 @@ func TestJobIsNotProtectedFromOOM(t *testing.T) {
 	}
 }
 
-// Where the kernel counts memory for the job's own cgroup, its word decides.
+// If the kernel accounts memory for the job's own cgroup, its OOM count is authoritative.
 func TestKilledForMemory(t *testing.T) {
 	b := newBench(t)
 	file := filepath.Join(t.TempDir(), "go")
@@ -44,7 +45,8 @@ func TestKilledForMemory(t *testing.T) {
 	if err := os.WriteFile(limit, []byte("67108864"), 0); err != nil {
 		t.Fatalf("the memory controller of cgroup v2 cannot be used here: %v", err)
 	}
-	_ = os.WriteFile(filepath.Join(filepath.Dir(limit), "memory.swap.max"), []byte("0"), 0) // not every kernel has swap accounting
+	// Not every kernel has swap accounting.
+	_ = os.WriteFile(filepath.Join(filepath.Dir(limit), "memory.swap.max"), []byte("0"), 0)
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

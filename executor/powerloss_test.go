@@ -11,8 +11,8 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
-// One attempt is prepared and ends, and another is discarded. No power cut leaves a
-// damaged record, loses an exit code, or lets an attempt be prepared twice.
+// One attempt is prepared and finishes, and another is discarded. No power cut leaves a damaged
+// record, loses an exit code, or lets an attempt be prepared twice.
 func TestPowerLossAtEveryStepOfAnAttempt(t *testing.T) {
 	disk := powerloss.New(t)
 	open := func(dir, boot string) (*Runner, error) {

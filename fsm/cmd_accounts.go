@@ -2,54 +2,58 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// AccountRule says under whose Unix account experiments run, on machines whose node runs as root. Where it does not, they have its account.
+// AccountRule specifies the Unix account that experiments run under on machines whose node runs as
+// root. On other machines they run under the node's account.
 type AccountRule string
 
-// The rules.
+// Values of AccountRule.
 const (
-	AccountOfNode   AccountRule = "node"   // that of the node: root
-	AccountOfPerson AccountRule = "person" // that of the person who has submitted it
+	AccountOfNode   AccountRule = "node"   // the node's account, root
+	AccountOfPerson AccountRule = "person" // the submitter's account
 )
 
-// VersionOfAccounts is from when on a cluster has a rule for accounts. What was founded before keeps the node's.
+// VersionOfAccounts is the state version that introduced account rules. Clusters created earlier
+// keep AccountOfNode.
 const VersionOfAccounts = 5
 
-// IDRange are user IDs, from the first to the last.
+// IDRange is an inclusive range of user IDs.
 type IDRange struct {
 	First uint32 `json:"first"`
 	Last  uint32 `json:"last"`
 }
 
-// usualIDs are for people without an account. Nothing else gives them out: distributions, systemd and most directories stay below, and so do the
-// subordinate IDs of containers.
+// usualIDs returns the default ID range for users without an account. Nothing else allocates it:
+// distributions, systemd, most directory services and the subordinate IDs of containers all stay
+// below it.
 func usualIDs() IDRange { return IDRange{2_100_000_000, 2_100_099_999} }
 
-// othersIDs are what something else gives out, by login.defs(5), systemd's UIDS-GIDS, SSSD, FreeIPA and Podman.
+// othersIDs returns the ranges that other software allocates, according to login.defs(5), systemd's
+// UIDS-GIDS, SSSD, FreeIPA and Podman.
 func othersIDs() []IDRange {
 	return []IDRange{
-		{0, 65_535},                    // the system, people, services, and nobody
-		{100_000, 2_000_200_000},       // subordinate IDs, containers, and what directories give to the people of Active Directory
-		{2_147_352_576, 2_147_418_111}, // systemd's, for files of other machines
-		{2_147_483_647, ^uint32(0)},    // Podman's containers, and what programs take for negative
+		{0, 65_535},                    // system, users, services and "nobody"
+		{100_000, 2_000_200_000},       // subordinate IDs, containers, Active Directory users
+		{2_147_352_576, 2_147_418_111}, // systemd's range for files of other machines
+		{2_147_483_647, ^uint32(0)},    // Podman containers, and IDs misread as negative
 	}
 }
 
-// accountSettings are a part of the state's meta record.
+// accountSettings is part of the state's meta record.
 type accountSettings struct {
 	Rule    AccountRule `json:"account_rule,omitempty"`
-	IDs     IDRange     `json:"ids,omitzero"`       // the usual ones if not set
-	NextID  uint32      `json:"next_id,omitempty"`  // none below it in the range is free
+	IDs     IDRange     `json:"ids,omitzero"`       // usualIDs if unset
+	NextID  uint32      `json:"next_id,omitempty"`  // no lower ID in the range is free
 	MayGain bool        `json:"may_gain,omitempty"` // see RunAs
 }
 
-// AccountSettings say as whom experiments run.
+// AccountSettings specifies the accounts that experiments run under.
 type AccountSettings struct {
 	Rule    AccountRule
 	IDs     IDRange
 	MayGain bool
 }
 
-// Accounts says as whom experiments run.
+// Accounts returns the account settings, with defaults applied.
 func (v View) Accounts() AccountSettings {
 	s := AccountSettings{Rule: v.meta.Rule, IDs: v.meta.IDs, MayGain: v.meta.MayGain}
 	if s.Rule == "" {
@@ -61,7 +65,8 @@ func (v View) Accounts() AccountSettings {
 	return s
 }
 
-// SetAccounts changes as whom experiments run that start from now on; what is not given stays as it is.
+// SetAccounts changes the account settings for experiments that start from now on. Unset fields are
+// left unchanged.
 type SetAccounts struct {
 	Rule    AccountRule `json:"rule,omitempty"`
 	IDs     *IDRange    `json:"ids,omitempty"`
@@ -98,32 +103,34 @@ func (c *SetAccounts) apply(t *tx) Result {
 	return ok()
 }
 
-// Person is what the cluster keeps of somebody who has submitted experiments, or whom an administrator has given an account. It stays for ever:
-// files belong to the ID.
+// Person is the record of a user who has submitted experiments or whom an administrator has
+// assigned an account. It is never deleted, because the ID owns files.
 type Person struct {
 	Name string `json:"name"`
-	// ID is a user ID for machines that know no account of theirs; 0 until an experiment of theirs was assigned under the rule person.
+	// ID is the user ID for machines on which the user has no account. It is 0 until one of their
+	// experiments is assigned under AccountOfPerson.
 	ID uint32 `json:"id,omitempty"`
-	// Account is the name of their Unix account; empty: their own name.
+	// Account is the name of the user's Unix account. Empty means the user's own name.
 	Account string `json:"account,omitempty"`
 	MayGain bool   `json:"may_gain,omitempty"` // see RunAs
-	// Subject is the identity with which they sign in; see Identity. SignsInAs is the e-mail address
-	// whose next verified login sets it.
+	// Subject is the identity that the user signs in with; see Identity. SignsInAs is the e-mail
+	// address whose next verified login sets it.
 	Subject   string `json:"subject,omitempty"`
 	SignsInAs string `json:"signs_in_as,omitempty"`
-	// Blocked keeps that account out: an administrator has removed the person.
+	// Blocked prevents that identity from signing in, because an administrator has removed the
+	// user.
 	Blocked bool `json:"blocked,omitempty"`
-	// Removed keeps their experiments out of the queue until they are granted access again.
+	// Removed keeps the user's experiments out of the queue until the user is granted access again.
 	Removed bool `json:"removed,omitempty"`
 	// SelfNamed means that the name came from the identity provider, not from an administrator, so
 	// it does not select a Unix account.
 	SelfNamed bool `json:"self_named,omitempty"`
 }
 
-// Person gives what is known of a person, nil for nothing.
+// Person returns a user's record, or nil if there is none.
 func (v View) Person(name string) *Person { return v.people.get(name) }
 
-// SetPerson changes the account of a person; nil means unchanged.
+// SetPerson changes a user's account. Nil fields are left unchanged.
 type SetPerson struct {
 	Name    string  `json:"name"`
 	Account *string `json:"account,omitempty"`
@@ -172,7 +179,7 @@ func (c *SetPerson) apply(t *tx) Result {
 	return ok()
 }
 
-// person gives a copy to change.
+// person returns a mutable copy of a user's record.
 func (t *tx) person(name string) *Person {
 	if p := t.view().Person(name); p != nil {
 		changed := *p
@@ -181,12 +188,14 @@ func (t *tx) person(name string) *Person {
 	return &Person{Name: name}
 }
 
-// RunAs says under which account the processes of an attempt run, on all its machines.
+// RunAs specifies the account that an attempt's processes run under, on all its machines.
 type RunAs struct {
-	// Account is what an administrator has said; empty: the account with the person's name, or where there is none, a user with ID.
+	// Account is the account set by an administrator. If empty, the account with the user's name is
+	// used, or ID if there is no such account.
 	Account string `json:"account,omitempty"`
-	ID      uint32 `json:"id,omitempty"` // 0 when all are given out
-	// MayGain lets setuid programs give the experiment further rights, as rootless containers need.
+	ID      uint32 `json:"id,omitempty"` // 0 if the range is exhausted
+	// MayGain allows the experiment to gain privileges through setuid programs, which rootless
+	// containers require.
 	MayGain bool `json:"may_gain,omitempty"`
 	// OnlyID means that the attempt runs with ID even where an account has the user's name.
 	OnlyID bool `json:"only_id,omitempty"`
@@ -195,7 +204,7 @@ type RunAs struct {
 // OnlyID reports whether the user's experiments run with their ID on every machine.
 func (p *Person) OnlyID() bool { return p.SelfNamed && p.Account == "" }
 
-// runAs decides for a person's next attempt; nil for the node's own account.
+// runAs returns the account for a user's next attempt, or nil for the node's own account.
 func (t *tx) runAs(user string) *RunAs {
 	if t.meta.Rule != AccountOfPerson {
 		return nil
@@ -209,7 +218,7 @@ func (t *tx) runAs(user string) *RunAs {
 	return &RunAs{Account: p.Account, ID: p.ID, MayGain: p.MayGain || t.meta.MayGain, OnlyID: p.OnlyID()}
 }
 
-// freeID gives a user ID that nobody has had, 0 if there is none.
+// freeID allocates a user ID that has never been used. It returns 0 if there is none.
 func (t *tx) freeID() uint32 {
 	ids := t.view().Accounts().IDs
 	given := map[uint32]bool{}
@@ -225,5 +234,6 @@ func (t *tx) freeID() uint32 {
 	return 0
 }
 
-// forgottenIDs is how many IDs are passed over when the state may have gone back: it may not know the last ones that it gave.
+// forgottenIDs is the number of IDs to skip when the state may have been rolled back and may have
+// lost its latest allocations.
 const forgottenIDs = 1000

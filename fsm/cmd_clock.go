@@ -7,10 +7,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfClock is from when on the state's own time can be set back, and tokens end by the time of the entry alone.
+// VersionOfClock is the state version from which the state's time can be set back, and tokens
+// expire by the entry's time alone.
 const VersionOfClock = 4
 
-// expired says whether a token is past its time. A state that is dated ahead lets none end early.
+// expired reports whether a token has expired. A state whose time is ahead does not expire tokens
+// early.
 func (t *tx) expired(a *Access) bool {
 	if t.meta.version() >= VersionOfClock {
 		return a.Expired(t.at)
@@ -18,16 +20,19 @@ func (t *tx) expired(a *Access) bool {
 	return a.Expired(t.now)
 }
 
-// farAhead is how far ahead the state's own time is set back from; it stands still until the clocks have come to a smaller lead.
+// farAhead is the lead beyond which the state's time is set back. With a smaller lead, the state's
+// time pauses until the clocks catch up.
 const farAhead = time.Minute
 
-// DatedAhead says that the state's own time is so far ahead of what the machines' clocks show that the leader sets it back.
+// DatedAhead reports whether the state's time is so far ahead of now that the leader should set it
+// back.
 func (v View) DatedAhead(now time.Time) bool {
 	return v.Version() >= VersionOfClock && v.Time().Sub(now) > farAhead
 }
 
-// SetClock sets the state's own time back to its entry's, and with it all that was dated since it ran ahead. Before leaders dated the
-// entries, one machine that believed it was years later was enough to take the state there.
+// SetClock sets the state's time back to the entry's time, along with all timestamps recorded while
+// it was ahead. In versions where the leader did not stamp entries, a single machine whose clock
+// was years ahead could advance the state that far.
 type SetClock struct{}
 
 // Kind implements Command.
@@ -37,7 +42,7 @@ func (*SetClock) since() int { return VersionOfClock }
 
 func (*SetClock) apply(t *tx) Result {
 	if t.at.IsZero() || !t.view().DatedAhead(t.at) {
-		return refuse(Conflict, message.New("state.clock_not_ahead")) // repeated
+		return refuse(Conflict, message.New("state.clock_not_ahead")) // a duplicate
 	}
 	t.was = t.meta.Time.Time()
 	t.redate(redating{to: t.at, back: t.was.Sub(t.at)})
@@ -45,8 +50,9 @@ func (*SetClock) apply(t *tx) Result {
 	return ok()
 }
 
-// redating moves times that lie after to back by the same length, so that order and durations stay. None goes back to before the newest
-// experiment with a right date. When files were written stays as their machine's clock said: it is compared with other files there.
+// redating moves all times later than to back by the same amount, which preserves order and
+// durations. No time moves before the newest correctly dated experiment. File write times stay as
+// their machine's clock reported them, because they are compared with other files on that machine.
 type redating struct {
 	to     time.Time
 	back   time.Duration
@@ -65,7 +71,7 @@ func (r *redating) move(times ...*time.Time) {
 	}
 }
 
-// took says whether anything was moved since it was asked last.
+// took reports whether any time was moved since the last call.
 func (r *redating) took() bool {
 	moved := r.moved
 	r.moved = false
@@ -73,11 +79,11 @@ func (r *redating) took() bool {
 }
 
 func (t *tx) redate(r redating) {
-	old := t.tables // what is walked does not change
+	old := t.tables // iterate over an immutable copy
 	for _, x := range old.experiments.all() {
 		e := *x
 		if e.Origin == "" && !e.CreatedAt.After(r.to) {
-			r.newest = e.CreatedAt // their dates grow with their numbers
+			r.newest = e.CreatedAt // creation times increase with IDs
 		}
 		e.Lacks = slices.Clone(x.Lacks)
 		for i := range e.Lacks {
@@ -141,7 +147,8 @@ func (t *tx) redateMachines(r redating, old tables) {
 		if r.move(&a.CreatedAt); !r.took() {
 			continue
 		}
-		if !a.ExpiresAt.IsZero() && life > 0 { // else its maker's clock was right, and only the state's was not
+		// Otherwise the issuer's clock was right and only the state's was wrong.
+		if !a.ExpiresAt.IsZero() && life > 0 {
 			a.ExpiresAt = a.CreatedAt.Add(life)
 		}
 		t.put(&a)

@@ -36,7 +36,7 @@ func TestStamp(t *testing.T) {
 	}
 }
 
-// dated finds all times in a snapshot: as text, and as nanoseconds since 1970.
+// dated matches all timestamps in a snapshot, as text or as Unix nanoseconds.
 var dated = regexp.MustCompile(`"(\w+)":(?:"(\d{4}-\d\d-\d\dT[0-9:.]+Z)"|(\d{19}))`)
 
 func later(a, b time.Time) time.Time {
@@ -46,7 +46,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// A random history is taken eleven years ahead in its middle by one wrong clock, goes on so for a while, and is set right.
+// A wrong clock moves a random history eleven years ahead at its midpoint. The history continues
+// for a while, and then the clock is corrected.
 func TestSetClockLeavesNothingAhead(t *testing.T) {
 	const ahead = 11 * 365 * 24 * time.Hour
 	for seed := range 40 {
@@ -83,9 +84,9 @@ func TestSetClockLeavesNothingAhead(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					// What will be, such as the end of a wait, is as far ahead as before.
+					// Future times, such as the end of a wait, stay as far ahead as before.
 					if m[1] == "written" || m[1] == "resumed_at" {
-						continue // by the clock of a machine
+						continue // these use a machine's clock
 					}
 					if m[1] != "not_before" && at.After(l.now) || at.After(l.now.Add(time.Hour)) {
 						t.Errorf("%s is %v, %v ahead: %s", m[1], at, at.Sub(l.now), line)
@@ -113,7 +114,8 @@ func TestSetClockLeavesNothingAhead(t *testing.T) {
 	}
 }
 
-// Who repeats a request after the clock was set right still gets the first answer, and the key is forgotten a week later.
+// A request that is repeated after a SetClock still gets the original response, and its key expires
+// a week later.
 func TestKeysSurviveSetClock(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	l.now = l.now.Add(11 * 365 * 24 * time.Hour)

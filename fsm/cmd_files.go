@@ -6,22 +6,25 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfFiles is from when on the state knows how much the files of runs take, and has them deleted.
+// VersionOfFiles is the state version from which the state tracks the size of run files and
+// supports deleting them.
 const VersionOfFiles = 6
 
-// FilesDeleted says when and why a run's files were deleted. What the state knows of the run stays.
+// FilesDeleted records when and why a run's files were deleted. The run's record is retained.
 type FilesDeleted struct {
 	At time.Time `json:"at"`
-	By string    `json:"by,omitempty"` // empty when their keep time was over
-	// Bytes is how much they took.
+	By string    `json:"by,omitempty"` // empty if the retention period expired
+	// Bytes is the size of the deleted files.
 	Bytes uint64 `json:"bytes,omitempty"`
 }
 
-// DeleteFiles has all machines delete what runs have written. Each machine does its part as soon as it knows of it.
+// DeleteFiles deletes the files of runs on all machines. Each machine deletes its part as soon as
+// it learns of the command.
 type DeleteFiles struct {
 	Experiments []uint64 `json:"experiments"`
-	// Expired says that their keep time was over in the state as it was at this log index. A run that was changed since, such as one that somebody
-	// has tagged, keeps its files; so do all when a keep time was changed.
+	// Expired, if nonzero, is the log index at which the runs' retention period was found to have
+	// expired. A run that has changed since, for example by being tagged, keeps its files. All runs
+	// do if a retention period has changed.
 	Expired uint64 `json:"expired,omitempty"`
 }
 
@@ -52,7 +55,8 @@ func (c *DeleteFiles) apply(t *tx) Result {
 	})
 }
 
-// dropFiles notes of all attempts so far that their files are deleted. Later ones have files of their own.
+// dropFiles marks the files of all existing attempts as deleted. Later attempts have their own
+// files.
 func (t *tx) dropFiles(e *Experiment) {
 	e.DiskBytes = 0
 	for a := range t.view().Attempts(e.ID) {
@@ -68,7 +72,8 @@ func (t *tx) dropFiles(e *Experiment) {
 	}
 }
 
-// KeepsFiles says why the files of an experiment cannot be deleted, nothing if they can; users are FileUsers.
+// KeepsFiles returns the reason why an experiment's files cannot be deleted, or the zero message if
+// they can. users is the result of FileUsers.
 func (v View) KeepsFiles(e *Experiment, users map[uint64]uint64) message.Message {
 	switch {
 	case !e.Status.Ended():
@@ -83,15 +88,15 @@ func (v View) KeepsFiles(e *Experiment, users map[uint64]uint64) message.Message
 	return message.Message{}
 }
 
-// HasFiles says whether an experiment has ended and has files that somebody could delete.
+// HasFiles reports whether an experiment has ended and has files that could be deleted.
 func (e *Experiment) HasFiles() bool {
 	return e.Status.Ended() && e.Attempts > 0 && e.FilesDeleted == nil
 }
 
-// FileUsers gives for each run whose files may still be needed one that waits or runs and needs them: because it starts after it, or was given files
-// of it.
+// FileUsers maps each run whose files may still be needed to a queued or running experiment that
+// needs them, because it starts after that run or uses its files.
 func (v View) FileUsers() map[uint64]uint64 {
-	v = v.whole() // hidden runs need files, too
+	v = v.whole() // hidden runs need files too
 	users, seen := map[uint64]uint64{}, map[uint64]bool{}
 	for _, status := range []Status{Running, Pending, Held} {
 		for e := range v.ByStatus(status) {
@@ -109,19 +114,19 @@ func (v View) FileUsers() map[uint64]uint64 {
 	return users
 }
 
-// ReportSizes tells how much the files take that attempts have written on one machine.
+// ReportSizes reports the size of the files that attempts have written on one machine.
 type ReportSizes struct {
 	Node string    `json:"node"`
 	Runs []RunSize `json:"runs"`
 }
 
-// RunSize is the size of what one attempt has written, without copies on other machines.
+// RunSize is the size of one attempt's files, excluding copies on other machines.
 type RunSize struct {
 	Token Token  `json:"token"`
 	Bytes uint64 `json:"bytes"`
 }
 
-// MaxRunSizes is how many attempts one ReportSizes may name.
+// MaxRunSizes is the maximum number of attempts in one ReportSizes.
 const MaxRunSizes = 500
 
 // Kind implements Command.
@@ -137,7 +142,7 @@ func (c *ReportSizes) apply(t *tx) Result {
 	for _, s := range c.Runs {
 		a := t.view().Attempt(s.Token)
 		if a == nil || a.Rank(c.Node) < 0 || a.FilesDeleted {
-			continue // it was forgotten, or deleted while it was measured
+			continue // unknown, or deleted while being measured
 		}
 		a = a.clone()
 		a.measured(a.Rank(c.Node), s.Bytes)
@@ -156,7 +161,7 @@ func (c *ReportSizes) apply(t *tx) Result {
 	return r
 }
 
-// measured notes how much the files of a rank take.
+// measured records the size of a rank's files.
 func (a *Attempt) measured(rank int, bytes uint64) {
 	if len(a.Gang) == 0 {
 		a.DiskBytes, a.DiskFinal = bytes, !a.Open()
@@ -170,7 +175,8 @@ func (a *Attempt) measured(rank int, bytes uint64) {
 	}
 }
 
-// DiskOf is how much the files of a person's runs take, or of a project's, in bytes; empty means of all.
+// DiskOf returns the size in bytes of the run files of a user and project. An empty user or project
+// matches all.
 func (v View) DiskOf(user, project string) (bytes uint64) {
 	for e := range v.whole().Experiments() {
 		if (user == "" || e.User == user) && (project == "" || e.Project == project) {

@@ -2,18 +2,20 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfGroups is from when on submissions may share an entry of the log.
+// VersionOfGroups is the state version from which submissions may share a log entry.
 const VersionOfGroups = 9
 
-// MaxGroup is how many submissions share one entry at most.
+// MaxGroup is the maximum number of submissions in one entry.
 const MaxGroup = 128
 
-// Group is submissions that arrived together. They are applied in their order, each as if it were an entry of its own with the group's
-// time and log index. So one that is refused or repeated stops no other. Result.Group has their answers.
+// Group holds submissions that arrived together. They are applied in order, each as if it were a
+// separate entry with the group's time and log index, so a rejected or duplicate submission does
+// not affect the others. Result.Group holds their results.
 type Group struct {
 	Submissions []Grouped `json:"submissions"`
-	// Compress lets Encode compress the entry. Submissions that arrive together mostly come from one script and differ in a few values, and
-	// the log's file writes its last entries again with each new one.
+	// Compress allows Encode to compress the entry. Submissions that arrive together usually come
+	// from one script and differ in only a few values, and the log file rewrites its last entries
+	// with each new one.
 	Compress bool `json:"-" since:"10"`
 }
 
@@ -23,7 +25,8 @@ type Grouped struct {
 	Key        string `json:"key,omitempty"`
 	Experiment uint64 `json:"experiment,omitempty"`
 	Assistant  string `json:"assistant,omitempty"`
-	// Digest is that of Submit.Measure. Without it, each replica encodes the submission to compute it.
+	// Digest is the digest from Submit.Measure. Without it, each replica encodes the submission to
+	// compute it.
 	Digest []byte `json:"digest,omitempty" since:"10"`
 	Submit
 }
@@ -33,7 +36,8 @@ func (*Group) Kind() string { return "group" }
 
 func (*Group) since() int { return VersionOfGroups }
 
-// Submit refuses before it writes anything. That lets all submissions change the same copy of the tables, which is most of the saving.
+// Submit rejects a submission before it writes anything. All submissions can therefore share one
+// copy of the tables, which accounts for most of the savings.
 func (c *Group) apply(t *tx) Result {
 	if len(c.Submissions) == 0 || len(c.Submissions) > MaxGroup {
 		return refuse(Invalid, message.New("state.group_size", "most", MaxGroup))
@@ -49,6 +53,6 @@ func (c *Group) apply(t *tx) Result {
 			taken++
 		}
 	}
-	t.repeat = taken == 0 // then it leaves no trace, like each of them alone
+	t.repeat = taken == 0 // then, like each submission alone, it leaves no trace
 	return all
 }

@@ -20,7 +20,7 @@ func (l *lab) group(all ...fsm.Grouped) []fsm.Result {
 	return l.ok(&fsm.Group{Submissions: all}).Group
 }
 
-// groupLog has a group with each kind of answer.
+// groupLog returns a log with a group that produces each kind of result.
 func groupLog(t *testing.T) [][]byte {
 	l := foundedAs(t, fsm.VersionOfGroups)
 	first := l.apply(fsm.Entry{By: "ana", Key: "before", Command: &fsm.Submit{Spec: sweep(1)}})

@@ -9,23 +9,25 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Keep is how long the files of runs are kept after their end: a duration as time.Duration writes it, KeepForever, or "" for what is usual: in a
-// project the cluster's default, and there for ever.
+// Keep is the retention period of run files, counted from the run's end: a duration in
+// time.Duration's format, KeepForever, or "" for the default. A project defaults to the cluster's
+// setting, and the cluster to forever.
 type Keep string
 
 const (
-	// KeepForever keeps files until somebody deletes them.
+	// KeepForever retains files until a user deletes them.
 	KeepForever Keep = "forever"
-	// KeepTag is the tag of runs whose files are kept whatever their project says.
+	// KeepTag marks runs whose files are retained regardless of their project's retention period.
 	KeepTag = "keep"
-	// KeepNotice is how long files stay at least when what has kept them is over: a keep time or a tag was changed, or another run has become the
-	// best. People need time to tag what they want to keep.
+	// KeepNotice is the minimum time that files are retained after they lose their protection,
+	// because a retention period or tag changed or another run became the best. It leaves users
+	// time to tag the runs that they want to keep.
 	KeepNotice = 7 * 24 * time.Hour
-	// MinKeep is the shortest keep time.
+	// MinKeep is the shortest retention period.
 	MinKeep = 24 * time.Hour
 )
 
-// Time is the keep time as a duration, 0 for ever.
+// Time returns the retention period as a duration, or 0 for forever.
 func (k Keep) Time() time.Duration {
 	d, err := time.ParseDuration(string(k))
 	if err != nil {
@@ -41,14 +43,14 @@ func (k Keep) malformed() message.Message {
 	return message.New("state.keep_invalid", "keep", string(k))
 }
 
-// Keeping is a keep time, and since when it counts.
+// Keeping is a retention period and the time at which it took effect.
 type Keeping struct {
 	Keep Keep `json:"keep,omitempty"`
-	// KeepSince is also when the metric was changed by which the best run is found.
+	// KeepSince is also updated when the metric that determines the best run changes.
 	KeepSince time.Time `json:"keep_since,omitzero"`
 }
 
-// SetKeep changes the keep time of projects that have none of their own.
+// SetKeep changes the retention period of projects that have none of their own.
 type SetKeep struct {
 	Keep Keep `json:"keep"`
 }
@@ -68,7 +70,7 @@ func (c *SetKeep) apply(t *tx) Result {
 	return ok()
 }
 
-// keepAnew has the keep time of a project count anew when that, or what is best in it, was changed.
+// keepAnew resets a project's KeepSince if its retention period, metric or goal has changed.
 func (t *tx) keepAnew(p *Project, old *Project) {
 	if old == nil {
 		old = &Project{}
@@ -79,40 +81,42 @@ func (t *tx) keepAnew(p *Project, old *Project) {
 	p.KeepSince, t.meta.KeepIndex = t.now, t.index
 }
 
-// DefaultKeep is the keep time of projects that have none of their own.
+// DefaultKeep returns the retention period of projects that have none of their own.
 func (v View) DefaultKeep() Keep { return cmp.Or(v.meta.Keep, KeepForever) }
 
-// Kept is why a run's files stay though its project has a keep time.
+// Kept is the reason why a run's files are exempt from its project's retention period.
 type Kept string
 
-// The reasons.
+// Values of Kept.
 const (
 	KeptByTag    Kept = "tag"
 	KeptAsBest   Kept = "best"
 	KeptImported Kept = "imported"
 )
 
-// Expiries tells when the files of runs are deleted because their keep time is over. It belongs to one view and to one goroutine.
+// Expiries computes when the retention period of run files expires. It is tied to one view and is
+// not safe for concurrent use.
 type Expiries struct {
 	view     View
 	projects map[string]*projectExpiry
 }
 
-// Expiries makes an Expiries of this view.
+// Expiries returns an Expiries for this view.
 func (v View) Expiries() *Expiries {
 	return &Expiries{view: v.whole(), projects: map[string]*projectExpiry{}}
 }
 
-// projectExpiry is what has to be known of a project.
+// projectExpiry holds the retention data of one project.
 type projectExpiry struct {
-	keep  time.Duration // 0: for ever
+	keep  time.Duration // 0 means forever
 	since time.Time
 	best  uint64 // the best run that has files; 0 for none
-	// surpassed is when those that were the best once were no longer.
+	// surpassed records when each former best run was surpassed.
 	surpassed map[uint64]time.Time
 }
 
-// Of says when the files of a run are deleted; zero for never. Where the project has a keep time and these files stay all the same, it says why.
+// Of returns the time at which a run's files will be deleted, or zero for never. If the files are
+// exempt from the project's retention period, it also returns the reason.
 func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 	if !e.HasFiles() || e.Hidden {
 		return time.Time{}, ""
@@ -123,7 +127,7 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 		return time.Time{}, ""
 	case slices.Contains(e.Tags, KeepTag):
 		return time.Time{}, KeptByTag
-	case e.Origin != "": // it may have ended years before it came here
+	case e.Origin != "": // it may have ended years before it was imported
 		return time.Time{}, KeptImported
 	case e.ID == p.best:
 		return time.Time{}, KeptAsBest
@@ -137,7 +141,8 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 	return at, ""
 }
 
-// Expired gives the runs whose files are to be deleted at a time, at most so many; what something that waits or runs may need stays.
+// Expired returns up to most runs whose files have expired at now. It skips runs that a queued or
+// running experiment may need.
 func (x *Expiries) Expired(now time.Time, most int) (list []uint64) {
 	users := x.view.FileUsers()
 	for e := range x.view.Experiments() {
@@ -174,7 +179,8 @@ func (x *Expiries) project(name string) *projectExpiry {
 	return p
 }
 
-// findBest goes through the runs in the order in which they ended, since each was the best only until a better one came.
+// findBest visits the runs in the order in which they ended, since each was the best only until a
+// better one ended.
 func (p *projectExpiry) findBest(v View, said *Project) {
 	var ended []*Experiment
 	for e := range v.Experiments() {
@@ -185,7 +191,8 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.EndedAt.Compare(b.EndedAt) })
 	best := math.NaN()
 	for _, e := range ended {
-		value := e.Results.Figure(string(said.Goal), said.Metric) // the goals are named as the extremes are
+		// Goals have the same names as the extremes.
+		value := e.Results.Figure(string(said.Goal), said.Metric)
 		if math.IsNaN(value) || p.best != 0 && (value == best || (value < best) != (said.Goal == Min)) {
 			continue
 		}

@@ -14,10 +14,10 @@ import (
 
 const day = 24 * time.Hour
 
-// calendar is a lab in which each night the files go whose keep time is over.
+// calendar is a lab that deletes expired files every night.
 type calendar struct {
 	*lab
-	deleted map[uint64]int // day by experiment
+	deleted map[uint64]int // day of deletion, by experiment
 }
 
 func newCalendar(t fataler) *calendar {
@@ -26,7 +26,7 @@ func newCalendar(t fataler) *calendar {
 
 func (c *calendar) today() int { return int(c.now.Sub(epoch) / day) }
 
-// ends runs an experiment to its end today.
+// ends runs an experiment to completion on the current day.
 func (c *calendar) ends(loss float64) uint64 {
 	c.t.Helper()
 	id := c.submit(1)[0]
@@ -36,7 +36,7 @@ func (c *calendar) ends(loss float64) uint64 {
 	return id
 }
 
-// night lets a day pass, and does what the leader does.
+// night advances the clock by a day and deletes expired files, as the leader does.
 func (c *calendar) night() {
 	c.t.Helper()
 	c.now = c.now.Add(day)
@@ -54,7 +54,8 @@ func (c *calendar) until(day int) {
 	}
 }
 
-// Files go when their keep time is over, but not those of the best run, of tagged and of needed ones, and never without notice.
+// Files are deleted when their retention period expires, but never without notice. The best run,
+// tagged runs and runs that others need are exempt.
 func TestKeepTimes(t *testing.T) {
 	c := newCalendar(t)
 	c.ok(&fsm.SetProject{Name: "p", Metric: ptr("loss"), Goal: ptr(fsm.Min)})
@@ -65,7 +66,7 @@ func TestKeepTimes(t *testing.T) {
 	c.ok(&fsm.SetKeep{Keep: "720h"}) // the old ones get a week
 	late := c.ends(.4)
 	c.until(150)
-	better := c.ends(.1) // from now on the former best one has a week
+	better := c.ends(.1) // the former best run now has a week
 	c.until(160)
 	c.ok(&fsm.Annotate{Experiments: []uint64{tagged}, Tags: ptr([]string{})})
 	c.ok(&fsm.Cancel{Experiments: waits})
@@ -82,12 +83,13 @@ func TestKeepTimes(t *testing.T) {
 	}
 }
 
-// Whatever people change: what goes has ended long enough ago, was announced a week before, and is neither tagged nor the best.
+// Whatever users change, files are deleted only if their run ended long enough ago and is neither
+// tagged nor the best, and the deletion was announced a week earlier.
 func TestNoFilesGoWithoutNotice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCalendar(t)
 		keeps := rapid.SampledFrom([]fsm.Keep{"", fsm.KeepForever, "24h", "240h", "720h"})
-		announced := map[uint64][]time.Time{} // for each day, from the first
+		announced := map[uint64][]time.Time{} // per day, starting with the first
 		for range 60 {
 			v := c.state.View()
 			switch rapid.IntRange(0, 9).Draw(t, "today") {
@@ -133,7 +135,7 @@ func TestNoFilesGoWithoutNotice(t *testing.T) {
 	})
 }
 
-// keepsBest says that a project with a goal never loses the best run that had files before.
+// keepsBest checks that a project with a goal never loses the files of its previously best run.
 func (c *calendar) keepsBest(before fsm.View) {
 	p := before.Project("p")
 	if p == nil || p.Metric == "" {

@@ -8,13 +8,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfLimits is from when on people and projects have limits.
+// VersionOfLimits is the state version that introduced limits for users and projects.
 const VersionOfLimits = 6
 
 // Unlimited is a limit that allows any amount.
 const Unlimited = -1
 
-// Subject is whom a limit is for: one person, or one project with all who work in it. With neither it is each person who has no limit of their own.
+// Subject identifies the target of a limit: one user, or one project across all its users. The zero
+// value means each user who has no limit of their own.
 type Subject struct {
 	User    string `json:"user,omitempty"`
 	Project string `json:"project,omitempty"`
@@ -24,14 +25,16 @@ func (s Subject) compare(o Subject) int {
 	return cmp.Or(strings.Compare(s.User, o.User), strings.Compare(s.Project, o.Project))
 }
 
-// Limit is what a subject may use at once. For a person, what is not set is as for each person; else it is not limited.
+// Limit specifies the resources that a subject may use at one time. A user's unset fields fall back
+// to the default for each user. Other unset fields are unlimited.
 type Limit struct {
 	Subject
 	GPUs *int64 `json:"gpus,omitempty"`
-	// Waiting is how many of their experiments may wait, the held ones included.
+	// Waiting is the maximum number of queued experiments, including held ones.
 	Waiting *int64 `json:"waiting,omitempty"`
 	Disk    *int64 `json:"disk,omitempty"` // bytes
-	// Urgent says whether a person who is no administrator may give experiments the priority urgent, and move them past those of others.
+	// Urgent specifies whether a user who is not an administrator may set the priority urgent and
+	// move experiments past those of other users.
 	Urgent *bool `json:"urgent,omitempty"`
 }
 
@@ -39,7 +42,7 @@ func (l *Limit) empty() bool {
 	return l.GPUs == nil && l.Waiting == nil && l.Disk == nil && l.Urgent == nil
 }
 
-// The fields of a limit, as SetLimit.Unset names them.
+// Names of a limit's fields, as used in SetLimit.Unset.
 const (
 	LimitGPUs    = "gpus"
 	LimitWaiting = "waiting"
@@ -50,7 +53,8 @@ const (
 // LimitFields lists the fields of a limit.
 func LimitFields() []string { return []string{LimitGPUs, LimitWaiting, LimitDisk, LimitUrgent} }
 
-// SetLimit changes the limit of a subject; what is neither set nor named in Unset stays as it is. A limit of which nothing is set is removed.
+// SetLimit changes a subject's limit. Fields that are neither set nor listed in Unset are left
+// unchanged. A limit with no fields set is removed.
 type SetLimit struct {
 	Limit Limit    `json:"limit"`
 	Unset []string `json:"unset,omitempty"`
@@ -109,28 +113,32 @@ func (c *SetLimit) apply(t *tx) Result {
 	return ok()
 }
 
-// Bound is a limit in force.
+// Bound is an effective limit.
 type Bound struct {
 	Most int64 // or Unlimited
-	// Of is whose limit it is: for a person their own, or that of each person.
+	// Of is the subject that the limit was set for: for a user, either that user or the default for
+	// each user.
 	Of Subject
 }
 
-// Allows says whether so much is within the limit.
+// Allows reports whether amount is within the limit.
 func (b Bound) Allows(amount int64) bool { return b.Most == Unlimited || amount <= b.Most }
 
-// Limits are the limits in force for a person or a project.
+// Limits holds the effective limits of a user or project.
 type Limits struct {
 	GPUs, Waiting, Disk Bound
-	// Urgent is the right that Limit.Urgent is about. Administrators have it without; a project never does.
+	// Urgent is the permission described at Limit.Urgent. Administrators have it regardless, and a
+	// project never has it.
 	Urgent bool
 }
 
-// LimitsOf gives the limits in force for a person or a project, or with neither those of a person who has none of their own.
+// LimitsOf returns the effective limits of a user or project. For the zero Subject it returns those
+// of a user without their own limits.
 func (v View) LimitsOf(s Subject) Limits {
 	in := Limits{GPUs: Bound{Most: Unlimited}, Waiting: Bound{Most: Unlimited}, Disk: Bound{Most: Unlimited}}
 	if s.Project == "" {
-		in.Urgent = v.meta.FoundedAs < VersionOfLimits // older clusters let everybody, until somebody says otherwise
+		// Older clusters allow it for all users by default.
+		in.Urgent = v.meta.FoundedAs < VersionOfLimits
 		in.heed(v.limits.get(Subject{}))
 	}
 	if s != (Subject{}) {
@@ -156,13 +164,15 @@ func (in *Limits) heed(l *Limit) {
 	}
 }
 
-// Limits walks all limits that were set: first that of each person, then by project, then by person.
+// Limits iterates over all configured limits: first the default for each user, then by project,
+// then by user.
 func (v View) Limits() iter.Seq[*Limit] { return values(v.limits.all()) }
 
-// Limit gives what was set for a subject, nil for nothing.
+// Limit returns the limit configured for a subject, or nil if there is none.
 func (v View) Limit(s Subject) *Limit { return v.limits.get(s) }
 
-// Whose names the limit: "the limit for each person", "ana's limit", "project vision's limit".
+// Whose returns the name of the subject's limit for use in messages, such as "ana's limit" or
+// "project vision's limit".
 func (s Subject) Whose() message.Message {
 	switch {
 	case s.Project != "":

@@ -2,17 +2,17 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// IdleLoad is up to how many per cent of load a GPU counts as idle.
+// IdleLoad is the utilization, in percent, up to which a GPU counts as idle.
 const IdleLoad = 2
 
-// ReportLoad tells how busy the GPUs of a node's attempts were, while these run. A node sends one for all of them, seldom; the last figures
-// come with Finish.
+// ReportLoad reports the GPU utilization of a node's running attempts. A node sends one
+// infrequently for all its attempts; the final figures come with Finish.
 type ReportLoad struct {
 	Node string        `json:"node"`
 	Runs []AttemptLoad `json:"runs"`
 }
 
-// AttemptLoad is the part of one attempt, since it began.
+// AttemptLoad is the cumulative load of one attempt since its start.
 type AttemptLoad struct {
 	Token Token `json:"token"`
 	GPULoad
@@ -23,7 +23,8 @@ func (*ReportLoad) Kind() string { return "load" }
 
 func (*ReportLoad) since() int { return VersionOfUsage }
 
-// apply takes what belongs to attempts that run there; it refuses when nothing does.
+// apply accepts the loads of attempts that are running on the node. It rejects the command if there
+// are none.
 func (c *ReportLoad) apply(t *tx) Result {
 	if len(c.Runs) == 0 || len(c.Runs) > maxMeasured {
 		return refuse(Invalid, message.New("state.too_many_results", "most", maxMeasured))
@@ -48,7 +49,8 @@ func (c *ReportLoad) apply(t *tx) Result {
 	return ok()
 }
 
-// noteLoad notes what a node has measured of its part. It only grows: a node that has restarted may know less than it has told.
+// noteLoad records a node's measurements for its part. The values never decrease, because a
+// restarted node may know less than it reported earlier.
 func (a *Attempt) noteLoad(node string, now GPULoad) {
 	known := &a.Load
 	if len(a.Gang) > 0 {

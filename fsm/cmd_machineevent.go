@@ -6,7 +6,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// ReportLost tells people that a machine does not answer, or answers again. The leader sees it; nothing else follows from it.
+// ReportLost notifies users that a machine has become unreachable, or is reachable again. The
+// leader proposes it, and it has no other effect.
 type ReportLost struct {
 	Node string `json:"node"`
 	Back bool   `json:"back,omitempty"`
@@ -23,7 +24,7 @@ func (c *ReportLost) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.node_not_member"))
 	}
 	if old.ReportedLost != c.Back {
-		return ok() // told by an earlier leader
+		return ok() // already reported by an earlier leader
 	}
 	n := *old
 	n.ReportedLost = !c.Back
@@ -50,7 +51,7 @@ func (c *ReportLost) apply(t *tx) Result {
 	return ok()
 }
 
-// ReportIdle tells the owner of an attempt that it holds a GPU and does not use it, once.
+// ReportIdle notifies the owner of an attempt, once, that it holds a GPU without using it.
 type ReportIdle struct {
 	Token Token `json:"token"`
 }
@@ -77,7 +78,7 @@ func (c *ReportIdle) apply(t *tx) Result {
 	return ok()
 }
 
-// owners gives where the owner of an attempt is told of an event.
+// owners returns the channels on which an attempt's owner is notified of an event.
 func (t *tx) owners(a *Attempt, event Event) []channel {
 	e := t.view().Experiment(a.Experiment)
 	return slices.DeleteFunc(t.channels(e, event.wanted), func(c channel) bool { return c.user != e.User })

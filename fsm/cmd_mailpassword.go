@@ -2,13 +2,14 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfSealedMail is from when on the password of the mail server is a secret of the cluster.
+// VersionOfSealedMail is the state version from which the mail server's password is stored as a
+// cluster secret.
 const VersionOfSealedMail = 7
 
-// MailPassword names the password of Delivery.MailServer.
+// MailPassword returns the name of the secret that holds the password of Delivery.MailServer.
 func MailPassword() SecretName { return SecretName{Name: "mail server"} }
 
-// setMailServer replaces the server and its sealed password, which may be none.
+// setMailServer replaces the server and its sealed password, which may be empty.
 func (t *tx) setMailServer(server string, password []SealedCopy) Result {
 	switch copies, old := t.copiesForMembers(password), t.view().Secret(MailPassword()); {
 	case len(copies) > 0:
@@ -22,9 +23,10 @@ func (t *tx) setMailServer(server string, password []SealedCopy) Result {
 	return ok()
 }
 
-// SealMailPassword replaces a password that was stored in clear text by its ciphertext.
+// SealMailPassword replaces a password that was stored in plaintext with its ciphertext.
 type SealMailPassword struct {
-	// Index is the Delivery.MailIndex of what was sealed: a server that was set since then stays.
+	// Index is the Delivery.MailIndex of the sealed password, so that a server set since then is
+	// not overwritten.
 	Index uint64 `json:"index"`
 	// Server is the address without the password.
 	Server string       `json:"server"`

@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A server and its password change together, whatever comes between.
+// A server and its password change atomically, regardless of interleaved commands.
 func TestMailPassword(t *testing.T) { mailPasswordLog(t) }
 
 func mailPasswordLog(t *testing.T) [][]byte {

@@ -7,19 +7,20 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Moved says how far the Place of an experiment overrules a computed order. Experiments that were moved past each other keep the
-// positions that the order gives them as a group, and fill these by their places. So later submissions still find their fair position.
+// Moved specifies how far an experiment's Place overrides a computed order. Experiments that were
+// moved past each other keep the positions that the order assigns to them as a group, and fill them
+// in order of Place. Later submissions therefore still get their fair position.
 type Moved int8
 
-// The reach of a move.
+// The scope of a move.
 const (
 	NotMoved      Moved = iota
-	MovedAmongOwn       // within the line of its person
+	MovedAmongOwn       // among its user's experiments
 	MovedAmongAll       // within its priority
-	MovedToFront        // before all others of its priority, also later ones
+	MovedToFront        // ahead of its whole priority, including later submissions
 )
 
-// Move gives the command that moves waiting experiments within their priority.
+// Move returns the command that moves pending experiments within their priority.
 func (v View) Move(ids []uint64, to Where, before uint64) *Move {
 	c := &Move{Experiments: ids, To: to, Before: before}
 	if len(ids) == 0 || v.Scheduling().Order == OrderSubmitted {
@@ -34,7 +35,8 @@ func (v View) Move(ids []uint64, to Where, before uint64) *Move {
 	return c
 }
 
-// byPlace sorts the experiments that were moved in one way by their places, within the positions that they have.
+// byPlace sorts by Place the experiments whose Moved equals how, within the positions that they
+// occupy.
 func byPlace(queue []*Queued, how Moved) {
 	var moved []*Queued
 	for _, q := range queue {
@@ -54,7 +56,7 @@ func comparePlaces(a, b *Queued) int {
 	return cmp.Or(cmp.Compare(a.Order(), b.Order()), cmp.Compare(a.ID, b.ID))
 }
 
-// applyMoves changes the computed order of one priority by the moves that passed other people.
+// applyMoves adjusts the computed order of one priority for the moves that passed other users.
 func applyMoves(queue []*Queued) {
 	if !slices.ContainsFunc(queue, func(q *Queued) bool { return q.Moved > MovedAmongOwn }) {
 		return
@@ -64,7 +66,8 @@ func applyMoves(queue []*Queued) {
 	byPlace(queue, MovedToFront)
 }
 
-// seen gives the waiting experiments of a priority as the proposer saw them, and behind them those that have come since.
+// seen returns the pending experiments of a priority in the order that the proposer saw, followed
+// by those added since.
 func (c *Move) seen(t *tx, p Priority) []*Experiment {
 	position := make(map[uint64]int, len(c.Queue))
 	for i, id := range c.Queue {
@@ -75,7 +78,7 @@ func (c *Move) seen(t *tx, p Priority) []*Experiment {
 	return queue
 }
 
-// overrule is line.move for a computed order; queue is the whole priority.
+// overrule is line.move for a computed order. queue holds all experiments of the priority.
 func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 	order := slices.Concat(l.rest[:at], l.moved, l.rest[at:])
 	if l.others > 0 && slices.Equal(order, l.all) {
@@ -94,7 +97,8 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 			replaces[e.ID], how = order[i], max(how, e.Moved)
 		}
 	}
-	// What leaves the front would fall back to its computed position, so then the whole priority keeps the order that it has.
+	// An experiment that leaves the front would fall back to its computed position, so in that case
+	// the current order of the entire priority is fixed.
 	whole := how == MovedToFront
 	how = min(how, MovedAmongAll)
 	var group []*Experiment
@@ -108,7 +112,8 @@ func (l *line) overrule(t *tx, queue []*Experiment, at int) Result {
 }
 
 func (l *line) toFront(t *tx) {
-	// An experiment that leaves a group takes one of its positions along. Those between the others join the group, so that nobody changes places.
+	// An experiment that leaves a group takes one of the group's positions with it. Experiments
+	// between the group's members join the group, so that no other experiment changes position.
 	grouped := func(e *Experiment) bool { return e.Moved == MovedAmongAll }
 	if slices.ContainsFunc(l.moved, grouped) {
 		span := l.all[slices.IndexFunc(l.all, grouped):]
@@ -123,7 +128,7 @@ func (l *line) toFront(t *tx) {
 	}
 }
 
-// fixOrder gives the places of a group out anew, in its order.
+// fixOrder reassigns the places of a group in the group's order.
 func (t *tx) fixOrder(group []*Experiment, how Moved) {
 	places := make([]int64, len(group))
 	for i, e := range group {
@@ -146,7 +151,8 @@ func (t *tx) setPlace(e *Experiment, place int64, how Moved) {
 	}
 }
 
-// movedBack says how an experiment counts that has got a new priority, and with it perhaps the place that it had there before.
+// movedBack returns the Moved value of an experiment that got a new priority, and possibly its
+// earlier place in that priority.
 func (t *tx) movedBack(e *Experiment) Moved {
 	switch {
 	case t.meta.version() < VersionOfScheduling || e.Place == 0:
@@ -157,7 +163,7 @@ func (t *tx) movedBack(e *Experiment) Moved {
 	return MovedAmongAll
 }
 
-// keepMoves carries what people have moved over into a computed order.
+// keepMoves carries manual moves over into a computed order.
 func (t *tx) keepMoves() {
 	waiting, moved := slices.Collect(t.view().ByStatus(Pending)), map[Priority]bool{}
 	for _, e := range waiting {

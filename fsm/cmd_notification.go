@@ -10,27 +10,30 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfNotifications is from when on people are told of events.
+// VersionOfNotifications is the state version that introduced notifications.
 const VersionOfNotifications = 5
 
-// Notification is a message that is still to be sent to one notification channel. It collects events until sending begins.
+// Notification is a message waiting to be sent to one notification channel. It collects events
+// until sending starts.
 type Notification struct {
-	// Number and Epoch, the recovery epoch, make its ID.
+	// Number and Epoch, the recovery epoch, form its ID.
 	Number uint64 `json:"number"`
 	Epoch  uint64 `json:"epoch,omitempty"`
-	// Subscription says where it goes; URL does for a channel that a config names, for its User.
+	// Subscription identifies the destination. For a channel named in a config, URL does instead,
+	// on behalf of User.
 	Subscription string      `json:"subscription,omitempty"`
 	URL          string      `json:"url,omitempty"`
 	User         string      `json:"user"`
 	Happened     []Happening `json:"happened"`
-	// More is how many events there were beyond maxHappened.
+	// More is the number of events beyond maxHappened.
 	More int `json:"more,omitempty"`
-	// FirstAt and LastAt are of its events.
+	// FirstAt and LastAt are the times of the first and last event.
 	FirstAt time.Time `json:"first_at"`
 	LastAt  time.Time `json:"last_at"`
-	// BegunAt is when sending began. Later events make another notification, so that a repeat says the same as the first try.
+	// BegunAt is when sending started. Later events go into a new notification, so that a retry has
+	// the same content as the first try.
 	BegunAt time.Time `json:"begun_at,omitzero"`
-	// Tries are those that failed; the next one is at NotBefore.
+	// Tries counts the failed deliveries. The next try is at NotBefore.
 	Tries     int       `json:"tries,omitempty"`
 	NotBefore time.Time `json:"not_before,omitzero"`
 }
@@ -38,25 +41,28 @@ type Notification struct {
 // Happening is one event of a notification.
 type Happening struct {
 	Event Event `json:"event"`
-	// Experiment is what it is about, or any of a sweep; 0 for a machine alone.
+	// Experiment is the event's experiment, or any experiment of its sweep. It is 0 for an event
+	// that concerns only a machine.
 	Experiment uint64 `json:"experiment,omitempty"`
-	// Attempt is the one that ended or does not use its GPU: the experiment may have another one when people are told.
+	// Attempt is the attempt that ended or is not using its GPU. The experiment may have another
+	// attempt by the time the notification is sent.
 	Attempt Token `json:"attempt,omitzero"`
-	// Sweep says that it is about the whole sweep.
+	// Sweep is set if the event concerns the entire sweep.
 	Sweep bool   `json:"sweep,omitempty"`
 	Node  string `json:"node,omitempty"`
-	// Back says that a lost machine answers again.
+	// Back is set if an unreachable machine is reachable again.
 	Back bool      `json:"back,omitempty"`
 	At   time.Time `json:"at"`
 }
 
-// While people are told of nothing, a notification collects events: until quietFor after the last one, and for collectFor at most.
+// Before it is sent, a notification collects events until quietFor after the last one, but for at
+// most collectFor.
 const (
 	quietFor   = 10 * time.Second
 	collectFor = time.Minute
 )
 
-// DueAt is when its next try is to be made.
+// DueAt returns the time of the next delivery try.
 func (n *Notification) DueAt() time.Time {
 	if !n.BegunAt.IsZero() {
 		return n.NotBefore
@@ -68,26 +74,27 @@ func (n *Notification) DueAt() time.Time {
 	return due
 }
 
-// ID is the same at each try, and no other notification of the cluster has it.
+// ID returns an identifier that is unique in the cluster and stable across retries.
 func (n *Notification) ID() string {
 	return strconv.FormatUint(n.Epoch, 10) + "-" + strconv.FormatUint(n.Number, 10)
 }
 
-// Channel is equal for notifications that go to the same place.
+// Channel returns a key that is equal for notifications with the same destination.
 func (n *Notification) Channel() string {
 	return channel{subscription: n.Subscription, url: n.URL}.key()
 }
 
 const (
-	// maxHappened is how many events one notification names.
+	// maxHappened is the maximum number of events that one notification lists.
 	maxHappened = 50
-	// failureQuiet is how long after the first failure of a sweep nobody is told of further ones; its end tells how many there were.
+	// failureQuiet is how long further failure notifications are suppressed after a sweep's first
+	// failure. The notification of its end reports the total.
 	failureQuiet = time.Hour
-	// followedFor is how long people are taken to look at a run that they follow.
+	// followedFor is how long a user is assumed to watch a run that they follow.
 	followedFor = 10 * time.Minute
 )
 
-// noteEvents finds out of what people are to be told after an entry has changed experiments.
+// noteEvents queues the notifications for the experiments that an entry has changed.
 func (t *tx) noteEvents(before View) {
 	if t.meta.version() < VersionOfNotifications {
 		return
@@ -109,7 +116,8 @@ func (t *tx) noteEvents(before View) {
 	}
 }
 
-// stopped says whether an experiment, whose status was another one, goes on no more and people do not know yet: who cancels or holds one knows.
+// stopped reports whether an experiment whose status changed from was has stopped without its owner
+// knowing. An owner who cancels or holds an experiment already knows.
 func (e *Experiment) stopped(was Status) bool {
 	switch e.Status {
 	case Completed, Failed:
@@ -122,7 +130,7 @@ func (e *Experiment) stopped(was Status) bool {
 	return false
 }
 
-// event is what a stopped experiment is for people.
+// event returns the notification event for a stopped experiment.
 func (e *Experiment) event() Event {
 	if e.Outcome() == Completed {
 		return EventEnded
@@ -130,17 +138,19 @@ func (e *Experiment) event() Event {
 	return EventFailed
 }
 
-// channel is where somebody wants to be told.
+// channel is a user's notification destination.
 type channel struct{ subscription, url, user string }
 
 func (c channel) key() string { return c.subscription + " " + c.url }
 
-// channels gives where people want to be told of an experiment, each place once. wants is asked with the events that they have named.
+// channels returns the distinct destinations to notify about an experiment. wants is called with
+// the events that each has subscribed to.
 func (t *tx) channels(e *Experiment, wants func(on []Event) bool) []channel {
 	var all []channel
 	var urls []string
 	spec := t.view().Spec(e)
-	// Who follows a run in the terminal sees how it ends, but may have gone home from a long one.
+	// A user who follows a run in the terminal sees its end, but may have walked away from a long
+	// one.
 	watched := spec.Followed && t.now.Sub(e.CreatedAt) < followedFor
 	for s := range t.view().Subscriptions() {
 		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayTell(s.User, e)
@@ -158,7 +168,8 @@ func (t *tx) channels(e *Experiment, wants func(on []Event) bool) []channel {
 	return all
 }
 
-// tellEnd tells of the end of one experiment. Who does not want each run of a sweep is told of its first failure, and of its end.
+// tellEnd queues notifications for the end of one experiment. Subscribers who do not want every run
+// of a sweep are notified only of its first failure and of its end.
 func (t *tx) tellEnd(e *Experiment, b *Batch) {
 	event, told := e.event(), false
 	for _, alone := range []bool{true, false} {
@@ -179,14 +190,15 @@ func (t *tx) tellEnd(e *Experiment, b *Batch) {
 	}
 }
 
-// tellSweep tells of the end of a sweep, if it has ended. That says more than its failures, of which nobody was told yet.
+// tellSweep queues notifications for the end of a sweep, if it has ended. They supersede unsent
+// notifications of its failures.
 func (t *tx) tellSweep(b *Batch) {
 	event := EventEnded
 	channels := t.channels(t.view().Experiment(b.ID), func(on []Event) bool { return !slices.Contains(on, EventEach) })
 	if len(channels) == 0 {
 		return
 	}
-	for id := b.ID + uint64(b.Count); id > b.ID; id-- { // what was submitted last mostly ends last
+	for id := b.ID + uint64(b.Count); id > b.ID; id-- { // the last one submitted usually ends last
 		switch s := t.view().Experiment(id - 1).Status; {
 		case !s.Ended():
 			return
@@ -207,7 +219,8 @@ func (t *tx) tellSweep(b *Batch) {
 	}
 }
 
-// waiting gives the notification of a channel that still collects events, nil if there is none.
+// waiting returns the channel's notification that is still collecting events, or nil if there is
+// none.
 func (t *tx) waiting(c channel) *Notification {
 	return t.collecting.get(c.key())
 }
@@ -218,7 +231,7 @@ func (n *Notification) clone() *Notification {
 	return &c
 }
 
-// tellEvent adds an event to what a channel is to be told next.
+// tellEvent adds an event to a channel's next notification.
 func (t *tx) tellEvent(c channel, h Happening) {
 	n := t.waiting(c)
 	if n == nil {
@@ -236,13 +249,13 @@ func (t *tx) tellEvent(c channel, h Happening) {
 	t.put(n)
 }
 
-// Notifications walks what is still to be sent, oldest first.
+// Notifications iterates over the unsent notifications, oldest first.
 func (v View) Notifications() iter.Seq[*Notification] { return values(v.notifications.all()) }
 
-// Notification gives one that is still to be sent, nil if there is none.
+// Notification returns the unsent notification with the given number, or nil if there is none.
 func (v View) Notification(number uint64) *Notification { return v.notifications.get(number) }
 
-// BeginNotification closes a notification to further events; its first try follows.
+// BeginNotification closes a notification to further events, before its first delivery try.
 type BeginNotification struct {
 	Number uint64 `json:"number"`
 }
@@ -263,14 +276,15 @@ func (c *BeginNotification) apply(t *tx) Result {
 	return ok()
 }
 
-// EndNotification reports a try: the notification was delivered, or is tried again later, or is given up after a day.
+// EndNotification reports the result of a delivery try. A failed notification is retried later, or
+// dropped after a day.
 type EndNotification struct {
 	Number uint64 `json:"number"`
-	// Problem is why it was not delivered; empty if it was.
+	// Problem is the reason why delivery failed, or empty on success.
 	Problem string `json:"problem,omitempty"`
 }
 
-// How often a notification is tried: after a minute, two, four … up to an hour, for a day.
+// A notification is retried after 1, 2, 4 … minutes, up to an hour apart, for one day.
 const (
 	firstAgain = time.Minute
 	maxAgain   = time.Hour
@@ -308,7 +322,7 @@ func (c *EndNotification) apply(t *tx) Result {
 	return r
 }
 
-// noteProblem shows on a subscription whether the last try reached it.
+// noteProblem records on a subscription whether the last delivery succeeded.
 func (t *tx) noteProblem(n *Notification, problem string) {
 	old := t.view().Subscription(n.Subscription)
 	if old == nil || old.Problem == "" && problem == "" {
@@ -322,7 +336,7 @@ func (t *tx) noteProblem(n *Notification, problem string) {
 	t.put(&s)
 }
 
-// redateNotifications is the part of a SetClock that concerns what people are still to be told.
+// redateNotifications applies a SetClock to unsent notifications and to subscriptions.
 func (t *tx) redateNotifications(r redating, old tables) {
 	for _, x := range old.notifications.all() {
 		n := x.clone()

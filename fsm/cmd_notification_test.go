@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// outbox says what people are still to be told, a line for each notification.
+// outbox returns the unsent notifications, one per line.
 func (l *lab) outbox() string {
 	var b strings.Builder
 	for n := range l.state.View().Notifications() {
@@ -50,7 +50,7 @@ func (l *lab) wantOutbox(t *testing.T, want string) {
 	}
 }
 
-// sent reports all that waits as delivered.
+// sent marks all unsent notifications as delivered.
 func (l *lab) sent() {
 	for n := range l.state.View().Notifications() {
 		l.ok(&fsm.BeginNotification{Number: n.Number})
@@ -132,7 +132,8 @@ func TestFollowedRunsAreToldWhenTheyAreLong(t *testing.T) {
 	l.wantOutbox(t, "1-2 ana: ended 2\n1-3 https://hook.example: ended 2\n")
 }
 
-// One message for a sweep, one soon for its first failure; who wants each run has each.
+// A sweep produces one message at its end and one soon after its first failure. Subscribers to
+// every run get a message for each.
 func TestSweepIsToldOnce(t *testing.T) {
 	l := foundedAs(t, 5)
 	l.ok(subscribe("ana", "ana", ""))
@@ -144,10 +145,11 @@ func TestSweepIsToldOnce(t *testing.T) {
 	l.wantOutbox(t, "1-1 each: ended 1 failed 2 failed 3\n1-2 ana: failed 2 sweep\n")
 	l.sent()
 	l.end(4, fsm.ClassUserError)
-	l.wantOutbox(t, "1-3 each: failed 4\n") // the others hear of it with the end
+	l.wantOutbox(t, "1-3 each: failed 4\n") // the others learn of it when the sweep ends
 	l.now = l.now.Add(2 * time.Hour)
 	l.end(5, fsm.ClassUserError)
-	l.wantOutbox(t, "1-3 each: failed 4 failed 5\n1-4 ana: failed 1 sweep\n") // the end, which says all, and not the failure
+	// The sweep's end supersedes the failure.
+	l.wantOutbox(t, "1-3 each: failed 4 failed 5\n1-4 ana: failed 1 sweep\n")
 	l.sent()
 	l.by("ana", &fsm.Retry{Experiments: []uint64{2}})
 	l.end(2, fsm.ClassCompleted)
@@ -235,7 +237,8 @@ func TestLostMachinesAndIdleGPUsAreToldOnce(t *testing.T) {
 	l.wantOutbox(t, "1-3 root: lost a back\n")
 }
 
-// What ended before the cluster had this version is not told, and nothing of it is stored for an older one.
+// Experiments that ended before the upgrade to this version produce no notifications, and older
+// versions store no notification data.
 func TestNothingIsToldBeforeTheUpgrade(t *testing.T) {
 	l := foundedAs(t, 4)
 	s := one("cats")
@@ -253,7 +256,7 @@ func TestNothingIsToldBeforeTheUpgrade(t *testing.T) {
 	l.wantOutbox(t, "1-1 https://hook.example: ended 2\n")
 }
 
-// notificationsLog has sweeps, failures, and machines and channels that do not answer.
+// notificationsLog returns a log with sweeps, failures, and unreachable machines and channels.
 func notificationsLog(t *testing.T, version int) [][]byte {
 	l := foundedAs(t, version)
 	l.ok(subscribe("ana", "ana", ""))

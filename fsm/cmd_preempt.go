@@ -7,27 +7,30 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Backfill says why an attempt was let onto slots that were kept for another experiment.
+// Backfill specifies why an attempt was allowed onto slots that were reserved for another
+// experiment.
 type Backfill string
 
-// The reasons; empty means that its slots were kept for nobody.
+// Values of Backfill. Empty means that the slots were not reserved.
 const (
-	BackfillLimit     Backfill = "limit"     // its time limit ends in time
-	BackfillForecast  Backfill = "forecast"  // it is expected to end in time
+	BackfillLimit     Backfill = "limit"     // its time limit expires in time
+	BackfillForecast  Backfill = "forecast"  // it is expected to finish in time
 	BackfillStoppable Backfill = "stoppable" // it is preempted when the slots are needed
 )
 
-// Stoppable says whether an experiment may be preempted wherever it runs.
+// Stoppable reports whether an experiment may be preempted wherever it runs.
 func (v View) Stoppable(e *Experiment, s *Spec) bool {
 	return (s.Preemptible || e.Priority == Low) && !v.Protected(e, s)
 }
 
-// Protected says whether an experiment is never preempted: it is older than preemption, or a person works in it.
+// Protected reports whether an experiment is never preempted, because it predates preemption
+// support or is interactive.
 func (v View) Protected(e *Experiment, s *Spec) bool {
 	return v.Version() < VersionOfScheduling || e.ID <= v.meta.Protected || s.Interactive
 }
 
-// YieldsTo says whether an experiment that runs, and got its slots in this way, may be preempted for one that waits.
+// YieldsTo reports whether a running experiment that got its slots with the given backfill may be
+// preempted for a pending one with priority waiting.
 func (v View) YieldsTo(e *Experiment, s *Spec, backfill Backfill, waiting Priority) bool {
 	if backfill == BackfillStoppable && e.Priority <= waiting {
 		return true
@@ -35,8 +38,8 @@ func (v View) YieldsTo(e *Experiment, s *Spec, backfill Backfill, waiting Priori
 	return waiting == Urgent && e.Priority < Urgent && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
 }
 
-// Evicts says whether a reservation preempts an attempt when it is due. What ran there before the reservation was made goes on, unless it
-// could be preempted anyway.
+// Evicts reports whether a reservation preempts an attempt when it is due. An attempt that predates
+// the reservation continues, unless it is preemptible anyway.
 func (v View) Evicts(r *Reservation, a *Attempt) bool {
 	e := v.Experiment(a.Experiment)
 	s := v.Spec(e)
@@ -49,7 +52,8 @@ func (v View) Evicts(r *Reservation, a *Attempt) bool {
 // PreemptedAt is when a preempted attempt last ended.
 func (v View) PreemptedAt() time.Time { return v.meta.PreemptedAt }
 
-// Preempt has an attempt stopped after a checkpoint, for a waiting experiment or for a reservation. Its experiment goes back to the queue.
+// Preempt stops an attempt after a checkpoint, in favor of a pending experiment or a reservation.
+// The attempt's experiment is requeued.
 type Preempt struct {
 	Token       Token  `json:"token"`
 	Experiment  uint64 `json:"experiment,omitempty"`
@@ -82,7 +86,8 @@ func (c *Preempt) apply(t *tx) Result {
 	return ok()
 }
 
-// preemptAttempt takes back an attempt that has not started, and has one stopped that has: a gang on all its nodes.
+// preemptAttempt withdraws an attempt that has not started, or requests a started one to stop. A
+// gang is stopped on all its nodes.
 func (t *tx) preemptAttempt(old *Attempt, node string, why message.Message) {
 	a := old.clone()
 	a.Preempting = why
@@ -94,5 +99,5 @@ func (t *tx) preemptAttempt(old *Attempt, node string, why message.Message) {
 		return
 	}
 	t.putAttempt(a)
-	t.putExperiment(t.experiment(a.Experiment)) // who follows the experiment learns of it
+	t.putExperiment(t.experiment(a.Experiment)) // notify the experiment's watchers
 }

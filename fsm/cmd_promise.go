@@ -7,14 +7,16 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Promise keeps machines for one waiting experiment, however the order of its priority changes afterwards. The state has one at most. It
-// ends when the experiment stops waiting, or when somebody moves others past it.
+// Promise reserves machines for one pending experiment, regardless of later changes to the order
+// within its priority. The state has at most one. It is dropped when the experiment is no longer
+// pending, or when a user moves others past it.
 type Promise struct {
 	Experiment uint64   `json:"experiment"`
 	Nodes      []string `json:"nodes"` // IDs
-	// By is when other work has to be off the slots that are kept.
+	// By is the time by which other work must have left the reserved slots.
 	By time.Time `json:"by"`
-	// Overdue says that it got the promise for having waited longest, and not for being first in the queue.
+	// Overdue is set if the experiment got the promise for having waited longest, not for being
+	// first in the queue.
 	Overdue bool `json:"overdue,omitempty"`
 }
 
@@ -40,13 +42,14 @@ func (c *Promise) apply(t *tx) Result {
 	return ok()
 }
 
-// Promise gives the one that stands, nil for none.
+// Promise returns the current promise, or nil if there is none.
 func (v View) Promise() *Promise { return v.meta.Promise }
 
-// OverdueAt is when an experiment last got a promise for having waited longest.
+// OverdueAt returns the time at which an experiment last got a promise for having waited longest.
 func (v View) OverdueAt() time.Time { return v.meta.OverdueAt }
 
-// passPromise ends the promise of an experiment if a move leaves it behind one that was moved, or moves it back.
+// passPromise drops the promise if a move puts another experiment ahead of the promised one, or
+// moves the promised one back.
 func (t *tx) passPromise(l *line, at int) {
 	promised := func(e *Experiment) bool { return t.meta.Promise != nil && e.ID == t.meta.Promise.Experiment }
 	if slices.ContainsFunc(l.rest[at:], promised) && at <= l.aheadLast || slices.ContainsFunc(l.moved, promised) && at > l.aheadFirst {

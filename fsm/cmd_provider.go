@@ -10,49 +10,56 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfProviders is from when on people may sign in with the account that somebody else keeps for them.
+// VersionOfProviders is the state version from which users can sign in through an external identity
+// provider.
 const VersionOfProviders = 6
 
-// IdentityProvider is where people sign in with the account of their university, by OpenID Connect.
+// IdentityProvider configures sign-in through OpenID Connect, for example with a university
+// account.
 type IdentityProvider struct {
 	Issuer   string `json:"issuer"`
 	ClientID string `json:"client_id"`
-	// Title stands on the button of the sign-in page.
+	// Title is the label of the button on the sign-in page.
 	Title string `json:"title,omitempty"`
-	// Claim has the person's name; preferred_username if empty.
+	// Claim is the claim that holds the user's name. Empty means preferred_username.
 	Claim string `json:"claim,omitempty"`
-	// Address is that of the pages where a proxy stands before them; empty: as the browser has it.
+	// Address is the external URL of the web UI, if it is behind a proxy. Empty means the URL that
+	// the browser used.
 	Address string `json:"address,omitempty"`
-	// TrustEmail takes e-mail addresses for true that the provider does not call verified.
+	// TrustEmail trusts e-mail addresses that the provider does not mark as verified.
 	TrustEmail bool `json:"trust_email,omitempty"`
-	// Authorities are further certificates, as PEM, for a provider that public ones do not vouch for.
+	// Authorities holds additional CA certificates in PEM format, for a provider whose certificate
+	// is not publicly trusted.
 	Authorities string `json:"authorities,omitempty"`
-	// Admit says who comes in, and as what. The first rule that fits decides; without one nobody is let in.
+	// Admit specifies who may sign in, and with which role. The first matching rule applies; a user
+	// who matches none is rejected.
 	Admit []Admission `json:"admit"`
 	By    string      `json:"by"`
 	At    time.Time   `json:"at"`
 }
 
-// Admission lets some people in.
+// Admission is a rule that admits matching users with a role.
 type Admission struct {
 	// Who is a user's name, a verified e-mail address, @DOMAIN, group:NAME, or * for all.
 	Who  string `json:"who"`
 	Role Role   `json:"role"`
 }
 
-// ClientSecret is the name of the secret by which the cluster proves itself to its identity provider.
+// ClientSecret returns the name of the secret with which the cluster authenticates to its identity
+// provider.
 func ClientSecret() SecretName { return SecretName{Name: "identity provider"} }
 
-// maxAdmissions and the sizes keep the record small: it is read at every sign-in.
+// maxAdmissions and maxAuthorities keep the record small, because it is read at every sign-in.
 const (
 	maxAdmissions  = 200
 	maxAuthorities = 64 << 10
 )
 
-// IdentityProvider gives where people sign in, nil if nowhere.
+// IdentityProvider returns the configured identity provider, or nil if there is none.
 func (v View) IdentityProvider() *IdentityProvider { return v.meta.Provider }
 
-// SetIdentityProvider says where people sign in; nil ends that. Sessions stay.
+// SetIdentityProvider sets the identity provider, or removes it if Provider is nil. Existing
+// sessions remain valid.
 type SetIdentityProvider struct {
 	Provider *IdentityProvider `json:"provider"`
 }
@@ -91,12 +98,13 @@ func (p *Person) Identity() (issuer, subject string) {
 	return issuer, subject
 }
 
-// SignIn ties a name to an account at the identity provider, at the first sign-in. A name that somebody has already is given to nobody else.
+// SignIn binds a name to an account at the identity provider, at the first sign-in. A name that is
+// already taken is never bound to another user.
 type SignIn struct {
 	Name string `json:"name"`
-	// Subject is the account; see Identity. It never changes, while names and addresses may.
+	// Subject identifies the account; see Identity. Unlike names and addresses, it never changes.
 	Subject string `json:"subject"`
-	// As has the account's verified e-mail address; see SetPerson.SignsInAs.
+	// As holds the account's verified e-mail address; see SetPerson.SignsInAs.
 	As []string `json:"as,omitempty"`
 }
 
@@ -111,7 +119,7 @@ func (c *SignIn) apply(t *tx) Result {
 	}
 	if p := t.view().PersonOf(c.Subject); p != nil {
 		if p.Name == c.Name {
-			return ok() // repeated
+			return ok() // a duplicate
 		}
 		return refuse(Conflict, message.New("state.account_has_name", "user", p.Name))
 	}
@@ -129,12 +137,14 @@ func (c *SignIn) apply(t *tx) Result {
 	return ok()
 }
 
-// announced says whether an administrator has said that an account with one of these names is this person's.
+// announced reports whether an administrator has declared that an account with one of these names
+// belongs to this user.
 func (p *Person) announced(as []string) bool {
 	return p.SignsInAs != "" && p.Subject == "" && slices.ContainsFunc(as, func(name string) bool { return strings.EqualFold(name, p.SignsInAs) })
 }
 
-// PersonOf gives who signs in with an account at the identity provider, nil if it is nobody yet.
+// PersonOf returns the user who is bound to an account at the identity provider, or nil if there is
+// none yet.
 func (v View) PersonOf(subject string) *Person {
 	for _, p := range v.people.all() {
 		if p.Subject == subject {
@@ -144,7 +154,8 @@ func (v View) PersonOf(subject string) *Person {
 	return nil
 }
 
-// PersonAnnounced gives for whom an administrator has announced one of these names at the identity provider, nil for nobody.
+// PersonAnnounced returns the user for whom an administrator has declared one of these provider
+// account names, or nil if there is none.
 func (v View) PersonAnnounced(as []string) *Person {
 	for _, p := range v.people.all() {
 		if p.announced(as) {
@@ -154,7 +165,7 @@ func (v View) PersonAnnounced(as []string) *Person {
 	return nil
 }
 
-// Knows says whether somebody of that name has a token, experiments, or an account.
+// Knows reports whether a user with this name has a token, experiments or an account.
 func (v View) Knows(name string) bool {
 	for a := range v.AllAccess() {
 		if a.User == name && a.Kind != AccessJoin {

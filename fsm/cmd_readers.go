@@ -7,19 +7,21 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfReaders is from when on a project may name its readers.
+// VersionOfReaders is the state version from which a project can restrict its readers.
 const VersionOfReaders = 7
 
-// MaxReaders is how many readers a project may name.
+// MaxReaders is the maximum number of readers of a project.
 const MaxReaders = 500
 
-// Privacy says who reads a project. Administrators always do, and everybody reads their own runs.
+// Privacy specifies who may read a project. Administrators always may, and every user may read
+// their own runs.
 type Privacy struct {
 	Private bool     `json:"private,omitempty"`
 	Readers []string `json:"readers,omitempty"` // sorted
-	// Owner is the reader who may change the readers; empty if only administrators may.
+	// Owner is the reader who may change the readers. It is empty if only administrators may.
 	Owner string `json:"owner,omitempty"`
-	// Alias numbers the projects that have ever been private. It never changes, so that counters of usage keep their labels.
+	// Alias numbers the projects that have ever been private. It never changes, so that usage
+	// counters keep their labels.
 	Alias int `json:"alias,omitempty"`
 }
 
@@ -27,14 +29,15 @@ func (p *Project) readBy(user string) bool {
 	return p == nil || !p.Private || slices.Contains(p.Readers, user)
 }
 
-// SetReaders makes a project private and changes its readers, or opens it to everybody. It adds and removes single names, so that changes
-// at the same moment do not undo each other.
+// SetReaders makes a project private and changes its readers, or makes it public. It adds and
+// removes individual names, so that concurrent changes do not overwrite each other.
 type SetReaders struct {
 	Project string   `json:"project"`
 	Public  bool     `json:"public,omitempty"`
 	Add     []string `json:"add,omitempty"`
 	Remove  []string `json:"remove,omitempty"`
-	// Admin says that an administrator asks. Roles belong to tokens, so only the proposer knows.
+	// Admin is set if the caller is an administrator. Roles belong to tokens, so only the proposer
+	// knows this.
 	Admin bool `json:"admin,omitempty"`
 }
 
@@ -78,7 +81,8 @@ func (c *SetReaders) apply(t *tx) Result {
 		p.Alias++
 	}
 	t.put(&p)
-	// Its runs look different to somebody now, and event streams and waiting reads go by the index of the last change.
+	// The visibility of the project's runs has changed, and event streams and blocking reads rely
+	// on the index of the last change.
 	for _, e := range slices.Collect(t.view().Experiments()) {
 		if e.Project == p.Name {
 			t.putExperiment(t.experiment(e.ID))
@@ -95,7 +99,8 @@ func (p *Privacy) changeReaders(add, remove []string) {
 	}
 }
 
-// notOwner says why the member who asks may not change a project's readers. A public project is theirs only while nobody else has anything in it.
+// notOwner returns the reason why the calling member may not change a project's readers. A member
+// controls a public project only while no other user has anything in it.
 func (t *tx) notOwner(p *Project) message.Message {
 	if p.Private {
 		if p.Owner == "" || p.Owner != t.by {
@@ -127,7 +132,7 @@ func (c *SetReaders) deed(v View) message.Message {
 	}
 }
 
-// PrivateProjects walks the private projects that this view may read, in the order of their names.
+// PrivateProjects iterates over the private projects that this view may read, in name order.
 func (v View) PrivateProjects() iter.Seq[*Project] {
 	return func(yield func(*Project) bool) {
 		for _, p := range v.projects.all() {
@@ -138,7 +143,8 @@ func (v View) PrivateProjects() iter.Seq[*Project] {
 	}
 }
 
-// dropReader takes a removed person out of all projects: their subscriptions work without a token, and somebody else may get their name.
+// dropReader removes a removed user from the readers of all projects, because subscriptions work
+// without a token and another user may get the name.
 func (t *tx) dropReader(user string) {
 	for _, old := range slices.Collect(t.view().PrivateProjects()) {
 		if old.readBy(user) {
@@ -149,7 +155,7 @@ func (t *tx) dropReader(user string) {
 	}
 }
 
-// mayTell says whether a person may be notified of an experiment.
+// mayTell reports whether a user may be notified about an experiment.
 func (t *tx) mayTell(user string, e *Experiment) bool {
 	if e == nil || e.User == user || t.view().Project(e.Project).readBy(user) {
 		return true
@@ -162,11 +168,12 @@ func (t *tx) mayTell(user string, e *Experiment) bool {
 	return false
 }
 
-// dropUnreadableEvents cleans unsent notifications after somebody has lost a right: their text is made when they are sent, up to a day later.
+// dropUnreadableEvents filters unsent notifications after a user has lost access, because their
+// text is rendered when they are sent, up to a day later.
 func (t *tx) dropUnreadableEvents() {
 	for _, old := range slices.Collect(t.view().Notifications()) {
 		if old.Subscription == "" {
-			continue // the runs' own configs name the address
+			continue // the address comes from the runs' own configs
 		}
 		n := old.clone()
 		n.Happened = slices.DeleteFunc(n.Happened, func(h Happening) bool { return !t.mayTell(n.User, t.view().Experiment(h.Experiment)) })

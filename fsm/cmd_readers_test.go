@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// readersLog goes through who may change readers and who is notified, and gives the log.
+// readersLog exercises who may change readers and who is notified, and returns the log.
 func readersLog(t *testing.T, version int) [][]byte {
 	l := foundedAs(t, version)
 	for _, a := range []fsm.Access{{User: "bob", Role: fsm.Member}, {User: "kim", Role: fsm.Member}, {User: "root", Role: fsm.Admin}} {

@@ -10,35 +10,37 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Report is a page of Markdown that people write for the lab. The state does not look into its text.
+// Report is a Markdown page that users write for the lab. The state machine does not interpret its
+// text.
 type Report struct {
 	ID    uint64 `json:"id"`
 	Title string `json:"title"`
 	Text  string `json:"text,omitempty"`
-	// Shared lets every member who reads the report edit its title and text.
+	// Shared lets every member who can read the report edit its title and text.
 	Shared bool `json:"shared,omitempty"`
 	Authored
 	// DeletedAt is set while a deleted report can still be restored.
 	DeletedAt time.Time `json:"deleted_at,omitzero"`
 }
 
-// Deleted says whether the report is kept only to be restored.
+// Deleted reports whether the report is retained only so that it can be restored.
 func (r *Report) Deleted() bool { return !r.DeletedAt.IsZero() }
 
-// Limits of reports. Every machine keeps all of them in memory.
+// Limits on reports. Every machine holds all reports in memory.
 const (
 	// MaxReportText is in bytes.
 	MaxReportText = 512 << 10
 	// MaxReportTitle is in characters.
 	MaxReportTitle = 200
-	// ReportRestoreDays is how long a deleted report can be restored, unless its room is needed.
+	// ReportRestoreDays is how long a deleted report can be restored, unless its space is needed.
 	ReportRestoreDays = 30
 
 	maxReports      = 10_000
 	maxReportsBytes = 64 << 20
 )
 
-// SaveReport makes a report, or changes one; nil means unchanged. Result.Saved is its number.
+// SaveReport creates or updates a report. Nil fields are left unchanged. Result.Saved is the
+// report's ID.
 type SaveReport struct {
 	// ID is 0 for a new report.
 	ID      uint64  `json:"id,omitempty"`
@@ -46,9 +48,9 @@ type SaveReport struct {
 	Text    *string `json:"text,omitempty"`
 	Project *string `json:"project,omitempty"`
 	Shared  *bool   `json:"shared,omitempty"`
-	// Seen is the revision that the change was made from.
+	// Seen is the revision that the change is based on.
 	Seen uint64 `json:"seen,omitempty"`
-	// Admin says that an administrator asks.
+	// Admin is set if the caller is an administrator.
 	Admin bool `json:"admin,omitempty"`
 }
 
@@ -110,7 +112,7 @@ func (c *SaveReport) changed(r Report) Report {
 	return r
 }
 
-// readableReport gives a report that the person who asks may read, or else the refusal.
+// readableReport returns a report that the caller may read, or else a rejection.
 func (t *tx) readableReport(id uint64, admin bool) (*Report, Result) {
 	switch r := t.reports.get(id); {
 	case r == nil:
@@ -122,8 +124,9 @@ func (t *tx) readableReport(id uint64, admin bool) (*Report, Result) {
 	}
 }
 
-// makeRoomForReports drops deleted reports whose time is over, and further deleted ones, oldest first, while the limits are exceeded. It says
-// whether what remains is within the limits.
+// makeRoomForReports drops deleted reports that have expired, and then further deleted reports,
+// oldest first, while the limits are exceeded. It reports whether the remainder is within the
+// limits.
 func (t *tx) makeRoomForReports() bool {
 	var deleted []*Report
 	count, size := 0, 0
@@ -175,11 +178,12 @@ func (c *DeleteReport) apply(t *tx) Result {
 		r.DeletedAt = time.Time{}
 	}
 	t.put(&r)
-	t.makeRoomForReports() // nothing has grown, so this only drops what has expired
+	t.makeRoomForReports() // nothing has grown, so this drops only expired reports
 	return ok()
 }
 
-// Report gives a report by its number, also a deleted one; nil if there is none or if it is hidden.
+// Report returns a report by ID, even a deleted one. It returns nil if the report does not exist or
+// is hidden.
 func (v View) Report(id uint64) *Report {
 	if v.HidesReport(id) {
 		return nil
@@ -187,13 +191,13 @@ func (v View) Report(id uint64) *Report {
 	return v.reports.get(id)
 }
 
-// HidesReport says whether a report belongs to a project that this view does not read.
+// HidesReport reports whether a report belongs to a project that this view may not read.
 func (v View) HidesReport(id uint64) bool {
 	r := v.reports.get(id)
 	return r != nil && v.HidesProject(r.Project)
 }
 
-// Reports walks the reports that are not hidden in the order of their numbers, also deleted ones.
+// Reports iterates over the visible reports in ID order, including deleted ones.
 func (v View) Reports() iter.Seq[*Report] {
 	return func(yield func(*Report) bool) {
 		for _, r := range v.reports.all() {

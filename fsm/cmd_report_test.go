@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// authoredCommand reads the lines of a script about reports and views; id=3 names one that exists.
+// authoredCommand parses the script lines for reports and views. id=3 refers to an existing one.
 func authoredCommand(verb string, a args) fsm.Command {
 	id, seen, admin := uint64(a.number("id")), uint64(a.number("seen")), a.has("admin")
 	switch verb {
@@ -63,7 +63,8 @@ func (d draws) authored() fsm.Command {
 	return &fsm.SaveReport{ID: id, Title: &name, Text: ptr(fmt.Sprint(d.pick("text", 100))), Project: &project, Shared: ptr(d.pick("shared", 2) == 0), Seen: seen, Admin: admin}
 }
 
-// I21: a report's text changes only by a save of somebody who may edit it, and who has seen the revision before or has made it.
+// I21: a report's text changes only through a save by a user who may edit it and who has seen or
+// written the previous revision.
 func TestNoSaveOverwritesWhatItsSenderHasNotSeen(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := foundedAs(t, fsm.Newest)
@@ -89,7 +90,7 @@ func TestNoSaveOverwritesWhatItsSenderHasNotSeen(t *testing.T) {
 	})
 }
 
-// The limits are rules of apply: another number here needs another state version.
+// The limits are rules of apply: changing one requires a new state version.
 func TestLimitsOfReportsAndViews(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	refused := func(c fsm.Command, code string) {

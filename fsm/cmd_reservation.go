@@ -8,19 +8,20 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Reservation gives machines to one person for some time, or to nobody for maintenance.
+// Reservation reserves machines for a period, for one user or for maintenance.
 type Reservation struct {
 	ID uint64 `json:"id"`
 	Reserve
 	By string `json:"by"`
-	// Made is its place in the log: attempts with a greater token were assigned when it was known.
+	// Made is the reservation's position in the log. Attempts with a greater token were assigned
+	// after it was created.
 	Made Token `json:"made"`
 }
 
-// IsFor says whether a person may use the machines meanwhile.
+// IsFor reports whether user may use the machines during the reservation.
 func (r *Reservation) IsFor(user string) bool { return r.For != "" && r.For == user }
 
-// Name says which one it is and for whom.
+// Name describes the reservation by its ID and its user.
 func (r *Reservation) Name() message.Message {
 	if r.For == "" {
 		return message.New("state.reservation_maintenance", "reservation", r.ID)
@@ -28,23 +29,24 @@ func (r *Reservation) Name() message.Message {
 	return message.New("state.reservation_for", "reservation", r.ID, "user", r.For)
 }
 
-// Reserve makes a reservation; Result.Reservation is its number.
+// Reserve creates a reservation. Result.Reservation is its ID.
 type Reserve struct {
 	Nodes []string `json:"nodes"` // IDs
-	// From is now if it is zero or has passed.
+	// From defaults to now if it is zero or in the past.
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to"`
-	// For is the person, "" for maintenance.
+	// For is the user, or "" for maintenance.
 	For  string `json:"for,omitempty"`
 	Note string `json:"note,omitempty"`
 }
 
 const (
-	// maxReservations is how many may be current or still to come.
+	// maxReservations is the maximum number of current and future reservations.
 	maxReservations = 500
-	// reservationMemory is how long one is kept after its end, to explain why experiments have waited.
+	// reservationMemory is how long a reservation is retained after it ends, to explain why
+	// experiments waited.
 	reservationMemory = 30 * 24 * time.Hour
-	// reservationYears is how far ahead one may end.
+	// reservationYears is how far in the future a reservation may end.
 	reservationYears = 5
 )
 
@@ -78,7 +80,8 @@ func (c *Reserve) apply(t *tx) Result {
 	for _, old := range slices.Collect(t.view().Reservations()) {
 		both := slices.IndexFunc(r.Nodes, func(id string) bool { return slices.Contains(old.Nodes, id) })
 		switch {
-		case both >= 0 && old.From.Before(r.To) && r.From.Before(old.To) && (r.For != "" || old.For == ""): // maintenance may interrupt a person's time
+		case both >= 0 && old.From.Before(r.To) && r.From.Before(old.To) && (r.For != "" || old.For == ""):
+			// Maintenance may overlap a user's reservation.
 			return refuse(Conflict, message.New("state.reservation_overlaps", "node", t.nameOf(r.Nodes[both]), "reservation", old.Name()))
 		case old.To.After(t.now):
 			standing++
@@ -96,7 +99,7 @@ func (c *Reserve) apply(t *tx) Result {
 	return result
 }
 
-// Unreserve ends a reservation now, or takes back one that has not begun.
+// Unreserve ends a reservation now, or deletes one that has not started.
 type Unreserve struct {
 	ID uint64 `json:"id"`
 }
@@ -120,8 +123,8 @@ func (c *Unreserve) apply(t *tx) Result {
 	return ok()
 }
 
-// Reservation gives one by its number, nil if there is none.
+// Reservation returns a reservation by ID, or nil if there is none.
 func (v View) Reservation(id uint64) *Reservation { return v.reservations.get(id) }
 
-// Reservations walks all in the order of their numbers, also those that ended lately.
+// Reservations iterates over all reservations in ID order, including recently ended ones.
 func (v View) Reservations() iter.Seq[*Reservation] { return values(v.reservations.all()) }

@@ -8,17 +8,18 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// SavedView is the address of a page with its filters, order and columns, under a name that the whole lab sees.
+// SavedView is a web UI URL with its filters, sort order and columns, saved under a name that the
+// entire lab sees.
 type SavedView struct {
 	ID   uint64 `json:"id"`
 	Name string `json:"name"`
-	// Page is the path of the address, and Query the rest of it without the question mark.
+	// Page is the URL's path, and Query is its query string without the question mark.
 	Page  string `json:"page"`
 	Query string `json:"query,omitempty"`
 	Authored
 }
 
-// Limits of saved views.
+// Limits on saved views.
 const (
 	// MaxViewName is in characters.
 	MaxViewName = 60
@@ -27,9 +28,10 @@ const (
 	maxSavedViews  = 2000
 )
 
-// SaveView saves a view for the lab; Result.Saved is its number. A page has each name once.
+// SaveView saves a view for the lab. Result.Saved is its ID. Names are unique per page.
 type SaveView struct {
-	// ID is the view to change. With 0 it is the sender's own view of this name and page, or a new one.
+	// ID is the view to update. 0 selects the caller's own view with this name and page, or creates
+	// one.
 	ID      uint64 `json:"id,omitempty"`
 	Name    string `json:"name"`
 	Page    string `json:"page"`
@@ -86,7 +88,7 @@ func (c *SaveView) apply(t *tx) Result {
 	return Result{Code: OK, Saved: view.ID}
 }
 
-// ownView gives a view that the person who asks may change, or else the refusal.
+// ownView returns a view that the caller may change, or else a rejection.
 func (t *tx) ownView(id uint64, admin bool) (*SavedView, Result) {
 	switch v := t.savedViews.get(id); {
 	case v == nil || !t.mayRead(v.Project, admin):
@@ -117,7 +119,7 @@ func (c *DeleteView) apply(t *tx) Result {
 	return result
 }
 
-// SavedView gives a saved view by its number; nil if there is none or if it is hidden.
+// SavedView returns a saved view by ID, or nil if it does not exist or is hidden.
 func (v View) SavedView(id uint64) *SavedView {
 	if s := v.savedViews.get(id); s != nil && !v.HidesProject(s.Project) {
 		return s
@@ -125,7 +127,7 @@ func (v View) SavedView(id uint64) *SavedView {
 	return nil
 }
 
-// SavedViews walks the saved views that are not hidden, in the order of their numbers.
+// SavedViews iterates over the visible saved views in ID order.
 func (v View) SavedViews() iter.Seq[*SavedView] {
 	return func(yield func(*SavedView) bool) {
 		for _, s := range v.savedViews.all() {

@@ -8,23 +8,24 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfScheduling is from when on the state has what fair share, forecasts, preemption, reservations and packing need.
+// VersionOfScheduling is the state version that introduced the data for fair share, forecasts,
+// preemption, reservations and packing.
 const VersionOfScheduling = 7
 
-// QueueOrder says who goes first within one priority.
+// QueueOrder specifies the order of experiments within one priority.
 type QueueOrder string
 
-// The orders that a lab can choose.
+// Values of QueueOrder.
 const (
-	OrderFair      QueueOrder = "fair"      // by what people have used, and by waiting time against run time
-	OrderShortest  QueueOrder = "shortest"  // by waiting time against run time alone
+	OrderFair      QueueOrder = "fair"      // by usage, and by wait relative to run time
+	OrderShortest  QueueOrder = "shortest"  // by wait relative to run time only
 	OrderSubmitted QueueOrder = "submitted" // first come, first served
 )
 
-// QueueOrders lists all of them.
+// QueueOrders returns all queue orders.
 func QueueOrders() []QueueOrder { return []QueueOrder{OrderFair, OrderShortest, OrderSubmitted} }
 
-// Scheduling is what a lab has chosen about its queue.
+// Scheduling holds a lab's queue settings.
 type Scheduling struct {
 	Order QueueOrder `json:"order,omitempty"`
 	// Packing lets small experiments share a GPU.
@@ -34,18 +35,19 @@ type Scheduling struct {
 // schedulingState is the part of meta that the planner needs.
 type schedulingState struct {
 	Scheduling Scheduling `json:"scheduling,omitzero"`
-	// Protected counts the experiments from before VersionOfScheduling. Nobody told their owners of preemption, so they are never preempted.
+	// Protected is the number of experiments submitted before VersionOfScheduling. Their owners did
+	// not know about preemption, so they are never preempted.
 	Protected uint64 `json:"protected,omitempty"`
 	// PreemptedAt is when a preempted attempt last ended.
 	PreemptedAt time.Time `json:"preempted_at,omitzero"`
 	Promise     *Promise  `json:"promise,omitempty"`
 	// OverdueAt is when an experiment last got a promise because it had waited longest.
 	OverdueAt time.Time `json:"overdue_at,omitzero"`
-	// Reservations is how many there have been.
+	// Reservations is the number of reservations ever created.
 	Reservations uint64 `json:"reservations,omitempty"`
 }
 
-// Scheduling gives the settings in force.
+// Scheduling returns the effective settings.
 func (v View) Scheduling() Scheduling {
 	if v.Version() < VersionOfScheduling {
 		return Scheduling{Order: OrderSubmitted}
@@ -55,7 +57,7 @@ func (v View) Scheduling() Scheduling {
 	return s
 }
 
-// SetScheduling changes the settings that it names.
+// SetScheduling changes the given settings and leaves the others unchanged.
 type SetScheduling struct {
 	Order   QueueOrder `json:"order,omitempty"`
 	Packing *bool      `json:"packing,omitempty"`
@@ -83,7 +85,8 @@ func (c *SetScheduling) apply(t *tx) Result {
 	return ok()
 }
 
-// beginScheduling learns from the attempts of older versions, and keeps the order that people have made.
+// beginScheduling imports usage and run times from the attempts of older versions, and preserves
+// manual moves.
 func (t *tx) beginScheduling() {
 	t.meta.Protected = t.meta.Experiments
 	for _, a := range t.attempts.all() {
@@ -94,7 +97,7 @@ func (t *tx) beginScheduling() {
 	t.keepMoves()
 }
 
-// learn notes what an attempt that has ended has used, and how long it took.
+// learn records the usage and run time of an attempt that has ended.
 func (t *tx) learn(a *Attempt) {
 	if e := t.view().Experiment(a.Experiment); !a.StartedAt.IsZero() && !e.imported(a) {
 		t.charge(e, a)
@@ -102,7 +105,8 @@ func (t *tx) learn(a *Attempt) {
 	}
 }
 
-// redateScheduling is the part of a SetClock that concerns scheduling. Reservations keep the times that people chose.
+// redateScheduling applies a SetClock to the scheduling state. Reservations keep the times that
+// users chose.
 func (t *tx) redateScheduling(r redating, old tables) {
 	t.meta.Promise = nil
 	r.move(&t.meta.PreemptedAt, &t.meta.OverdueAt)

@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// The whole numbers follow the exponential function, while an attempt runs and after its end.
+// The integer arithmetic follows the exponential function, both while an attempt runs and after it
+// ends.
 func TestUsageDecays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := foundedAs(t, fsm.Newest)
@@ -53,7 +54,8 @@ func TestForecastsLearn(t *testing.T) {
 	l.runFor(2, 40*m)
 	l.runFor(3, 60*m)
 	expect(l.submitFor("ana", 1, 0), fsm.BasisProgram, 15*m, 40*m, 80*m)
-	expect(l.submitFor("ana", 1, 1000*m), fsm.BasisProgram, 150*m, 400*m, 800*m) // by the part of the limit that she uses
+	// By the fraction of the limit that ana uses.
+	expect(l.submitFor("ana", 1, 1000*m), fsm.BasisProgram, 150*m, 400*m, 800*m)
 	stranger := l.submitFor("bob", 1, 0)
 	expect(stranger, fsm.BasisNone, 6*m, 60*m, 600*m)
 
@@ -63,7 +65,7 @@ func TestForecastsLearn(t *testing.T) {
 	l.ok(&fsm.Measure{Node: "a", Runs: []fsm.Measured{{Token: token, Results: fsm.Results{Fraction: 0.625}}}})
 	expect(4, fsm.BasisProgress, 27*m, 30*m, 33*m)
 	l.now = l.now.Add(40 * m)
-	expect(4, fsm.BasisProgress, 0, 10*m, 10*m) // it overruns, up to its limit
+	expect(4, fsm.BasisProgress, 0, 10*m, 10*m) // overdue, capped at its limit
 
 	for id := uint64(5); id < 10; id++ {
 		l.runFor(id, 40*m)
@@ -98,7 +100,7 @@ func packingLog(t *testing.T) [][]byte {
 	}
 	l.refuses(share(3, 5), "state.gpu_held")
 	l.ok(&fsm.Finish{Token: first, Node: "b", Class: fsm.ClassGPUOOM})
-	l.refuses(share(3, 0), "state.gpu_held") // the neighbour still has its share
+	l.refuses(share(3, 0), "state.gpu_held") // the neighbor still has its share
 	l.refuses(share(1, 10), "state.cannot_share")
 	l.ok(&fsm.Start{Token: second, Node: "b", BootID: "boot"})
 	l.ok(&fsm.Finish{Token: second, Node: "b", Class: fsm.ClassCompleted, Load: &fsm.GPULoad{Memory: 3 << 30}})
@@ -109,7 +111,8 @@ func packingLog(t *testing.T) [][]byte {
 		id   uint64
 		gpu  string
 		want fsm.Status
-	}{{1, "b-0", fsm.Pending}, {1, "b-1", fsm.Failed}, {3, "b-2", fsm.Failed}} { // once, and only if there is a larger one
+	}{{1, "b-0", fsm.Pending}, {1, "b-1", fsm.Failed}, {3, "b-2", fsm.Failed}} {
+		// Once, and only if there is a larger GPU.
 		l.ok(&fsm.Finish{Token: l.run(c.id, "b", c.gpu), Node: "b", Class: fsm.ClassGPUOOM})
 		if e := l.experiment(c.id); e.Status != c.want || e.Failures != 0 {
 			t.Errorf("out of memory on %s: %+v", c.gpu, e)
@@ -118,7 +121,8 @@ func packingLog(t *testing.T) [][]byte {
 	return l.log
 }
 
-// An upgrade counts earlier usage, keeps what people have moved, and makes nothing preemptible that was submitted before.
+// An upgrade counts earlier usage, preserves manual moves, and does not make earlier submissions
+// preemptible.
 func TestRaiseToScheduling(t *testing.T) { raisedLog(t) }
 
 func raisedLog(t *testing.T) [][]byte {
@@ -153,7 +157,7 @@ func TestReservationsDoNotOverlap(t *testing.T) {
 	l.refuses(hours(2, 4, "bob"), "state.reservation_overlaps")
 	l.refuses(hours(-2, -1, "bob"), "state.reservation_ends_early")
 	l.ok(hours(3, 5, "bob"))
-	l.ok(hours(4, 6, "")) // maintenance may
+	l.ok(hours(4, 6, "")) // maintenance may overlap
 	l.ok(&fsm.Unreserve{ID: first})
 	l.ok(hours(2, 3, "bob"))
 }

@@ -10,23 +10,25 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Secret is a value that runs get as a variable: all of a person's, or all of a project's. The state has it only as ciphertext, sealed for each
-// machine by itself, so that none needs a key of another.
+// Secret is a value that all runs of a user or project get as an environment variable. The state
+// stores it only as ciphertext, sealed separately for each machine, so that no machine needs
+// another's key.
 type Secret struct {
 	SecretName
 	Copies []SealedCopy `json:"copies"`
 	By     string       `json:"by"`
 	At     time.Time    `json:"at"`
-	// Index is that of the entry that gave the value.
+	// Index is the log index of the entry that set the value.
 	Index uint64 `json:"index"`
 }
 
-// SealedFor says whether a machine has a copy.
+// SealedFor reports whether a machine has a copy.
 func (s *Secret) SealedFor(node string) bool {
 	return slices.ContainsFunc(s.Copies, func(c SealedCopy) bool { return c.Node == node })
 }
 
-// SecretName is how a secret is found. Either User or Project is set, or neither for one of the cluster's own, which no run gets.
+// SecretName identifies a secret. Either User or Project is set, or neither for a cluster secret,
+// which no run receives.
 type SecretName struct {
 	User    string `json:"user,omitempty"`
 	Project string `json:"project,omitempty"`
@@ -37,24 +39,25 @@ func (n SecretName) compare(o SecretName) int {
 	return cmp.Or(strings.Compare(n.User, o.User), strings.Compare(n.Project, o.Project), strings.Compare(n.Name, o.Name))
 }
 
-// SealedCopy is a value that one machine can open.
+// SealedCopy is a value encrypted for one machine.
 type SealedCopy struct {
 	Node string `json:"node"`
 	Data []byte `json:"data"`
 }
 
-// Limits of secrets. 64 copies of the longest fit into one entry.
+// Limits on secrets. 64 copies of the longest value fit into one entry.
 const (
-	MaxSecret       = 16 << 10 // bytes of a value
-	maxSecrets      = 200      // of a person, or of a project
+	MaxSecret       = 16 << 10 // bytes per value
+	maxSecrets      = 200      // per user or project
 	maxSealedCopies = 200
 	maxSealed       = MaxSecret + 2<<10
 )
 
-// versionOfSecrets is from when on the state keeps secrets.
+// versionOfSecrets is the state version that introduced secrets.
 const versionOfSecrets = 5
 
-// SetSecret gives a secret its value. Only who gave the old one, its owner or an administrator changes it: the API sees to that.
+// SetSecret sets a secret's value. The API ensures that only the user who set the old value, the
+// secret's owner or an administrator can change it.
 type SetSecret struct {
 	Secret SecretName   `json:"secret"`
 	Copies []SealedCopy `json:"copies"`
@@ -85,7 +88,8 @@ func (c *SetSecret) apply(t *tx) Result {
 	return ok()
 }
 
-// ShareSecret adds copies for machines that have none, such as new ones. Index names the value that was sealed: a later one is not mixed with it.
+// ShareSecret adds copies for machines that have none, such as new ones. Index identifies the
+// sealed value, so that its copies are never mixed with those of a later value.
 type ShareSecret struct {
 	Secret SecretName   `json:"secret"`
 	Index  uint64       `json:"index"`
@@ -111,7 +115,7 @@ func (c *ShareSecret) apply(t *tx) Result {
 	return ok()
 }
 
-// copiesForMembers leaves out what nobody may open any more, and sorts the rest.
+// copiesForMembers drops the copies that no current member can open, and sorts the rest.
 func (t *tx) copiesForMembers(copies []SealedCopy) []SealedCopy {
 	copies = slices.DeleteFunc(slices.Clone(copies), func(c SealedCopy) bool {
 		n := t.view().Node(c.Node)
@@ -122,7 +126,7 @@ func (t *tx) copiesForMembers(copies []SealedCopy) []SealedCopy {
 	return copies[:min(len(copies), maxSealedCopies)]
 }
 
-// RemoveSecret forgets a secret.
+// RemoveSecret deletes a secret.
 type RemoveSecret struct {
 	Secret SecretName `json:"secret"`
 }
@@ -141,14 +145,15 @@ func (c *RemoveSecret) apply(t *tx) Result {
 	return ok()
 }
 
-// dropSecretsOf forgets what a person had who is taken out of the lab: another one of that name must not get it.
+// dropSecretsOf deletes the secrets of a removed user, so that a later user with the same name does
+// not get them.
 func (t *tx) dropSecretsOf(user string) {
 	for _, s := range slices.Collect(t.view().SecretsOf(user, "")) {
 		t.drop(s)
 	}
 }
 
-// dropCopiesFor forgets what was sealed for a machine.
+// dropCopiesFor deletes the copies that were sealed for a machine.
 func (t *tx) dropCopiesFor(node string) {
 	for _, old := range slices.Collect(t.view().Secrets()) {
 		if i := slices.IndexFunc(old.Copies, func(c SealedCopy) bool { return c.Node == node }); i >= 0 {
@@ -159,13 +164,13 @@ func (t *tx) dropCopiesFor(node string) {
 	}
 }
 
-// Secret gives a secret, nil if there is none of that name.
+// Secret returns the named secret, or nil if there is none.
 func (v View) Secret(n SecretName) *Secret { return v.sealed.get(n) }
 
-// Secrets walks all secrets.
+// Secrets iterates over all secrets.
 func (v View) Secrets() iter.Seq[*Secret] { return values(v.sealed.all()) }
 
-// SecretsOf walks those of a person, or of a project.
+// SecretsOf iterates over the secrets of a user or project.
 func (v View) SecretsOf(user, project string) iter.Seq[*Secret] {
 	return func(yield func(*Secret) bool) {
 		for s := range v.Secrets() {

@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A secret has copies for members only, a late copy never mixes with a new value, and a person's secrets go with the person.
+// A secret has copies only for members, a late copy never mixes with a new value, and a user's
+// secrets are deleted with the user.
 func TestSecrets(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	l.ok(&fsm.Admit{Node: machine("b", 0), Access: "j"})

@@ -8,26 +8,29 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Event is something of which people may be told.
+// Event is a kind of event that users can be notified of.
 type Event string
 
-// The events. EventEach is none: it has every run of a sweep told by itself.
+// Values of Event. EventEach is not an event: it requests a separate notification for every run of
+// a sweep.
 const (
-	// EventEnded is the end of a run or of a whole sweep, also a bad one.
+	// EventEnded is the end of a run or of an entire sweep, including failures.
 	EventEnded Event = "ended"
-	// EventFailed is a run that failed, or that waits for a person because machines were lost under it.
+	// EventFailed is a run that failed, or that is held because machines were lost while running
+	// it.
 	EventFailed Event = "failed"
 	// EventIdle is a run that holds a GPU and does not use it.
 	EventIdle Event = "idle"
-	// EventLost is a machine that does not answer.
+	// EventLost is a machine that is unreachable.
 	EventLost Event = "lost"
 	EventEach Event = "each"
 )
 
-// Events lists what people may ask for, in the order in which they read about it.
+// Events returns the events that users can subscribe to, in documentation order.
 func Events() []Event { return []Event{EventEnded, EventFailed, EventIdle, EventLost, EventEach} }
 
-// wanted says whether somebody who asked for these events is told of one; who names none wants all of them.
+// wanted reports whether a subscriber to the events in on is notified of e. A list without events
+// means all events.
 func (e Event) wanted(on []Event) bool {
 	named := false
 	for _, o := range on {
@@ -39,28 +42,29 @@ func (e Event) wanted(on []Event) bool {
 	return !named
 }
 
-// Subscription is where somebody wants to be told of events.
+// Subscription is a user's request to be notified of events at an address.
 type Subscription struct {
 	ID   string `json:"id"`
 	User string `json:"user"`
-	// Project has it told of all runs of a project, whoever submitted them; without one it is told of the user's own.
+	// Project subscribes to all runs of a project, regardless of who submitted them. If it is
+	// empty, the subscription covers the user's own runs.
 	Project string `json:"project,omitempty"`
-	// URL is a notification channel, as package channel reads it. It has secrets.
+	// URL is a notification address in the syntax of package channel. It contains secrets.
 	URL string  `json:"url"`
 	On  []Event `json:"on,omitempty"`
-	// Machines has it told of every lost machine, not only of those with runs of the user's.
+	// Machines subscribes to every unreachable machine, not only those with the user's runs.
 	Machines  bool      `json:"machines,omitempty"`
 	Language  string    `json:"language,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
-	// Problem is why the last notification was given up, at ProblemAt; a delivered one clears it.
+	// Problem is why the last delivery failed, at ProblemAt. A successful delivery clears it.
 	Problem   string    `json:"problem,omitempty"`
 	ProblemAt time.Time `json:"problem_at,omitzero"`
 }
 
-// MaxSubscriptions is how many one user may have.
+// MaxSubscriptions is the maximum number of subscriptions per user.
 const MaxSubscriptions = 50
 
-// Subscribe adds a subscription, or changes the one with its ID.
+// Subscribe adds a subscription, or updates the one with the same ID.
 type Subscribe struct {
 	Subscription Subscription `json:"subscription"`
 }
@@ -95,7 +99,7 @@ func (c *Subscribe) apply(t *tx) Result {
 	return ok()
 }
 
-// Unsubscribe removes a subscription; what it was still to be told is dropped.
+// Unsubscribe removes a subscription and drops its unsent notifications.
 type Unsubscribe struct {
 	ID string `json:"id"`
 }
@@ -119,23 +123,26 @@ func (c *Unsubscribe) apply(t *tx) Result {
 	return ok()
 }
 
-// Delivery is how the cluster's notifications are sent. An administrator sets it.
+// Delivery holds the cluster's settings for sending notifications. An administrator sets it.
 type Delivery struct {
-	// MailServer is smtp://USER:PASSWORD@HOST:PORT, without the password once that is sealed as MailPassword. MailFrom is the sender's address.
+	// MailServer is smtp://USER:PASSWORD@HOST:PORT, without the password once that is sealed as
+	// MailPassword. MailFrom is the sender's address.
 	MailServer string `json:"mail_server,omitempty"`
 	MailFrom   string `json:"mail_from,omitempty"`
-	// Address is where people open the cluster's pages, for the links in notifications.
+	// Address is the URL of the cluster's web UI, for links in notifications.
 	Address string `json:"address,omitempty"`
-	// MailIndex is that of the entry that has set MailServer, 0 if that was before VersionOfSealedMail.
+	// MailIndex is the log index of the entry that set MailServer, or 0 if that was before
+	// VersionOfSealedMail.
 	MailIndex uint64 `json:"mail_index,omitempty"`
 }
 
-// SetDelivery changes how notifications are sent; nil means unchanged.
+// SetDelivery changes how notifications are sent. Nil fields are left unchanged.
 type SetDelivery struct {
 	MailServer *string `json:"mail_server,omitempty"`
 	MailFrom   *string `json:"mail_from,omitempty"`
 	Address    *string `json:"address,omitempty"`
-	// MailPassword belongs to MailServer. They change in one entry, so that no server is ever sent the password of another.
+	// MailPassword belongs to MailServer. Both change in one entry, so that no server is ever sent
+	// another server's password.
 	MailPassword []SealedCopy `json:"mail_password,omitempty" since:"7"`
 }
 
@@ -159,16 +166,17 @@ func (c *SetDelivery) apply(t *tx) Result {
 	return ok()
 }
 
-// Subscriptions walks all subscriptions in the order of their IDs.
+// Subscriptions iterates over all subscriptions in ID order.
 func (v View) Subscriptions() iter.Seq[*Subscription] { return values(v.subscriptions.all()) }
 
-// Subscription gives one by its ID, nil if there is none.
+// Subscription returns a subscription by ID, or nil if there is none.
 func (v View) Subscription(id string) *Subscription { return v.subscriptions.get(id) }
 
-// Delivery is how notifications are sent.
+// Delivery returns the settings for sending notifications.
 func (v View) Delivery() Delivery { return v.meta.Delivery }
 
-// notificationDeed never names a channel: its URL is a secret.
+// notificationDeed returns the audit message for a notification command. It never names a channel,
+// because the URL is a secret.
 func (t *tx) notificationDeed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Subscribe:

@@ -8,33 +8,36 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Trial is what a search with early stopping knows of one of its experiments.
+// Trial holds the early stopping state of one experiment of a search.
 type Trial struct {
-	// Checks are its scores at the checks that it has reached, in their order.
+	// Checks holds the trial's scores at the checks that it has reached, in order.
 	Checks []Check `json:"checks,omitempty"`
-	// StoppedAt is the number of the check, from 1, at which it was stopped early; 0 if it never was. A trial is stopped only once: if somebody
-	// continues it, it runs to its end.
+	// StoppedAt is the 1-based number of the check at which the trial was stopped early, or 0 if it
+	// never was. A trial is stopped only once: if a user resumes it, it runs to completion.
 	StoppedAt int `json:"stopped_at,omitempty"`
 }
 
-// Check is the best value of the metric that a trial had up to a step; NaN if the metric was no number there.
+// Check is a trial's best metric value up to a step. It is NaN if the metric was not a number at
+// that step.
 type Check struct {
 	Step Real `json:"step"`
 	Best Real `json:"best"`
 }
 
-// MaxChecks is how often a trial is compared with the others at most.
+// MaxChecks is the maximum number of times that a trial is compared with the others.
 const MaxChecks = 20
 
-// stoppedEarly is the code of the reason by which a trial that fell behind is told from a cancelled one, so it never changes.
+// stoppedEarly is the message code that distinguishes a trial that was stopped early from a
+// cancelled one, so it must never change.
 const stoppedEarly = "search.stopped"
 
-// StoppedEarly says whether an experiment has ended because its search stopped it.
+// StoppedEarly reports whether an experiment ended because its search stopped it.
 func (e *Experiment) StoppedEarly() bool {
 	return e.Status == Cancelled && e.Trial != nil && e.Trial.StoppedAt > 0 && e.Message.Code() == stoppedEarly
 }
 
-// Outcome is the status for those who wait for an experiment: an early stop is a normal end.
+// Outcome returns the status as dependents and waiting clients see it: an early stop counts as
+// Completed.
 func (e *Experiment) Outcome() Status {
 	if e.StoppedEarly() {
 		return Completed
@@ -42,7 +45,7 @@ func (e *Experiment) Outcome() Status {
 	return e.Status
 }
 
-// Checks gives the scores of a trial at the checks that it has reached.
+// Checks returns a trial's scores at the checks that it has reached.
 func (e *Experiment) Checks() []Check {
 	if e.Trial == nil {
 		return nil
@@ -50,18 +53,20 @@ func (e *Experiment) Checks() []Check {
 	return e.Trial.Checks
 }
 
-// ScoreTrial is a machine's report on a trial that runs or ran there. The machine also judges the trial, so the rules for stopping are no
-// part of apply and may be improved without a new state version.
+// ScoreTrial is a machine's report on a trial that runs or ran there. The machine also decides
+// whether to stop the trial, so the stopping rules are not part of apply and may change without a
+// new state version.
 type ScoreTrial struct {
 	Token Token  `json:"token"`
 	Node  string `json:"node"`
-	// Metric, Goal and FirstCheck fill in what the search does not know yet. A report that contradicts what it knows is refused.
+	// Metric, Goal and FirstCheck fill in the search's unset fields. A report that contradicts the
+	// stored values is rejected.
 	Metric     string `json:"metric"`
 	Goal       Goal   `json:"goal"`
 	FirstCheck int    `json:"first_check,omitempty"`
-	// Checks are all that the trial has reached; those that are stored already stay as they are.
+	// Checks lists all checks that the trial has reached. Those already stored are left unchanged.
 	Checks []Check `json:"checks,omitempty"`
-	// Stop is why the trial is to be stopped; zero lets it go on.
+	// Stop is the reason for stopping the trial. The zero value lets it continue.
 	Stop message.Message `json:"stop,omitzero"`
 }
 
@@ -107,8 +112,9 @@ func (c *ScoreTrial) fits(s *Search) bool {
 		len(c.Checks) <= MaxChecks && (len(c.Checks) == 0 || s.Stop != "" && c.FirstCheck > 0)
 }
 
-// Objective gives the metric by which the trials of a search are compared; "" for a grid, and while nobody can tell. Until the search has
-// stored one, it is picked from the results of the first completed trial.
+// Objective returns the metric by which a search's trials are compared, or "" for a grid or while
+// it is unknown. Until the search has stored a metric, it is picked from the results of the first
+// completed trial.
 func (v View) Objective(b *Batch) (string, Goal) {
 	s := b.Spec.Search
 	if s == nil {
@@ -129,8 +135,9 @@ func (v View) Objective(b *Batch) (string, Goal) {
 	return s.Metric, s.Goal
 }
 
-// PickObjective picks the metric of a search that names none from those that a trial writes: the project's, or else a guess. A goal that the
-// search names leaves out the metrics that go the other way.
+// PickObjective picks a metric from names, which a trial has written, for a search that specifies
+// none: the project's metric, or else a guess. If the search specifies a goal, metrics with the
+// opposite goal are excluded.
 func (v View) PickObjective(b *Batch, names []string) (string, Goal) {
 	goal := b.Spec.Search.Goal
 	if p := v.Project(b.Spec.ProjectName()); p != nil && slices.Contains(names, p.Metric) && (goal == "" || goal == p.Goal) {
@@ -139,7 +146,8 @@ func (v View) PickObjective(b *Batch, names []string) (string, Goal) {
 	return GuessMetric(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return goal != "" && GuessGoal(name) != goal }))
 }
 
-// Score is the best value that an experiment has reported of a metric; NaN if it has reported none, or has diverged.
+// Score returns the best value that an experiment has reported for a metric, or NaN if it has
+// reported none or has diverged.
 func (e *Experiment) Score(metric string, goal Goal) float64 {
 	score := math.NaN()
 	if checks := e.Checks(); len(checks) > 0 {
@@ -160,7 +168,7 @@ func (e *Experiment) Score(metric string, goal Goal) float64 {
 	return score
 }
 
-// Better says whether a is a better value than b. Any number is better than NaN.
+// Better reports whether a is a better value than b. Any number is better than NaN.
 func (g Goal) Better(a, b float64) bool {
 	if math.IsNaN(b) {
 		return !math.IsNaN(a)

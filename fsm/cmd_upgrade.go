@@ -2,14 +2,14 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// Upgrade tells that somebody gives machines another program. It changes nothing but the list of who did what: which program a
-// machine runs is what the machine itself says.
+// Upgrade records that a user is installing another binary on machines. It changes only the audit
+// log, since each machine reports its own version.
 type Upgrade struct {
-	Version string   `json:"version"` // of the program
+	Version string   `json:"version"` // of the binary
 	Nodes   []string `json:"nodes"`   // IDs
 }
 
-// maxVersion is the length of a program's version in bytes.
+// maxVersion is the maximum length of a binary's version in bytes.
 const maxVersion = 200
 
 // Kind implements Command.

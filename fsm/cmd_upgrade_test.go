@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Who gave machines another program is told, and nothing else changes.
+// An upgrade is recorded in the audit log and changes nothing else.
 func TestUpgradesAreTold(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	node := *l.state.View().Node("a")

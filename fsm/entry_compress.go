@@ -10,10 +10,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
-// VersionOfCompression is from when on a group may be compressed, and may bring the digests of its submissions.
+// VersionOfCompression is the state version from which a group may be compressed and may carry the
+// digests of its submissions.
 const VersionOfCompression = 10
 
-// compressed gives the body of an entry in Snappy's block format, as base64. It gives nil if that would not halve it.
+// compressed returns the body of an entry in Snappy's block format, as base64. It returns nil if
+// that would not halve its size.
 func compressed(body []byte) []byte {
 	block := s2.EncodeSnappy(nil, body)
 	if base64.StdEncoding.EncodedLen(len(block)) > len(body)/2 {
@@ -22,7 +24,7 @@ func compressed(body []byte) []byte {
 	return base64.StdEncoding.AppendEncode(nil, block)
 }
 
-// decompress reads a group from a compressed body.
+// decompress decodes a group from a compressed body.
 func (c *Group) decompress(block []byte) error {
 	size, err := s2.DecodedLen(block)
 	if err != nil {
@@ -36,6 +38,7 @@ func (c *Group) decompress(block []byte) error {
 		return fmt.Errorf("decompress: %w", err)
 	}
 	c.Compress = true
-	c.Submissions = make([]Grouped, 0, min(MaxGroup, bytes.Count(body, []byte(`"spec":{`)))) // they are large, and growing would copy them
+	// They are large, and growing the slice would copy them.
+	c.Submissions = make([]Grouped, 0, min(MaxGroup, bytes.Count(body, []byte(`"spec":{`))))
 	return strictjson.Unmarshal(body, c)
 }

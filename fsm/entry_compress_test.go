@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// scripted gives a group as a script makes it: one config with another seed each time.
+// scripted returns a group like those that scripts submit: one config with a different seed each
+// time.
 func scripted(size int) *fsm.Group {
 	g := &fsm.Group{Compress: true}
 	for i := range size {

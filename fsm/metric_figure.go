@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Named gives the metrics of a name; where the files of a run have it with several values, those that end in it, such as "val/loss". Results may be nil.
+// Named returns the metric with the given name or, failing that, the metrics whose names end in it,
+// such as "val/loss". r may be nil.
 func (r *Results) Named(name string) []*Metric {
 	if r == nil {
 		return nil
@@ -24,7 +25,8 @@ func (r *Results) Named(name string) []*Metric {
 	return ending
 }
 
-// Figure is an extreme value (of "min", "max"), or else the last. What has diverged has none.
+// Figure returns the extreme value if of is "min" or "max", and the last value otherwise. It
+// returns NaN for a metric that has diverged.
 func (m *Metric) Figure(of string) float64 {
 	switch last := float64(m.Last); {
 	case of == "min" && !math.IsNaN(last):
@@ -36,7 +38,7 @@ func (m *Metric) Figure(of string) float64 {
 	}
 }
 
-// Figure gives a figure of a metric, as that of Metric does; NaN if there is none. Results may be nil.
+// Figure is like Metric.Figure for the named metric. It returns NaN if there is none. r may be nil.
 func (r *Results) Figure(of, name string) float64 {
 	found := math.NaN()
 	for _, m := range r.Named(name) {

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// Words by which people name what is to go down, and what is to go up.
+// Words in metric names that indicate whether lower or higher is better.
 const (
 	lowerIsBetter = " loss losses err error errors mse rmse mae mape nll ce bce ppl perplexity wer cer eer fid kid lpips epe rmsle regret " +
 		"distance dist hd hd95 hausdorff ece fpr fpr95 mpjpe absrel bpd bpc cost "
@@ -16,7 +16,7 @@ const (
 	heldOut = " val valid validation eval dev "
 )
 
-// nameParts splits the name of a metric into lower-case words: "val/mAP_50" gives val, map and 50.
+// nameParts splits a metric name into lowercase words: "val/mAP_50" yields val, map and 50.
 func nameParts(metric string) []string {
 	return strings.FieldsFunc(strings.ToLower(metric), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
@@ -27,13 +27,14 @@ func hasAny(parts []string, list string) bool {
 	})
 }
 
-// GuessGoal says from its name whether less or more of a metric is better; "" when the name does not tell, as with lr or epoch.
-// It must not be used by apply, since the lists of words may grow.
+// GuessGoal infers from a metric's name whether lower or higher is better. It returns "" if the
+// name does not indicate that, as with lr or epoch. apply must not use it, since the word lists may
+// grow.
 func GuessGoal(metric string) Goal {
 	switch parts := nameParts(metric); {
 	case hasAny(parts, " scale weight time lr "): // loss_scale, loss_weight
 		return ""
-	case hasAny(parts, lowerIsBetter): // first, because dice_loss and top1_error go down
+	case hasAny(parts, lowerIsBetter): // checked first: dice_loss and top1_error are minimized
 		return Min
 	case hasAny(parts, higherIsBetter):
 		return Max
@@ -41,21 +42,24 @@ func GuessGoal(metric string) Goal {
 	return ""
 }
 
-// GuessMetric picks the metric by which people would most likely compare runs; "" when no name tells a goal. Validation goes before
-// test data and training, a score before a loss, and a short name before a long one such as that of a single class.
+// GuessMetric returns the metric by which users would most likely compare runs, or "" if no name
+// indicates a goal. It prefers validation over test and training data, a score over a loss, and a
+// short name over a long one, such as a per-class metric.
 func GuessMetric(metrics []string) (string, Goal) {
 	known := slices.DeleteFunc(slices.Clone(metrics), func(m string) bool { return GuessGoal(m) == "" })
 	if len(known) == 0 {
 		return "", ""
 	}
 	best := slices.MinFunc(known, func(a, b string) int {
-		return cmp.Or(cmp.Compare(splitRank(a, metrics), splitRank(b, metrics)), cmp.Compare(GuessGoal(a), GuessGoal(b)), // "max" sorts before "min"
+		// "max" sorts before "min".
+		return cmp.Or(cmp.Compare(splitRank(a, metrics), splitRank(b, metrics)), cmp.Compare(GuessGoal(a), GuessGoal(b)),
 			cmp.Compare(len(nameParts(a)), len(nameParts(b))), cmp.Compare(a, b))
 	})
 	return best, GuessGoal(best)
 }
 
-// splitRank orders a metric by the data that it was measured on. A plain accuracy beside a train_accuracy is that of the validation.
+// splitRank ranks a metric by the data split that it was measured on. A plain accuracy next to a
+// train_accuracy counts as validation.
 func splitRank(metric string, all []string) int {
 	switch parts := nameParts(metric); {
 	case hasAny(parts, " class "):

@@ -6,33 +6,38 @@ import (
 	"time"
 )
 
-// The constants of the order. sched/DESIGN.md says why they have these values.
+// Constants of the queue order. sched/DESIGN.md explains their values.
 const (
-	// headStart counts as waited already, so that a short run does not first have to wait to pass a long one.
+	// headStart is added to every wait, so that a short run can overtake a long one without waiting
+	// first.
 	headStart = 16 * time.Hour
-	// Below ownShort, the runs of one person count as equally short; below short, those of different people.
+	// Runs below ownShort count as equally short among one user's runs, and runs below short do
+	// across users.
 	ownShort = time.Minute
 	short    = 15 * time.Minute
-	// Above long, runs count as equally long.
+	// Runs above long count as equally long.
 	long = 16 * time.Hour
-	// The wait of a run above veryLong counts veryLongAging times. Such runs would else all be left for last, while GPUs stand idle beside them.
+	// The wait of a run above veryLong is multiplied by veryLongAging. Otherwise such runs would
+	// all be left for last, with GPUs idle beside them.
 	veryLong      = 30 * time.Hour
 	veryLongAging = 3
-	// turnCost counts as used for each GPU that a person holds, or gets earlier in the queue, so that people take turns.
+	// turnCost is charged as usage for each GPU that a user holds or gets earlier in the queue, so
+	// that users take turns.
 	turnCost = time.Hour
-	// A project's usage counts with one part in projectPart. Everybody starts with one part in labPart of the lab's, which bounds the
-	// advantage of a person who has used nothing.
+	// A project's usage is weighted by 1/projectPart. Every user starts with 1/labPart of the lab's
+	// usage, which bounds the advantage of a user who has used nothing.
 	projectPart = 8
 	labPart     = 64
-	// manyRuns of one person count as a sweep, also when they were submitted one by one.
+	// manyRuns or more runs of one user count as a sweep, even if they were submitted individually.
 	manyRuns = 5
 )
 
-// Queue gives the waiting experiments in the order in which they start. Everything goes by it, from the planner to the pages. It uses the
-// state's own time, so all machines agree on it. The state machine does not go by it: the order may change without a new state version.
+// Queue returns the pending experiments in the order in which they start. The planner, the web UI
+// and all other readers use this order. It is based on the state's time, so all machines agree on
+// it. The state machine does not depend on it, so the order may change without a new state version.
 func (v View) Queue() []*Queued { return v.QueueWith(nil) }
 
-// QueueWith is the queue as it would be after one more submission.
+// QueueWith returns the queue as it would be after one more submission.
 func (v View) QueueWith(more *Batch) []*Queued { return v.redactQueue(v.whole().ordered(more)) }
 
 func (v View) ordered(more *Batch) []*Queued {
@@ -63,10 +68,11 @@ func (v View) ordered(more *Batch) []*Queued {
 	return queue
 }
 
-// waiting gives the pending experiments by priority and place, and then those of one more batch.
+// waiting returns the pending experiments by priority and place, followed by those of the batch
+// more.
 func (v View) waiting(more *Batch) []Queued {
 	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
-	i, ofBatch := 0, uint64(0) // the batch whose forecast the one before has
+	i, ofBatch := 0, uint64(0) // the batch whose forecast the previous entry holds
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
 		if i == len(all) {
 			return false
@@ -89,7 +95,7 @@ func (v View) waiting(more *Batch) []Queued {
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
-// cost is the time that an experiment will take, divided by how long it has waited.
+// cost returns an experiment's expected run time divided by how long it has waited.
 func cost(runs time.Duration, waited int64) int64 {
 	if runs >= veryLong {
 		waited *= veryLongAging
@@ -97,8 +103,9 @@ func cost(runs time.Duration, waited int64) int64 {
 	return seconds(min(long, runs)) << 24 / (seconds(headStart) + waited)
 }
 
-// turn is an experiment with the number by which it is sorted; the smallest starts first. It names the experiment by its position in the
-// unsorted queue, because values without pointers are much cheaper to move.
+// turn is an experiment with its sort key; the smallest key starts first. It refers to the
+// experiment by its position in the unsorted queue, because pointer-free values are much cheaper to
+// move.
 type turn struct {
 	key int64
 	id  uint64
@@ -112,10 +119,12 @@ func (a turn) compare(b turn) int {
 	return cmp.Compare(a.id, b.id)
 }
 
-// orderPriority sorts the experiments of one priority: each person's by themselves, and then these lines into one. Shares are nil without fair share.
+// orderPriority sorts the experiments of one priority: it sorts each user's experiments separately
+// and then merges these lists. shares is nil without fair share.
 func orderPriority(queue []*Queued, shares *Shares) {
 	unsorted, turns := slices.Clone(queue), make([]turn, 0, len(queue))
-	slices.SortFunc(unsorted, func(a, b *Queued) int { return cmp.Compare(a.ID, b.ID) }) // only moved ones are out of this order
+	// Only moved experiments are out of order.
+	slices.SortFunc(unsorted, func(a, b *Queued) int { return cmp.Compare(a.ID, b.ID) })
 	var lines [][]turn
 	for _, own := range byPerson(unsorted) {
 		slices.Sort(own)
@@ -135,7 +144,8 @@ func orderPriority(queue []*Queued, shares *Shares) {
 	applyMoves(queue)
 }
 
-// ownRank orders the experiments of one person by cost, and then by position. Plain numbers sort several times as fast as structs.
+// ownRank orders one user's experiments by cost and then by position. Integers sort several times
+// faster than structs.
 type ownRank uint64
 
 func ownRankOf(q *Queued, position int) ownRank {
@@ -144,7 +154,7 @@ func ownRankOf(q *Queued, position int) ownRank {
 
 func (r ownRank) position() int { return int(uint32(r)) }
 
-// byPerson gives the ranks of each person's experiments.
+// byPerson returns the ranks of each user's experiments.
 func byPerson(queue []*Queued) (lines [][]ownRank) {
 	byUser, byWorkload := map[string]int{}, map[Workload]int{}
 	line := 0
@@ -164,7 +174,8 @@ func byPerson(queue []*Queued) (lines [][]ownRank) {
 	return lines
 }
 
-// setKeys gives each of one person's experiments the key by which it competes with those of others.
+// setKeys assigns each of one user's experiments the key with which it competes against those of
+// other users.
 func setKeys(line []turn, queue []*Queued, shares *Shares) {
 	var moved []int
 	for _, t := range line {
@@ -189,10 +200,11 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 			t.at, moved = moved[0], moved[1:]
 		}
 		q := queue[t.at]
-		// A moved experiment takes the waiting time of its new place and keeps its own length, so a move gains nothing against others.
+		// A moved experiment takes the waiting time of its new place and keeps its own run time, so
+		// a move gains no advantage over other users.
 		runs := max(short, q.Forecast.Expected)
 		if q.Forecast.Basis == BasisNone {
-			runs = short // a newcomer does not go last for lack of a history
+			runs = short // do not penalize a new user for having no history
 		}
 		t.key = cost(runs, waited)
 		if shares == nil {
@@ -206,7 +218,8 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 	}
 }
 
-// singlesBeforeSweeps puts the next run of a person who has no sweep, if it takes an hour at most, before the sweeps of others, however much that person has used.
+// singlesBeforeSweeps puts the next run of a user without a sweep ahead of other users' sweeps,
+// regardless of that user's usage, if it takes at most an hour.
 func singlesBeforeSweeps(lines [][]turn, queue []*Queued) {
 	isSweep := func(line []turn) bool { return len(line) >= manyRuns || queue[line[0].at].Submission.Count > 1 }
 	var first *turn
@@ -222,8 +235,9 @@ func singlesBeforeSweeps(lines [][]turn, queue []*Queued) {
 	}
 }
 
-// merge takes the smaller head of two lines again and again, so each line keeps its own order. The lines lie one behind the other in turns,
-// which has the result; spare is as long.
+// merge combines lines by repeatedly taking the smaller head, so each line keeps its order. The
+// lines are stored consecutively in turns, which receives the result. spare is scratch space of the
+// same length.
 func merge(lines [][]turn, turns, spare []turn) []turn {
 	if len(lines) == 1 {
 		return turns
@@ -233,7 +247,7 @@ func merge(lines [][]turn, turns, spare []turn) []turn {
 		n += len(line)
 	}
 	a, b := append(spare[:0], merge(lines[:half], turns[:n], spare)...), merge(lines[half:], turns[n:], spare[n:])
-	all := turns[:0] // it never catches up with b
+	all := turns[:0] // the write position never overtakes b
 	for len(a) > 0 && len(b) > 0 {
 		if a[0].compare(b[0]) > 0 {
 			all, b = append(all, b[0]), b[1:]

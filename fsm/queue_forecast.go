@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// Basis says what a forecast rests on.
+// Basis specifies the data that a forecast is based on.
 type Basis string
 
-// The bases, the most telling first.
+// Values of Basis, most informative first.
 const (
 	BasisProgress Basis = "progress"
 	BasisSweep    Basis = "sweep"
@@ -17,10 +17,11 @@ const (
 	BasisPerson   Basis = "person"
 	BasisProject  Basis = "project"
 	BasisLimit    Basis = "limit"
-	BasisNone     Basis = "" // a guess: good for ordering, and not to be shown or relied on
+	BasisNone     Basis = "" // a guess: usable for ordering, but not to be shown or relied on
 )
 
-// enough is how many earlier runs a forecast needs: the less alike they are, the more.
+// enough returns the number of earlier runs that a forecast needs. The less similar the runs, the
+// more are needed.
 func (b Basis) enough() int {
 	switch b {
 	case BasisSweep:
@@ -31,55 +32,58 @@ func (b Basis) enough() int {
 	return 8
 }
 
-// Forecast says how much longer something runs: Expected in the median, and between Low and High in about four cases of five.
+// Forecast estimates a remaining run time. Expected is the median, and about 80% of cases fall
+// between Low and High.
 type Forecast struct {
 	Low, Expected, High time.Duration
 	Basis               Basis
 }
 
 const (
-	// unknownRun is taken for a run of which nothing is known.
+	// unknownRun is the run time assumed when nothing is known.
 	unknownRun = time.Hour
 	// longestRun bounds forecasts, so that their sums cannot overflow.
 	longestRun = 365 * 24 * time.Hour
 )
 
-// Forecaster makes forecasts from one view, in whole numbers, so that every machine gets the same. It is for one goroutine.
+// Forecaster computes forecasts from one view. It uses integer arithmetic, so that every machine
+// gets the same result. It is not safe for concurrent use.
 type Forecaster struct {
 	view     View
 	families map[family]*runTimes
-	// beyondSweep has the nearest family of each program, with a GPU and without.
+	// beyondSweep caches the nearest family of each program, with and without a GPU.
 	beyondSweep [2]map[family]*runTimes
-	// singles has the forecasts of first attempts that are in no sweep.
+	// singles caches the forecasts of first attempts that are not part of a sweep.
 	singles map[single]Forecast
-	// lastSingle is the one of them that was asked for last.
+	// lastSingle is the most recently requested key of singles.
 	lastSingle   single
 	lastForecast Forecast
-	// last is what was found last: neighbours in the queue mostly share their batch.
+	// lastBatch and last cache the latest lookup, since adjacent queue entries usually share a
+	// batch.
 	lastBatch *Batch
 	last      *runTimes
 }
 
-// single is all that the forecast of a first attempt outside a sweep depends on.
+// single holds all inputs to the forecast of a first attempt outside a sweep.
 type single struct {
 	workload  Workload
 	timeLimit Duration
 }
 
-// runTimes is the history of a family, sorted.
+// runTimes is the sorted history of a family.
 type runTimes struct {
 	basis   Basis
 	ran     []Millis
-	ofLimit []Millis // millionths of their time limit, of the runs that had one
-	memory  []uint64 // of the runs for which it was measured
+	ofLimit []Millis // millionths of the time limit, for runs that had one
+	memory  []uint64 // for runs where it was measured
 }
 
-// Forecaster gives one for this view.
+// Forecaster returns a Forecaster for this view.
 func (v View) Forecaster() *Forecaster {
 	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]Forecast{}}
 }
 
-// nearest gives the closest family of a batch that has enough runs, nil for none.
+// nearest returns the closest family of a batch that has enough runs, or nil if there is none.
 func (f *Forecaster) nearest(b *Batch) *runTimes {
 	if b == f.lastBatch {
 		return f.last
@@ -133,7 +137,7 @@ func sortedTimes(h *history, basis Basis) *runTimes {
 	return times
 }
 
-// Waiting says how long the next attempt of an experiment will run.
+// Waiting forecasts the run time of an experiment's next attempt.
 func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 	var before time.Duration
 	if e.Attempts > 0 {
@@ -144,13 +148,13 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 	return f.nearest(b).left(b.Spec.TimeLimit, before).within(b.Spec.TimeLimit, 0)
 }
 
-// queued is Waiting, mostly without reading the experiment or its batch.
+// queued is like Waiting, but usually avoids reading the experiment or its batch.
 func (f *Forecaster) queued(q *queueEntry) Forecast {
 	if q.tried || q.inSweep {
 		return f.Waiting(q.experiment, q.batch)
 	}
 	key := single{q.workload, q.timeLimit}
-	if key == f.lastSingle { // neighbours in the queue are mostly alike
+	if key == f.lastSingle { // adjacent queue entries are usually alike
 		return f.lastForecast
 	}
 	forecast, known := f.singles[key]
@@ -162,7 +166,7 @@ func (f *Forecaster) queued(q *queueEntry) Forecast {
 	return forecast
 }
 
-// Running says how much longer an open attempt will run.
+// Running forecasts the remaining run time of an open attempt.
 func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
 	ran := a.Age(now)
 	if left, known := a.Pace.left(ran); known {
@@ -171,7 +175,7 @@ func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
 	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workedBefore(a)).within(b.Spec.TimeLimit, ran)
 }
 
-// Age is how long an open attempt has run.
+// Age returns how long an open attempt has been running.
 func (a *Attempt) Age(now time.Time) time.Duration {
 	if a.State != AttemptStarted {
 		return 0
@@ -179,10 +183,12 @@ func (a *Attempt) Age(now time.Time) time.Duration {
 	return min(longestRun, max(0, now.Sub(a.StartedAt)))
 }
 
-// left forecasts from the earlier runs that took longer than this one has worked. Where they had time limits and this one has one,
-// it goes by the part of the limit that they used: people know which of their runs are long, and each leaves a margin of their own.
+// left forecasts from the earlier runs that took longer than this one has worked. If they and this
+// run have time limits, it uses the fraction of the limit that they consumed, because users know
+// which of their runs are long and each leaves a characteristic margin.
 func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
-	guess := max(unknownRun, worked) // run times have a heavy tail: what has run long runs about as long again
+	// Run times are heavy-tailed: a long run lasts about as long again.
+	guess := max(unknownRun, worked)
 	unknown := Forecast{Low: guess / 10, Expected: guess, High: 10 * guess}
 	if times == nil {
 		return unknown
@@ -194,7 +200,7 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	passed, _ := slices.BinarySearch(samples, Millis(worked/unit))
 	left := func(s Millis) time.Duration { return max(0, time.Duration(s)*unit-worked) }
 	if passed == len(samples) {
-		// It overruns: the longer it is overdue, the longer it will take.
+		// The run is overdue. The longer it is overdue, the longer it is expected to take.
 		over := max(worked/10, worked-time.Duration(samples[passed-1])*unit)
 		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis}
 	}
@@ -202,13 +208,15 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	samples = samples[passed:]
 	n := len(samples)
 	outside := max(0, (n+1)/10-1)
-	// Few runs do not show the whole spread: one counts for half to twice its time.
+	// A few samples understate the spread, so widen it: a single sample yields half to twice its
+	// time.
 	return Forecast{
 		Low: left(samples[outside] * all / (all + 1)), Expected: left(samples[n/2]), High: left(samples[n-1-outside] * (all + 1) / all), Basis: times.basis,
 	}
 }
 
-// left goes on at the speed so far. The spread is a tenth of the rest near the end, and up to a half when little was seen.
+// left extrapolates from the speed so far. The spread is 10% of the remaining time near the end,
+// and up to 50% when little progress has been observed.
 func (p *Pace) left(ran time.Duration) (Forecast, bool) {
 	if p == nil || p.Newest.Done <= p.First.Done {
 		return Forecast{}, false
@@ -217,14 +225,14 @@ func (p *Pace) left(ran time.Duration) (Forecast, bool) {
 	needs := min(toMillis(longestRun), (p.Newest.After-p.First.After)*rest/seen)
 	spread := (needs * min(50, 10+2*rest/seen) / 100).duration()
 	left := (p.Newest.After + needs).duration() - ran
-	if left <= 0 { // it overruns, as in runTimes.left
+	if left <= 0 { // overdue, as in runTimes.left
 		over := max(-left, spread, time.Second)
 		return Forecast{Expected: over, High: 10 * over, Basis: BasisProgress}, true
 	}
 	return Forecast{Low: max(0, left-spread), Expected: left, High: left + spread, Basis: BasisProgress}, true
 }
 
-// within cuts a forecast off at the time limit, which is also the forecast when nothing else is known.
+// within caps a forecast at the time limit, which is also the forecast when nothing else is known.
 func (f Forecast) within(timeLimit Duration, ran time.Duration) Forecast {
 	most := longestRun
 	if timeLimit > 0 {
@@ -237,7 +245,8 @@ func (f Forecast) within(timeLimit Duration, ran time.Duration) Forecast {
 	return f
 }
 
-// Memory is the most GPU memory that earlier runs of a batch's sweep or program have used, 0 when that is not known.
+// Memory returns the peak GPU memory of earlier runs of a batch's sweep or program, or 0 if it is
+// unknown.
 func (f *Forecaster) Memory(b *Batch) uint64 {
 	times := f.nearest(b)
 	if times == nil || times.basis != BasisSweep && times.basis != BasisProgram || len(times.memory) < times.basis.enough() {

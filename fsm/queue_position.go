@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// positions are where the waiting experiments of one View stand in its Queue. They are computed once, for whoever asks first: each of the
-// submissions that share an entry is answered with its position, and to order a long queue takes longer than all the rest of a submission.
+// positions caches the Queue positions of a View's pending experiments. It is computed once, on
+// first use, because the response to each submission in an entry includes its position, and
+// ordering a long queue takes longer than the rest of a submission.
 type positions struct {
 	once sync.Once
 	byID []position
@@ -18,7 +19,7 @@ type position struct {
 	at int
 }
 
-// Position says where an experiment stands in Queue, counted from 1; 0 if it does not wait.
+// Position returns an experiment's 1-based position in Queue, or 0 if it is not pending.
 func (v View) Position(id uint64) int {
 	p := v.positions
 	p.once.Do(func() {

@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// submitFor submits so many experiments of a person, with a time limit unless that is 0, and gives the first.
+// submitFor submits times experiments for a user, with a time limit unless limit is 0, and returns
+// the first ID.
 func (l *lab) submitFor(user string, times int, limit time.Duration, change ...func(*fsm.Spec)) uint64 {
 	s := sweep(times)
 	s.TimeLimit = fsm.Duration(limit)
@@ -20,7 +21,7 @@ func (l *lab) submitFor(user string, times int, limit time.Duration, change ...f
 	return l.apply(fsm.Entry{By: user, Command: &fsm.Submit{Spec: s}}).Experiments[0]
 }
 
-// runFor runs an experiment on one GPU to its end.
+// runFor runs an experiment to completion on one GPU.
 func (l *lab) runFor(id uint64, d time.Duration) {
 	token := l.run(id, "a", "a-0")
 	l.now = l.now.Add(d)
@@ -105,7 +106,8 @@ func TestOrderOfTheQueue(t *testing.T) {
 	}
 }
 
-// However the order was computed and moved before, a move changes what people see as it would change a list.
+// Regardless of the computed order and earlier moves, a move changes the visible order as it would
+// change a plain list.
 func TestMovesWorkOnTheOrderThatPeopleSee(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, own := foundedAs(t, fsm.Newest), rapid.Bool().Draw(t, "own")

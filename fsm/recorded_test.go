@@ -21,14 +21,16 @@ import (
 
 var record = flag.Bool("record", false, "record logs of the newest state version; those of released versions are never written anew")
 
-// digestEvery is after how many entries a recorded log says what the state's digest was; long logs say it less often.
+// digestEvery is the number of entries between state digests in a recorded log. Long logs use a
+// larger interval.
 const digestEvery = 25
 
 func digestAfter(entries int) int { return max(digestEvery, entries/20) }
 
-// TestRecordedLogs applies logs that were recorded with the program that released each state version. Machines replay the same log
-// with different programs while a cluster is upgraded, so what apply makes of it may never change within a version: put the
-// new behaviour behind the next one, as DESIGN.md explains.
+// TestRecordedLogs applies logs that were recorded with the binary that released each state
+// version. During an upgrade, machines replay the same log with different binaries, so the result
+// of apply must never change within a version. Put new behavior behind the next version, as
+// DESIGN.md explains.
 func TestRecordedLogs(t *testing.T) {
 	if *record {
 		recordLogs(t, fsm.Newest)
@@ -45,7 +47,8 @@ func recordedIn(version int) string {
 	return filepath.Join("testdata", "recorded", fmt.Sprintf("%d.log.gz", version))
 }
 
-// replay reads lines "log NAME", an entry, and "digest HEX" of what the state is then.
+// replay reads a file whose lines are "log NAME", an entry, or "digest HEX" with the expected state
+// at that point.
 func replay(t *testing.T, path string) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -70,7 +73,7 @@ func replay(t *testing.T, path string) {
 		if want, is := strings.CutPrefix(line, "digest "); is {
 			compared++
 			if got := fmt.Sprintf("%x", state.View().Digest()); got != want && !differs {
-				differs = true // what follows from it says nothing more
+				differs = true // later differences follow from this one
 				t.Errorf("log %q: after entry %d the state differs from what this version's machines have. Put the change behind the next state version: see fsm/DESIGN.md", name, index)
 			}
 			continue
@@ -135,11 +138,12 @@ func recordLogs(t *testing.T, version int) {
 	}
 }
 
-// limitsLog comes to the limits that random logs do not reach: constants of apply are rules, too.
+// limitsLog reaches the limits that random logs do not, because the constants in apply are rules
+// too.
 func limitsLog(t *testing.T, version int) [][]byte {
 	l := foundedAs(t, version)
 	l.submit(1)
-	for i := range 12 { // the machine is lost again and again, until the budget is spent
+	for i := range 12 { // lose the machine repeatedly until the budget is spent
 		if l.experiment(1).Status != fsm.Pending {
 			break
 		}
@@ -151,14 +155,14 @@ func limitsLog(t *testing.T, version int) [][]byte {
 		l.now = l.now.Add(time.Hour)
 	}
 	id := l.submit(1)
-	for i := range 2600 { // more than the audit keeps
+	for i := range 2600 { // more than the audit log retains
 		l.apply(fsm.Entry{By: "ana", Key: fmt.Sprint("hold ", i), Command: &fsm.Hold{Experiments: id}})
 		l.ok(&fsm.Release{Experiments: id})
 	}
-	for i := range 150 { // more than one entry tidies up
+	for i := range 150 { // more than one entry cleans up
 		l.ok(&fsm.Grant{Access: fsm.Access{ID: fmt.Sprint("s", i), Kind: fsm.AccessSession, User: "ana", Role: fsm.Member, Secret: secretOf(fmt.Sprint("s", i)), ExpiresAt: l.now.Add(time.Hour)}})
 	}
-	l.now = l.now.Add(8 * 24 * time.Hour) // keys and sessions are over
+	l.now = l.now.Add(8 * 24 * time.Hour) // keys and sessions have expired
 	for i := range 3 {
 		l.apply(fsm.Entry{By: "ana", Key: fmt.Sprint("late ", i), Command: &fsm.Hold{Experiments: id}})
 		l.ok(&fsm.Release{Experiments: id})
@@ -167,7 +171,7 @@ func limitsLog(t *testing.T, version int) [][]byte {
 	return l.log
 }
 
-// founded is how Found says a state version: the first one is older than the field.
+// founded returns Found's encoding of a state version. The first version predates the field.
 func founded(version int) int {
 	if version == fsm.Oldest {
 		return 0
@@ -175,7 +179,7 @@ func founded(version int) int {
 	return version
 }
 
-// randomLog is the log of a random history; the same seed gives the same one.
+// randomLog returns the log of a random history, which is deterministic for a seed.
 func randomLog(seed, version int) [][]byte {
 	return rapid.Custom(func(t *rapid.T) [][]byte {
 		l := foundedAs(t, version)

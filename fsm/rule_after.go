@@ -6,8 +6,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Parents walks what experiments of a spec start after, with whether each has ended as it was to: After wants success, AfterAny any end,
-// AfterFailure a failure.
+// parents calls visit for each dependency of a spec, with a predicate for its required outcome:
+// success for After, any end for AfterAny, and failure for AfterFailure.
 func (s *Spec) parents(visit func(id uint64, ended func(Status) bool)) {
 	for _, id := range s.After {
 		visit(id, func(is Status) bool { return is == Completed })
@@ -20,8 +20,9 @@ func (s *Spec) parents(visit func(id uint64, ended func(Status) bool)) {
 	}
 }
 
-// Waits says how a spec stands to what its experiments start after: open ones are still to end. A lost one has ended in another way than it
-// was to, or is not there, so that they can never start; 0 is none.
+// Waits returns the state of a spec's dependencies. open lists those that have not ended. lost is
+// one that is missing or ended with the wrong outcome, so that the spec's experiments can never
+// start, or 0 if there is none.
 func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 	s.parents(func(id uint64, satisfied func(Status) bool) {
 		switch e := v.Experiment(id); {
@@ -37,15 +38,16 @@ func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 	return open, lost
 }
 
-// The reasons for which an experiment is cancelled because another did not end as it was to. A retry of that one finds by them what to bring
-// back, so they never change.
+// Message codes for an experiment that is cancelled because a dependency ended with the wrong
+// outcome. A retry of the dependency uses them to find the experiments to requeue, so they must
+// never change.
 const (
 	parentFailed    = "plan.dependency_failed"
 	parentCancelled = "plan.dependency_cancelled"
 )
 
-// bringBack sends back to the queue what was cancelled only because of experiments that are back there now, and what was cancelled because of
-// that, and so on.
+// bringBack requeues, transitively, the experiments that were cancelled only because of parents,
+// which are now back in the queue.
 func (t *tx) bringBack(parents []uint64) []uint64 {
 	if len(parents) == 0 {
 		return nil
@@ -55,7 +57,8 @@ func (t *tx) bringBack(parents []uint64) []uint64 {
 		back[id] = true
 	}
 	var waiting []*Batch
-	for _, b := range t.batches.from(slices.Min(parents) + 1) { // what waits for another comes after it
+	// A dependent has a higher ID than its parent.
+	for _, b := range t.batches.from(slices.Min(parents) + 1) {
 		if len(b.Spec.After)+len(b.Spec.AfterAny)+len(b.Spec.AfterFailure) > 0 {
 			waiting = append(waiting, b)
 		}
@@ -80,7 +83,7 @@ func (t *tx) bringBack(parents []uint64) []uint64 {
 	return found
 }
 
-// namedBack is how many of those that a retry brought back with it are named.
+// namedBack is the maximum number of requeued dependents that a retry's message lists.
 const namedBack = 10
 
 func broughtBack(ids []uint64) message.Message {

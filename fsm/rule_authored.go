@@ -6,22 +6,23 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfReports is from when on reports and views are saved for the lab.
+// VersionOfReports is the state version that introduced reports and saved views.
 const VersionOfReports = 8
 
-// Authored is what reports and saved views have in common: who wrote them, and who may read them.
+// Authored holds the fields that reports and saved views share: authorship and visibility.
 type Authored struct {
-	// Project is the project that it belongs to, "" for none. While that is private, only its readers see it.
+	// Project is the owning project, or "" for none. While the project is private, only its readers
+	// can see the record.
 	Project   string    `json:"project,omitempty"`
 	Author    string    `json:"author"`
 	CreatedAt time.Time `json:"created_at"`
-	// Revision counts the saves, from 1.
+	// Revision counts the saves, starting at 1.
 	Revision uint64    `json:"revision"`
 	EditedBy string    `json:"edited_by"`
 	EditedAt time.Time `json:"edited_at"`
 }
 
-// maxProjectName bounds the name of a project in a report or a view, in bytes.
+// maxProjectName is the maximum length in bytes of a project name in a report or saved view.
 const maxProjectName = 1024
 
 func (t *tx) newAuthored() Authored { return Authored{Author: t.by, CreatedAt: t.now} }
@@ -31,12 +32,13 @@ func (t *tx) nextRevision(a *Authored) {
 	a.EditedBy, a.EditedAt = t.by, t.now
 }
 
-// mayRead says whether the person who asks reads a project. Roles belong to tokens, so the command says whether that is an administrator.
+// mayRead reports whether the caller may read a project. Roles belong to tokens, so the command
+// specifies whether the caller is an administrator.
 func (t *tx) mayRead(project string, admin bool) bool {
 	return admin || t.view().Project(project).readBy(t.by)
 }
 
-// unusableProject refuses a project in which the person who asks cannot save anything.
+// unusableProject rejects a project in which the caller cannot save anything.
 func (t *tx) unusableProject(project string, admin bool) (Result, bool) {
 	switch {
 	case len(project) > maxProjectName:
@@ -47,8 +49,8 @@ func (t *tx) unusableProject(project string, admin bool) (Result, bool) {
 	return Result{}, false
 }
 
-// overwrites refuses a save that would replace a revision which its sender has not seen. A sender who names no revision may replace only
-// their own save.
+// overwrites rejects a save that would replace a revision that the caller has not seen. A caller
+// who specifies no revision may replace only their own save.
 func (t *tx) overwrites(a Authored, seen uint64) (Result, bool) {
 	if seen == a.Revision || seen == 0 && a.EditedBy == t.by {
 		return Result{}, false
@@ -56,7 +58,7 @@ func (t *tx) overwrites(a Authored, seen uint64) (Result, bool) {
 	return refuse(Outdated, message.New("report.changed_meanwhile", "user", a.EditedBy, "revision", a.Revision)), true
 }
 
-// redateAuthored is the part of a SetClock that concerns reports and views.
+// redateAuthored applies a SetClock to reports and saved views.
 func (t *tx) redateAuthored(r redating, old tables) {
 	for _, x := range old.reports.all() {
 		report := *x
@@ -72,7 +74,8 @@ func (t *tx) redateAuthored(r redating, old tables) {
 	}
 }
 
-// authoredDeed names reports and views by number only: everybody reads the audit, and a title may be private.
+// authoredDeed returns the audit message for a report or saved view. It uses only IDs, because all
+// users can read the audit log and a title may be private.
 func (t *tx) authoredDeed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *SaveReport:

@@ -9,20 +9,21 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// MaxTags is how many tags an experiment or a project may have.
+// MaxTags is the maximum number of tags on an experiment or a project.
 const MaxTags = 50
 
-// VersionOfEdits is from when on the state adds and removes single tags, and refuses a change by somebody who has not seen the one before. Two
-// nodes may propose such changes at the same moment, so only apply can decide.
+// VersionOfEdits is the state version from which single tags can be added and removed, and an edit
+// is rejected if the caller has not seen the previous one. Two nodes may propose edits
+// concurrently, so only apply can decide.
 const VersionOfEdits = 6
 
-// EditTag stands for what people have written of an experiment. It is another one after each change of its name, tags, notes or priority, and the same
-// whatever else happens to the experiment.
+// EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
+// notes or priority, and with nothing else.
 func (e *Experiment) EditTag() string {
 	return editTag(e.Tags, e.Name, e.Notes, e.Priority.String())
 }
 
-// EditTag is the same for a project.
+// EditTag returns a hash of a project's user-editable fields.
 func (p *Project) EditTag() string { return editTag(p.Tags, p.Metric, string(p.Goal), p.Notes) }
 
 func editTag(tags []string, others ...string) string {
@@ -33,7 +34,7 @@ func editTag(tags []string, others ...string) string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// Retag gives a list of tags without some and with others, each once.
+// Retag returns a copy of tags with remove deleted and add appended, without duplicates.
 func Retag(tags, add, remove []string) []string {
 	tags = slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return slices.Contains(remove, tag) })
 	for _, tag := range add {
@@ -44,7 +45,7 @@ func Retag(tags, add, remove []string) []string {
 	return tags
 }
 
-// outdated refuses a change of what somebody else has changed since it was read.
+// outdated rejects an edit of a record that has changed since the caller read it.
 func outdated(seen, now string) (Result, bool) {
 	if seen == "" || seen == now {
 		return Result{}, false

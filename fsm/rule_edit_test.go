@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Two scripts that tag one run at the same moment lose none of their tags, and whoever changes what he has not seen is refused.
+// Two scripts that tag one run concurrently lose no tags, and an edit based on a stale read is
+// rejected.
 func TestEditsOfTwoPeople(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	id := l.ok(&fsm.Submit{Spec: sweep(2)}).Experiments[0]
@@ -23,7 +24,7 @@ func TestEditsOfTwoPeople(t *testing.T) {
 		t.Errorf("an edit of what has changed: %+v, notes %q", r, e().Notes)
 	}
 	seen = e().EditTag()
-	l.ok(&fsm.Hold{Experiments: []uint64{id}}) // which is no edit
+	l.ok(&fsm.Hold{Experiments: []uint64{id}}) // not an edit
 	l.ok(&fsm.Annotate{Experiments: []uint64{id}, Notes: ptr("mine"), Seen: seen})
 	if r := l.do(&fsm.Annotate{Experiments: []uint64{id, id + 1}, Notes: ptr("ours"), Seen: e().EditTag()}); r.Code != fsm.Invalid {
 		t.Errorf("one condition for two: %+v", r)

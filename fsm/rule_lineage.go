@@ -2,8 +2,9 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfIdentity is the first state version in which tokens end with their parents, removing a
-// user stops their work, and self-registered users are kept from Unix accounts of the same name.
+// VersionOfIdentity is the first state version in which tokens are revoked with their parents,
+// removing a user stops their work, and self-registered users cannot use Unix accounts of the same
+// name.
 const VersionOfIdentity = 12
 
 // Values of Access.From for sessions that do not derive from a token.
@@ -33,7 +34,7 @@ func (v View) Descendants(id string) []*Access {
 	return v.descendants(func(parent string) bool { return parent == id })
 }
 
-// descendants returns everything below the parents that match.
+// descendants returns all descendants of the parents that match.
 func (v View) descendants(match func(parent string) bool) []*Access {
 	var found []*Access
 	children := map[string][]*Access{}
@@ -67,7 +68,7 @@ func (v View) Orphaned(a *Access) bool {
 	return false
 }
 
-// dropOrphans revokes what earlier state versions left behind of revoked tokens.
+// dropOrphans revokes the descendants of revoked tokens that earlier state versions left behind.
 func (t *tx) dropOrphans() {
 	v := t.view()
 	for _, a := range v.descendants(func(parent string) bool { return v.AccessByID(parent) == nil }) {
@@ -75,8 +76,8 @@ func (t *tx) dropOrphans() {
 	}
 }
 
-// inherit limits a new token to its parent's lifetime and role. It returns the reason for a
-// refusal if the parent has ended since the request was authenticated.
+// inherit limits a new token to its parent's lifetime and role. It returns a rejection message if
+// the parent has become invalid since the request was authenticated.
 func (t *tx) inherit(a *Access) message.Message {
 	if a.Parent() == "" {
 		return message.Message{}

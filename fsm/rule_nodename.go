@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// versionOfKeptNames is from when on a name stays with its machine.
+	// versionOfKeptNames is the state version from which a name stays with its machine.
 	versionOfKeptNames = 4
-	// maxFormer is how many earlier names of a machine are kept.
+	// maxFormer is the number of former names retained per machine.
 	maxFormer = 8
 )
 
-// freeName gives the name, or name-2, name-3 … when another member has it: two machines from one image get along.
+// freeName returns name, or name-2, name-3 … if another member has it, so that machines cloned from
+// one image can coexist.
 func (t *tx) freeName(name, id string) string {
 	if name == "" {
 		name = id[:min(8, len(id))]
@@ -31,8 +32,9 @@ func (t *tx) freeName(name, id string) string {
 	return free
 }
 
-// rename gives a member that describes itself its name. People's configs say names: so a machine that is called ubuntu-3, since others had the
-// shorter ones, stays that when they leave, and one whose host name changes is found under its earlier names, too.
+// rename sets the name of a member that reports its own description. Configs refer to machines by
+// name, so a machine named ubuntu-3 keeps that name when the holders of the shorter names leave,
+// and a machine whose host name changes can still be found by its former names.
 func (t *tx) rename(n *Node, old *Node) {
 	if t.meta.version() < versionOfKeptNames {
 		n.Name = t.freeName(n.Name, n.ID)
@@ -50,15 +52,16 @@ func (t *tx) rename(n *Node, old *Node) {
 	}
 }
 
-// numbered says whether a name is what freeName makes of another one.
+// numbered reports whether name is wanted with a numeric suffix from freeName.
 func numbered(name, wanted string) bool {
 	number, is := strings.CutPrefix(name, wanted+"-")
 	n, err := strconv.Atoi(number)
 	return is && err == nil && n > 1 && wanted != ""
 }
 
-// NameOfAnother says whether people may mean another machine by a name: one that has it or had it, also a member that has left. A member that is
-// gone and had this one's address was the same machine before it was wiped.
+// NameOfAnother reports whether name may refer to a machine other than n: one that has or had the
+// name, including a removed member. A removed member with n's address counts as the same machine
+// before it was wiped.
 func (v View) NameOfAnother(n *Node, name string) bool {
 	for _, other := range v.nodes.all() {
 		itself := other.ID == n.ID || other.Removed && other.Mesh == n.Mesh
@@ -69,5 +72,5 @@ func (v View) NameOfAnother(n *Node, name string) bool {
 	return false
 }
 
-// KeepsNames says whether names stay with their machines in this cluster.
+// KeepsNames reports whether names stay with their machines in this cluster.
 func (v View) KeepsNames() bool { return v.meta.version() >= versionOfKeptNames }

@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// hold says that a GPU belongs to an open attempt, or to several that each have a share of its memory.
+// hold records that a GPU is allocated to an open attempt, or to several that each have a share of
+// its memory.
 type hold struct {
 	GPU    string  `json:"gpu"`
 	Token  Token   `json:"token"`
@@ -21,7 +22,7 @@ func (h *hold) tokens() []Token {
 	return append([]Token{h.Token}, h.Others...)
 }
 
-// Holders gives the open attempts that hold a GPU, the oldest first.
+// Holders returns the open attempts that hold a GPU, oldest first.
 func (v View) Holders(gpu string) (attempts []*Attempt) {
 	for _, token := range v.holds.get(gpu).tokens() {
 		attempts = append(attempts, v.Attempt(token))
@@ -43,7 +44,8 @@ func (t *tx) free(attempt Token, gpus []string) {
 	}
 }
 
-// hasRoom says whether one more attempt with a share fits beside those that hold a GPU.
+// hasRoom reports whether another attempt with the given memory share fits on a GPU alongside its
+// holders.
 func (v View) hasRoom(g *GPU, share uint64) bool {
 	room := g.Memory
 	for _, a := range v.Holders(g.UUID) {
@@ -55,8 +57,8 @@ func (v View) hasRoom(g *GPU, share uint64) bool {
 	return share > 0 && share <= room
 }
 
-// moreMemory sends an experiment back to the queue that ran out of GPU memory, if it can get more: a whole GPU after a share, and once a
-// larger GPU. That spends no retry.
+// moreMemory requeues an experiment that ran out of GPU memory, if it can get more: an entire GPU
+// instead of a share, or, once, a larger GPU. This does not use up a retry.
 func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 	p := a.Blamed()
 	if t.meta.version() < VersionOfScheduling || a.Class != ClassGPUOOM || len(p.GPUs) == 0 || e.LeastMemory > 0 {
@@ -70,7 +72,7 @@ func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 	if had == nil || had.Memory == 0 {
 		return false
 	}
-	least := had.Memory + had.Memory/11 // cards that are sold with one size differ by up to 8 %
+	least := had.Memory + had.Memory/11 // GPUs of the same nominal size differ by up to 8%
 	if !t.view().hasGPUsOf(least, len(p.GPUs), spec) {
 		return false
 	}
@@ -81,18 +83,19 @@ func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 // WhereGPU is the key of Spec.Where that is matched against a GPU's name instead of a label.
 const WhereGPU = "gpu"
 
-// IsModel says whether the GPU's name holds some words, in any case.
+// IsModel reports whether the GPU's name contains words, ignoring case.
 func (g *GPU) IsModel(words string) bool {
 	return words == "" || strings.Contains(strings.ToLower(g.Name), strings.ToLower(words))
 }
 
-// hasGPUsOf says whether enough of the machines that a spec allows have so many GPUs with at least this memory.
+// hasGPUsOf reports whether enough of the machines that a spec allows have count GPUs with at least
+// the given memory.
 func (v View) hasGPUsOf(memory uint64, count int, s *Spec) bool {
 	machines, d := 0, s.Device
 	named := v.FindNode(d.Node)
 	for n := range v.Nodes() {
 		allowed := !n.NoExec && !n.Draining && (d.Node == "" || n == named) && (n.Kit || !s.NeedsKit() || s.Code != "")
-		// In any order: all must match.
+		// Iterate in any order: all must match.
 		for key, want := range s.Where {
 			allowed = allowed && (key == WhereGPU || n.Labels[key] == want)
 		}

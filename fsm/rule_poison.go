@@ -7,17 +7,19 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// maxDowned is how many machines or GPUs may be lost under one experiment before it is taken for the cause.
+// maxDowned is the number of machines or GPUs lost while running one experiment at which it is
+// considered the cause.
 const maxDowned = 3
 
-// poisons notes what was lost with the attempt, and says whether the experiment has now taken down too much.
+// poisons records the machine or GPU that was lost with the attempt, and reports whether the
+// experiment has now reached maxDowned.
 func (t *tx) poisons(e *Experiment, a *Attempt) bool {
 	p, lost := a.Blamed(), ""
 	switch a.Class {
 	case ClassNodeLost, ClassSupervisorLost:
 		lost = p.Node
 	case ClassGPUFault:
-		lost = p.Node // nobody said which of several cards it was
+		lost = p.Node // with several GPUs, the faulty one is unknown
 		if len(p.GPUs) == 1 {
 			lost = p.GPUs[0]
 		}
@@ -28,7 +30,7 @@ func (t *tx) poisons(e *Experiment, a *Attempt) bool {
 		return false
 	}
 	if !slices.Contains(e.Downed, lost) {
-		e.Downed = append(slices.Clone(e.Downed), lost) // the record in the database is shared
+		e.Downed = append(slices.Clone(e.Downed), lost) // the stored record is shared
 	}
 	return len(e.Downed) >= maxDowned
 }
@@ -45,14 +47,17 @@ func poisoned(v View, e *Experiment) message.Message {
 }
 
 const (
-	// versionOfPowerCuts is from when on no experiment is blamed for machines that went down together.
+	// versionOfPowerCuts is the state version from which no experiment is blamed for machines that
+	// went down together.
 	versionOfPowerCuts = 3
-	// together is how long after each other machines may be reported lost that had one cause: after a power cut some are switched on late.
+	// together is the window within which machines reported lost are assumed to share a cause.
+	// After a power loss, some are switched on late.
 	together = time.Hour
 )
 
-// wentDownWithOthers notes that a machine was lost, and says whether others were while the attempt ran there. Then the experiment is not the
-// cause, and neither are those that were blamed when the first of these machines was reported.
+// wentDownWithOthers records that a machine was lost, and reports whether other machines were lost
+// while the attempt ran on it. In that case the experiment is not the cause, and neither are the
+// experiments that were blamed when the first of these machines was reported.
 func (t *tx) wentDownWithOthers(e *Experiment, a *Attempt, node string) bool {
 	var others []string
 	for n := range t.view().Nodes() {
@@ -79,13 +84,15 @@ func (t *tx) wentDownWithOthers(e *Experiment, a *Attempt, node string) bool {
 	return true
 }
 
-// followed says whether an experiment came to a machine after one of the others was lost, perhaps under it.
+// followed reports whether an experiment started on a machine after one of the others was lost,
+// which the experiment may have caused.
 func (t *tx) followed(e *Experiment, node string, others []string) bool {
 	a := t.view().Attempt(e.Token)
 	return a != nil && a.On(node) != nil && slices.ContainsFunc(others, func(id string) bool { return a.StartedAt.After(t.view().Node(id).LostAt) })
 }
 
-// absolve takes machines off an experiment's account, and lets it go on if it was held for them.
+// absolve removes machines from an experiment's Downed list, and releases the experiment if it was
+// held because of them.
 func (t *tx) absolve(id uint64, nodes []string) {
 	e := t.experiment(id)
 	left := without(e.Downed, nodes)
@@ -99,11 +106,13 @@ func (t *tx) absolve(id uint64, nodes []string) {
 	t.putExperiment(e)
 }
 
-// versionOfNights is from when on machines that are switched off every evening cost a long training nothing but the nights.
+// versionOfNights is the state version from which a long run loses only the downtime, and no
+// budget, on machines that are switched off every night.
 const versionOfNights = 4
 
-// gotOn says whether an attempt has brought its experiment further: it has published a checkpoint, from which the next one goes on. However
-// often machines are lost then, the experiment comes to its end.
+// gotOn reports whether an attempt made progress, that is, published a checkpoint from which the
+// next attempt resumes. An experiment that makes progress eventually finishes, however often
+// machines are lost.
 func (t *tx) gotOn(e *Experiment, a *Attempt) bool {
 	if t.meta.version() < versionOfNights {
 		return false

@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Activity is what continues in a user's name without a token. All lists are sorted.
+// Activity lists everything that continues in a user's name without a token. All lists are sorted.
 type Activity struct {
 	// Shells are the interactive experiments that have not ended.
 	Shells []uint64
@@ -18,8 +18,8 @@ type Activity struct {
 	Reservations []uint64
 }
 
-// ActivityOf returns the activity of a user at the time now. It leaves out experiments that are
-// already being cancelled.
+// ActivityOf returns a user's activity at time now. It omits experiments that are already being
+// cancelled.
 func (v View) ActivityOf(user string, now time.Time) Activity {
 	var a Activity
 	for _, status := range []Status{Pending, Held, Running} {
@@ -52,10 +52,11 @@ func (v View) ActivityOf(user string, now time.Time) Activity {
 }
 
 // Stop returns the commands that end or hold the activity of a removed user. Running experiments
-// continue. SetRole applies these commands itself from VersionOfIdentity on, so they are rules.
+// continue. From VersionOfIdentity on, SetRole applies these commands itself, so changing them
+// requires a new state version.
 func (a Activity) Stop(user string) []Command {
 	var commands []Command
-	for _, id := range a.Subscriptions { // first, so that the rest notifies nobody
+	for _, id := range a.Subscriptions { // first, so that the rest sends no notifications
 		commands = append(commands, &Unsubscribe{ID: id})
 	}
 	for ids := range slices.Chunk(a.Pending, MaxBatch) {
@@ -96,7 +97,7 @@ func (t *tx) removeUser(user string, tokens []*Access) Result {
 	t.dropSecretsOf(user)
 	t.dropReader(user)
 	for _, c := range t.view().ActivityOf(user, t.now).Stop(user) {
-		c.apply(t) // made from this state, so never refused
+		c.apply(t) // derived from this state, so never rejected
 	}
 	for _, n := range slices.Collect(t.view().Notifications()) {
 		if n.User == user { // to an address in a run's config
@@ -106,8 +107,8 @@ func (t *tx) removeUser(user string, tokens []*Access) Result {
 	return ok()
 }
 
-// readmit ends the removal of a user who is granted new access. It returns the reason for a
-// refusal if the grant is the user's own request, authenticated just before the removal.
+// readmit clears the removal of a user who is granted new access. It returns a rejection message if
+// the grant is the user's own request, authenticated just before the removal.
 func (t *tx) readmit(a *Access) message.Message {
 	if !t.view().Removed(a.User) {
 		return message.Message{}

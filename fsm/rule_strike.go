@@ -9,21 +9,23 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Strike is an experiment that failed on a node so soon that the node may be the cause: no data set, a full disk, a broken driver, a
-// package that is missing. The state only collects them; package sched decides when a machine is taken for broken.
+// Strike records an experiment that failed on a node so quickly that the node may be the cause, for
+// example through a missing dataset or package, a full disk or a broken driver. The state only
+// collects strikes; package sched decides when a machine is considered faulty.
 type Strike struct {
 	Experiment uint64    `json:"experiment"`
 	Batch      uint64    `json:"batch"`
-	Program    string    `json:"program"` // as Spec.Program
+	Program    string    `json:"program"` // as in Spec.Program
 	At         time.Time `json:"at"`
-	// Against is how much it still counts against, since other things have worked on the node after it.
+	// Against is the strike's remaining scope, which narrows as other work succeeds on the node.
 	Against Against `json:"against,omitempty"`
 }
 
-// Against is what a strike may be held against: work of any kind on the node, that of its program, or that of its own submission.
+// Against is the scope of a strike: any work on the node, work with the same program, or only its
+// own submission.
 type Against string
 
-// The widths of what a strike counts against.
+// Values of Against, widest first.
 const (
 	AgainstAll        Against = ""
 	AgainstProgram    Against = "program"
@@ -31,26 +33,29 @@ const (
 )
 
 const (
-	// versionOfStrikes is from when on failures are counted per machine.
+	// versionOfStrikes is the state version from which failures are counted per machine.
 	versionOfStrikes = 3
-	// SoonFailed is the time within which an attempt must fail for a strike. What goes on for longer has found its packages and data.
+	// SoonFailed is the time within which a failure counts as a strike. An attempt that runs longer
+	// has found its packages and data.
 	SoonFailed = time.Minute
-	// maxStrikes is how many are kept of one node.
+	// maxStrikes is the number of strikes retained per node.
 	maxStrikes = 32
-	// maxProgram is the greatest length of the name of a program.
+	// maxProgram is the maximum length of a program name.
 	maxProgram = 100
 )
 
-// soon says whether an attempt has ended within SoonFailed of its start.
+// soon reports whether an attempt ended within SoonFailed of its start.
 func (a *Attempt) soon() bool { return a.StartedAt.IsZero() || a.EndedAt.Sub(a.StartedAt) < SoonFailed }
 
-// judgeNode notes what the end of an attempt says about its machine. Of a gang nobody knows which machine was the cause.
+// judgeNode updates a machine's strikes when an attempt ends. Gangs are ignored, because the
+// responsible machine is unknown.
 func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	old := t.view().Node(a.Node)
-	if spec.Interactive { // a shell ends with the code of whatever was typed last
+	if spec.Interactive { // a shell exits with the code of its last command
 		return
 	}
-	if a.Share > 0 && a.Class == ClassGPUOOM { // its share was too small, which is not the machine's fault
+	// Its share was too small, which is not the machine's fault.
+	if a.Share > 0 && a.Class == ClassGPUOOM {
 		return
 	}
 	if t.meta.version() < versionOfStrikes || len(a.Gang) > 0 || old == nil || old.Removed {
@@ -83,7 +88,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	t.put(&n)
 }
 
-// strike notes an experiment that a node may have failed.
+// strike records a failure that the node may have caused.
 func (t *tx) strike(e *Experiment, node string) {
 	old := t.view().Node(node)
 	if old == nil || old.Removed {
@@ -96,7 +101,8 @@ func (t *tx) strike(e *Experiment, node string) {
 	t.put(&n)
 }
 
-// failedSoon says whether an attempt failed, by what may be its program's or its machine's fault, within SoonFailed.
+// failedSoon reports whether an attempt failed within SoonFailed, in a way that either its program
+// or its machine may have caused.
 func (a *Attempt) failedSoon() bool {
 	switch a.Class {
 	case ClassUserError, ClassStartFailed, ClassGPUOOM, ClassHostOOM:
@@ -105,13 +111,13 @@ func (a *Attempt) failedSoon() bool {
 	return false
 }
 
-// mended says whether a machine describes itself so that what failed on it before may work now.
+// mended reports whether a machine's new description suggests that earlier failures may be fixed.
 func mended(old, now *Node) bool {
 	return now.BootID != old.BootID || now.KitCode != old.KitCode || now.Kit && !old.Kit
 }
 
-// Program names what an experiment runs, so that different settings of one program have one name: the words up to its file,
-// or "cvlab-kit".
+// Program returns a name for the program that an experiment runs, which is the same for different
+// settings: the command's words up to its file, or "cvlab-kit".
 func (s *Spec) Program() string {
 	words := s.Command
 	switch {
@@ -131,10 +137,10 @@ func (s *Spec) Program() string {
 		if i > 0 {
 			name.WriteByte(' ')
 		}
-		if !utf8.ValidString(word) { // much faster than the repair
+		if !utf8.ValidString(word) { // much faster than ToValidUTF8
 			word = strings.ToValidUTF8(word, "\uFFFD")
 		}
-		// The state keeps the name, and would keep all that is written here with it.
+		// Limit the buffer: the state retains the name, and with it everything written here.
 		if name.WriteString(word[:min(len(word), maxProgram+1)]); name.Len() > maxProgram {
 			break
 		}
@@ -147,16 +153,18 @@ func (s *Spec) Program() string {
 	return text[:end]
 }
 
-// isFile says whether a word of a command looks like a file with a program, such as train.py or ./run.sh.
+// isFile reports whether a word of a command looks like a program file, such as train.py or
+// ./run.sh.
 func isFile(word string) bool {
-	if !strings.Contains(word, ".") { // much faster than the search from the end
+	if !strings.Contains(word, ".") { // much faster than searching from the end
 		return false
 	}
 	dot := strings.LastIndexByte(word, '.')
 	return !strings.HasPrefix(word, "-") && len(word)-dot > 1 && strings.Trim(word[dot+1:], "0123456789") != ""
 }
 
-// Excuse puts what a broken machine has failed back in the queue: each experiment once, and without spending its retries.
+// Excuse requeues experiments that failed on a faulty machine. Each is requeued at most once,
+// without using up its retries.
 type Excuse struct {
 	Node        string   `json:"node"`
 	Experiments []uint64 `json:"experiments"`
@@ -178,7 +186,7 @@ func (c *Excuse) apply(t *tx) Result {
 			return message.New("state.cannot_excuse", "experiment", e.ID, "node", n.Name)
 		}
 		e.Excused = true
-		if e.Status != Failed { // a retry was spent on it
+		if e.Status != Failed { // the failure used up a retry
 			e.Failures--
 			t.putExperiment(e)
 			return message.Message{}
@@ -188,12 +196,12 @@ func (c *Excuse) apply(t *tx) Result {
 		t.putExperiment(e)
 		return message.Message{}
 	})
-	t.bringBack(r.Experiments) // what was to start after them was cancelled
+	t.bringBack(r.Experiments) // their dependents were cancelled
 	return r
 }
 
-// Failed says whether what the node has failed of an experiment can be put right: the experiment has failed there, or has spent a
-// retry on it.
+// Failed reports whether an experiment's failure on the node can be excused: the experiment has
+// failed there, or has used up a retry on it.
 func (n *Node) Failed(v View, e *Experiment) bool {
 	last := v.Attempt(e.Token)
 	switch {

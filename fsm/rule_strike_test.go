@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// The state keeps the history of run times under these names, so they may never change.
+// The state stores run time history under these names, so they must never change.
 func TestLongProgramNamesAreCutBetweenCharacters(t *testing.T) {
 	x := func(n int) string { return strings.Repeat("x", n) }
 	for want, command := range map[string][]string{

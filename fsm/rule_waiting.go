@@ -2,9 +2,10 @@ package fsm
 
 import "time"
 
-// How long experiments wait for their starts. What people hold does not wait, nor does what is to start after others.
+// This file tracks how long experiments wait to start. Time spent held or waiting for dependencies
+// does not count.
 
-// noteQueued remembers since when an experiment is in the queue for its next start.
+// noteQueued records when an experiment entered the queue for its next start.
 func (t *tx) noteQueued(e *Experiment) {
 	switch {
 	case t.meta.version() < VersionOfUsage:
@@ -15,7 +16,7 @@ func (t *tx) noteQueued(e *Experiment) {
 	}
 }
 
-// endWait gives how long an experiment has waited that starts now, and takes it out of the queue.
+// endWait returns how long a starting experiment has waited, and clears its QueuedAt.
 func (t *tx) endWait(e *Experiment, starts time.Time) Millis {
 	if t.meta.version() < VersionOfUsage {
 		return 0
@@ -25,7 +26,8 @@ func (t *tx) endWait(e *Experiment, starts time.Time) Millis {
 	return millisBetween(since, starts)
 }
 
-// waitsSince says since when nothing but the cluster keeps an experiment from its next start. It does not wait while something else does.
+// waitsSince returns the time since which only the cluster has kept an experiment from starting.
+// waits is false while a dependency blocks it.
 func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
 	since, waits = v.queuedAt(e), true
 	v.Spec(e).parents(func(id uint64, ended func(Status) bool) {
@@ -39,7 +41,8 @@ func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
 	return since, waits
 }
 
-// queuedAt is since when an experiment is in the queue for its next start. Before VersionOfUsage the end of its newest attempt tells it.
+// queuedAt returns when an experiment entered the queue for its next start. Before VersionOfUsage
+// it is derived from the end of the latest attempt.
 func (v View) queuedAt(e *Experiment) time.Time {
 	if v.Version() >= VersionOfUsage || e.Status != Pending && e.Status != Running {
 		return e.QueuedAt
@@ -56,8 +59,9 @@ func (v View) queuedAt(e *Experiment) time.Time {
 	return since
 }
 
-// waited is how long an experiment had waited when an attempt started. Of attempts before VersionOfUsage only the first tells it: between
-// two others the experiment may have lain there as failed.
+// waited returns how long an experiment had waited when an attempt started. Before VersionOfUsage
+// this is known only for the first attempt, because the experiment may have been in the failed
+// state between later ones.
 func (v View) waited(e *Experiment, a *Attempt) Millis {
 	if v.Version() >= VersionOfUsage || a.StartedAt.IsZero() || e.imported(a) || v.startedBefore(a) {
 		return a.Waited

@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// args are the words of a line and its NAME=VALUE pairs; an underscore stands for a space.
+// args holds the words of a line and its NAME=VALUE pairs. An underscore represents a space.
 type args struct {
 	t     *testing.T
 	words []string
@@ -60,7 +60,7 @@ func (a args) duration(name string) fsm.Duration {
 	return d
 }
 
-// load reads measured=10s idle=5s, times of GPUs; nil for neither.
+// load parses the GPU times measured=10s idle=5s. It returns nil if they are absent.
 func (a args) load() *fsm.GPULoad {
 	if a.named["measured"] == "" {
 		return nil
@@ -76,7 +76,7 @@ func (a args) list(name string) []string {
 	return strings.Split(a.named[name], ",")
 }
 
-// slots reads NODE:GPU+GPU,NODE,…
+// slots parses NODE:GPU+GPU,NODE,…
 func (a args) slots(name string) []fsm.Slot {
 	var slots []fsm.Slot
 	for _, w := range a.list(name) {
@@ -109,7 +109,7 @@ func (a args) ids() []uint64 {
 	return ids(a.t, strings.Split(a.words[0], ","))
 }
 
-// attempt gives the token a line names, and the node that speaks for it.
+// attempt returns the token that a line names, and the node that reports for it.
 func (a args) attempt(l *lab) (fsm.Token, string) {
 	var token fsm.Token
 	if text := a.named["token"]; text != "" {
@@ -144,7 +144,8 @@ func (a args) given(name string) *string {
 	return nil
 }
 
-// results reads loss=0.5 (the last value, with extremes around it), epoch=2, epochs=4 and tail=WORDS; nil for none of them.
+// results parses loss=0.5 (the last value, with extremes around it), epoch=2, epochs=4 and
+// tail=WORDS. It returns nil if all are absent.
 func (a args) results() *fsm.Results {
 	r := &fsm.Results{Epoch: a.number("epoch"), Epochs: a.number("epochs"), Tail: a.named["tail"]}
 	if r.Epochs > 0 {
@@ -160,7 +161,7 @@ func (a args) results() *fsm.Results {
 	return r
 }
 
-// resumed reads resumed=TOKEN/SEQ.
+// resumed parses resumed=TOKEN/SEQ.
 func (a args) resumed() *fsm.Resumed {
 	token, seq, given := strings.Cut(a.named["resumed"], "/")
 	if !given {
@@ -177,7 +178,8 @@ func (a args) resumed() *fsm.Resumed {
 	return &fsm.Resumed{Token: parsed, Seq: n}
 }
 
-// limit reads user=NAME or project=NAME, gpus=4, waiting=200, disk=BYTES, urgent=yes or no, and unset=gpus,disk.
+// limit parses user=NAME or project=NAME, gpus=4, waiting=200, disk=BYTES, urgent=yes or no, and
+// unset=gpus,disk.
 func (a args) limit() *fsm.SetLimit {
 	c := &fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{User: a.named["user"], Project: a.named["project"]}}, Unset: a.list("unset")}
 	for name, to := range map[string]**int64{"gpus": &c.Limit.GPUs, "waiting": &c.Limit.Waiting, "disk": &c.Limit.Disk} {

@@ -31,7 +31,7 @@ func command(t *testing.T, l *lab, verb string, a args) fsm.Command {
 		return ending(l, a)
 	case "cancel":
 		c := &fsm.Cancel{Experiments: a.ids(), Reason: message.Plain(a.named["reason"])}
-		if parent := uint64(a.number("lost")); parent > 0 { // as the planner does it
+		if parent := uint64(a.number("lost")); parent > 0 { // as the planner does
 			c.Reason = message.New("plan.dependency_failed", "experiment", parent)
 			if l.state.View().Experiment(parent).Status == fsm.Cancelled {
 				c.Reason = message.New("plan.dependency_cancelled", "experiment", parent)

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// What scripts and failed tests print of a state.
+// Formatting of a state for scripts and test failures.
 
 func told(r *fsm.Results) string {
 	if r == nil {
@@ -27,7 +27,7 @@ func told(r *fsm.Results) string {
 	return s
 }
 
-// show lists the state, leaving out what is empty.
+// show formats the state, omitting empty parts.
 func show(v fsm.View) string {
 	var b strings.Builder
 	id, name, ep := v.Cluster()
@@ -72,7 +72,7 @@ func show(v fsm.View) string {
 	return b.String()
 }
 
-// queue lists what waits, in its order.
+// queue lists the pending experiments in queue order.
 func queue(v fsm.View) string {
 	var b strings.Builder
 	for _, e := range v.Queue() {
@@ -97,7 +97,7 @@ func access(v fsm.View) string {
 	return b.String()
 }
 
-// activity lists what continues without a token.
+// activity lists everything that continues without a token.
 func activity(v fsm.View, now time.Time) string {
 	var b strings.Builder
 	for e := range v.Experiments() {
@@ -169,7 +169,7 @@ func exit(code *int) string {
 	return strconv.Itoa(*code)
 }
 
-// flags writes pairs of name and value, without those whose value is zero.
+// flags formats name-value pairs, omitting zero values.
 func flags(pairs ...any) string {
 	var b strings.Builder
 	for i := 0; i < len(pairs); i += 2 {

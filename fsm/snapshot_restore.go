@@ -15,10 +15,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
-// ErrDamagedSnapshot marks a snapshot that is cut off, changed, or from a program that this one cannot read.
+// ErrDamagedSnapshot indicates a snapshot that is truncated, corrupted, or written by an
+// incompatible version.
 var ErrDamagedSnapshot = errors.New("snapshot is damaged or from a newer version of cvlab")
 
-// Restore replaces the whole state by a snapshot. Everything that can fail happens before anything is replaced.
+// Restore replaces the entire state with a snapshot. If it fails, the state is unchanged.
 func (s *State) Restore(r io.Reader) error {
 	return s.RestoreWith(r, func(tasks []func()) {
 		for _, do := range tasks {
@@ -27,7 +28,8 @@ func (s *State) Restore(r io.Reader) error {
 	})
 }
 
-// RestoreWith is Restore on several cores. runAll calls each of its tasks once, in any order or at the same time, and waits for all.
+// RestoreWith is a parallel Restore. runAll must call each task once, in any order or concurrently,
+// and wait for all of them.
 func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 	in := &snapshotReader{in: bufio.NewReaderSize(r, 64<<10), sum: sha256.New()}
 	index, err := in.header()
@@ -36,7 +38,8 @@ func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 	}
 	f, e := newTables(), new(edit)
 	d := derived{texts: texts{}, newest: map[uint64]Token{}}
-	// In each round one block is read, the one before it is decoded, and the one before that is put into the tables.
+	// Each round reads one block, decodes the previous block, and stores the block before that in
+	// the tables.
 	reading, decoding, storing := &block{}, &block{}, &block{}
 	for !in.ended || len(decoding.lines)+len(storing.lines) > 0 {
 		tasks := []func(){
@@ -64,11 +67,11 @@ func (s *State) RestoreWith(r io.Reader, runAll func(tasks []func())) error {
 }
 
 const (
-	blockSize   = 1 << 20 // bytes, and the rest of the last line
+	blockSize   = 1 << 20 // bytes, plus the rest of the last line
 	linesOfTask = 64
 )
 
-// block is some lines of a snapshot.
+// block is a group of consecutive snapshot lines.
 type block struct {
 	text  []byte
 	lines []snapshotLine
@@ -102,13 +105,14 @@ func (b *block) failure() error {
 	return nil
 }
 
-// snapshotReader reads lines and checks their sum.
+// snapshotReader reads lines and verifies their checksum.
 type snapshotReader struct {
 	in    *bufio.Reader
 	sum   hash.Hash
 	lines int
 	ended bool
-	// err is given only after the lines before it, which may say more: that the snapshot is from a newer version.
+	// err is returned only after the preceding lines, which may yield a better error, namely that
+	// the snapshot is from a newer version.
 	err error
 }
 
@@ -122,7 +126,7 @@ func (r *snapshotReader) header() (uint64, error) {
 	return readHeader(line)
 }
 
-// fill replaces a block's lines by the next ones.
+// fill replaces a block's lines with the next ones.
 func (r *snapshotReader) fill(b *block) error {
 	b.text, b.lines = b.text[:0], b.lines[:0]
 	if r.err != nil {
@@ -139,7 +143,8 @@ func (r *snapshotReader) fill(b *block) error {
 			r.sum.Write(line)
 			r.lines++
 			b.lines = append(b.lines, snapshotLine{number: r.lines, text: line})
-		case bytes.Equal(line, endLine(r.lines, r.sum.Sum(nil))): // as bytes: JSON would also read "Lines", which is one flipped bit away
+		case bytes.Equal(line, endLine(r.lines, r.sum.Sum(nil))):
+			// Compare bytes: JSON would also accept "Lines", one flipped bit away.
 			r.ended = true
 		default:
 			r.err = fmt.Errorf("%w: checksum mismatch after %d lines", ErrDamagedSnapshot, r.lines)
@@ -159,8 +164,8 @@ func readHeader(line []byte) (uint64, error) {
 	return h.Index, nil
 }
 
-// readVersion refuses a snapshot of a state version that this program does not know. The record that says it is the first, and is
-// read leniently here: that of a newer version may have fields that are not known.
+// readVersion rejects a snapshot whose state version this binary does not support. The version is
+// in the first record, which is parsed leniently here because a newer version may add fields.
 func readVersion(line []byte) error {
 	if !bytes.HasPrefix(line, []byte(lineBegin+tableMeta+`"`)) {
 		return nil
@@ -171,12 +176,12 @@ func readVersion(line []byte) error {
 		} `json:"record"`
 	}
 	if err := json.Unmarshal(line, &m); err != nil {
-		return nil // reading the record says what is wrong
+		return nil // decoding the record reports the error
 	}
 	return supported(m.Record.Version)
 }
 
-// readLine appends the next line to b, with its end.
+// readLine appends the next line to b, including its newline.
 func readLine(in *bufio.Reader, b []byte) ([]byte, error) {
 	for {
 		piece, err := in.ReadSlice('\n')
@@ -187,7 +192,7 @@ func readLine(in *bufio.Reader, b []byte) ([]byte, error) {
 	}
 }
 
-// readRecord gives the record of a line.
+// readRecord decodes the record in a line.
 func readRecord(line []byte) (any, error) {
 	rest, begins := bytes.CutPrefix(line, []byte(lineBegin))
 	table, rest, named := bytes.Cut(rest, []byte(lineRecord))

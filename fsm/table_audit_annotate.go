@@ -2,10 +2,10 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// versionOfAuditedPriority is from when on the audit log says which priority was set.
+// versionOfAuditedPriority is the state version from which the audit log records the new priority.
 const versionOfAuditedPriority = 8
 
-// annotated says for the audit log what an Annotate has changed.
+// annotated describes the changes of an Annotate for the audit log.
 func (t *tx) annotated(c *Annotate, r Result) message.Message {
 	fields := c.fields()
 	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= versionOfAuditedPriority {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// family names runs that are alike: those of a sweep, of a person's program in a project, of a person, or of a project.
+// family identifies similar runs: those of a sweep, of a user's program in a project, of a user, or
+// of a project.
 type family struct {
 	Batch   uint64 `json:"batch,omitempty"`
 	User    string `json:"user,omitempty"`
@@ -22,8 +23,9 @@ func (f family) compare(o family) int {
 	return cmp.Or(strings.Compare(f.User, o.User), strings.Compare(f.Project, o.Project), strings.Compare(f.Program, o.Program))
 }
 
-// family gives the runs on which a forecast with this basis rests; false if the batch has no such family. Work without a GPU says
-// nothing about the trainings of a person or a project.
+// family returns the runs that a forecast with this basis uses, or false if the batch has no such
+// family. CPU-only work is excluded from the user and project families, since it does not predict
+// their training runs.
 func (b *Batch) family(basis Basis) (family, bool) {
 	switch basis {
 	case BasisSweep:
@@ -36,10 +38,11 @@ func (b *Batch) family(basis Basis) (family, bool) {
 	return family{Project: b.Spec.ProjectName()}, b.Spec.Device.Kind != DeviceCPU
 }
 
-// maxSamples is how many runs a family remembers. One more run lies between the second shortest and the second longest of 19 in four cases of five.
+// maxSamples is the number of runs that a family retains. A new run falls between the second
+// shortest and the second longest of 19 in 80% of cases.
 const maxSamples = 19
 
-// history is the newest runs of a family.
+// history holds the most recent runs of a family.
 type history struct {
 	family
 	Samples []sample `json:"samples"`
@@ -48,10 +51,11 @@ type history struct {
 type sample struct {
 	Ran    Millis `json:"ran"`
 	Limit  Millis `json:"limit,omitempty"`
-	Memory uint64 `json:"memory,omitempty"` // as GPULoad.Memory
+	Memory uint64 `json:"memory,omitempty"` // as in GPULoad.Memory
 }
 
-// addSample remembers a run that went to its end. A crash says nothing about how long the work takes.
+// addSample records a run that completed or reached its time limit. A crash is no indication of how
+// long the work takes.
 func (t *tx) addSample(e *Experiment, a *Attempt) {
 	b := t.view().Batch(e.Batch)
 	if a.Class != ClassCompleted && a.Class != ClassTimeLimit || b.Spec.Interactive {
@@ -71,7 +75,8 @@ func (t *tx) addSample(e *Experiment, a *Attempt) {
 	}
 }
 
-// worked is how long an attempt that has ended ran, with the attempts from whose checkpoints it went on.
+// worked returns the run time of an ended attempt, including the attempts from whose checkpoints it
+// resumed.
 func (v View) worked(a *Attempt) time.Duration {
 	if a == nil || a.StartedAt.IsZero() {
 		return 0
@@ -86,13 +91,13 @@ func (v View) workedBefore(a *Attempt) time.Duration {
 	return v.worked(v.Attempt(a.Resumed.Token))
 }
 
-// Pace is the first and the newest progress that an open attempt has reported.
+// Pace holds the first and the latest progress that an open attempt has reported.
 type Pace struct {
 	First  Reached `json:"first"`
 	Newest Reached `json:"newest"`
 }
 
-// Reached says how many millionths of its work an attempt had done some time after its start.
+// Reached records an attempt's progress, in millionths of its work, at some time after its start.
 type Reached struct {
 	After Millis `json:"after"`
 	Done  int64  `json:"done"`
@@ -100,7 +105,7 @@ type Reached struct {
 
 const million = 1_000_000
 
-// notePace remembers when an attempt was first seen at its progress.
+// notePace records when an attempt first reported its current progress.
 func (t *tx) notePace(a *Attempt, r *Results) {
 	now := Reached{After: millisBetween(a.StartedAt, t.now), Done: int64(r.Fraction * million)}
 	switch old := a.Pace; {
@@ -110,7 +115,7 @@ func (t *tx) notePace(a *Attempt, r *Results) {
 		a.Pace = &Pace{First: old.First, Newest: now}
 	case old == nil && a.Resumed == nil:
 		a.Pace = &Pace{Newest: now}
-	default: // it did not begin at zero, or counts anew
+	default: // it did not start at zero, or restarted its count
 		a.Pace = &Pace{First: now, Newest: now}
 	}
 	t.putAttempt(a)

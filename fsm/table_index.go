@@ -6,10 +6,12 @@ import (
 	"unique"
 )
 
-// A plan reads a few fields of every experiment that waits or runs. Fetching thousands of large records from all over the memory would take
-// most of its time, so the indexes of the queue and of open attempts have these fields at hand.
+// A plan reads a few fields of every queued or running experiment. Fetching thousands of large
+// records scattered across memory would dominate its cost, so the indexes of the queue and of open
+// attempts store copies of these fields.
 
-// Workload is equal for experiments of one person, project and program. It is compared and looked up without reading these texts.
+// Workload is equal for experiments with the same user, project and program. It can be compared and
+// looked up without reading these strings.
 type Workload = unique.Handle[workload]
 
 type workload struct {
@@ -21,18 +23,18 @@ func workloadOf(e *Experiment, b *Batch) Workload {
 	return unique.Make(workload{e.User, e.Project, b.Program, b.Spec.Device.Kind == DeviceCPU, b.Spec.Interactive})
 }
 
-// queueEntry is an experiment that has not ended. Only of a pending one are all fields set.
+// queueEntry is an experiment that has not ended. All fields are set only if it is pending.
 type queueEntry struct {
 	experiment *Experiment
 	batch      *Batch
 
 	workload  Workload
 	batchID   uint64
-	created   int64 // seconds since 1970
+	created   int64 // Unix time in seconds
 	timeLimit Duration
 	slots     int32
 	moved     Moved
-	// tried says that it has had an attempt, and ordinary is as in Queued.
+	// tried is set if the experiment has had an attempt. ordinary is as in Queued.
 	tried, inSweep, ordinary bool
 }
 
@@ -47,32 +49,36 @@ func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 
 func (f *tables) queueEntry(e *Experiment) queueEntry {
 	if e.Status == Pending {
-		if b := f.batches.get(e.Batch); b != nil { // a damaged snapshot may lack the batch, and is refused only at its end
+		// A corrupt snapshot may lack the batch and is rejected only at its end.
+		if b := f.batches.get(e.Batch); b != nil {
 			return newQueueEntry(e, b)
 		}
 	}
 	return queueEntry{experiment: e}
 }
 
-// OpenPart is what an open attempt holds on one machine.
+// OpenPart describes the resources that an open attempt holds on one machine.
 type OpenPart struct {
 	Slot
 	Attempt    *Attempt
 	Batch      *Batch
 	Experiment uint64
-	// Ordinary says that it has started on one machine, with a slot of its own that was kept for nobody, and is not being preempted.
+	// Ordinary is set if the attempt has started on a single machine, in an unshared and unreserved
+	// slot, and is not being preempted.
 	Ordinary bool
 
-	// Throttled says that its batch has max_parallel.
+	// Throttled is set if the batch has max_parallel.
 	Throttled bool
 	Workload  Workload
 
 	startedAt nanotime
-	// inventory is the first GPU of the node's list in which all of its GPUs were found, else nil.
+	// inventory points to the first GPU of the node's GPU list if that list contained all the
+	// part's GPUs, and is nil otherwise.
 	inventory *GPU
 }
 
-// Within says whether all its GPUs are known to be among those that a node has now. It says no after the node has told another inventory.
+// Within reports whether all the part's GPUs are known to be in a node's current inventory. It
+// returns false once the node has reported a new inventory.
 func (p *OpenPart) Within(n *Node) bool { return len(n.GPUs) > 0 && p.inventory == &n.GPUs[0] }
 
 func (f *tables) openPart(a *Attempt, node string) OpenPart {
@@ -94,25 +100,25 @@ func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	return p
 }
 
-// Queued is a waiting experiment with its submission, and how long it will run.
+// Queued is a pending experiment with its submission and its run time forecast.
 type Queued struct {
 	*Experiment
 	Submission *Batch
 	Forecast   Forecast
-	// These are the experiment's.
+	// These fields are copied from the experiment.
 	ID, Batch uint64
 	Priority  Priority
 	Moved     Moved
-	// Ordinary says that it asks for GPUs, has had no attempt, and depends on no other experiment.
+	// Ordinary is set if the experiment requests GPUs, has had no attempt, and has no dependencies.
 	Ordinary bool
-	// Slots is how many GPUs or CPU slots it needs at once.
+	// Slots is the number of GPUs or CPU slots that the experiment needs simultaneously.
 	Slots    int64
 	Workload Workload
 
 	waited int64 // seconds
 }
 
-// fill sets all but the forecast.
+// fill sets all fields except Forecast.
 func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
 	q.Ordinary, q.Slots, q.Workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
@@ -124,5 +130,5 @@ func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {
 	return q
 }
 
-// Queued gives any experiment as it would stand in the queue.
+// Queued returns any experiment as it would appear in the queue.
 func (v View) Queued(e *Experiment) *Queued { return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch))) }

@@ -10,37 +10,41 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfSearch is from when on a submission may be a search.
+// VersionOfSearch is the state version from which a submission may be a search.
 const VersionOfSearch = 8
 
-// Search is a sweep whose values are chosen from ranges. All its trials are made at submission, so they are counted, held and cancelled like
-// those of a grid. Each gets its values with its first Assign.
+// Search is a sweep whose values are chosen from ranges. All its trials are created at submission,
+// so they are counted, held and cancelled like those of a grid. Each trial gets its values with its
+// first Assign.
 type Search struct {
 	Method SearchMethod `json:"method"`
 	Trials int          `json:"trials"`
-	// Seed is nil in a submission that names none; the number of the sweep is stored then.
+	// Seed is nil in a submission that specifies none. The sweep's ID is then stored as the seed.
 	Seed   *uint64 `json:"seed,omitempty"`
 	Ranges []Range `json:"ranges"`
 
-	// Metric and Goal say which trial is better. Where the submission names none, a ScoreTrial sets them, and Guessed.
+	// Metric and Goal determine which trial is better. If the submission omits them, a ScoreTrial
+	// sets them and Guessed.
 	Metric  string `json:"metric,omitempty"`
 	Goal    Goal   `json:"goal,omitempty"`
 	Guessed bool   `json:"guessed,omitempty"`
 
-	// Stop is the rule for stopping trials early, "" for none. Trials are first compared when they have written FirstCheck values of the
-	// metric; where the submission does not say how many, a ScoreTrial does. Halving keeps one in Factor at each check.
+	// Stop is the early stopping rule, or "" for none. Trials are first compared when they have
+	// written FirstCheck values of the metric; if the submission omits FirstCheck, a ScoreTrial
+	// sets it. Halving keeps one in Factor trials at each check.
 	Stop       StopRule `json:"stop,omitempty"`
 	FirstCheck int      `json:"first_check,omitempty"`
 	Factor     int      `json:"factor,omitempty"`
 
-	// Points are the values of the trials by ordinal; nil for one that has none yet.
+	// Points holds the trials' values by ordinal, with nil for a trial that has none yet.
 	Points []Point `json:"points,omitempty"`
 }
 
-// SearchMethod is how the values of a trial are chosen.
+// SearchMethod specifies how a trial's values are chosen.
 type SearchMethod string
 
-// The methods. TPE, the tree-structured Parzen estimator, prefers values near those of the best trials so far.
+// Values of SearchMethod. TPE, the tree-structured Parzen estimator, prefers values near those of
+// the best trials so far.
 const (
 	SearchTPE    SearchMethod = "tpe"
 	SearchRandom SearchMethod = "random"
@@ -49,31 +53,32 @@ const (
 // StopRule decides which trials are stopped early.
 type StopRule string
 
-// The rules: asynchronous successive halving, and the median rule.
+// Values of StopRule: asynchronous successive halving and the median rule.
 const (
 	StopHalving StopRule = "halving"
 	StopMedian  StopRule = "median"
 )
 
-// Point has a number for each range of a search: the value itself, or the index of a choice.
+// Point holds one number for each range of a search: the value itself, or the index of a choice.
 type Point []float64
 
-// Range is the values that a search may give to one key of the config: its choices if it has any, else numbers from Min to Max.
+// Range specifies the values that a search may assign to one config key: its choices if it has any,
+// and numbers from Min to Max otherwise.
 type Range struct {
 	Key     string            `json:"key"`
 	Choices []json.RawMessage `json:"choices,omitempty"`
 	Min     float64           `json:"min,omitempty"`
 	Max     float64           `json:"max,omitempty"`
-	// Step is the distance between two values, counted from Min; 0 for any number.
+	// Step is the distance between values, starting at Min. 0 means continuous.
 	Step    float64 `json:"step,omitempty"`
 	Log     bool    `json:"log,omitempty"`
 	Integer bool    `json:"integer,omitempty"`
 }
 
-// MaxRangeNumber bounds the ends of a range, so that whole numbers are exact and no sum overflows.
+// MaxRangeNumber bounds the endpoints of a range, so that integers are exact and no sum overflows.
 const MaxRangeNumber = 1e15
 
-// Size is the number of different values, infinite for a range without steps.
+// Size returns the number of distinct values, which is infinite for a continuous range.
 func (r *Range) Size() float64 {
 	switch {
 	case len(r.Choices) > 0:
@@ -84,7 +89,7 @@ func (r *Range) Size() float64 {
 	return math.Inf(1)
 }
 
-// Has says whether a number of a Point belongs to the range.
+// Has reports whether a coordinate of a Point is in the range.
 func (r *Range) Has(x float64) bool {
 	if len(r.Choices) > 0 {
 		return x >= 0 && x < r.Size() && x == math.Trunc(x)
@@ -92,7 +97,8 @@ func (r *Range) Has(x float64) bool {
 	return x >= r.Min && x <= r.Max && (!r.Integer || x == math.Trunc(x))
 }
 
-// Value gives the value for a number of a Point. A fraction always has a dot, without which YAML 1.1 reads 1e-05 as text.
+// Value returns the config value for a coordinate of a Point. A float always contains a dot,
+// because YAML 1.1 reads 1e-05 as a string.
 func (r *Range) Value(x float64) json.RawMessage {
 	switch {
 	case len(r.Choices) > 0:
@@ -122,7 +128,7 @@ func (r *Range) valid() bool {
 	return r.Min < r.Max && r.Min >= -MaxRangeNumber && r.Max <= MaxRangeNumber && r.Step >= 0 && (!r.Log || r.Min > 0) && (!r.Integer || whole)
 }
 
-// Size is the number of different combinations of values.
+// Size returns the number of distinct combinations of values.
 func (s *Search) Size() float64 {
 	n := 1.0
 	for i := range s.Ranges {
@@ -131,7 +137,7 @@ func (s *Search) Size() float64 {
 	return n
 }
 
-// Point gives the values of the trial with an ordinal, nil while it has none.
+// Point returns the values of the trial with the given ordinal, or nil if it has none yet.
 func (s *Search) Point(ordinal int) Point {
 	if ordinal < 0 || ordinal >= len(s.Points) {
 		return nil
@@ -139,7 +145,7 @@ func (s *Search) Point(ordinal int) Point {
 	return s.Points[ordinal]
 }
 
-// With gives a copy in which the trial with an ordinal has values.
+// With returns a copy of s in which the trial with the given ordinal has the values p.
 func (s *Search) With(ordinal int, p Point) *Search {
 	c := *s
 	c.Points = make([]Point, max(len(s.Points), ordinal+1))
@@ -156,7 +162,7 @@ func (s *Search) params(ordinal int) []Param {
 	return params
 }
 
-// Has says whether a point lies in the ranges.
+// Has reports whether a point is within the ranges.
 func (s *Search) Has(p Point) bool {
 	if len(p) != len(s.Ranges) {
 		return false
@@ -169,7 +175,8 @@ func (s *Search) Has(p Point) bool {
 	return true
 }
 
-// valid says whether a search may be submitted. Package spec tells people what is wrong before it comes to this.
+// valid reports whether a search may be submitted. Package spec reports detailed errors to the user
+// before this check.
 func (s *Search) valid() bool {
 	return s.Trials >= 1 && s.Trials <= MaxBatch && len(s.Points) == 0 && s.FirstCheck >= 0 &&
 		(s.Method == SearchTPE || s.Method == SearchRandom) &&
@@ -178,7 +185,7 @@ func (s *Search) valid() bool {
 		len(s.Ranges) > 0 && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return !r.valid() })
 }
 
-// seeded gives the search as the sweep with a number stores it.
+// seeded returns the search as it is stored, with the sweep's ID as the default seed.
 func (s *Search) seeded(sweep uint64) *Search {
 	if s == nil || s.Seed != nil {
 		return s
@@ -188,10 +195,12 @@ func (s *Search) seeded(sweep uint64) *Search {
 	return &c
 }
 
-// Chosen says whether the values of the experiment with an ordinal are known. Only a trial that was never assigned has none.
+// Chosen reports whether the values of the experiment with the given ordinal are known. They are
+// unknown only for a trial that was never assigned.
 func (s *Spec) Chosen(ordinal int) bool { return s.Search == nil || s.Search.Point(ordinal) != nil }
 
-// choose stores the values of a trial that has none. A trial keeps the first ones that it got, whoever proposes others later.
+// choose stores the values of a trial that has none. A trial keeps its first values, even if others
+// are proposed later.
 func (t *tx) choose(e *Experiment, p Point) message.Message {
 	b := t.view().Batch(e.Batch)
 	switch {
@@ -204,7 +213,8 @@ func (t *tx) choose(e *Experiment, p Point) message.Message {
 	return message.Message{}
 }
 
-// putSearch replaces the search of a batch. The queue and the open parts may still point to the batch as it was, so read a search through View.Batch.
+// putSearch replaces the search of a batch. The queue and the open parts may still point to the old
+// batch, so always read a search through View.Batch.
 func (t *tx) putSearch(b *Batch, s *Search) {
 	changed := *b
 	changed.Spec.Search = s

@@ -18,7 +18,7 @@ func aSearch(trials int) fsm.Spec {
 	return s
 }
 
-// search draws a submission of a search, or a report on any attempt.
+// search draws a search submission, or a score report for any attempt.
 func (d draws) search() fsm.Command {
 	if d.pick("submits", 3) == 0 {
 		return &fsm.Submit{Spec: aSearch(1 + d.pick("trials", 3))}
@@ -34,7 +34,7 @@ func (d draws) search() fsm.Command {
 	return c
 }
 
-// point draws values for a trial, now and then wrong ones.
+// point draws values for a trial, occasionally invalid ones.
 func (d draws) point() fsm.Point {
 	return fsm.Point{0.01, float64(d.pick("choice", 7) / 3)}
 }
@@ -63,7 +63,7 @@ func TestATrialKeepsItsFirstValues(t *testing.T) {
 	}
 	token := l.ok(&fsm.Assign{Experiment: 3, Node: "a", GPUs: []string{"a-0"}, Point: fsm.Point{1e-5, 1}}).Token
 	l.ok(&fsm.Withdraw{Token: token, Reason: message.Plain("silent")})
-	l.runTrial(3, "a-1", fsm.Point{0.5, 0}) // as a leader would that has not seen the first Assign
+	l.runTrial(3, "a-1", fsm.Point{0.5, 0}) // like a leader that has not seen the first Assign
 
 	v := restored(t, snapshot(t, l.state)).View()
 	s := v.Spec(v.Experiment(3))

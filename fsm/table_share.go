@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// HalfLife is after how long GPU time counts half for fair share.
+// HalfLife is the half-life of GPU time for fair share.
 const HalfLife = 7 * 24 * time.Hour
 
-// Fractions are whole numbers of 2⁻³¹, because floating-point results differ between processors.
+// Fractions are integer multiples of 2⁻³¹, because floating-point results differ between
+// processors.
 const (
 	one      = 1 << 31
 	ln2      = 1488522236
@@ -16,30 +17,30 @@ const (
 	meanLife = halfLife * one / ln2
 )
 
-// decay is the fraction that is left after some time: 2^(-age/HalfLife).
+// decay returns the fraction that remains after age: 2^(-age/HalfLife).
 func decay(age Millis) uint64 {
 	x := int64(age % halfLife * ln2 / halfLife)
 	sum := int64(one)
-	for k, term := int32(1), int64(one); term != 0; k++ { // the series of e^-x
+	for k, term := int32(1), int64(one); term != 0; k++ { // Taylor series of e^-x
 		term = int64(-int32(term*x/one) / k)
 		sum += term
 	}
 	return uint64(sum) >> min(63, age/halfLife)
 }
 
-// times multiplies by a fraction.
+// times multiplies m by a fraction.
 func (m Millis) times(fraction uint64) Millis {
 	high, low := bits.Mul64(uint64(m), fraction)
 	return Millis(high<<33 | low/one)
 }
 
-// recent is what one GPU counts now that was held from one time to another.
+// recent returns the decayed usage, at now, of one GPU that was held between from and to.
 func recent(from, to, now time.Time) Millis {
 	late, early := decay(millisBetween(to, now)), decay(millisBetween(from, now))
 	return meanLife.times(late - min(late, early))
 }
 
-// shareRow is the decayed GPU time of the attempts of a person or a project that have ended, as it stood at one time.
+// shareRow is the decayed GPU time of a user's or project's ended attempts, as of At.
 type shareRow struct {
 	Subject
 	GPUTime Millis    `json:"gpu_time"`
@@ -67,18 +68,19 @@ func (t *tx) charge(e *Experiment, a *Attempt) {
 	}
 }
 
-// Share is what a person or a project has used lately.
+// Share is the recent usage of a user or project.
 type Share struct {
-	// GPUTime decays with HalfLife, and includes what runs.
+	// GPUTime decays with HalfLife and includes running attempts.
 	GPUTime Millis
-	// GPUs are held now.
+	// GPUs is the number of GPUs currently held.
 	GPUs int64
 }
 
-// Shares are the figures by which fair share orders the queue. Whoever has used nothing is missing.
+// Shares holds the usage by which fair share orders the queue. Users and projects without usage are
+// omitted.
 type Shares struct {
 	People, Projects map[string]*Share
-	// GPUTime is that of the whole lab.
+	// GPUTime is the total for the lab.
 	GPUTime Millis
 }
 
@@ -91,7 +93,7 @@ func shareOf[K comparable](all map[K]*Share, name K) *Share {
 	return s
 }
 
-// Shares gives what people and projects have used lately, as it stands at a time.
+// Shares returns the recent usage of users and projects as of now.
 func (v View) Shares(now time.Time) Shares {
 	s := Shares{People: map[string]*Share{}, Projects: map[string]*Share{}}
 	for who, row := range v.shares.all() {
@@ -112,7 +114,8 @@ func (v View) Shares(now time.Time) Shares {
 		sum := shareOf(running, p.Workload)
 		gpus := int64(len(p.GPUs))
 		if sum.GPUs += gpus; p.startedAt != 0 {
-			sum.GPUTime += meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus) // recent, up to now
+			// Equivalent to recent, up to now.
+			sum.GPUTime += meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus)
 		}
 	}
 	for w, sum := range running { // sums are the same in any order

@@ -5,25 +5,26 @@ import (
 	"strings"
 )
 
-// Names in a tree of shipped code. The command line puts them there, and each machine makes of them what a run finds.
+// Reserved names in a tree of shipped code. The CLI adds them, and each machine turns them into the
+// files that a run sees.
 const (
-	// CodeEmptyFile stands for a directory without files.
+	// CodeEmptyFile is the placeholder in an empty directory.
 	CodeEmptyFile = ".cvlab-empty"
-	// CodeGitDir has what becomes .git in a run's copy.
+	// CodeGitDir becomes .git in a run's copy.
 	CodeGitDir = ".cvlab/git"
-	// CodeBesideDir has links to what lies beside the tree, where a run's copy gets it too.
+	// CodeBesideDir holds links to siblings of the tree, which also appear next to a run's copy.
 	CodeBesideDir = ".cvlab/beside"
-	// CodeInsideDir has links to what lies in the tree but is not shipped, such as its data.
+	// CodeInsideDir holds links to paths in the tree that are not shipped, such as its data.
 	CodeInsideDir = ".cvlab/inside"
 )
 
-// LeadsOut says whether a link of a tree points out of it. Both paths have slashes.
+// LeadsOut reports whether a symlink points outside its tree. Both paths are slash-separated.
 func LeadsOut(file, link string) bool {
 	to := path.Join(path.Dir(file), link)
 	return path.IsAbs(link) || to == ".." || strings.HasPrefix(to, "../")
 }
 
-// IsDataName says whether programs look for their data in a directory of that name.
+// IsDataName reports whether name is a conventional name for a data directory.
 func IsDataName(name string) bool {
 	switch strings.ToLower(name) {
 	case "data", "dataset", "datasets":

@@ -8,24 +8,26 @@ import (
 	"time"
 )
 
-// VersionOfUsage is from when on the state keeps what people have used, and machines tell how long GPUs were held idle.
+// VersionOfUsage is the state version from which the state records usage, and machines report how
+// long held GPUs were idle.
 const VersionOfUsage = 6
 
-// Day counts the days since 1970 in UTC.
+// Day is a number of days since 1970 in UTC.
 type Day int
 
 const dayLength = 24 * time.Hour
 
-// DayOf gives the day of a time.
+// DayOf returns the day that contains t.
 func DayOf(t time.Time) Day { return Day(t.Unix() / int64(dayLength/time.Second)) }
 
-// Begin is the midnight with which the day begins.
+// Begin returns the midnight at which the day starts.
 func (d Day) Begin() time.Time { return time.Unix(int64(d)*int64(dayLength/time.Second), 0).UTC() }
 
-// Millis is a time in milliseconds: whole numbers add up to the same on every machine, and have room for centuries of many GPUs.
+// Millis is a duration in milliseconds. Integer sums are identical on every machine, and the range
+// covers centuries of time on many GPUs.
 type Millis int64
 
-// Seconds gives it in seconds.
+// Seconds returns m in seconds.
 func (m Millis) Seconds() float64 { return float64(m) / 1000 }
 
 func (m Millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
@@ -34,7 +36,7 @@ func toMillis(d time.Duration) Millis { return Millis(d.Milliseconds()) }
 
 func millisBetween(from, to time.Time) Millis { return Millis(max(0, to.Sub(from).Milliseconds())) }
 
-// UsageKey says whose usage it is, and when and where it was.
+// UsageKey identifies usage by day, user, project and machine.
 type UsageKey struct {
 	Day     Day    `json:"day"`
 	User    string `json:"user"`
@@ -46,21 +48,23 @@ func (k UsageKey) compare(o UsageKey) int {
 	return cmp.Or(cmp.Compare(k.Day, o.Day), strings.Compare(k.User, o.User), strings.Compare(k.Project, o.Project), strings.Compare(k.Node, o.Node))
 }
 
-// Used is what attempts have used. Times of GPUs count each GPU.
+// Used is the resource usage of attempts. GPU times are summed over all GPUs.
 type Used struct {
-	// Runs are experiments that started for the first time, Starts all starts, and Waited how long these had waited in the queue.
+	// Runs counts the experiments that started for the first time, and Starts counts all starts.
+	// Waited is the total queue time before those starts.
 	Runs   int    `json:"runs,omitempty"`
 	Starts int    `json:"starts,omitempty"`
 	Waited Millis `json:"waited,omitempty"`
-	// GPUTime is how long GPUs were held. For Measured of it the driver has told their load, and for Idle of that they did nothing.
+	// GPUTime is how long GPUs were held. Measured is the part of it for which the driver reported
+	// their load, and Idle is the part of Measured in which they were idle.
 	GPUTime  Millis `json:"gpu_time,omitempty"`
 	Measured Millis `json:"measured,omitempty"`
 	Idle     Millis `json:"idle,omitempty"`
-	// Ended counts the attempts that have ended, by their class.
+	// Ended counts the ended attempts by class.
 	Ended map[Class]int `json:"ended,omitempty"`
 }
 
-// Add adds another usage. It changes no map that others may have.
+// Add adds o to u. It never modifies a map that may be shared.
 func (u *Used) Add(o Used) {
 	u.Runs += o.Runs
 	u.Starts += o.Starts
@@ -75,28 +79,29 @@ func (u *Used) Add(o Used) {
 	if ended == nil {
 		ended = map[Class]int{}
 	}
-	// In any order: sums are the same.
+	// Iterate in any order: the sums are the same.
 	for class, n := range o.Ended {
 		ended[class] += n
 	}
 	u.Ended = ended
 }
 
-// usageRow is what the attempts that have ended have used.
+// usageRow is the stored usage of ended attempts.
 type usageRow struct {
 	UsageKey
 	Used
 }
 
-// GPULoad is what a machine has measured of the GPUs of an attempt, as in Used.
+// GPULoad holds a machine's measurements of an attempt's GPUs, as in Used.
 type GPULoad struct {
 	Measured Millis `json:"measured,omitempty"`
 	Idle     Millis `json:"idle,omitempty"`
-	// Memory is the most that its processes have had of one GPU's memory, in bytes; 0 if the driver does not tell.
+	// Memory is the peak memory that the attempt's processes used on one GPU, in bytes, or 0 if the
+	// driver does not report it.
 	Memory uint64 `json:"memory,omitempty" since:"7"`
 }
 
-// used is what a part has used of GPUs since it began.
+// used returns a part's GPU usage since from.
 func (p *Part) used(from, now time.Time) Used {
 	held := millisBetween(from, p.until(now)) * Millis(len(p.GPUs))
 	measured := min(held, p.Load.Measured)
@@ -110,7 +115,7 @@ func (p *Part) until(now time.Time) time.Time {
 	return p.EndedAt
 }
 
-// spread divides usage of GPUs among the days from one time to another. The days add up to the whole.
+// spread divides GPU usage among the days between from and to. The days sum to the total.
 func (u Used) spread(from, to time.Time, add func(Day, Used)) {
 	if u.GPUTime == 0 {
 		return
@@ -131,14 +136,15 @@ func (u Used) spread(from, to time.Time, add func(Day, Used)) {
 	}
 }
 
-// share gives m·part/whole, exactly: floating-point numbers differ between processors. part is at most whole.
+// share returns m·part/whole in exact integer arithmetic, because floating-point results differ
+// between processors. part must not exceed whole.
 func (m Millis) share(part, whole uint64) Millis {
 	high, low := bits.Mul64(uint64(m), part)
 	quotient, _ := bits.Div64(high, low, whole)
 	return Millis(quotient)
 }
 
-// usageOf gives what an attempt has used, until now if it runs.
+// usageOf calls add with an attempt's usage, up to now if it is running.
 func (v View) usageOf(a *Attempt, now time.Time, add func(UsageKey, Used)) {
 	e := v.Experiment(a.Experiment)
 	if e == nil || e.imported(a) {
@@ -163,7 +169,8 @@ func (v View) usageOf(a *Attempt, now time.Time, add func(UsageKey, Used)) {
 	}
 }
 
-// began is when an attempt started. That of an adopted one comes from its machine's clock, which may be years behind.
+// began returns an attempt's start time, but no earlier than the experiment's creation. An adopted
+// attempt's start comes from its machine's clock, which may be years behind.
 func (e *Experiment) began(a *Attempt) time.Time {
 	if a.StartedAt.Before(e.CreatedAt) {
 		return e.CreatedAt
@@ -171,7 +178,7 @@ func (e *Experiment) began(a *Attempt) time.Time {
 	return a.StartedAt
 }
 
-// imported says whether an attempt has run elsewhere.
+// imported reports whether an attempt ran outside the cluster.
 func (e *Experiment) imported(a *Attempt) bool { return e.Origin != "" && a.Number == 1 }
 
 func (v View) startedBefore(a *Attempt) bool {
@@ -183,8 +190,8 @@ func (v View) startedBefore(a *Attempt) bool {
 	return false
 }
 
-// Usage gives what was used from a day on, by day, person, project and machine; what runs counts until now. The same key may come several
-// times.
+// Usage calls add with the usage from a day on, by day, user, project and machine. Running attempts
+// count up to now. The same key may occur several times.
 func (v View) Usage(from Day, now time.Time, add func(UsageKey, Used)) {
 	late := func(k UsageKey, u Used) {
 		if k.Day >= from {
@@ -205,7 +212,7 @@ func (v View) Usage(from Day, now time.Time, add func(UsageKey, Used)) {
 	}
 }
 
-// UsedBy gives what all attempts of an experiment have used, and how long it has waited, until now.
+// UsedBy returns the usage of all attempts of an experiment, and its waiting time, up to now.
 func (v View) UsedBy(e *Experiment, now time.Time) Used {
 	var all Used
 	newest := v.Attempt(e.Token)
@@ -227,7 +234,7 @@ func (v View) UsedBy(e *Experiment, now time.Time) Used {
 	return all
 }
 
-// tally keeps what an attempt that has ended has used.
+// tally stores the usage of an attempt that has ended.
 func (t *tx) tally(a *Attempt) {
 	if t.meta.version() >= VersionOfUsage {
 		t.view().usageOf(a, t.now, t.addUsage)
@@ -243,9 +250,10 @@ func (t *tx) addUsage(k UsageKey, u Used) {
 	t.put(row)
 }
 
-// beginUsage brings a state to where it would be if it had kept usage from the start, as far as it remembers.
+// beginUsage backfills usage from the attempts in the state, as if it had been recorded from the
+// start.
 func (t *tx) beginUsage() {
-	old := t.tables // what is walked does not change
+	old := t.tables // iterate over an immutable copy
 	v := View{tables: &old}
 	for _, x := range old.attempts.all() {
 		e := v.Experiment(x.Experiment)
@@ -263,12 +271,12 @@ func (t *tx) beginUsage() {
 		if since := v.queuedAt(e); !since.IsZero() {
 			c := *e
 			c.QueuedAt = since
-			t.put(&c) // nobody has changed it, so it keeps its ModifyIndex
+			t.put(&c) // not a user change, so it keeps its ModifyIndex
 		}
 	}
 }
 
-// redateUsage is the part of a SetClock that concerns usage.
+// redateUsage applies a SetClock to usage.
 func (t *tx) redateUsage(r redating, old tables) {
 	today := DayOf(r.to)
 	for k, row := range old.usage.from(UsageKey{Day: today + 1}) {

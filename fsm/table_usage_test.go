@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// summed adds up usage by its keys, without keys that have none.
+// summed sums usage by key, omitting keys without usage.
 func summed(v fsm.View, now time.Time) map[fsm.UsageKey]fsm.Used {
 	all := map[fsm.UsageKey]fsm.Used{}
 	v.Usage(0, now, func(k fsm.UsageKey, u fsm.Used) {
@@ -24,7 +24,7 @@ func summed(v fsm.View, now time.Time) map[fsm.UsageKey]fsm.Used {
 	return all
 }
 
-// usage lists what was used, by day.
+// usage lists the usage by day.
 func usage(v fsm.View, now time.Time) string {
 	all := summed(v, now)
 	var lines []string
@@ -45,7 +45,7 @@ func usage(v fsm.View, now time.Time) string {
 	return strings.Join(lines, "\n")
 }
 
-// What a cluster had used before it could keep that is known after the upgrade, and nothing is counted twice.
+// Usage from before VersionOfUsage is known after the upgrade, and nothing is counted twice.
 func TestUsageBeforeTheUpgrade(t *testing.T) {
 	l := foundedAs(t, 5)
 	s := sweep(3)
@@ -79,7 +79,7 @@ func TestUsageBeforeTheUpgrade(t *testing.T) {
 	}
 }
 
-// What is to start after another experiment waits from that one's end on.
+// A dependent experiment's wait starts when its dependency ends.
 func TestWaitingBeginsWithTheTurn(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	l.submit(1)
@@ -102,7 +102,7 @@ func TestWaitingBeginsWithTheTurn(t *testing.T) {
 	}
 }
 
-// A state that was dated years ahead gets its usage back to today with all else.
+// When a state that was years ahead is set back, its usage moves back to today as well.
 func TestUsageOfAWrongClock(t *testing.T) {
 	l := foundedAs(t, fsm.Newest)
 	l.submit(1)
@@ -124,7 +124,7 @@ func TestUsageOfAWrongClock(t *testing.T) {
 	}
 }
 
-// usage demands that what the state keeps is what its attempts tell, to the millisecond.
+// usage checks that the stored usage matches the attempts, to the millisecond.
 func (w *witness) usage(v fsm.View) {
 	now := v.Time().Add(time.Hour)
 	var want, got fsm.Used

@@ -9,8 +9,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// State versions. What apply makes of an entry never changes within a version; a cluster goes on to the next one by a Raise, once
-// all its machines support it. A new cluster begins with the newest.
+// State versions. The result of applying an entry never changes within a version. A cluster moves
+// to a later version through a Raise, once all its machines support it. A new cluster starts at the
+// newest version.
 //
 //	1  messages are stored as English text
 //	2  messages are stored as codes with arguments
@@ -56,48 +57,59 @@ const (
 )
 
 const (
-	// versionOfCodes is from when on messages are stored as codes.
+	// versionOfCodes is the state version from which messages are stored as codes.
 	versionOfCodes = 2
-	// versionOfDependents is from when on a retry brings back what was cancelled because of what it retries.
+	// versionOfDependents is the state version from which a retry also requeues the dependents that
+	// were cancelled because of the retried experiment.
 	versionOfDependents = 3
 )
 
-// VersionOfStalls is from when on a machine loses what it was given and does not start.
+// VersionOfStalls is the state version from which an attempt is withdrawn from a machine that does
+// not start it.
 const VersionOfStalls = 4
 
-// versionOfMarks is from when on a machine says by what it is told from others.
+// versionOfMarks is the state version from which a machine reports the marks that distinguish it
+// from other machines.
 const versionOfMarks = 4
 
-// versionOfAnew is from when on an attempt says why it began from the start.
+// versionOfAnew is the state version from which an attempt records why it started from scratch.
 const versionOfAnew = 3
 
-// VersionOfWritten is from when on a checkpoint says when it was written, and an attempt that goes on from it remembers that.
+// VersionOfWritten is the state version from which a checkpoint records when it was written, and an
+// attempt that resumes from it stores that time.
 const VersionOfWritten = 4
 
-// VersionOfJobs is from when on an entry says which experiment's program has asked for it.
+// VersionOfJobs is the state version from which an entry records which experiment's program
+// requested it.
 const VersionOfJobs = 5
 
-// VersionOfAssistants is from when on an entry says through which coding assistant a person has asked.
+// VersionOfAssistants is the state version from which an entry records the coding assistant through
+// which a user requested it.
 const VersionOfAssistants = 6
 
-// VersionOfCertificates is from when on the state has the certificates of all machines.
+// VersionOfCertificates is the state version from which the state stores the certificates of all
+// machines.
 const VersionOfCertificates = 5
 
-// VersionOfOrigins is from when on a browser's session knows the token that it was made with, and ends with it.
+// VersionOfOrigins is the state version from which a browser session records the token that created
+// it, and ends with that token.
 const VersionOfOrigins = 5
 
-// ErrNewerState marks a state that an older program cannot follow: the cluster has gone on to a version of which it knows nothing.
+// ErrNewerState indicates that the cluster has moved to a state version that this binary does not
+// support.
 var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and restart; " +
 	"cvlab version shows a machine's version")
 
-// ErrNotYet marks a command that the cluster does not take yet, since some of its machines run an older program.
+// ErrNotYet indicates a command that the cluster does not accept yet, because some of its machines
+// run an older binary.
 var ErrNotYet = errors.New("this requires an upgrade of all machines in the cluster; cvlab cluster shows their versions")
 
-// VersionOfDirectRaise is the first version that a Raise can reach from any earlier one. Programs
-// that know only older versions refuse to skip, so those are reached one at a time.
+// VersionOfDirectRaise is the first version that a Raise can reach from any earlier one. Binaries
+// that know only older versions reject a raise that skips versions, so those are reached one at a
+// time.
 const VersionOfDirectRaise = 12
 
-// Raise brings the state to a later version, and runs the migrations of all versions up to it.
+// Raise moves the state to a later version and runs the migrations of all versions up to it.
 type Raise struct {
 	Version int `json:"version"`
 }
@@ -108,7 +120,7 @@ func (*Raise) Kind() string { return "raise" }
 func (c *Raise) apply(t *tx) Result {
 	now := t.meta.version()
 	if c.Version == now {
-		return ok() // repeated
+		return ok() // a duplicate
 	}
 	if c.Version < now || c.Version > now+1 && c.Version < VersionOfDirectRaise {
 		return refuse(Conflict, message.New("state.version_not_next", "now", now, "version", c.Version))
@@ -129,13 +141,13 @@ func (c *Raise) apply(t *tx) Result {
 	return ok()
 }
 
-// version is that of the state; one that was founded before there were versions has the first.
+// version returns the state version. A state created before versions existed has the first one.
 func (m *meta) version() int { return max(Oldest, m.Version) }
 
-// Version is the state version that the cluster has.
+// Version returns the cluster's state version.
 func (v View) Version() int { return v.meta.version() }
 
-// supported refuses a state version that this program does not know.
+// supported returns an error for a state version that this binary does not know.
 func supported(version int) error {
 	if version > Newest {
 		return fmt.Errorf("%w (state version %d, this binary supports up to %d)", ErrNewerState, version, Newest)
@@ -143,7 +155,7 @@ func supported(version int) error {
 	return nil
 }
 
-// begins says whether an entry takes the state to a version that this program does not know.
+// begins returns an error if a command moves the state to a version that this binary does not know.
 func begins(c Command) error {
 	switch c := c.(type) {
 	case *Raise:
@@ -154,14 +166,14 @@ func begins(c Command) error {
 	return nil
 }
 
-// newer is implemented by kinds of command that came after the first version.
+// newer is implemented by commands that were added after the first version.
 type newer interface {
-	// since is the version from which on the command is taken.
+	// since returns the first version that accepts the command.
 	since() int
 }
 
-// needs is the state version from which on a command may be proposed: that of its kind, or of the newest field that is set. Such a
-// field has the tag since:"VERSION".
+// needs returns the first state version in which a command may be proposed: that of its kind, or of
+// the newest field that is set. Such a field has the tag since:"VERSION".
 func needs(c Command) int {
 	version := Oldest
 	if n, is := c.(newer); is {
@@ -198,8 +210,8 @@ func needsOf(v reflect.Value) int {
 	return version
 }
 
-// Fit gives a command as a cluster of a state version takes it. What it cannot take yet is ErrNotYet; its messages are text for a
-// version that stores no codes.
+// Fit adapts a command to a cluster's state version. It returns ErrNotYet if that version does not
+// accept the command, and converts messages to text for a version that stores no codes.
 func Fit(c Command, version int) (Command, error) {
 	if version >= Newest {
 		return c, nil

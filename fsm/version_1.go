@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The English sentences of state version 1, by code. They are part of its state: they may never change, whatever people read today.
+// sentencesOf1 holds the English messages of state version 1, by code. They are part of that
+// version's state and must never change, regardless of the current wording.
 //
 //go:embed version_1.json
 var sentencesOf1 []byte
@@ -19,7 +20,7 @@ var version1 = sync.OnceValue(func() *message.Catalogue {
 	return message.NewCatalogue(message.English, source)
 })
 
-// stored gives a message as the state's version keeps it.
+// stored returns a message in the form in which the state's version stores it.
 func (t *tx) stored(m message.Message) message.Message {
 	if t.meta.version() >= versionOfCodes {
 		return m

@@ -2,8 +2,9 @@
 
 package fsm
 
-// testVersions is 0 but in a program that tests build with the tag cvlab_next: that one has a version more than this one, with one
-// rule of its own, so that upgrades can be tried before there is a next version.
+// testVersions is 0 except in test binaries built with the tag cvlab_next. Those have one
+// additional state version with one new rule, so that upgrades can be tested before a next version
+// exists.
 const testVersions = 0
 
 func (t *tx) nextRule(*Experiment) {}

@@ -4,7 +4,7 @@ package fsm
 
 const testVersions = 1
 
-// nextRule tags what is submitted.
+// nextRule tags each submitted experiment.
 func (t *tx) nextRule(e *Experiment) {
 	if t.meta.version() == Newest {
 		e.Tags = append(e.Tags, "next")

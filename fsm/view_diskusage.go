@@ -2,7 +2,8 @@ package fsm
 
 import "cmp"
 
-// DiskUsage gives how much the files of each attempt take now, under the day on which it started. All days add up to DiskOf.
+// DiskUsage calls add with the current size of each attempt's files, keyed by the day on which the
+// attempt started. The sum over all days equals DiskOf.
 func (v View) DiskUsage(add func(k UsageKey, bytes uint64)) {
 	for _, a := range v.attempts.all() {
 		e := v.experiments.get(a.Experiment)

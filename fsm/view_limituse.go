@@ -6,14 +6,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// usualProject has the experiments for which nobody has named a project.
+// usualProject is the project of experiments that specify none.
 const usualProject = "default"
 
-// ProjectName is the project of the experiments of a spec.
+// ProjectName returns the project of a spec's experiments.
 func (s *Spec) ProjectName() string { return cmp.Or(s.Project, usualProject) }
 
-// GPUsInUse counts the GPUs that open attempts hold, for each person and for each project. It walks all that runs, so whoever looks at many
-// experiments counts once.
+// GPUsInUse counts the GPUs that open attempts hold, per user and per project. It scans all open
+// attempts, so callers that process many experiments should call it once.
 func (v View) GPUsInUse() map[Subject]int64 {
 	used := map[Subject]int64{}
 	for a := range v.Open("") {
@@ -31,7 +31,8 @@ func (v View) GPUsInUse() map[Subject]int64 {
 	return used
 }
 
-// HasGPUs says whether any machine that runs experiments has a GPU at all. Where none has, device: auto is a CPU slot.
+// HasGPUs reports whether any machine that runs experiments has a GPU. If none has, device: auto
+// means a CPU slot.
 func (v View) HasGPUs() bool {
 	for n := range v.Nodes() {
 		if len(n.GPUs) > 0 && !n.NoExec {
@@ -41,7 +42,8 @@ func (v View) HasGPUs() bool {
 	return false
 }
 
-// GPUsAsked is how many GPUs an experiment of a spec takes, on all its machines together.
+// GPUsAsked returns the number of GPUs that an experiment with this spec needs across all its
+// machines.
 func (v View) GPUsAsked(s *Spec) int64 {
 	switch {
 	case s.Device.Kind == DeviceGPU:
@@ -52,7 +54,7 @@ func (v View) GPUsAsked(s *Spec) int64 {
 	return 0
 }
 
-// Waiting counts the experiments of a person or a project that wait, the held ones included.
+// Waiting counts the queued experiments of a user or project, including held ones.
 func (v View) Waiting(s Subject) int64 {
 	count := int64(0)
 	for _, status := range []Status{Pending, Held} {
@@ -65,7 +67,7 @@ func (v View) Waiting(s Subject) int64 {
 	return count
 }
 
-// WaitingNow counts the experiments that wait, the held ones included, for each person and for each project.
+// WaitingNow counts the queued experiments, including held ones, per user and per project.
 func (v View) WaitingNow() map[Subject]int64 {
 	waiting := map[Subject]int64{}
 	for _, status := range []Status{Pending, Held} {
@@ -81,7 +83,8 @@ func (s Subject) has(e *Experiment) bool {
 	return s.User != "" && s.User == e.User || s.Project != "" && s.Project == e.Project
 }
 
-// OverLimit says why a person cannot submit so many experiments of a spec: which limit they would go past. It is zero when they can.
+// OverLimit returns a message naming the limit that a user would exceed by submitting count
+// experiments of a spec. It returns the zero message if no limit would be exceeded.
 func (v View) OverLimit(user string, s *Spec, count int) message.Message {
 	if v.limits.first() == nil {
 		return message.Message{}
@@ -92,7 +95,7 @@ func (v View) OverLimit(user string, s *Spec, count int) message.Message {
 			return message.New("state.over_gpu_limit", "gpus", asked, "limit", in.GPUs.Of.Whose(), "most", in.GPUs.Most)
 		}
 		if in.Waiting.Most == Unlimited {
-			continue // nobody has to count
+			continue // no need to count
 		}
 		if waiting := v.Waiting(subject); !in.Waiting.Allows(waiting + int64(count)) {
 			return in.Waiting.exceeded(subject, waiting, count)
@@ -105,7 +108,7 @@ func (b Bound) exceeded(s Subject, waiting int64, more int) message.Message {
 	return message.New("state.over_waiting_limit", "who", s.Name(), "waiting", waiting, "more", more, "limit", b.Of.Whose(), "most", b.Most)
 }
 
-// Name is how a message names a person or a project: "ana", "project vision".
+// Name returns the name of a user or project for use in messages: "ana", "project vision".
 func (s Subject) Name() message.Message {
 	if s.Project != "" {
 		return message.New("state.project_named", "project", s.Project)
@@ -113,13 +116,14 @@ func (s Subject) Name() message.Message {
 	return message.Plain(s.User)
 }
 
-// tooManyBack says which limit is passed by experiments that were sent back to the queue; it is zero for none.
+// tooManyBack returns a message naming the limit that requeued experiments exceed, or the zero
+// message if there is none.
 func (t *tx) tooManyBack(ids []uint64) message.Message {
 	if t.limits.first() == nil {
 		return message.Message{}
 	}
 	back := map[Subject]int{}
-	var subjects []Subject // in an order that is the same everywhere
+	var subjects []Subject // in deterministic order
 	for _, id := range ids {
 		e := t.view().Experiment(id)
 		for _, s := range []Subject{{User: e.User}, {Project: e.Project}} {

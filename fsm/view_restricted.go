@@ -8,21 +8,22 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// This file alone decides what people see of projects that they do not read. Redacted records are built from the fields that may be shown,
-// so a new field is hidden until it is added here.
+// This file alone decides what users see of projects that they may not read. Redacted records are
+// built from an allowlist of fields, so a new field is hidden until it is added here.
 
-// hiddenName stands in place of the name of a hidden experiment.
+// hiddenName replaces the name of a hidden experiment.
 const hiddenName = "(private)"
 
-// restriction is what a view hides from one person.
+// restriction specifies which projects a view hides from one user.
 type restriction struct {
 	user    string
-	aliases map[string]string // by the name of each project that the person does not read
+	aliases map[string]string // by name, for each project that the user may not read
 	notice  message.Message
 }
 
-// For gives the view of a person who is no administrator. Other people's runs in projects that the person does not read are still in it, since
-// they hold GPUs and places in the queue, but they are Hidden and have no content.
+// For returns the view of a user who is not an administrator. It still contains other users' runs
+// in projects that the user may not read, since they hold GPUs and queue positions, but they are
+// marked Hidden and have no content.
 func (v View) For(user string) View {
 	v = v.whole()
 	for p := range v.PrivateProjects() {
@@ -39,13 +40,13 @@ func (v View) For(user string) View {
 
 func (v View) whole() View { return View{tables: v.tables, index: v.index, positions: v.positions} }
 
-// AliasName is what a private project is called for those who do not read it.
+// AliasName returns the name under which non-readers see a private project.
 func (p *Privacy) AliasName() string { return "(private " + strconv.Itoa(p.Alias) + ")" }
 
-// Restricted says whether the view hides any project.
+// Restricted reports whether the view hides any project.
 func (v View) Restricted() bool { return v.restriction != nil }
 
-// HidesProject says whether the view is that of somebody who does not read a project.
+// HidesProject reports whether the view's user may not read a project.
 func (v View) HidesProject(name string) bool {
 	return v.Restricted() && v.restriction.aliases[name] != ""
 }
@@ -54,7 +55,7 @@ func (v View) hides(user, project string) bool {
 	return v.HidesProject(project) && user != v.restriction.user
 }
 
-// Hides says whether the content of an experiment is hidden.
+// Hides reports whether the content of an experiment is hidden.
 func (v View) Hides(experiment uint64) bool {
 	if !v.Restricted() {
 		return false
@@ -63,8 +64,8 @@ func (v View) Hides(experiment uint64) bool {
 	return e != nil && v.hides(e.User, e.Project)
 }
 
-// SubmissionsOfCode returns the first experiment of each submission that runs a snapshot of code,
-// oldest first. Hidden submissions are left out.
+// SubmissionsOfCode returns the first experiment of each submission that runs a code snapshot,
+// oldest first. It omits hidden submissions.
 func (v View) SubmissionsOfCode(digest string) []*Experiment {
 	var first []*Experiment
 	for _, b := range v.batches.all() {
@@ -75,7 +76,7 @@ func (v View) SubmissionsOfCode(digest string) []*Experiment {
 	return first
 }
 
-// HidesCode says whether a snapshot of code is used by hidden experiments and by no others.
+// HidesCode reports whether a code snapshot is used by hidden experiments and by no others.
 func (v View) HidesCode(digest string) (hidden bool) {
 	if !v.Restricted() {
 		return false
@@ -103,7 +104,7 @@ func (v View) redactExperiment(e *Experiment) *Experiment {
 		CreatedAt: e.CreatedAt, QueuedAt: e.QueuedAt, StartedAt: e.StartedAt, EndedAt: e.EndedAt, EndIndex: e.EndIndex, ModifyIndex: e.ModifyIndex,
 	}
 	if e.Origin != "" {
-		shown.Origin = hiddenName // imported runs count for no usage
+		shown.Origin = hiddenName // imported runs do not count as usage
 	}
 	return shown
 }
@@ -142,7 +143,7 @@ func (v View) redactAttempt(a *Attempt) *Attempt {
 	return shown
 }
 
-// redactProject leaves what concerns a former reader's own runs.
+// redactProject keeps only the fields that affect a former reader's own runs.
 func (v View) redactProject(p *Project) *Project {
 	if p == nil || !v.HidesProject(p.Name) {
 		return p
@@ -184,7 +185,7 @@ func (v View) redactAudited(a *Audited) *Audited {
 		if project := m.Text("project"); v.HidesProject(project) {
 			alias = v.restriction.aliases[project]
 		}
-		if m.Code() == "state.checkpoint_path_outside" { // it does not say of which run
+		if m.Code() == "state.checkpoint_path_outside" { // the message does not identify the run
 			return message.New("state.checkpoint_path_outside", "path", "…")
 		}
 		return m
@@ -199,8 +200,9 @@ func (v View) redactAudited(a *Audited) *Audited {
 	return &shown
 }
 
-// Redact takes out of a message of the planner what may come from a hidden run: the program and the output by which a machine was found
-// faulty. The message does not say of which run they are.
+// Redact removes from a planner message any data that may come from a hidden run: the program and
+// the output that marked a machine as faulty. The message does not identify the run that they
+// belong to.
 func (v View) Redact(m message.Message) message.Message {
 	if !v.Restricted() {
 		return m

@@ -9,9 +9,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// What the witness demands of experiments, their attempts and what these hold.
+// The witness's checks of experiments, their attempts and the slots that they hold.
 
-// assigned is I5, I8, I14 and, since slots are all the quota there is, I15.
+// assigned checks I5, I8, I14 and, since slots are the only quota, I15.
 func (w *witness) assigned(v fsm.View, c *fsm.Assign, a *fsm.Attempt) {
 	if w.gone[c.Experiment] {
 		w.failf("I8: experiment %d was cancelled and got another attempt", c.Experiment)
@@ -33,7 +33,7 @@ func (w *witness) assigned(v fsm.View, c *fsm.Assign, a *fsm.Attempt) {
 	}
 }
 
-// given checks what one node gives.
+// given checks the slots that one node provides.
 func (w *witness) given(v fsm.View, p fsm.Part) {
 	n := v.Node(p.Node)
 	if n == nil || n.Removed || n.NoExec || n.Draining {
@@ -55,7 +55,8 @@ func (w *witness) given(v fsm.View, p fsm.Part) {
 	}
 }
 
-// proofs is L7 and L12: what may run on a node is closed only by a proof about that node, one part at a time.
+// proofs checks L7 and L12: a part that may be running on a node is closed only by a proof about
+// that node, one part at a time.
 func (w *witness) proofs(v fsm.View, c fsm.Command) {
 	for e := range v.Experiments() {
 		for a := range v.Attempts(e.ID) {
@@ -86,7 +87,7 @@ func proves(c fsm.Command, a *fsm.Attempt, p fsm.Part) bool {
 		return c.Node.ID == p.Node && c.Node.BootID != p.BootID
 	case *fsm.Remove:
 		return c.Node == p.Node && c.Off
-	case *fsm.Import: // what it adds has never run here
+	case *fsm.Import: // an imported attempt never ran here
 		return a.Number == 1 && a.Previous.IsZero() && a.BootID == "" && c.Node == p.Node
 	}
 	return false
@@ -98,7 +99,7 @@ func (w *witness) experiment(v fsm.View, e *fsm.Experiment, holders map[string]f
 	for a := range v.Attempts(e.ID) {
 		number++
 		if a.Adopted && a.Number > number {
-			number = a.Number // those between are forgotten
+			number = a.Number // the attempts in between were forgotten
 		}
 		if a.Number != number {
 			w.failf("I1: attempt %s of experiment %d has number %d, want %d", a.Token, e.ID, a.Number, number)
@@ -155,7 +156,8 @@ func (w *witness) open(v fsm.View, a *fsm.Attempt, holders map[string]fsm.Token)
 	}
 }
 
-// stops says that the rest of a gang of which a part has failed is to stop, as what is cancelled or preempted; nothing else is.
+// stops checks that exactly these attempts are told to stop: gangs with a failed part, and
+// cancelled or preempted attempts.
 func (w *witness) stops(e *fsm.Experiment, a *fsm.Attempt) {
 	failed := slices.ContainsFunc(a.Parts(), func(p fsm.Part) bool { return !p.Open() && p.Class != fsm.ClassCompleted })
 	why, as := e.Stop(a)
@@ -211,7 +213,7 @@ func (w *witness) attempt(a *fsm.Attempt) {
 	}
 }
 
-// holds is the other half of I4: the table of holds says what the open attempts say.
+// holds checks the other half of I4: the table of holds matches the open attempts.
 func (w *witness) holds(v fsm.View, holders map[string]fsm.Token) {
 	for _, uuid := range slices.Sorted(maps.Keys(holders)) {
 		if h := v.Holder(uuid); h == nil || h.Token != holders[uuid] {
@@ -227,7 +229,8 @@ func (w *witness) holds(v fsm.View, holders map[string]fsm.Token) {
 	}
 }
 
-// walks says that an attempt is found by every node with an open part of it, and once among all.
+// walks checks that an attempt is listed for every node with an open part of it, and once in the
+// list for all nodes.
 func (w *witness) walks(v fsm.View) {
 	want, got := map[string]int{}, map[string]int{}
 	for e := range v.Experiments() {

@@ -7,9 +7,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// What the witness demands of files.
+// The witness's checks of files.
 
-// deleted says that only what has ended loses its files, and nothing that something which waits or runs starts after.
+// deleted checks that only ended experiments lose their files, and none that a queued or running
+// experiment depends on.
 func (w *witness) deleted(v fsm.View, r fsm.Result) {
 	for _, id := range r.Experiments {
 		e := v.Experiment(id)
@@ -32,7 +33,7 @@ func (w *witness) deleted(v fsm.View, r fsm.Result) {
 	w.measured(v, r.Experiments)
 }
 
-// measured lets what has ended differ in what is known of its files, and in nothing else.
+// measured allows ended experiments to change in their file information and in nothing else.
 func (w *witness) measured(v fsm.View, ids []uint64) {
 	for _, id := range ids {
 		e := v.Experiment(id)

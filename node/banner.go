@@ -13,38 +13,40 @@ import (
 	"github.com/deveronica/cvlab/node/internal/status"
 )
 
-// Banner is what a person wants to know when a node has come up.
+// Banner is the information shown to the user when a node has started.
 type Banner struct {
 	Cluster string
 	Node    string
-	GPUs    string // in words
-	// Accounts says as whom experiments run here.
+	GPUs    string // human-readable summary
+	// Accounts describes the accounts under which experiments run on this machine.
 	Accounts message.Message
-	// URL is the node's for programs of this machine, HTTP the host:port for others.
+	// URL is the node's address for local programs. HTTP is its host:port for remote ones.
 	URL, HTTP string
-	// Mesh is what another machine joins, host:port.
+	// Mesh is the host:port that other machines use to join.
 	Mesh string
-	// Invitation is nil when nobody is invited.
+	// Invitation is nil if no invitation was requested.
 	*Invitation
 }
 
-// Invitation lets in whoever reads it.
+// Invitation holds credentials that grant access to anyone who reads them.
 type Invitation struct {
-	// Login is the path that signs in an administrator, once.
+	// Login is a single-use path that signs in an administrator.
 	Login string
-	// JoinToken lets some machines join within an hour; empty when the cluster could not make one now.
+	// JoinToken lets a limited number of machines join within an hour. It is empty if the cluster
+	// could not create a token.
 	JoinToken string
 }
 
-// Banner waits until the node has a leader and gives what to tell people. It invites so many machines and one administrator, or nobody for
-// 0. It fails only when ctx ends.
+// Banner waits until the node has a leader and returns the startup banner. The banner invites the
+// given number of machines and one administrator. It has no invitation if machines is
+//  0. It fails only when ctx is done.
 func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 	if err := n.WaitForLeader(ctx, func(message.Message) {}); err != nil {
 		return Banner{}, err
 	}
 	w := Banner{
 		Cluster: n.member.Name(), Node: n.o.Name, GPUs: n.cards(), URL: n.URL(), HTTP: n.member.Address(n.http.Addr()),
-		Mesh: n.member.Address(n.mesh.Addr()), // the registry may not have it yet
+		Mesh: n.member.Address(n.mesh.Addr()), // may not be in the registry yet
 	}
 	w.Accounts = status.AccountsMessage(status.Accounts(n.member.State().View()), os.Geteuid() == 0)
 	if known := n.member.State().View().Node(n.member.ID()); known != nil {
@@ -63,7 +65,8 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 	return w, nil
 }
 
-// WaitForLeader waits until the node has a leader. While it has none because no member reaches this machine, say is told so, and the way out.
+// WaitForLeader waits until the node has a leader. If it has none because no member can reach this
+// machine, say is called with the cause and the fix.
 func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) error {
 	var shut *cluster.BlockedPort
 	for {
@@ -88,7 +91,7 @@ func (n *Node) WaitForLeader(ctx context.Context, say func(message.Message)) err
 	}
 }
 
-// cards says in words which GPUs are here.
+// cards returns a human-readable summary of the local GPUs.
 func (n *Node) cards() string {
 	r := n.monitor.Reading()
 	if awaited(r) {
@@ -100,13 +103,13 @@ func (n *Node) cards() string {
 	return gpu.Summary(r.GPUs) + " (" + r.Source + ")"
 }
 
-// awaited says whether there may be GPUs whose driver has not answered yet, or answers with errors since it was upgraded. A machine that just has its
-// library has none.
+// awaited reports whether there may be GPUs whose driver has not responded yet, or has returned
+// errors since it was upgraded. A machine that has only the driver's library has no GPUs.
 func awaited(r gpu.Reading) bool {
 	return !r.Answered && (r.Taken.IsZero() || gpu.CountOnBus("/sys/bus/pci/devices") > 0)
 }
 
-// OwnExperiments gives the experiments that run on this machine; they outlive the node.
+// OwnExperiments returns the experiments that run on this machine. They outlive the node.
 func (n *Node) OwnExperiments() []uint64 {
 	running := n.runner.Running()
 	var list []uint64

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// mountOver mounts one directory over another, as a disk is.
+// mountOver mounts one directory over another to simulate a disk.
 func mountOver(t *testing.T, disk, on string) {
 	t.Helper()
 	needs.Root(t)
@@ -34,7 +34,8 @@ func detach(t *testing.T, from string) {
 	}
 }
 
-// A founder whose disk comes late is the old member again, whether its service names the disk or only /etc/fstab does.
+// A founder whose disk is mounted late resumes as the same member, whether its service or only
+// /etc/fstab names the disk.
 func TestAFounderWaitsForItsDisk(t *testing.T) {
 	disk, data := t.TempDir(), filepath.Join(t.TempDir(), "the data")
 	if err := os.Mkdir(data, 0o755); err != nil {
@@ -90,7 +91,8 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 			t.Errorf("%s: said %q", name, said)
 		}
 	}
-	// A cluster that an older version has founded below the mount point is not taken for the one on the disk.
+	// A cluster that an older version founded underneath the mount point is not mistaken for the
+	// one on the disk.
 	detach(t, data)
 	if err := errors.Join(os.Mkdir(installed.DataDir, 0o700), os.WriteFile(filepath.Join(installed.DataDir, "lock"), nil, 0o600)); err != nil {
 		t.Fatal(err)
@@ -102,7 +104,8 @@ func TestAFounderWaitsForItsDisk(t *testing.T) {
 	}
 }
 
-// A service founds nothing where its node's data are gone; who starts a node by hand may begin anew.
+// A service does not found a new cluster if its node's data is gone. A node that is started
+// manually may.
 func TestAServiceFoundsNothingByItself(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "gone", "cvlab")
 	mount, err := datadir.MountOf(dir)

@@ -26,7 +26,7 @@ func TestInventoryIsAnnounced(t *testing.T) {
 		wait := fixture.Go(func() { _ = a.Run(ctx) })
 		<-time.After(3*time.Second + time.Millisecond)
 		well.Store(true)
-		<-time.After(announceEvery / 2) // then it is announced anyway
+		<-time.After(announceEvery / 2) // after that, the periodic announcement is due
 		if n := announced.Load(); n != 5 {
 			t.Errorf("tried %d times, want once a second until it was taken", n)
 		}

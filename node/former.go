@@ -13,23 +13,24 @@ import (
 	"github.com/deveronica/cvlab/node/datadir"
 )
 
-// former tells the cluster that the node which this machine was before runs nothing any more: whoever gave up its identity
-// has stopped all of it first. So its experiments start elsewhere without anybody's word that a machine is off.
+// former notifies the cluster that this machine's previous node no longer runs anything: its jobs
+// were all stopped before its identity was discarded. Its experiments can then start elsewhere
+// without a user confirming that the machine is off.
 type former struct {
 	dataDir string
 	member  *cluster.Member
-	// renamed tells the cluster this node's name again, which its former self had.
+	// renamed announces this node's name again, which the previous node held until its removal.
 	renamed func(ctx context.Context) error
 	logger  *slog.Logger
 }
 
-// Run tries until the cluster has taken it, and waits for ctx then.
+// Run retries until the cluster has committed the removal, and then blocks until ctx is done.
 func (f *former) Run(ctx context.Context) error {
 	id, err := datadir.ReadFormer(f.dataDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		f.logger.WarnContext(ctx, "cannot read this machine's former identity; remove that node with: cvlab remove NODE --it-is-off", "error", err)
 	}
-	// Its own name is there when giving up the identity was cut short.
+	// The file holds this node's own ID if discarding the identity was interrupted.
 	for err == nil && id != f.member.ID() {
 		var r fsm.Result
 		r, err = f.member.Propose(ctx, fsm.Entry{By: f.member.ID(), At: time.Now().UTC(), Command: &fsm.Remove{Node: id, Off: true}})

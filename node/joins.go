@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// joins makes join tokens for the API.
+// joins creates join tokens for the API.
 type joins struct {
 	node *Node
 }

@@ -5,7 +5,7 @@ import "github.com/deveronica/cvlab/cluster"
 // roster provides the views of the membership list that components need.
 type roster struct{ member *cluster.Member }
 
-// away says whether a member is known not to answer.
+// away reports whether a node is known to be unreachable or is not a registered member.
 func (r roster) away(node string) bool {
 	for _, m := range r.member.Members() {
 		if m.ID == node && m.Registered {
@@ -15,7 +15,7 @@ func (r roster) away(node string) bool {
 	return true
 }
 
-// members gives the other members of the cluster, those that are alive first.
+// members returns the other members of the cluster, live ones first.
 func (r roster) members() []string {
 	var alive, silent []string
 	for _, m := range r.member.Members() {
@@ -30,7 +30,7 @@ func (r roster) members() []string {
 	return append(alive, silent...)
 }
 
-// voters says how many machines vote.
+// voters returns the number of voters.
 func (r roster) voters() int {
 	count := 0
 	for _, m := range r.member.Members() {

@@ -8,11 +8,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// freezeLimit bounds how long a node that ends waits for its supervisors.
+// freezeLimit bounds how long a stopping node waits for its supervisors.
 const freezeLimit = 10 * time.Second
 
-// freezeUnleased lets nothing execute here any more that no lease would end: this machine is in no cluster now, and the recovered one may
-// run the same experiments. What has a lease freezes by itself when that runs out. cvlab join --as-new ends both.
+// freezeUnleased freezes the local attempts that have no lease. This machine no longer belongs to a
+// cluster, and the recovered cluster may run the same experiments. Attempts with a lease freeze on
+// their own when it expires. cvlab join --as-new terminates both kinds.
 func (n *Node) freezeUnleased() {
 	ctx, cancel := context.WithTimeout(context.Background(), freezeLimit)
 	defer cancel()
@@ -21,7 +22,7 @@ func (n *Node) freezeUnleased() {
 	for _, name := range n.runner.Running() {
 		token, err := fsm.ParseToken(name)
 		if err != nil {
-			continue // a directory that nobody knows; it is set aside at the start
+			continue // unknown directory; quarantined at startup
 		}
 		if a := v.Attempt(token); a != nil && a.Lease > 0 {
 			continue

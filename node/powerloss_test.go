@@ -43,7 +43,8 @@ func TestPowerLossAfterTheFirstStart(t *testing.T) {
 	}
 }
 
-// Whoever creates the data directory must sync its parents: the node finds them there later.
+// The code that creates the data directory must sync its parents, because the node later finds that
+// they already exist.
 func TestPowerLossAfterTheDataDirectoryIsCreated(t *testing.T) {
 	var backup bytes.Buffer
 	n := openOnAnyDisk(t, founded(t))
@@ -79,7 +80,7 @@ func TestPowerLossAfterARemoval(t *testing.T) {
 	}
 }
 
-// The old key must not come back, or it would vote without the log that it has promised to keep.
+// The old key must not reappear, or the node would vote without the log that it promised to retain.
 func TestPowerLossWhileTheIdentityIsReset(t *testing.T) {
 	disk := powerloss.New(t)
 	fixture.Must(t, openOnAnyDisk(t, disk.Dir).Close())

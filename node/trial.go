@@ -7,8 +7,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// tryProcesses finds out whether this machine lets experiments be started, stopped and frozen. Where it does not, one could go on after its end was
-// reported, beside its next attempt; so the machine takes none and says why.
+// tryProcesses checks whether experiments can be started, stopped and frozen on this machine. If
+// not, an attempt could keep running after its end was reported, alongside the next attempt, so the
+// machine accepts no experiments and reports why.
 func (n *Node) tryProcesses(ctx context.Context, program []string) {
 	if n.o.NoExec {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/health"
 )
 
-// A machine on which nothing can be stopped takes no experiments, and tells everybody why.
+// A machine that cannot stop processes accepts no experiments and reports why.
 func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	n := &Node{o: Options{Logger: fixture.Quiet()}}
 	n.tryProcesses(t.Context(), []string{"false"})

@@ -20,13 +20,14 @@ func (l *lab) delete(knows ...*machine) {
 	}
 }
 
-// kept lists what a machine has of a run in its archive.
+// kept lists the files of a run in a machine's archive.
 func (m *machine) kept(run runs.Ref) []string {
 	found, _ := filepath.Glob(filepath.Join(m.dir, "archive", "runs", keyOf(run), "*"))
 	return found
 }
 
-// A machine that was away when the files of a run were deleted brings them back nowhere, and removes its copy when it knows.
+// A machine that was offline when a run's files were deleted does not restore them anywhere, and
+// removes its copy once it learns of the deletion.
 func TestDeletedFilesStayDeleted(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, func(o *Options) { o.Copies = 2 })
@@ -80,7 +81,8 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	}
 }
 
-// Whatever a program has left: all of its run goes, and nothing else. What a broken-off deletion has left goes with the next one.
+// Delete removes all files of the run, whatever the program left there, and nothing else. The next
+// deletion completes an interrupted one.
 func TestDeleteRemovesTheRunAndNothingElse(t *testing.T) {
 	m := newMachine(t, "a")
 	outside := filepath.Join(t.TempDir(), "precious")

@@ -15,10 +15,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// ErrWrite is wrapped by errors about the place to which something is copied. They say nothing about the original.
+// ErrWrite is wrapped by errors at the destination of a copy. They imply nothing about the source.
 var ErrWrite = errors.New("the copy could not be written")
 
-// refOf names the files of the attempt that has published a checkpoint.
+// refOf returns the Ref of the attempt that published a checkpoint.
 func refOf(k fsm.Checkpoint) runs.Ref {
 	return runs.Ref{Token: k.Token, Experiment: k.Experiment, Attempt: k.Attempt, Node: k.Node}
 }
@@ -33,7 +33,7 @@ func (rd *reader) Fetch(ctx context.Context, k fsm.Checkpoint, into string) erro
 			return true, nil
 		}
 		errs = append(errs, err)
-		if err := os.RemoveAll(into); err != nil { // the next one begins anew
+		if err := os.RemoveAll(into); err != nil { // the next source starts from scratch
 			errs = []error{fmt.Errorf("%w: %w", ErrWrite, err)}
 			return true, nil
 		}
@@ -77,7 +77,7 @@ func (rd *reader) fetchFrom(ctx context.Context, node string, k fsm.Checkpoint, 
 	return nil
 }
 
-// manifestAt reads what a machine has of a checkpoint's manifest.
+// manifestAt reads a checkpoint's manifest from the given machine.
 func (rd *reader) manifestAt(ctx context.Context, node string, k fsm.Checkpoint) (Manifest, error) {
 	f, err := rd.openAt(ctx, node, refOf(k), ManifestPath(k.Seq))
 	if err != nil {
@@ -91,7 +91,8 @@ func (rd *reader) manifestAt(ctx context.Context, node string, k fsm.Checkpoint)
 	return DecodeManifest(data, k)
 }
 
-// publishedAt opens what a machine has of a checkpoint's file, as it was published if that was kept.
+// publishedAt opens a checkpoint's file on the given machine, preferring the version that was
+// retained when it was published.
 func (rd *reader) publishedAt(ctx context.Context, node string, k fsm.Checkpoint, f ManifestFile) (*runs.Reader, error) {
 	from, err := rd.openAt(ctx, node, refOf(k), KeptPath(k.Seq, f.Path))
 	if err != nil {
@@ -106,8 +107,8 @@ func (rd *reader) publishedAt(ctx context.Context, node string, k fsm.Checkpoint
 	return from, nil
 }
 
-// fetchFile copies one file and checks the copy. Where the filesystem can, the copy of a file of this machine shares blocks with it until one of
-// the two is written to.
+// fetchFile copies one file and verifies the copy. A local file is cloned copy-on-write if the
+// filesystem supports it.
 func fetchFile(ctx context.Context, root *os.Root, name string, f ManifestFile, original *runs.Reader, sum Summed) error {
 	if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrite, err)
@@ -118,7 +119,7 @@ func fetchFile(ctx context.Context, root *os.Root, name string, f ManifestFile, 
 	}
 	from, into := io.Reader(original), io.MultiWriter(writer{to}, ProgressWriter{ctx})
 	if own, is := original.Content.(section); is && unix.IoctlFileClone(int(to.Fd()), int(own.file.Fd())) == nil {
-		from, into = to, ProgressWriter{ctx} // what the copy holds, not what the original does
+		from, into = to, ProgressWriter{ctx} // verify the clone, not the original
 	}
 	copied, err := sum(ctx, io.TeeReader(&contextReader{ctx, io.LimitReader(from, int64(f.Size)+1)}, into))
 	if err != nil {
@@ -133,7 +134,7 @@ func fetchFile(ctx context.Context, root *os.Root, name string, f ManifestFile, 
 	return nil
 }
 
-// writer marks the errors of the place that is written to.
+// writer wraps write errors in ErrWrite.
 type writer struct{ f *os.File }
 
 // Write implements io.Writer.

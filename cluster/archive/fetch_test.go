@@ -22,10 +22,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// big is more than is read at once.
+// big is larger than a single read.
 const big = 3 << 20
 
-// publishes puts a checkpoint of two files on the disk and publishes it, as a worker does.
+// publishes writes a checkpoint of two files and publishes it, as a worker does.
 func publishes(t *testing.T, o Options, run runs.Ref, sum Summed) fsm.Checkpoint {
 	t.Helper()
 	dir := filepath.Join(o.RunsDir, dirOf(run), "checkpoints/e1")
@@ -62,7 +62,7 @@ func TestCheckpointsComeFromWhereTheyAre(t *testing.T) {
 	}
 }
 
-// sums gives what makes manifests of a version.
+// sums returns the checksum function for a manifest version.
 func (m *machine) sums(version int) Summed {
 	if version == 1 {
 		return SumSHA256
@@ -85,7 +85,7 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 	for name, text := range map[string]string{"model": strings.Repeat("weights ", big/8), "state": "adam"} {
 		until(t, "the copy of "+name, func() error { return b.copied(a.run, KeptPath(3, "checkpoints/e1/"+name), text) })
 	}
-	if version == 2 { // what was published is what is copied
+	if version == 2 { // the copy matches the published content
 		m, err := b.reader.manifestAt(t.Context(), "b", k)
 		must(t, err)
 		r, err := b.catalog.readRecord(a.run)
@@ -102,7 +102,8 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 	wantCopy(t, into)
 }
 
-// A disk has changed a byte of a checkpoint, which nobody can see from its times. It is copied as it is, and never taken for what was published.
+// The disk corrupts a byte of a checkpoint without changing its timestamps. The checkpoint is
+// copied as is, but never accepted as the published content.
 func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2, nil)
@@ -142,7 +143,8 @@ func TestDamagedCheckpointsAreNotTaken(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t, 2, nil)
 			a := l.machines["a"]
-			run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100}, Experiment: 100, Attempt: 1, Node: "a"} // that nobody copies
+			// A run that is never replicated.
+			run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100}, Experiment: 100, Attempt: 1, Node: "a"}
 			k := publishes(t, a.o, run, a.sums(1+len(name)%2))
 			must(t, damage(a.o.Records(run.Token.String()), filepath.Join(a.o.RunsDir, dirOf(run), "checkpoints/e1")))
 			for _, m := range l.machines {
@@ -158,7 +160,7 @@ func TestDamagedCheckpointsAreNotTaken(t *testing.T) {
 	}
 }
 
-// A file changes between its opening and its copy: the copy is not taken for whole.
+// If a file changes between being opened and being copied, the copy is not accepted as intact.
 func TestCopySeesChangesOfTheOriginal(t *testing.T) {
 	r := newRun(t)
 	k := publishes(t, r.o, r.run, SumSHA256)
@@ -178,7 +180,7 @@ func TestCopyIntoAFullDisk(t *testing.T) {
 	}
 }
 
-// silence is a cluster with a machine b that cannot be talked to.
+// silence is a Cluster whose machine b is unreachable.
 type silence struct {
 	Cluster
 	dial func(ctx context.Context) (net.Conn, error)
@@ -191,7 +193,7 @@ func (silence) Deleted(runs.Ref) bool { return false }
 
 func (s silence) Dial(ctx context.Context, _ string) (net.Conn, error) { return s.dial(ctx) }
 
-// The start of an attempt does not hang on a machine that has gone.
+// The start of an attempt does not hang on an unreachable machine.
 func TestSilentMachinesAreGivenUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		dial func(ctx context.Context) (net.Conn, error)

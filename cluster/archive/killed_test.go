@@ -16,16 +16,17 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// saving is a job that saves under one name again and again, with its worker, which publishes what it finds there.
+// saving simulates a job that repeatedly saves under one name, and the worker that publishes the
+// saved file.
 type saving struct {
 	*machine
 	t         *testing.T
 	dice      *rand.Rand
 	size      int
 	saved     int
-	published map[uint64]string // the text of each checkpoint that the state knows
+	published map[uint64]string // content of each checkpoint in the state
 	seq       uint64
-	second    bool // files can have second names
+	second    bool // hard links are supported
 }
 
 const lastPT = "checkpoints/last.pt"
@@ -37,7 +38,7 @@ func (s *saving) must(err error) {
 	}
 }
 
-// save puts the next checkpoint in the place of the last one.
+// save replaces the last checkpoint with the next one.
 func (s *saving) save() {
 	s.saved++
 	text := fmt.Appendf(nil, "%08d", s.saved)
@@ -46,7 +47,8 @@ func (s *saving) save() {
 	s.must(os.Rename(s.path(lastPT+".part"), s.path(lastPT)))
 }
 
-// publish is what the worker does with what it finds: the files are kept, read, and then named by a manifest.
+// publish does what the worker does with a saved checkpoint: it links the files, reads them, and
+// lists them in a manifest.
 func (s *saving) publish() {
 	text, err := os.ReadFile(s.path(lastPT))
 	if os.IsNotExist(err) {
@@ -70,7 +72,7 @@ func (s *saving) publish() {
 	}
 }
 
-// copy is one look of the archive at the run.
+// copy runs one replication pass of the archive over the run.
 func (s *saving) copy(to string) {
 	s.t.Helper()
 	until(s.t, "the last connection to end", func() error {
@@ -82,7 +84,8 @@ func (s *saving) copy(to string) {
 	})
 }
 
-// newestOn gives the number of the newest checkpoint that another machine could go on from, as it would look for it.
+// newestOn returns the number of the newest checkpoint that another machine could resume from,
+// searching as that machine would.
 func (s *saving) newestOn(m *machine) uint64 {
 	for seq := s.seq; seq > 0 && s.published[seq] != ""; seq-- {
 		if m.copied(s.run, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, seq), fmt.Sprintf(`{"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(s.published[seq]))) != nil {
@@ -97,15 +100,17 @@ func (s *saving) newestOn(m *machine) uint64 {
 	return 0
 }
 
-// A job saves under one name faster than its checkpoints are published and copied, and its machine dies at any moment. Once another machine
-// has had a whole checkpoint it never has none, and never an older one than before.
+// A job saves under one name faster than its checkpoints are published and copied, and its machine
+// may crash at any moment. Once another machine has a complete checkpoint, it always has one, and
+// never an older one than before.
 func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 	needs.Machine(t)
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	for seed := range uint64(50) {
 		dice := rand.New(rand.NewPCG(seed, 1))
-		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100 + seed}, Experiment: 100 + seed, Attempt: 1, Node: a.id} // that no loop knows
+		// Unknown to the background loops.
+		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100 + seed}, Experiment: 100 + seed, Attempt: 1, Node: a.id}
 		s := &saving{machine: &machine{Archive: a.Archive, lab: l, id: a.id, dir: a.dir, run: run}, t: t, dice: dice, size: 1 << (10 + dice.IntN(14)), published: map[uint64]string{}, second: seed%5 > 0}
 		had, copies := uint64(0), 0
 		for step := range 20 {
@@ -115,7 +120,7 @@ func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 			case what < 7:
 				s.publish()
 				if what == 6 {
-					s.save() // just now
+					s.save() // modified just now
 				}
 			default:
 				s.copy("b")
@@ -137,12 +142,13 @@ func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 	}
 }
 
-// A machine with many GPUs has more runs than are copied at once, and all of them write all the time. Each gets its turn.
+// A machine with many GPUs has more runs than are copied concurrently, and all of them write
+// continuously. Every run is copied eventually.
 func TestEveryRunIsCopied(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
-	b.stop() // so that all have something to copy when it comes back
+	b.stop() // so that every run has a backlog at its restart
 	list := []*machine{a}
 	for i := range uint64(7) {
 		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100 + i}, Experiment: 100 + i, Attempt: 1, Node: a.id}
@@ -160,7 +166,7 @@ func TestEveryRunIsCopied(t *testing.T) {
 	}
 }
 
-// The names under which checkpoints are kept are paths that every version of the archive takes.
+// The paths of retained checkpoints are valid for every version of the archive.
 func TestKeptPaths(t *testing.T) {
 	if name := KeptPath(7, "checkpoints/e1/model"); name != ".cvlab/kept-7/checkpoints/e1/model" || !store.ValidPath(name) {
 		t.Errorf("%q", name)

@@ -12,10 +12,10 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// Limits of a page.
+// Page limits.
 const (
 	maxPage  = 10_000
-	maxLooks = 50_000 // entries looked at
+	maxLooks = 50_000 // entries examined
 )
 
 // List implements Archive.List.
@@ -34,13 +34,14 @@ func (rd *reader) List(ctx context.Context, run runs.Ref, after string, limit in
 	case err == nil && reply.Page != nil:
 		return *reply.Page, nil
 	}
-	if best, berr := rd.best(ctx, run); berr == nil { // copies; or all that a machine of an older version has
+	if best, berr := rd.best(ctx, run); berr == nil { // a copy, or an older version's full listing
 		return pageOf(best.Listing, after, limit)
 	}
 	return runs.Page{}, fmt.Errorf("list the files of experiment %d: %w", run.Experiment, err)
 }
 
-// pageHere lists files of a run of this machine. A page looks at no more than maxLooks entries, so it may be short, or even empty.
+// pageHere lists files of a run of this machine. It examines at most maxLooks entries per page, so
+// a page may be short or even empty.
 func (rf *runFiles) pageHere(ctx context.Context, run runs.Ref, after string, limit int) (*runs.Page, error) {
 	last, err := decodeCursor(after)
 	if err != nil {
@@ -80,7 +81,7 @@ func (rf *runFiles) pageHere(ctx context.Context, run runs.Ref, after string, li
 	return page, nil
 }
 
-// pageOf cuts a page out of the whole list of a run's files, in the order of pageHere.
+// pageOf extracts a page from the full listing of a run's files, in the same order as pageHere.
 func pageOf(l *Listing, after string, limit int) (runs.Page, error) {
 	last, err := decodeCursor(after)
 	if err != nil {
@@ -102,7 +103,7 @@ func pageOf(l *Listing, after string, limit int) (runs.Page, error) {
 	return page, nil
 }
 
-// inPageOrder compares paths by their parts; the output comes before all.
+// inPageOrder compares paths by component. The output file sorts first.
 func inPageOrder(a, b string) int {
 	switch {
 	case a == b:
@@ -115,7 +116,7 @@ func inPageOrder(a, b string) int {
 	return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/"))
 }
 
-// A cursor is the last path in base64, since a name may be no text.
+// A cursor is the last path in base64, because a file name may not be valid UTF-8.
 func encodeCursor(last string) string { return base64.RawURLEncoding.EncodeToString([]byte(last)) }
 
 func decodeCursor(after string) (string, error) {
@@ -159,7 +160,7 @@ func (c *catalog) listKept(run runs.Ref) (answer, error) {
 	return reply, nil
 }
 
-// best gives the newest list of all files of a run.
+// best returns the newest full listing of a run's files.
 func (rd *reader) best(ctx context.Context, run runs.Ref) (answer, error) {
 	var best answer
 	err := rd.topo.ask(ctx, run, func(node string) (bool, error) {

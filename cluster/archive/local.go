@@ -20,7 +20,7 @@ type localReader struct {
 	catalog *catalog
 }
 
-// listHere gives what this machine has of a run: its own files, or copies.
+// listHere lists the files of a run that this machine has, either originals or copies.
 func (lr *localReader) listHere(ctx context.Context, q question) (answer, error) {
 	run := q.Run
 	if run.Node != lr.topo.self {
@@ -44,7 +44,7 @@ func (lr *localReader) listHere(ctx context.Context, q question) (answer, error)
 	return answer{Listing: &l, Ended: over && !t.partly, Partly: t.partly}, nil
 }
 
-// openHere opens a file of a run on this machine: its own, or a copy.
+// openHere opens a file of a run from this machine's disk: either the original or a copy.
 func (lr *localReader) openHere(run runs.Ref, path string) (*runs.Reader, error) {
 	if run.Node == lr.topo.self {
 		return lr.files.openOwn(run, path)
@@ -75,7 +75,8 @@ const versionOfCopy = "copy."
 
 func isCopy(version string) bool { return strings.HasPrefix(version, versionOfCopy) }
 
-// grown waits until a file of a run of this machine has something at an offset, the run has ended, or maxWait has passed.
+// grown waits until a file of a local run has data at offset from, the run has finished, or maxWait
+// has passed.
 func (lr *localReader) grown(ctx context.Context, run runs.Ref, path string, from int64) error {
 	var f *runs.Reader
 	for deadline := time.Now().Add(maxWait); !lr.topo.over(run) && time.Now().Before(deadline); {
@@ -98,8 +99,8 @@ func (lr *localReader) grown(ctx context.Context, run runs.Ref, path string, fro
 	return nil
 }
 
-// readHere answers askRead. Whoever reads on names the version with which it began: a file that was appended to is still the same, one that was
-// replaced is not.
+// readHere serves askRead. A reader that continues passes the version it started with. A file that
+// was appended to still matches that version; a replaced file does not.
 func (lr *localReader) readHere(ctx context.Context, q question) (piece, error) {
 	if !store.ValidPath(q.Path) || q.From < 0 || q.Most < 0 || q.Most > maxRead {
 		return piece{}, fmt.Errorf("read %.200q: %w", q.Path, fs.ErrInvalid)

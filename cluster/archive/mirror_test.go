@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// shortRuns is a cluster in which many runs have ended here, and that counts connections.
+// shortRuns is a Cluster in which many runs have finished on this machine. It counts connections.
 type shortRuns struct {
 	Cluster
 	made  *atomic.Pointer[[]runs.Ref]

@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// machineIn opens the archive of a machine without a cluster in dir.
+// machineIn opens the archive in dir for a machine without a cluster.
 func machineIn(dir string) (_ *machine, err error) {
 	m := &machine{id: "a", dir: dir, run: runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 3, Attempt: 1, Node: "a"}}
 	m.Archive, err = New(m.options())
@@ -58,7 +58,8 @@ func TestPowerLossWhileCodeIsSaved(t *testing.T) {
 	})
 }
 
-// A keeper receives two versions of a file. From the first acknowledgement on it has one of them.
+// A keeper receives two versions of a file. After the first acknowledgement, it always has one of
+// them.
 func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
 	disk, m := poweredMachine(t)
 	run := m.run
@@ -89,7 +90,7 @@ func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
 	})
 }
 
-// The job syncs its checkpoint and the directory that holds it. All other names are new.
+// The job syncs its checkpoint and the containing directory. All other directory entries are new.
 func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 	disk, m := poweredMachine(t)
 	records := m.o.Records(m.run.Token.String())

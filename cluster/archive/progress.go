@@ -7,25 +7,28 @@ import (
 
 type progressKey struct{}
 
-// WithProgress gives a context in which who brings files tells when it gets on. f is called with how long nothing may be heard after that.
+// WithProgress returns a context through which file transfers report progress. f receives how long
+// the next report may take.
 func WithProgress(ctx context.Context, f func(quiet time.Duration)) context.Context {
 	return context.WithValue(ctx, progressKey{}, f)
 }
 
-// Progress tells that a piece has come, for whoever watches; for the next one it may take the time quiet by itself.
+// Progress notifies the context's observer, if any, that data has arrived. quiet is how long the
+// next piece may legitimately take.
 func Progress(ctx context.Context, quiet time.Duration) {
 	if f, watched := ctx.Value(progressKey{}).(func(time.Duration)); watched {
 		f(quiet)
 	}
 }
 
-// ReadingTime is how long it takes at most to read so many bytes, for a machine that answers only after it has.
+// ReadingTime returns an upper bound on the time to read that many bytes, for requests that a
+// machine responds to only after reading.
 func ReadingTime(bytes int64) time.Duration {
-	const slowest = 20 << 20 // bytes in a second, of a hard disk that does other things too
+	const slowest = 20 << 20 // bytes per second, for a busy hard disk
 	return time.Duration(bytes/slowest) * time.Second
 }
 
-// ProgressWriter tells of all that is written to it.
+// ProgressWriter reports progress on every write.
 type ProgressWriter struct{ Ctx context.Context }
 
 // Write implements io.Writer.

@@ -25,23 +25,27 @@ var (
 	errEmpty   = errors.New("it has no files")
 )
 
-// Publisher keeps the checkpoints that one attempt of this machine publishes. Most programs save under one name, and may put the next checkpoint
-// there before anybody has copied the last. So the files get second names among the attempt's records, which costs space only while the program
-// has others in their place.
+// Publisher retains the checkpoints that one attempt on this machine publishes. Most programs save
+// under one name and may replace a checkpoint before it has been copied. The files are therefore
+// hard-linked into the attempt's records, which costs space only once the program has replaced
+// them.
 type Publisher struct {
 	// Records is the directory of the attempt's records.
 	Records string
-	// Turn waits until nobody else reads a checkpoint on this machine.
+	// Turn waits until no other checkpoint is being read on this machine.
 	Turn func(ctx context.Context) (done func(), err error)
-	// Sum is what tells a copy of a file from a damaged one: SumSHA256, or Archive.SumContent where all machines know that.
+	// Sum computes the checksum that detects damaged copies: SumSHA256, or Archive.SumContent if
+	// all machines support it.
 	Sum Summed
 }
 
-// unpublished is the name of the directory of second names until the checkpoint has a number.
+// unpublished is the directory that holds a checkpoint's hard links until the checkpoint has a
+// number.
 const unpublished = "kept.new"
 
-// Read lists what lies at a path of the run with its digests, and keeps it as it was read. Where files can have no second names, what the run has
-// is read. Nothing may change meanwhile.
+// Read lists the files at a path of the run with their digests, and retains them as they were read.
+// If hard links are not possible, it reads the run's own files. The files must not change
+// meanwhile.
 func (p *Publisher) Read(ctx context.Context, run *RunDir, path string) ([]ManifestFile, error) {
 	if err := run.syncParents(path); err != nil {
 		return nil, err
@@ -63,7 +67,8 @@ func (p *Publisher) Read(ctx context.Context, run *RunDir, path string) ([]Manif
 	return p.sum(ctx, kept, path)
 }
 
-// files lists what is at and below a name, sorted. Whatever is no file is an error: a checkpoint is whole, or none.
+// files returns the files at and below name, sorted. Anything that is not a regular file is an
+// error, because a checkpoint must be complete.
 func (d *RunDir) files(ctx context.Context, name string) ([]found, error) {
 	info, err := d.Stat(name)
 	if err != nil {
@@ -99,7 +104,8 @@ func (d *RunDir) files(ctx context.Context, name string) ([]found, error) {
 	return files, nil
 }
 
-// link gives second names to a file, or to all below a directory. What gets one is what was looked at.
+// link hard-links a file, or all files below a directory. It links only the same files that it
+// listed.
 func (p *Publisher) link(ctx context.Context, run *RunDir, name string) error {
 	if err := p.Discard(); err != nil {
 		return err
@@ -117,7 +123,7 @@ func (p *Publisher) link(ctx context.Context, run *RunDir, name string) error {
 			return fmt.Errorf("store %s: %w", f.path, err)
 		}
 	}
-	// The job may replace the first names at any time, so the second ones must be durable.
+	// The job may replace the original names at any time, so the links must be durable.
 	return filepath.WalkDir(filepath.Join(p.Records, unpublished), func(dir string, e fs.DirEntry, err error) error {
 		if err != nil || !e.IsDir() {
 			return err
@@ -126,7 +132,7 @@ func (p *Publisher) link(ctx context.Context, run *RunDir, name string) error {
 	})
 }
 
-// syncParents makes the names durable that lead from the data directory to name. A job that syncs
+// syncParents syncs the directories on the path from the data directory to name. A job that syncs
 // its checkpoint cannot know that the directories above it are new.
 func (d *RunDir) syncParents(name string) error {
 	const above = 3 // runs/EXPERIMENT, runs, and the data directory
@@ -164,7 +170,8 @@ func linkFile(run *RunDir, f found, to string) error {
 	return unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(file.Fd())), unix.AT_FDCWD, to, unix.AT_SYMLINK_FOLLOW)
 }
 
-// sum reads everything at and below a name and lists it with digests. Nothing may change from the first look to the last.
+// sum reads all files at and below name and lists them with their digests. Nothing may change
+// between the first and the last check.
 func (p *Publisher) sum(ctx context.Context, d *RunDir, name string) ([]ManifestFile, error) {
 	before, err := d.files(ctx, name)
 	if err != nil {
@@ -213,18 +220,20 @@ func (d *RunDir) sumFile(ctx context.Context, f found, sum Summed) (ManifestFile
 	return summed, nil
 }
 
-// Keep gives what was read last the number under which it is published, with its manifest: whoever learns of the checkpoint finds both. It removes
-// the manifest of the one that the state forgets for it.
+// Keep stores the checkpoint that was read last under its sequence number, together with its
+// manifest, so that both exist once the checkpoint is announced. It removes the manifest of the
+// checkpoint that the state drops in exchange.
 func (p *Publisher) Keep(seq uint64, manifest []byte) error {
 	to := filepath.Join(p.Records, keptDir(seq))
-	err := os.RemoveAll(to) // of a number that was never published
+	err := os.RemoveAll(to) // left by a checkpoint that was never published
 	if err == nil {
 		err = os.Rename(filepath.Join(p.Records, unpublished), to)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("store a checkpoint: %w", err)
 	}
-	// To the disk: a checkpoint whose manifest was lost in a power cut could not be told from a damaged one.
+	// Sync the manifest: a checkpoint that lost it in a power cut would be indistinguishable from a
+	// damaged one.
 	if err := atomicfile.Write(filepath.Join(p.Records, manifestFile(seq)), manifest, 0o600); err != nil {
 		return err
 	}
@@ -237,7 +246,7 @@ func (p *Publisher) Keep(seq uint64, manifest []byte) error {
 	return nil
 }
 
-// Discard lets go of what was read and not kept.
+// Discard removes the links of a checkpoint that was read but not passed to Keep.
 func (p *Publisher) Discard() error {
 	if err := os.RemoveAll(filepath.Join(p.Records, unpublished)); err != nil {
 		return fmt.Errorf("release a checkpoint: %w", err)
@@ -245,8 +254,9 @@ func (p *Publisher) Discard() error {
 	return nil
 }
 
-// DropReplaced lets go of the files of all checkpoints but the newest, which has size bytes, and the one before it, if the disk has room for the
-// next. One that is being copied to another machine stays until that is done.
+// DropReplaced removes the retained files of all checkpoints except the newest, which has size
+// bytes. The previous one is also retained if the disk has space for the next. A checkpoint that is
+// being copied to another machine stays until the copy finishes.
 func (p *Publisher) DropReplaced(newest, size uint64) error {
 	before := uint64(1)
 	var disk unix.Statfs_t
@@ -262,8 +272,8 @@ func (p *Publisher) DropReplaced(newest, size uint64) error {
 	return errors.Join(errs...)
 }
 
-// DropEnded lets go of what an ended attempt need not keep any more: all if its work is done, else what the program has left in its run directory as it
-// was published.
+// DropEnded removes the retained checkpoints of a finished attempt. The newest one stays, unless
+// the work is done or the run directory still holds its files as they were published.
 func (p *Publisher) DropEnded(done bool, runDir string) error {
 	kept := p.kept()
 	newest := uint64(0)
@@ -279,7 +289,7 @@ func (p *Publisher) DropEnded(done bool, runDir string) error {
 	return errors.Join(errs...)
 }
 
-// kept gives the directories of second names by the numbers of their checkpoints.
+// kept returns the directories of hard links, keyed by checkpoint number.
 func (p *Publisher) kept() map[uint64]string {
 	entries, err := os.ReadDir(p.Records)
 	if err != nil {
@@ -296,7 +306,7 @@ func (p *Publisher) kept() map[uint64]string {
 	return all
 }
 
-// isCopied says whether keepStill holds it now.
+// isCopied reports whether keepStill currently holds the lock on dir.
 func isCopied(dir string) bool {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -306,7 +316,7 @@ func isCopied(dir string) bool {
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
 
-// sameFiles says whether each file below one directory is the same file below the other.
+// sameFiles reports whether each file below dir is the same file as its counterpart below other.
 func sameFiles(dir, other string) bool {
 	return filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A job swaps its file for a link to somebody else's, as fast as it can. Never a byte of that is read.
+// A job swaps its file with a link to another user's file as fast as it can. No byte of that file
+// is ever read.
 func TestSwappedWhileItIsOpened(t *testing.T) {
 	r := newRun(t, "inside")
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -72,7 +73,7 @@ func TestSwappedWhileItIsOpened(t *testing.T) {
 	t.Logf("%d of 10,000 were opened", read)
 }
 
-// Whatever happens to a checkpoint while it is read, it is not published.
+// A checkpoint that changes in any way while it is read is not published.
 func TestChangedWhileItIsRead(t *testing.T) {
 	for name, change := range map[string]func(r aRun, e1 string){
 		"it grows":             func(r aRun, _ string) { r.write(t, "e1/b", "longer than it was") },
@@ -143,7 +144,7 @@ func FuzzDecodeManifest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var shape Manifest
-		_ = json.Unmarshal(data, &shape) // what it claims is put into the state, so that only the form decides
+		_ = json.Unmarshal(data, &shape) // mirror its claims, so only the format is checked
 		k := fsm.Checkpoint{Experiment: shape.Experiment, Attempt: shape.Attempt, Path: shape.Path, Files: len(shape.Files), Size: shape.Size(), Digest: sha256Of(data)}
 		m, err := DecodeManifest(data, k)
 		if err != nil {

@@ -19,33 +19,37 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// keptMark begins the name of a directory of records in which the files of one published checkpoint have a second name. So they stay as
-// they were published, whatever the job puts in their place.
+// keptMark is the name prefix of a directory in the records that holds hard links to the files of
+// one published checkpoint. The links preserve the published content when the job replaces the
+// files.
 const keptMark = "kept-"
 
-// keptDir is where the files of a published checkpoint have their second names, below the directory of the attempt's records.
+// keptDir returns the directory of a published checkpoint's hard links, relative to the attempt's
+// records directory.
 func keptDir(seq uint64) string { return keptMark + strconv.FormatUint(seq, 10) }
 
-// KeptPath is what a file of a published checkpoint is called among the files of its run; path is the one in the manifest.
+// KeptPath returns the path of a published checkpoint's file among the files of its run. name is
+// the path in the manifest.
 func KeptPath(seq uint64, name string) string { return path.Join(runs.Records, keptDir(seq), name) }
 
-// ManifestPath is what the manifest of a published checkpoint is called among the files of its run.
+// ManifestPath returns the path of a published checkpoint's manifest among the files of its run.
 func ManifestPath(seq uint64) string { return path.Join(runs.Records, manifestFile(seq)) }
 
 func manifestFile(seq uint64) string { return fmt.Sprintf("checkpoint-%d.json", seq) }
 
-// manifest is that of a checkpoint of this machine, with what became of its files.
+// manifest is the manifest of a local checkpoint, with the current state of its files.
 type manifest struct {
 	Manifest
 
 	seq  uint64
 	at   time.Time // when it was written
-	name string    // of its own file
-	// whole says that its files can be read here as they were published, and kept that they have second names.
+	name string    // path of the manifest file
+	// whole is set if the files can be read here as they were published, and kept if they have hard
+	// links.
 	whole, kept bool
 }
 
-// file gives the name under which a file of the checkpoint is found with the content that was published.
+// file returns the path under which a file of the checkpoint has its published content.
 func (m *manifest) file(name string) string {
 	if m.kept {
 		return KeptPath(m.seq, name)
@@ -53,10 +57,11 @@ func (m *manifest) file(name string) string {
 	return name
 }
 
-// maxPublished is how many checkpoints of a run are looked at, as many as the state remembers.
+// maxPublished is how many checkpoints of a run are considered. The state retains the same number.
 const maxPublished = 8
 
-// published gives the checkpoints that have manifests, the newest first. Their files were whole by the job's own word.
+// published returns the checkpoints that have manifests, newest first. The job itself declared
+// their files complete.
 func (rf *runFiles) published(run runs.Ref, t *tree) []manifest {
 	var list []manifest
 	for _, f := range t.files {
@@ -91,8 +96,9 @@ func (rf *runFiles) readManifest(run runs.Ref, m *manifest) error {
 	return nil
 }
 
-// find looks whether the files of a checkpoint are still what was published. What was written to after its manifest is not, and where the
-// clock of files cannot tell, a file that the job may have replaced does not count.
+// find checks whether a checkpoint's files still have their published content. A file modified
+// after the manifest does not. If the timestamps are equal, a file that the job may have replaced
+// does not count.
 func (m *manifest) find(t *tree) {
 	for _, m.kept = range []bool{true, false} {
 		m.whole = len(m.Files) > 0
@@ -107,7 +113,7 @@ func (m *manifest) find(t *tree) {
 	}
 }
 
-// file finds one by its path.
+// file looks up a file by path.
 func (t *tree) file(name string) (found, bool) {
 	i, ok := slices.BinarySearchFunc(t.files, name, func(f found, name string) int { return strings.Compare(f.path, name) })
 	if !ok {
@@ -116,8 +122,9 @@ func (t *tree) file(name string) (found, bool) {
 	return t.files[i], true
 }
 
-// spare gives the files of the newest checkpoint that a copy has whole. They stay there until a newer one is whole there, too: a run may
-// replace its checkpoints faster than they are copied.
+// spare returns the files of the newest checkpoint that is complete in a copy. They stay in the
+// copy until a newer checkpoint is complete there, because a run may replace its checkpoints faster
+// than they are copied.
 func (r *record) spare(published []manifest) map[string]bool {
 	has := func(name string, size uint64) bool {
 		e, ok := r.entry(name)
@@ -143,7 +150,8 @@ func (r *record) spare(published []manifest) map[string]bool {
 	return nil
 }
 
-// content gives the entries of the files that were read when they were published, so that their copy needs no second sum.
+// content returns the entries of the files that were hashed when they were published, so that
+// copying need not hash them again.
 func (t *tree) content() (known []store.Entry) {
 	for _, m := range t.published {
 		for _, f := range m.Files {
@@ -156,7 +164,8 @@ func (t *tree) content() (known []store.Entry) {
 	return known
 }
 
-// same finds what was read of a file before, also under another of its names.
+// same finds the entry from an earlier read of a file, even if it was read through another hard
+// link.
 func (r *record) same(w wish) (store.Entry, bool) {
 	if e, ok := r.entry(w.path); ok && e.Stamp == w.stamp {
 		return e, true
@@ -171,7 +180,8 @@ func (r *record) same(w wish) (store.Entry, bool) {
 	return r.entries[i], true
 }
 
-// keepStill keeps the worker from removing the second names of a checkpoint while it is copied. Call the result when done.
+// keepStill prevents the worker from removing a checkpoint's hard links while it is copied. Call
+// done afterward.
 func (rf *runFiles) keepStill(run runs.Ref, m *manifest) (done func(), err error) {
 	dir, err := os.Open(filepath.Join(rf.records(run.Token.String()), keptDir(m.seq)))
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// hereAndThere gives a run of machine a, as a itself reads it, and as b does.
+// hereAndThere runs do twice on a run of machine a: with a as the reader, and with b.
 func hereAndThere(t *testing.T, do func(t *testing.T, m, reader *machine)) {
 	for name, id := range map[string]string{"here": "a", "there": "b"} {
 		t.Run(name, func(t *testing.T) {
@@ -71,12 +71,13 @@ func TestRunFilesAreReadHereAndThere(t *testing.T) {
 	})
 }
 
-// A file that changes under its reader gives what it had, or an error, and never another file's bytes.
+// Reading a file that changes meanwhile returns the old content or an error, never another file's
+// bytes.
 func TestFilesThatChangeUnderTheReader(t *testing.T) {
-	text := strings.Repeat("0123456789", 100_000) // more than a reader has ahead
+	text := strings.Repeat("0123456789", 100_000) // larger than the reader's read-ahead
 	for name, c := range map[string]struct {
 		change func(t *testing.T, name string)
-		wrong  error // nil for any error, or the old text
+		wrong  error // nil allows any error, or the old content
 	}{
 		"grows":   {func(t *testing.T, name string) { must(t, appendTo(name, "ABC")) }, nil},
 		"shrinks": {func(t *testing.T, name string) { must(t, os.Truncate(name, 7)) }, nil},
@@ -124,7 +125,8 @@ func TestFilesAreSummedWhereTheyLie(t *testing.T) {
 	})
 }
 
-// Who follows the output sees each line when it is written, and the end once all is there: on the run's own machine, on another one, and from a copy.
+// A reader that follows the output sees each line as it is written, and the end once the output is
+// complete: on the run's own machine, on another one, and from a copy.
 func TestOutputIsFollowed(t *testing.T) {
 	t.Parallel()
 	hereAndThere(t, func(t *testing.T, m, reader *machine) {
@@ -164,7 +166,8 @@ func TestOutputIsFollowed(t *testing.T) {
 	})
 }
 
-// A machine with an older program asks for whole lists and for bytes without a version: those of files, of the output while it grows, and of checkpoints.
+// A machine with an older binary requests full listings and unversioned reads of files, of growing
+// output, and of checkpoints.
 func TestOlderMachinesAreAnswered(t *testing.T) {
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
@@ -204,7 +207,7 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 	}
 }
 
-// What a machine of the first version answers has no version in it.
+// Responses from a machine of the first protocol version contain no file version.
 func TestPiecesOfEachVersion(t *testing.T) {
 	p := piece{File: runs.File{Path: "x", Size: 10, Modified: time.Unix(7, 8).UTC(), Final: true}, version: "1-2.3", data: []byte("abc")}
 	for _, versioned := range []bool{false, true} {

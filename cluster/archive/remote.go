@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// piece is a part of a file, with what is known of the whole.
+// piece is a part of a file, with the file's metadata.
 type piece struct {
 	runs.File
 	version string
@@ -34,12 +34,13 @@ func pieceOf(f *runs.Reader, from int64, most int) (piece, error) {
 	return p, nil
 }
 
-// A piece travels as: size u64, time i64 in ns, flags u8, if asked for the version with its length u8, then the bytes.
+// The wire format of a piece is: size u64, time i64 in ns, flags u8, the version with a u8 length
+// prefix if requested, then the data.
 const (
 	pieceHead    = 17
 	flagFinal    = 1
 	flagVersion  = 2
-	firstVersion = "?" // asks for the version when none is known yet
+	firstVersion = "?" // requests the version when none is known yet
 )
 
 func (p piece) encode(versioned bool) []byte {
@@ -74,7 +75,7 @@ func decodePiece(path string, data []byte) (piece, error) {
 	return p, nil
 }
 
-// readAt reads a part of a file on one machine.
+// readAt reads a part of a file from the given machine.
 func (rd *reader) readAt(ctx context.Context, node string, q question) (piece, error) {
 	if node == rd.topo.self {
 		return rd.local.readHere(ctx, q)
@@ -90,7 +91,8 @@ func (rd *reader) readAt(ctx context.Context, node string, q question) (piece, e
 		return err
 	})
 	if errors.Is(err, fs.ErrInvalid) {
-		return piece{}, fmt.Errorf("%w: %w", runs.ErrNotRegular, err) // a machine of the first version says so of a directory
+		// The first version's error for a directory.
+		return piece{}, fmt.Errorf("%w: %w", runs.ErrNotRegular, err)
 	}
 	if err != nil {
 		return piece{}, err
@@ -102,7 +104,8 @@ func (rd *reader) readAt(ctx context.Context, node string, q question) (piece, e
 	return p, err
 }
 
-// readPatience is how long a machine may take to read a piece, while its disk is busy. The start of a run may wait for it.
+// readPatience is the timeout for reading a piece from a machine whose disk is busy. It can delay
+// the start of a run.
 const readPatience = 10 * time.Second
 
 func (rd *reader) openAt(ctx context.Context, node string, run runs.Ref, path string) (*runs.Reader, error) {
@@ -118,13 +121,14 @@ func (rd *reader) openAt(ctx context.Context, node string, run runs.Ref, path st
 	return &runs.Reader{File: p.File, Version: p.version, Content: remoteSection{io.NewSectionReader(r, 0, r.size)}}, nil
 }
 
-// remoteSection is a file on another machine as it was when it was opened.
+// remoteSection is a file on another machine, as of the time it was opened.
 type remoteSection struct{ *io.SectionReader }
 
 // Close implements io.Closer.
 func (remoteSection) Close() error { return nil }
 
-// remote reads a file on another machine. Who reads one part after the other has the next one in few questions.
+// remote reads a file on another machine. It reads ahead, so that sequential reads need few
+// requests.
 type remote struct {
 	reader  *reader
 	ctx     context.Context //nolint:containedctx // of the one who opened it; readers have no place for one
@@ -136,7 +140,7 @@ type remote struct {
 
 	mu    sync.Mutex
 	ahead []byte
-	from  int64 // where ahead begins
+	from  int64 // offset of ahead
 }
 
 func (r *remote) fetch(at int64, most int) (piece, error) {

@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// A repair looks at all runs. So while the machines stay the same, a round is skipped for each runsOfRound of them.
+// A repair round scans all runs. While the set of machines is unchanged, one round is therefore
+// skipped per runsOfRound runs.
 const (
 	runsOfRound = 2000
 	mostSkipped = 19
@@ -32,7 +33,8 @@ type repairer struct {
 	logger     *slog.Logger
 }
 
-// repair gives runs that have ended, and trees, to those who should have them and do not: because somebody came, left, or lost its disk.
+// repair copies finished runs and trees to the machines that should have them but do not, because a
+// machine joined, left or lost its disk.
 func (rep *repairer) repair(ctx context.Context) error {
 	var before [2][]string
 	skip := 0
@@ -46,7 +48,7 @@ func (rep *repairer) repair(ctx context.Context) error {
 		rep.adopt(ctx, present)
 		due, kept := rep.dueAt(present, awake)
 		before, skip = [2][]string{present, awake}, min(kept/runsOfRound, mostSkipped)
-		has := map[string]int{} // how many of those who should have a run have all that is here
+		has := map[string]int{} // per run, how many keepers are up to date
 		for _, node := range awake {
 			if node == rep.topo.self {
 				continue
@@ -60,7 +62,8 @@ func (rep *repairer) repair(ctx context.Context) error {
 	})
 }
 
-// letGo removes copies that others keep now, since a machine has joined or come back. Each file must be seen elsewhere first.
+// letGo removes copies that other machines are now responsible for, because a machine joined or
+// came back. Each file must first be confirmed to exist elsewhere.
 func (rep *repairer) letGo(ctx context.Context, present []string, has map[string]int) {
 	list, err := rep.catalog.keptRuns()
 	for _, run := range list {
@@ -83,7 +86,7 @@ func (rep *repairer) letGoRun(ctx context.Context, run runs.Ref, to []string) er
 	}
 	have := rep.reader.others(ctx, run, to)
 	if slices.ContainsFunc(r.entries, func(e store.Entry) bool { return !e.Dropped && !have(e) }) {
-		return nil // it is needed here
+		return nil // this copy is still needed
 	}
 	rep.catalog.noteGone(run)
 	if err := os.RemoveAll(rep.catalog.runDir(run)); err != nil {
@@ -92,7 +95,8 @@ func (rep *repairer) letGoRun(ctx context.Context, run runs.Ref, to []string) er
 	return nil
 }
 
-// adopt ends the copies of runs whose machine is gone for good: nothing will be added to them.
+// adopt finalizes the copies of runs whose machine is permanently gone, since nothing will be added
+// to them.
 func (rep *repairer) adopt(ctx context.Context, present []string) {
 	list, err := rep.catalog.keptRuns()
 	if err != nil {
@@ -131,7 +135,8 @@ func (rep *repairer) adoptRun(ctx context.Context, run runs.Ref) error {
 	return rep.catalog.dropTails(run)
 }
 
-// dueAt gives the runs here that each other machine should have, and how many are here.
+// dueAt returns the local runs that each other machine should have, and the number of runs stored
+// here.
 func (rep *repairer) dueAt(present, awake []string) (due map[string][]rev, kept int) {
 	revs := rep.catalog.allRevs()
 	due = map[string][]rev{}
@@ -147,7 +152,7 @@ func (rep *repairer) dueAt(present, awake []string) (due map[string][]rev, kept 
 	return due, len(revs)
 }
 
-// repairAt brings one machine what it should have and lacks.
+// repairAt sends one machine the copies that it should have but lacks.
 func (rep *repairer) repairAt(ctx context.Context, node string, due []rev, present []string, current map[string]int) error {
 	const most = 500
 	for part := range slices.Chunk(due, most) {
@@ -180,7 +185,7 @@ func (rep *repairer) repairAt(ctx context.Context, node string, due []rev, prese
 	return rep.trees.repairTrees(ctx, node, present)
 }
 
-// pass gives a copy of this machine to another one.
+// pass sends this machine's copy of a run to another machine.
 func (rep *repairer) pass(ctx context.Context, run runs.Ref, node string) error {
 	r, err := rep.catalog.readRecord(run)
 	if err != nil {

@@ -32,7 +32,7 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 	}
 	dir := filepath.Join(rf.runsDir, filepath.FromSlash(dirOf(run)))
 	all := []string{dir}
-	before, err := filepath.Glob(dir + ".before-*") // of a start that was broken off
+	before, err := filepath.Glob(dir + ".before-*") // left by an interrupted start
 	all = append(all, before...)
 	records := rf.records(run.Token.String())
 	entries, rerr := os.ReadDir(records)
@@ -47,14 +47,15 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 	for _, name := range all {
 		err = errors.Join(err, removeAll(name))
 	}
-	_ = os.Remove(filepath.Dir(dir)) // it stays while there are other attempts
+	_ = os.Remove(filepath.Dir(dir)) // fails while other attempts remain
 	if err != nil {
 		return fmt.Errorf("delete the files of experiment %d: %w", run.Experiment, err)
 	}
 	return nil
 }
 
-// removeAll removes a tree in which programs may have closed directories, as Go does with the code of modules. Root needs no permission.
+// removeAll removes a tree that may contain directories without write permission, as Go's module
+// cache does. Root needs no permission.
 func removeAll(dir string) error {
 	err := os.RemoveAll(dir)
 	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() == 0 {
@@ -62,7 +63,7 @@ func removeAll(dir string) error {
 	}
 	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, _ error) error {
 		if d != nil && d.IsDir() {
-			_ = os.Chmod(name, 0o700) // the second try says what is wrong
+			_ = os.Chmod(name, 0o700) // the retry below reports any error
 		}
 		return nil
 	})
@@ -103,7 +104,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 			return nil
 		}}
 		err = w.walk(ctx, ".", nil, maxDepth)
-		if errors.Is(err, errEnough) { // a directory with more names than are ever looked at
+		if errors.Is(err, errEnough) { // a directory exceeds the entry limit
 			err = nil
 		}
 		if err = errors.Join(err, d.Close()); err != nil {
@@ -113,7 +114,8 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 	return sum, nil
 }
 
-// isRecord says which of the files about an attempt are kept with its own.
+// isRecord reports whether the named file in an attempt's record directory is archived with the
+// attempt's own files.
 func isRecord(name string) bool {
 	return name == path.Base(runs.Output) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, keptMark)
 }
@@ -122,7 +124,7 @@ func fileOf(path string, id Stamp) runs.File {
 	return runs.File{Path: path, Size: id.size, Modified: time.Unix(id.mtime.Unix()).UTC()}
 }
 
-// findOwn walks over the records and the run directory of an attempt of this machine.
+// findOwn walks the records and the run directory of a local attempt.
 func (rf *runFiles) findOwn(ctx context.Context, run runs.Ref) (*tree, error) {
 	all := &tree{}
 	missing, gone := 0, false
@@ -164,7 +166,7 @@ func (rf *runFiles) findOwn(ctx context.Context, run runs.Ref) (*tree, error) {
 	return all, nil
 }
 
-// openOwn opens a file of a run of this machine where it lies.
+// openOwn opens a file of a local run at its original location.
 func (rf *runFiles) openOwn(run runs.Ref, name string) (*runs.Reader, error) {
 	dir, below, file := rf.runsDir, dirOf(run), name
 	if record, ok := strings.CutPrefix(name, runs.Records+"/"); ok {
@@ -189,7 +191,7 @@ func (rf *runFiles) openOwn(run runs.Ref, name string) (*runs.Reader, error) {
 	return &runs.Reader{File: fileOf(name, id), Version: id.version(), Content: section{io.NewSectionReader(f, 0, id.size), f}}, nil
 }
 
-// section is as much of an open file as there was when it was opened.
+// section is an open file, limited to the size that it had when it was opened.
 type section struct {
 	*io.SectionReader
 	file *os.File

@@ -13,11 +13,11 @@ import (
 type Stamp struct {
 	dev, ino     uint64
 	size         int64
-	names        uint64 // how many it has
+	names        uint64 // hard link count
 	mtime, ctime syscall.Timespec
 }
 
-// StampOf gives the stamp of what was looked at.
+// StampOf returns the stamp of the file that info describes.
 func StampOf(info fs.FileInfo) Stamp {
 	s, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
@@ -26,8 +26,8 @@ func StampOf(info fs.FileInfo) Stamp {
 	return Stamp{dev: s.Dev, ino: s.Ino, size: s.Size, names: uint64(s.Nlink), mtime: s.Mtim, ctime: s.Ctim}
 }
 
-// Holds says whether a file still has the content that it had. To give it a second name, to remove one, or to put another file in its place
-// changes nothing in it.
+// Holds reports whether a file still has the same content. Adding or removing a hard link, or
+// replacing the file with another one, does not change its content.
 func (s Stamp) Holds(now Stamp) bool {
 	if now.names != s.names {
 		now.names, now.ctime = s.names, s.ctime
@@ -35,20 +35,21 @@ func (s Stamp) Holds(now Stamp) bool {
 	return now == s
 }
 
-// Size is the file's size in bytes.
+// Size returns the file's size in bytes.
 func (s Stamp) Size() int64 { return s.size }
 
-// version tells one state of a file from another; what stands before the dot is the same as long as it was not replaced.
+// version identifies one state of a file. The part before the dot stays the same until the file is
+// replaced.
 func (s Stamp) version() string {
 	return fmt.Sprintf("%x-%x.%x-%x-%x", s.dev, s.ino, s.size, s.mtime.Nano(), s.ctime.Nano())
 }
 
-// hash gives a stamp as one number, never 0.
+// hash returns a nonzero hash of the stamp.
 func (s Stamp) hash() uint64 {
 	return hashText(fmt.Appendf(nil, "%d %d %d %d %d", s.dev, s.ino, s.size, s.mtime.Nano(), s.ctime.Nano()))
 }
 
-// hashAnyName is hash for a file that is given names, and loses them, while it stays as it is.
+// hashAnyName is like hash, but does not change when hard links to the file are added or removed.
 func (s Stamp) hashAnyName() uint64 {
 	return hashText(fmt.Appendf(nil, "%d %d %d %d", s.dev, s.ino, s.size, s.mtime.Nano()))
 }

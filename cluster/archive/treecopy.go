@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// plant keeps a tree whose chunks were sent.
+// plant stores a tree whose chunks have been received.
 func (ts *treeStore) plant(data []byte) error {
 	entries, err := store.DecodeListing(data)
 	if err != nil {
@@ -30,7 +30,7 @@ func (ts *treeStore) plant(data []byte) error {
 	return err
 }
 
-// repairTrees brings one machine the trees that it should have and lacks.
+// repairTrees sends one machine the trees that it should have but lacks.
 func (ts *treeStore) repairTrees(ctx context.Context, node string, present []string) error {
 	trees, err := ts.list()
 	if err != nil || len(trees) == 0 {
@@ -40,7 +40,7 @@ func (ts *treeStore) repairTrees(ctx context.Context, node string, present []str
 	needed := func(Digest) bool { return true }
 	if ts.code != nil {
 		code := ts.code()
-		needed = func(d Digest) bool { return code[d] } // others may have given up the rest
+		needed = func(d Digest) bool { return code[d] } // peers may have evicted the rest
 	}
 	for _, d := range trees {
 		if needed(d) && slices.Contains(keepers(d.String(), "", present, ts.topo.copies), node) {
@@ -95,13 +95,13 @@ func (ts *treeStore) Spread(ctx context.Context, d Digest) error {
 	return ts.topo.withOther(ctx, d, nil, ts.passTree)
 }
 
-// fetchTree brings a tree to this machine from whoever has it.
+// fetchTree fetches a tree from any machine that has it.
 func (ts *treeStore) fetchTree(ctx context.Context, d Digest) error {
 	return ts.topo.withOther(ctx, d, fmt.Errorf("open tree %s: no reachable machine has it: %w", d, fs.ErrNotExist), ts.fetchTreeFrom)
 }
 
-// withOther does something about a tree with one of the other machines that answer, those first that should have it. none is the error if there is no
-// such machine.
+// withOther calls do for a tree on the other reachable machines until one succeeds, starting with
+// those that should have the tree. It returns none if there is no such machine.
 func (tp *topology) withOther(ctx context.Context, d Digest, none error, do func(ctx context.Context, d Digest, node string) error) error {
 	if tp.cluster == nil {
 		return none
@@ -164,7 +164,7 @@ func (ts *treeStore) fetchTreeFrom(ctx context.Context, d Digest, node string) e
 	})
 }
 
-// fetchChunks brings those chunks that are lacking here.
+// fetchChunks fetches the chunks that are missing locally.
 func (ts *treeStore) fetchChunks(ctx context.Context, l *link, digests []Digest, pins *store.Pins) error {
 	lacks, err := ts.store.Lacks(digests, pins)
 	if err != nil {
@@ -196,7 +196,7 @@ func (ts *treeStore) fetchChunks(ctx context.Context, l *link, digests []Digest,
 	return nil
 }
 
-// takeChunks reads one frame of chunks, checks them and keeps them.
+// takeChunks reads one frame of chunks, verifies them and stores them.
 func (ts *treeStore) takeChunks(l *link, pins *store.Pins) error {
 	data, err := l.expect(frameChunks, nil)
 	if err != nil {

@@ -16,7 +16,7 @@ func TestPacketsGoWhereANodeIsNow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// memberlist keeps the first address.
+		// memberlist retains the first address.
 		g.note(&memberlist.Node{Name: "n2", Addr: net.IPv4(10, 0, 0, 2), Port: 8002, Meta: text}, true)
 	}
 	to := func(addr string) string { return g.whereNow(memberlist.Address{Name: "n2", Addr: addr}).Addr }
@@ -34,7 +34,8 @@ func TestPacketsGoWhereANodeIsNow(t *testing.T) {
 	if moved := g.MovedTo(); moved["n2"] != "10.0.0.33" {
 		t.Errorf("moved: %v", moved)
 	}
-	// It has started anew: memberlist must find out that nobody is left at the address that it believes in.
+	// The node has restarted, so memberlist must discover that the address it has on record is
+	// dead.
 	g.dispute("n2")
 	if got := to("10.0.0.2:8002"); got != "10.0.0.2:8002" {
 		t.Errorf("while the address is disputed, packets go to %s", got)
@@ -43,7 +44,7 @@ func TestPacketsGoWhereANodeIsNow(t *testing.T) {
 	if got := to("10.0.0.2:8002"); got != "10.0.0.33:8002" {
 		t.Errorf("after it was heard again, packets go to %s", got)
 	}
-	hear("10.0.0.33:8001", "") // an older program
+	hear("10.0.0.33:8001", "") // an older binary
 	if got := to("10.0.0.2:8002"); got != "10.0.0.2:8002" {
 		t.Errorf("packets for an older program go to %s", got)
 	}

@@ -8,28 +8,31 @@ import (
 )
 
 const (
-	// ClockTolerance is how far a clock may be from most others before it counts as wrong.
+	// ClockTolerance is how far a clock may differ from most others before it counts as wrong.
 	ClockTolerance = 10 * time.Second
-	// clockMemory is how long a machine that is gone still counts with what its clock showed.
+	// clockMemory is how long the clock of an offline machine still counts.
 	clockMemory = time.Hour
 )
 
-// Oldest is before the first release of a program that compares clocks. One that shows an earlier time has lost its battery.
+// Oldest returns a time before the first release that compares clocks. A clock that shows an
+// earlier time has a dead battery.
 func Oldest() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// Clocks compares this machine's clock with those of the others, so that no wrong one dates what happens in the cluster. The others tell
-// theirs in the answers to gossip's probes, and in full exchanges. Safe for concurrent use.
+// Clocks compares this machine's clock with those of the other members, so that no wrong clock
+// timestamps cluster events. The members send their clocks in responses to gossip probes and in
+// full state exchanges. It is safe for concurrent use.
 type Clocks struct {
 	Wall func() time.Time // this machine's clock
 
 	mu     sync.Mutex
 	others map[string]sighting
-	// certain is the last time on which most clocks agreed, since then goes on by the monotonic clock.
+	// certain is the last time on which most clocks agreed. It is extrapolated with the monotonic
+	// clock.
 	certain sighting
-	changed chan struct{} // closed when another clock is known, or one was set
+	changed chan struct{} // closed when a clock is first seen or is adjusted
 }
 
-// sighting is what a clock showed at a moment, which has a monotonic reading.
+// sighting is the time that a clock showed at a moment. at has a monotonic reading.
 type sighting struct{ shows, at time.Time }
 
 func (s sighting) now(moment time.Time) time.Time { return s.shows.Add(moment.Sub(s.at)) }
@@ -41,7 +44,7 @@ func NewClocks(wall func() time.Time) *Clocks {
 	return &Clocks{Wall: wall, others: map[string]sighting{}, changed: make(chan struct{})}
 }
 
-// Note takes what another machine's clock showed at a moment.
+// Note records the time that another machine's clock showed at a moment.
 func (c *Clocks) Note(node string, shows, moment time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,17 +70,18 @@ func (c *Clocks) Knows(node string) bool {
 	return known
 }
 
-// Reading is the cluster's time as this machine knows it.
+// Reading is the cluster's time as seen by this machine.
 type Reading struct {
 	Now time.Time
-	// Certain says that most of the cluster's clocks agree on it.
+	// Certain reports whether most of the cluster's clocks agree on Now.
 	Certain bool
-	// Ahead is how far each known clock is from it, this machine's under "".
+	// Ahead is each known clock's offset from Now. This machine's key is "".
 	Ahead map[string]time.Duration
 }
 
-// Read gives the cluster's time: this machine's own clock if it agrees with most others, else theirs. Where no majority agrees, as with two
-// machines, that clock counts which goes on with the last time that was certain, or with the state.
+// Read returns the cluster's time: this machine's clock if it agrees with most others, and
+// otherwise theirs. If no majority agrees, as with two machines, it uses the clock closest to the
+// extrapolated last certain time, or else to the state's time.
 func (c *Clocks) Read(members int, dated time.Time) Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +95,7 @@ func (c *Clocks) Read(members int, dated time.Time) Reading {
 	return r
 }
 
-// Now is the time of Read alone. Every request asks for it.
+// Now returns only the time that Read would return. It is called for every request.
 func (c *Clocks) Now(members int, dated time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +122,7 @@ func (c *Clocks) agreed(moment, own time.Time, members int, dated time.Time) (no
 	return now, certain
 }
 
-// agree gives the time that most clocks show, or else that of the one nearest to what is expected.
+// agree returns the time that most clocks show, or else the time of the clock closest to expected.
 func agree(own time.Time, all []time.Time, expected time.Time) (now time.Time, most bool) {
 	all = slices.Clone(all)
 	slices.SortFunc(all, time.Time.Compare)
@@ -126,7 +130,7 @@ func agree(own time.Time, all []time.Time, expected time.Time) (now time.Time, m
 		all = all[charged:]
 	}
 	near := func(a, b time.Time) bool { return a.Sub(b).Abs() <= ClockTolerance }
-	middle, agreed := all[(len(all)-1)/2], 0 // whatever most agree on includes the middle one
+	middle, agreed := all[(len(all)-1)/2], 0 // any majority includes the median
 	for _, t := range all {
 		if near(t, middle) {
 			agreed++

@@ -12,11 +12,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// DuplicateAlarms keep what a running node knows of keys that two machines use.
+// DuplicateAlarms tracks the keys that a running node knows to be used by two machines.
 type DuplicateAlarms struct {
 	mu     sync.Mutex
 	alarms map[string]duplicateAlarm // by node ID
-	// Conflicts are memberlist's hints, to be proven.
+	// Conflicts delivers memberlist's hints, which must still be verified.
 	Conflicts chan Conflict
 }
 
@@ -34,7 +34,8 @@ func newDuplicateAlarms() *DuplicateAlarms {
 	return &DuplicateAlarms{alarms: map[string]duplicateAlarm{}, Conflicts: make(chan Conflict, 16)}
 }
 
-// hint never waits: it is called under memberlist's locks. What is dropped is seen again with the next exchange.
+// hint never blocks, because it is called under memberlist's locks. A dropped hint recurs with the
+// next state exchange.
 func (t *DuplicateAlarms) hint(a, b *memberlist.Node) {
 	c := Conflict{Node: a.Name}
 	for i, n := range []*memberlist.Node{a, b} {
@@ -54,7 +55,7 @@ func (t *DuplicateAlarms) Suspect(c Conflict) {
 	}
 }
 
-// Raise says whether the alarm is to be told.
+// Raise records an alarm and reports whether it should be announced.
 func (t *DuplicateAlarms) Raise(id string, what message.Message, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,7 +67,7 @@ func (t *DuplicateAlarms) Raise(id string, what message.Message, now time.Time) 
 	return news
 }
 
-// Present gives the alarms that stand.
+// Present returns the active alarms.
 func (t *DuplicateAlarms) Present(now time.Time) []message.Message {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -80,8 +81,8 @@ func (t *DuplicateAlarms) Present(now time.Time) []message.Message {
 }
 
 const (
-	// alarmMemory is how long an alarm stands without being seen again.
+	// alarmMemory is how long an alarm stays active without being raised again.
 	alarmMemory = 30 * time.Second
-	// alarmAgain is how often one is told again, to people and to the two machines.
+	// alarmAgain is how often an alarm is repeated to users and to the two machines.
 	alarmAgain = 10 * time.Second
 )

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// OpenPorts gives the command that opens ports in a firewall, as this machine has it; the others mostly have the same. Ports are written
-// like "8001/tcp".
+// OpenPorts returns the command that opens ports in the kind of firewall that this machine has; the
+// other machines usually have the same. Ports have the form "8001/tcp".
 func OpenPorts(ports ...string) string {
 	_, err := exec.LookPath("firewall-cmd")
 	return PortCommand(err == nil, ports)
 }
 
-// PortCommand is OpenPorts for a machine with or without firewalld; else it has ufw.
+// PortCommand is like OpenPorts, for a machine with firewalld or else with ufw.
 func PortCommand(firewalld bool, ports []string) string {
 	var parts []string
 	for _, p := range ranges(ports) {
@@ -30,7 +30,7 @@ func PortCommand(firewalld bool, ports []string) string {
 	return strings.Join(parts, " && ")
 }
 
-// ranges joins ports of one protocol that follow each other: "8000-8002/tcp".
+// ranges merges consecutive ports of one protocol, as in "8000-8002/tcp".
 func ranges(ports []string) []string {
 	type span struct {
 		proto    string

@@ -13,21 +13,23 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// maxMeta is well under memberlist's 512 bytes, beyond which it panics.
+// maxMeta is well below memberlist's limit of 512 bytes, above which it panics.
 const maxMeta = 300
 
-// Description is what every node gossips about itself all the time.
+// Description is the metadata that every node continuously gossips about itself.
 type Description struct {
 	Mesh string `json:"m"`
-	// Gossip is where it gossips; older nodes do not say it, and are where memberlist believes them.
+	// Gossip is the node's gossip address. Older nodes omit it, and are reached at the address that
+	// memberlist has on record.
 	Gossip  string `json:"g,omitempty"`
 	Version string `json:"v,omitempty"`
 	Epoch   uint64 `json:"e"`
-	// State is the range of state versions that the node's program supports.
+	// State is the range of state versions that the node's binary supports.
 	State StateRange `json:"s,omitzero"`
 }
 
-// Gossip is this node's memberlist with what goes in and out of it. Self, Clocks and Outlive are set before Open.
+// Gossip wraps this node's memberlist and its incoming and outgoing messages. Set Self, Clocks and
+// Outlive before calling Open.
 type Gossip struct {
 	log        *slog.Logger
 	Bound      net.Addr
@@ -39,32 +41,35 @@ type Gossip struct {
 	Duplicates *DuplicateAlarms
 	Clocks     *Clocks
 	Self       string
-	// Outlive is told the number of each report that others know of this node: it may be later than any that this life has made.
+	// Outlive is called with the number of each report that others attribute to this node. It may
+	// be newer than any that this process has sent.
 	Outlive func(start, seq uint64)
 
 	mu      sync.Mutex
 	members map[string]SeenNode
 	changed chan struct{}
 	about   []byte
-	told    string // the address in it
+	told    string // the gossip address in about
 	removed func(node string) bool
 	dropped int
-	// moved are the members that have moved and are still spoken to at their old places; movedNews holds one while there are any.
+	// moved holds the members that have moved but still have connections to their old addresses.
+	// MovedNews holds a value while there are any.
 	moved     map[string]string
 	MovedNews chan struct{}
 }
 
-// SeenNode is what gossip said last about one node.
+// SeenNode is the latest information from gossip about one node.
 type SeenNode struct {
 	node  memberlist.Node
 	About Description
 	Alive bool
 	Since time.Time
-	// disputed: it has started anew at another address; see dispute.
+	// disputed is set if the node has restarted at another address; see dispute.
 	disputed bool
 }
 
-// BindGossip takes the port, TCP and UDP, before anything else is known, so that the node can say where it is.
+// BindGossip binds the TCP and UDP port before anything else is known, so that the node can
+// announce its address.
 func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -80,7 +85,7 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 	}
 	log = log.With("part", "gossip")
 	var wire *transport
-	// A port that is free for TCP may be taken for UDP; with port 0 another try gets another port.
+	// A port that is free for TCP may be in use for UDP. With port 0, a retry gets another port.
 	for try := 0; ; try++ {
 		if wire, err = listen(ip, port, log); err == nil {
 			break
@@ -107,32 +112,33 @@ func ResolveIP(host string) (net.IP, error) {
 	return a.IP, nil
 }
 
-// GossipTuning are the timers of memberlist that tests shorten.
+// GossipTuning holds the memberlist timers that tests shorten.
 type GossipTuning struct {
-	// Probe is how often one other member is probed: 1 s. SuspicionMult stays at memberlist's 4: training saturates CPUs,
-	// and a slow answer is not a death.
+	// Probe is how often one other member is probed: 1 s. SuspicionMult stays at memberlist's
+	// default of 4, because training saturates CPUs and a slow node is not dead.
 	Probe time.Duration
-	// Interval is how often queued news is sent on: 200 ms.
+	// Interval is how often queued broadcasts are sent: 200 ms.
 	Interval time.Duration
-	// PushPull is how often the whole state is exchanged with one member: 15 s.
+	// PushPull is how often the full state is exchanged with one member: 15 s.
 	PushPull time.Duration
-	// ForgetDead is how long a dead member is still gossiped to, and then forgotten: 60 s. Rejoin finds it again.
+	// ForgetDead is how long a dead member still receives gossip before it is forgotten: 60 s. The
+	// periodic rejoin finds it again.
 	ForgetDead time.Duration
 }
 
-// GossipOptions say how a node takes part in gossip.
+// GossipOptions configures how a node participates in gossip.
 type GossipOptions struct {
 	Node    string // never the host name: cloned images collide
 	Cluster ClusterFile
 	Tuning  GossipTuning
-	// About is what the node gossips of itself all the time, Address where it gossips, host:port.
+	// About is the node's gossiped description, and Address is its gossip address as host:port.
 	About   Description
 	Address string
-	// Removed says whether a node was removed from the cluster.
+	// Removed reports whether a node was removed from the cluster.
 	Removed func(node string) bool
 }
 
-// Open makes the memberlist. Its goroutines run from here on.
+// Open creates the memberlist and starts its goroutines.
 func (g *Gossip) Open(o GossipOptions) error {
 	// memberlist breaks without its own node.
 	g.removed = func(node string) bool { return node != o.Node && o.Removed(node) }
@@ -144,7 +150,7 @@ func (g *Gossip) Open(o GossipOptions) error {
 		return fmt.Errorf("open gossip: %w", err)
 	}
 	ip, err := ResolveIP(host)
-	if err != nil { // its name may be known when the network is up
+	if err != nil { // the name may resolve once the network is up
 		g.log.Warn("other nodes may not reach this machine until its name resolves", "name", host, "error", err)
 		ip = net.ParseIP(likelyAddress())
 	}
@@ -170,23 +176,25 @@ func (g *Gossip) Open(o GossipOptions) error {
 func gossipConfig(o GossipOptions) *memberlist.Config {
 	c, t := memberlist.DefaultLANConfig(), o.Tuning
 	c.Name = o.Node
-	c.Label = o.Cluster.ID // an address that another cluster took over does not merge the two
+	c.Label = o.Cluster.ID // keeps clusters apart if an address is reused
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	c.RequireNodeNames = true
-	// The default refuses a node that comes back under a new address until it is forgotten. 2 s after its death is enough: a
-	// name here is the hash of a key, so only a copied data directory could claim another's, and the mesh asks for the key.
+	// By default, memberlist rejects a node that returns at a new address until it has forgotten
+	// the node. 2 s after its death is enough: a name here is the hash of a key, so only a copied
+	// data directory could claim another node's name, and the mesh verifies the key.
 	c.DeadNodeReclaimTime = 2 * time.Second
 	c.GossipToTheDeadTime = t.ForgetDead
 	c.ProbeInterval, c.GossipInterval, c.PushPullInterval = t.Probe, t.Interval, t.PushPull
 	c.ProbeTimeout = min(c.ProbeTimeout, t.Probe/2)
 	c.TCPTimeout = 5 * time.Second
-	c.UDPBufferSize = 1200 // fits a WireGuard or VPN path without fragments
+	c.UDPBufferSize = 1200 // avoids fragmentation over WireGuard or a VPN
 	c.EnableCompression = false
 	c.HandoffQueueDepth = 4096
 	return c
 }
 
-// Run works on what memberlist handed over; memberlist's own goroutines must never wait for us.
+// Run processes the messages received from memberlist, whose own goroutines must never block on
+// this package.
 func (g *Gossip) Run(ctx context.Context) error {
 	for {
 		select {
@@ -227,7 +235,8 @@ func (g *Gossip) hear(h Heard) {
 	}
 }
 
-// Broadcast has a report told to all, in the place of an older one that is still on its way. It says whether the report is small enough.
+// Broadcast queues a report for all nodes, replacing an older one that is still in transit. It
+// returns false if the report is too large.
 func (g *Gossip) Broadcast(r Report) bool {
 	if len(r.Payload) > BroadcastPayload {
 		return false
@@ -236,7 +245,7 @@ func (g *Gossip) Broadcast(r Report) bool {
 	return true
 }
 
-// Send gives a report to one node, unless that is believed to be dead.
+// Send sends a report to one node, unless that node is considered dead.
 func (g *Gossip) Send(node string, r Report) error {
 	m, ok := g.Member(node)
 	if !ok || !m.Alive {
@@ -248,14 +257,14 @@ func (g *Gossip) Send(node string, r Report) error {
 	return g.list.SendBestEffort(&m.node, r.Encode())
 }
 
-// Dropped is how many messages came faster than they were read.
+// Dropped returns the number of messages dropped because they arrived faster than they were read.
 func (g *Gossip) Dropped() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.dropped
 }
 
-// MeshOf gives the address of a node's mesh, "" if gossip never heard of it.
+// MeshOf returns a node's mesh address, or "" if gossip has never seen the node.
 func (g *Gossip) MeshOf(node string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -275,9 +284,10 @@ func (g *Gossip) News() <-chan struct{} {
 	return g.changed
 }
 
-// Close says good-bye, so that the others need not suspect first, and stops. It changes no membership of the cluster.
+// Close announces that this node is leaving, so that the others need not suspect it first, and
+// stops gossip. It does not change the cluster's membership.
 func (g *Gossip) Close() error {
-	if g.list == nil { // as after a join that was refused
+	if g.list == nil { // for example after a rejected join
 		return g.transport.Shutdown()
 	}
 	if err := g.list.Leave(500 * time.Millisecond); err != nil {
@@ -289,7 +299,7 @@ func (g *Gossip) Close() error {
 	return nil
 }
 
-// Join exchanges everything with the node at an address.
+// Join performs a full state exchange with the node at p's address.
 func (g *Gossip) Join(p Peer) error {
 	_, err := g.list.Join([]string{p.ID + "/" + p.Gossip})
 	return err

@@ -24,7 +24,8 @@ func bind(t *testing.T, addr string) *Gossip {
 	return g
 }
 
-// open starts gossip without probes and full exchanges, which would repair later what a start has missed.
+// open starts gossip without probes and full state exchanges, which would later repair anything
+// missed at startup.
 func open(t *testing.T, g *Gossip, node string) {
 	t.Helper()
 	g.Self = node
@@ -53,7 +54,7 @@ func waitSeen(t *testing.T, g *Gossip, node string, alive bool) {
 	}
 }
 
-// waitForData returns when a connection to the port has data that nobody has read.
+// waitForData returns when a connection to the port has unread data.
 func waitForData(t *testing.T, port int) {
 	t.Helper()
 	unread := regexp.MustCompile(fmt.Sprintf(`: 0100007F:%04X \S+ 01 \w{8}:0*[1-9A-F]`, port))
@@ -68,13 +69,14 @@ func waitForData(t *testing.T, port int) {
 	}
 }
 
-// A node takes its port long before it gossips. A member that looks for it meanwhile says that it has left, and the node must refute that.
+// A node binds its port long before it starts gossip. A member that contacts it meanwhile claims
+// that it has left, and the node must refute that.
 func TestANodeThatIsLookedForWhileItStartsIsSeenAlive(t *testing.T) {
 	stays := bind(t, "127.0.0.1:0")
 	open(t, stays, "stays")
 	t.Cleanup(func() { _ = stays.Close() })
 	addr := "127.0.0.1:0"
-	for range 150 { // the fault is a race, so one start may miss it
+	for range 150 { // the bug is a race, so one start may miss it
 		restarts := bind(t, addr)
 		addr = restarts.Bound.String()
 		var join errgroup.Group
@@ -85,7 +87,7 @@ func TestANodeThatIsLookedForWhileItStartsIsSeenAlive(t *testing.T) {
 			t.Fatal(err)
 		}
 		waitSeen(t, stays, "restarts", true)
-		waitSeen(t, restarts, "stays", true) // a node announces that it leaves only to members that it knows
+		waitSeen(t, restarts, "stays", true) // a leave is announced only to known members
 		if err := restarts.Close(); err != nil {
 			t.Fatal(err)
 		}

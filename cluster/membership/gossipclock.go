@@ -7,12 +7,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// AckPayload implements memberlist.PingDelegate: the answer to a probe has this machine's clock with it.
+// AckPayload implements memberlist.PingDelegate. The response to a probe carries this machine's
+// clock.
 func (d delegate) AckPayload() []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(d.Clocks.Wall().UnixNano()))
 }
 
-// NotifyPingComplete implements memberlist.PingDelegate. Programs from before clocks were compared tell nothing.
+// NotifyPingComplete implements memberlist.PingDelegate. Binaries that predate clock comparison
+// send no payload.
 func (d delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	if len(payload) == 8 {
 		now := time.Now()
@@ -20,11 +22,12 @@ func (d delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, 
 	}
 }
 
-// clockReport tells this machine's clock in a full exchange, so that it is known as soon as two machines meet. A state without a payload says
-// nothing to older programs.
+// clockReport returns the report that carries this machine's clock in a full state exchange, so
+// that the clock is known as soon as two machines meet. Older binaries ignore a state report
+// without a payload.
 func (g *Gossip) clockReport(now time.Time) Heard {
 	return Heard{Report{Kind: KindState, Start: uint64(g.Clocks.Wall().UnixNano()), Node: g.Self}, now}
 }
 
-// tellsClock says whether a report is such a one.
+// tellsClock reports whether r was created by clockReport.
 func (r Report) tellsClock() bool { return r.Kind == KindState && len(r.Payload) == 0 && r.Seq == 0 }

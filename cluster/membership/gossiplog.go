@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// lineWriter ranks a line by the tag that memberlist puts in front of it: "[WARN] memberlist: …".
+// lineWriter picks a line's log level from the tag that memberlist prefixes it with: "[WARN]
+// memberlist: …".
 type lineWriter struct{ slog *slog.Logger }
 
 func newGossipLog(l *slog.Logger) *log.Logger { return log.New(lineWriter{l}, "", 0) }

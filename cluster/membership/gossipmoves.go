@@ -19,7 +19,7 @@ func (g *Gossip) Tell(m Description) error {
 	return g.list.UpdateNode(time.Second)
 }
 
-// describe sets what memberlist says of this node.
+// describe sets the metadata that memberlist gossips about this node.
 func (g *Gossip) describe(m Description) error {
 	text, err := json.Marshal(m)
 	if err != nil {
@@ -34,15 +34,18 @@ func (g *Gossip) describe(m Description) error {
 	return nil
 }
 
-// TellsOther says whether an address is known and not the one that the others were told.
+// TellsOther reports whether hostport is nonempty and differs from the address announced to the
+// others.
 func (g *Gossip) TellsOther(hostport string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return hostport != "" && hostport != g.told
 }
 
-// whereNow gives the address of a node now for the one that memberlist believes in. Any other was meant. memberlist keeps the first address that
-// it hears of a node for as long as it believes it alive, and takes a second one for a conflict; what a node says of itself may change.
+// whereNow maps the address that memberlist has on record for a node to the node's current address.
+// Any other address is intentional and is returned unchanged. memberlist retains a node's first
+// address for as long as it considers the node alive, and treats a second one as a conflict,
+// whereas the node's description can change.
 func (g *Gossip) whereNow(a memberlist.Address) memberlist.Address {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -52,8 +55,9 @@ func (g *Gossip) whereNow(a memberlist.Address) memberlist.Address {
 	return a
 }
 
-// dispute notes that a node was heard of at another address than memberlist's: it has started anew there, and memberlist takes its word only
-// when it has found out that nobody is left at the old one. So the old one is asked from now on.
+// dispute records that a node was seen at an address other than the one memberlist has on record,
+// which means that it restarted there. memberlist accepts the new address only after it finds the
+// old one dead, so packets go to the old one from now on.
 func (g *Gossip) dispute(node string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -63,7 +67,7 @@ func (g *Gossip) dispute(node string) {
 	}
 }
 
-// stray notes a member that has moved, for leaveOldPlaces.
+// noteMove records that a member has moved, for leaveOldPlaces.
 func (g *Gossip) noteMove(node, hostport string) {
 	host, _, err := net.SplitHostPort(hostport)
 	if err != nil {
@@ -76,7 +80,7 @@ func (g *Gossip) noteMove(node, hostport string) {
 	}
 }
 
-// MovedTo gives the members that have moved since it was asked last, with their new hosts.
+// MovedTo returns the members that have moved since the last call, with their new hosts.
 func (g *Gossip) MovedTo() map[string]string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -85,10 +89,11 @@ func (g *Gossip) MovedTo() map[string]string {
 	return moved
 }
 
-// udpTries is how often a packet is sent before a port counts as closed: a lost one is sent again by nobody else.
+// udpTries is how many packets are sent before a port counts as closed, since UDP does not
+// retransmit.
 const udpTries = 3
 
-// ReachUDP sends a packet to a member's port of gossip and waits for one back.
+// ReachUDP sends a packet to a member's gossip port and waits for a response.
 func (g *Gossip) ReachUDP(n *fsm.Node) error {
 	addr, err := net.ResolveUDPAddr("udp", n.Gossip)
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"slices"
 )
 
-// OwnAddresses lists the addresses under which other machines may reach this one, the likeliest first: a wired card before InfiniBand,
-// which not all machines have, and both before bridges and tunnels, which lead to containers and elsewhere. All but the last are likely.
+// OwnAddresses lists the addresses at which other machines may reach this one, likeliest first:
+// Ethernet before InfiniBand, which not all machines have, and both before bridges and tunnels,
+// which lead to containers and elsewhere. likely is the number of addresses before that last group.
 func OwnAddresses() (all []netip.Addr, likely int) {
 	cards, err := net.Interfaces()
 	if err != nil {
@@ -57,15 +58,15 @@ func addressesOf(card net.Interface) []netip.Addr {
 	return all
 }
 
-// Ranks of interfaces, from where other machines are to where they are not.
+// Interface ranks, from most to least likely to reach other machines.
 const (
 	wired     = iota
-	special   // of another kind than Ethernet, such as InfiniBand
-	pretended // that of a container or a virtual machine, or a bridge over a card
+	special   // not Ethernet, such as InfiniBand
+	pretended // of a container or VM, or a bridge over a NIC
 	elsewhere
 )
 
-// unlikely ranks an interface by what Linux tells of it; dir is /sys/class/net.
+// unlikely ranks an interface by its attributes in sysfs. dir is /sys/class/net.
 func unlikely(dir, name string) int {
 	is := func(parts ...string) bool {
 		_, err := os.Stat(filepath.Join(append([]string{dir}, parts...)...))

@@ -9,17 +9,19 @@ import (
 	"time"
 )
 
-// Place is where the others reach this node.
+// Place is the host at which the others reach this node.
 type Place struct {
-	Host string // an address, or the name that the user gave
-	// Told says that the host is the user's word, which counts also for a port that is bound to one address.
+	Host string // an IP address, or a user-specified name
+	// Told is set if the user specified the host. It then also applies to a port that is bound to a
+	// specific address.
 	Told bool
-	// Sure says that the host is certain: it was told, or packets to other machines leave from it. Else it is a guess, and the first
-	// address that a route speaks for replaces it.
+	// Sure is set if the host is certain: the user specified it, or it is the source address of
+	// packets to other machines. Otherwise it is a guess, and the first address that a route
+	// confirms replaces it.
 	Sure bool
 }
 
-// At gives host:port for the others of a port that is bound here.
+// At returns the host:port at which the others reach a locally bound port.
 func (p Place) At(bound string) string {
 	host, port, err := net.SplitHostPort(bound)
 	if err != nil || IsAddress(host) && !p.Told {
@@ -28,13 +30,13 @@ func (p Place) At(bound string) string {
 	return net.JoinHostPort(p.Host, port)
 }
 
-// IsAddress says whether a host is one address, and not all of a machine.
+// IsAddress reports whether host is a specific IP address rather than a wildcard or a name.
 func IsAddress(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return err == nil && !ip.IsUnspecified()
 }
 
-// Whereabouts keeps the place; it changes while the node runs.
+// Whereabouts holds the current Place, which can change while the node runs.
 type Whereabouts struct {
 	mu  sync.Mutex
 	now Place
@@ -52,16 +54,18 @@ func (w *Whereabouts) Set(p Place) {
 	w.now = p
 }
 
-// interfaces are what the kernel says of this machine's addresses.
+// interfaces holds the kernel's information about this machine's addresses.
 type interfaces struct {
-	own    []netip.Addr // those that others may reach, the likeliest first
-	likely int          // so many of them are of cards, and not of what programs have made
-	// toward and outward give the address from which packets to other members leave, and those to the rest of the world.
+	own    []netip.Addr // candidate addresses, likeliest first
+	likely int          // how many belong to NICs, not software devices
+	// toward and outward return the source address of packets to other members and to the rest of
+	// the world, respectively.
 	toward, outward func() netip.Addr
 }
 
-// choose gives the address for the others. The one that they know stays for as long as the machine has it: a VPN that comes up changes
-// routes, and not where this machine is. One that is gone stays until there is another, since it mostly comes back.
+// choose returns the address to advertise. The advertised address is retained as long as the
+// machine has it, because a VPN that comes up changes the routes but not where the machine is. A
+// lost address is retained until there is another, since it usually comes back.
 func (i interfaces) choose(now Place) Place {
 	was, _ := netip.ParseAddr(now.Host)
 	if now.Sure && slices.Contains(i.own, was) {
@@ -75,7 +79,7 @@ func (i interfaces) choose(now Place) Place {
 	switch {
 	case slices.Contains(i.own, was):
 		return now
-	case i.likely > 0: // a network without routes to anywhere
+	case i.likely > 0: // a network without any routes
 		return Place{Host: i.own[0].String()}
 	case was.IsValid() && !was.IsLoopback():
 		return now
@@ -85,26 +89,27 @@ func (i interfaces) choose(now Place) Place {
 	return Place{Host: "127.0.0.1"}
 }
 
-// FindPlace asks the kernel where the others reach this machine. now is what was believed until now, and toward gives the address from
-// which packets to other members leave.
+// FindPlace queries the kernel for the address at which the others reach this machine. now is the
+// Place in use so far, and toward returns the source address of packets to other members.
 func FindPlace(now Place, toward func() netip.Addr) Place {
 	own, likely := OwnAddresses()
 	return interfaces{own: own, likely: likely, outward: sourceOutward, toward: toward}.choose(now)
 }
 
-// likelyAddress is the address to name when nothing better is known.
+// likelyAddress returns the address to advertise when no better one is known.
 func likelyAddress() string {
 	return FindPlace(Place{}, func() netip.Addr { return netip.Addr{} }).Host
 }
 
-// towardTries and towardLimit bound what is asked for the way to the others: one may be known by a name that nobody resolves now.
+// towardTries and towardLimit bound the route lookups for other members, because a member may have
+// a name that does not currently resolve.
 const (
 	towardTries = 3
 	towardLimit = 500 * time.Millisecond
 )
 
-// SourceToward asks the kernel which address packets to other machines leave from: to the first of some that there is a way to. Nothing is
-// sent.
+// SourceToward queries the kernel for the source address of packets to the first routable one of
+// machines. It sends nothing.
 func SourceToward(ctx context.Context, machines []string) netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, towardLimit)
 	defer cancel()

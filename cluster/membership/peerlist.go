@@ -7,47 +7,48 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// PeerList tells the mesh which cluster this node belongs to and who its members are. Make it with NewRoster before the
-// mesh, give it to both the mesh and Open. Safe for concurrent use.
+// PeerList provides the mesh with this node's cluster and its members. Create it with NewPeerList
+// before the mesh, and pass it to both the mesh and cluster.Open. It is safe for concurrent use.
 type PeerList struct {
 	mu      sync.RWMutex
 	id      string
 	epoch   uint64
 	state   *fsm.State
-	servers func(node string) bool // whether the consensus has a node
+	servers func(node string) bool // whether a node is in raft's configuration
 	peers   map[string]bool
-	// met are the members that were met at another epoch.
+	// met holds the members that were seen at another epoch.
 	met  map[string]epochSeen
 	news chan struct{}
 }
 
 const (
-	// epochMemory is how long a member at an older epoch is remembered, epochPatience how long it has the time to stop by itself.
+	// epochMemory is how long a member at an older epoch is remembered. epochPatience is how long
+	// it has to stop on its own.
 	epochMemory, epochPatience = 30 * time.Second, 10 * time.Second
 )
 
-// epochSeen is a member at another epoch, and since when and until when it was met there.
+// epochSeen records a member's differing epoch, and when the member was first and last seen at it.
 type epochSeen struct {
 	epoch       uint64
 	first, last time.Time
 }
 
-// NewPeerList gives the peer list of a node that is in no cluster yet.
+// NewPeerList returns the peer list of a node that is not yet in a cluster.
 func NewPeerList() *PeerList {
 	return &PeerList{met: map[string]epochSeen{}, news: make(chan struct{})}
 }
 
-// Cluster gives the cluster's ID and epoch; the ID is empty while the node is in none.
+// Cluster returns the cluster's ID and epoch. The ID is empty while the node is in no cluster.
 func (r *PeerList) Cluster() (id string, epoch uint64) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.id, r.epoch
 }
 
-// IsMember says whether the node was admitted and not removed. The registry's word counts. But a node that was
-// away has an old one until it has caught up, and may not know its leader; so one
-// that the registry does not have is a member if the consensus has it, or if a member vouched for it when this node
-// joined or asked last.
+// IsMember reports whether the node was admitted and not removed. The registry is authoritative,
+// but after being offline this node has a stale one until it catches up, and may not know its
+// leader. A node missing from the registry is therefore a member if it is in raft's configuration,
+// or if a member listed it when this node joined or last requested the member list.
 func (r *PeerList) IsMember(node string) bool {
 	r.mu.RLock()
 	state, servers, vouched := r.state, r.servers, r.peers[node]
@@ -60,14 +61,14 @@ func (r *PeerList) IsMember(node string) bool {
 	return vouched || servers != nil && servers(node)
 }
 
-// Join says where the member's knowledge of members comes from.
+// Join sets the sources of membership information.
 func (r *PeerList) Join(state *fsm.State, servers func(node string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.state, r.servers = state, servers
 }
 
-// Set takes over what cluster.json says.
+// Set updates the list from the contents of cluster.json.
 func (r *PeerList) Set(f ClusterFile) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,14 +96,14 @@ func (r *PeerList) MetEpoch(node string, epoch uint64) {
 	}
 }
 
-// EpochNews gives a channel that is closed when a member is met at a newer epoch.
+// EpochNews returns a channel that is closed when a member is seen at a newer epoch.
 func (r *PeerList) EpochNews() <-chan struct{} {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.news
 }
 
-// Newer gives a member that was met at a newer epoch than this node's, "" if there is none.
+// Newer returns a member that was seen at a newer epoch than this node's, or "" if there is none.
 func (r *PeerList) Newer() string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -115,7 +116,8 @@ func (r *PeerList) Newer() string {
 	return newest
 }
 
-// Older lists the members that were met at an older epoch lately, and have gone on there although they had the time to stop.
+// Older lists the members that were recently seen at an older epoch and are still running although
+// they have had time to stop.
 func (r *PeerList) Older(now time.Time) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

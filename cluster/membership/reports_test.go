@@ -24,9 +24,9 @@ func TestOnlyNewsIsHeard(t *testing.T) {
 	say(KindState, 5, 9, "nine, late", now)
 	want("ten", 4*time.Second)
 	say(KindState, 5, 11, "eleven, by others, old", now.Add(-9*time.Second))
-	want("eleven, by others, old", 4*time.Second) // heard-age never grows by hearsay
+	want("eleven, by others, old", 4*time.Second) // a relayed report never increases the age
 	say(KindReport, 5, 12, "", now.Add(-time.Second))
-	want("eleven, by others, old", time.Second) // it lives; what it said stands
+	want("eleven, by others, old", time.Second) // it is alive; its last payload remains
 	say(KindState, 4, 99, "from an earlier life", now)
 	want("eleven, by others, old", time.Second)
 	say(KindReport, 4, 1, "its clock was set back", now)
@@ -67,7 +67,8 @@ func TestReplayedReportsAreNoSignOfLife(t *testing.T) {
 		{Kind: KindReport, Start: 4, Seq: 70, Applied: 1, Node: "n", Payload: []byte("before its restart")},
 		{Kind: KindState, Start: 5, Seq: 1, Applied: 2, Node: "n", Payload: []byte("free")},
 		{Kind: KindReport, Start: 5, Seq: 3, Applied: 4, Node: "n"},
-		{Kind: KindReport, Start: 5, Seq: 2, Applied: 3, Node: "n", Payload: []byte("busy")}, // overtaken, and still news
+		// Out of order, but the newest payload.
+		{Kind: KindReport, Start: 5, Seq: 2, Applied: 3, Node: "n", Payload: []byte("busy")},
 	}
 	for _, r := range recorded {
 		table.Hear(Heard{r, then})

@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// sourceOutward gives the address of the interface that the default route leads through, with IPv4 before IPv6. A VPN mostly has a table of
-// routes of its own, or two halves of the default; neither is looked at.
+// sourceOutward returns the address of the default route's interface, preferring IPv4 to IPv6. A
+// VPN usually has its own routing table, or two routes that each cover half of the default; both
+// are ignored.
 func sourceOutward() netip.Addr {
 	for _, family := range []int{syscall.AF_INET, syscall.AF_INET6} {
 		routes, err := syscall.NetlinkRIB(syscall.RTM_GETROUTE, family)
@@ -33,7 +34,7 @@ func sourceOutward() netip.Addr {
 	return netip.Addr{}
 }
 
-// defaultSource reads the kernel's list of routes.
+// defaultSource returns the default route's source address from a netlink dump of the routes.
 func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source netip.Addr) {
 	messages, err := syscall.ParseNetlinkMessage(list)
 	if err != nil {
@@ -42,7 +43,7 @@ func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source 
 	best := ^uint32(0)
 	for i := range messages {
 		m := &messages[i]
-		// Of a struct rtmsg: family, length of the destination, of the source, service, table.
+		// A struct rtmsg starts with: family, destination length, source length, TOS, table.
 		if m.Header.Type != syscall.RTM_NEWROUTE || len(m.Data) < syscall.SizeofRtMsg || m.Data[1] != 0 || m.Data[4] != syscall.RT_TABLE_MAIN {
 			continue
 		}
@@ -80,8 +81,9 @@ func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source 
 	return source
 }
 
-// AddressNews gives a channel that tells when addresses or routes of this machine have changed, until ctx ends; wait must be called then.
-// Where the kernel does not tell, nothing ever comes.
+// AddressNews returns a channel that signals changes to this machine's addresses or routes until
+// ctx is done. The caller must then call wait. If the kernel does not provide notifications, the
+// channel never fires.
 func AddressNews(ctx context.Context) (news <-chan struct{}, wait func()) {
 	told := make(chan struct{}, 1)
 	socket, err := listenForAddresses()
@@ -93,7 +95,7 @@ func AddressNews(ctx context.Context) (news <-chan struct{}, wait func()) {
 	reading.Go(func() {
 		defer socket.Close()
 		defer stop()
-		// What it says does not matter; when too much came at once, an error says so, and that is news, too.
+		// The content of a message is irrelevant. A buffer overflow error also signals a change.
 		for buffer := make([]byte, 1<<16); ; {
 			if _, err := socket.Read(buffer); err != nil && !errors.Is(err, syscall.ENOBUFS) {
 				return
@@ -107,7 +109,8 @@ func AddressNews(ctx context.Context) (news <-chan struct{}, wait func()) {
 	return told, reading.Wait
 }
 
-// Groups of the kernel's news, by bit: RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_IFADDR, RTNLGRP_IPV6_ROUTE.
+// Bitmask of the netlink multicast groups RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV4_ROUTE,
+// RTNLGRP_IPV6_IFADDR and RTNLGRP_IPV6_ROUTE.
 const addressGroups = 1<<(5-1) | 1<<(7-1) | 1<<(9-1) | 1<<(11-1)
 
 func listenForAddresses() (*os.File, error) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// route is one line of the kernel's table, as netlink gives it.
+// route is one entry of the kernel's routing table, as netlink returns it.
 type route struct {
-	bits, table byte // length of the destination; table of routes
+	bits, table byte // destination prefix length; routing table
 	card        uint32
 	metric      uint32
 	from        string // preferred source
@@ -29,7 +29,7 @@ func (r route) encode(family byte) []byte {
 	}
 	head := binary.NativeEndian.AppendUint32(nil, uint32(16+len(body)))
 	head = binary.NativeEndian.AppendUint16(head, syscall.RTM_NEWROUTE)
-	head = append(head, make([]byte, 10)...) // flags, sequence, process
+	head = append(head, make([]byte, 10)...) // flags, sequence number, port ID
 	return append(head, body...)
 }
 

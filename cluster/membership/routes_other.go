@@ -7,8 +7,8 @@ import (
 	"net/netip"
 )
 
-// sourceOutward needs Linux, on which nodes run.
+// sourceOutward is implemented only on Linux, where nodes run.
 func sourceOutward() netip.Addr { return netip.Addr{} }
 
-// AddressNews never tells anything here.
+// AddressNews never signals a change on this platform.
 func AddressNews(context.Context) (news <-chan struct{}, wait func()) { return nil, func() {} }

@@ -12,15 +12,16 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport carries memberlist's packets and streams. The library's own allocates 64 KiB for each packet that arrives, which was nearly all the
-// garbage of a resting node, and cannot be closed while nobody takes its packets.
+// transport carries memberlist's packets and streams. The library's own transport allocates 64 KiB
+// for each incoming packet, which would be nearly all the garbage of an idle node, and cannot be
+// closed while its packets are not being consumed.
 type transport struct {
 	tcp     *net.TCPListener
 	udp     *net.UDPConn
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	log     *slog.Logger
-	// now gives the address to use for the one that memberlist believes in; see Gossip.whereNow.
+	// now maps the address that memberlist has on record to the one to use; see Gossip.whereNow.
 	now func(memberlist.Address) memberlist.Address
 
 	closing   sync.Once
@@ -30,13 +31,15 @@ type transport struct {
 
 const (
 	maxPacket = 64 << 10
-	// socketBuffer takes the reports of all machines at once. The kernel gives less where it must.
+	// socketBuffer is large enough for simultaneous reports from all machines. The kernel may grant
+	// less.
 	socketBuffer = 2 << 20
-	// errorPause keeps a listener that fails, such as without free descriptors, from spinning.
+	// errorPause keeps a failing listener from spinning, for example when no file descriptors are
+	// free.
 	errorPause = 100 * time.Millisecond
 )
 
-// listen takes a port for TCP and UDP.
+// listen binds a port for TCP and UDP.
 func listen(ip net.IP, port int, log *slog.Logger) (*transport, error) {
 	tcp, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: port})
 	if err != nil {
@@ -46,12 +49,13 @@ func listen(ip net.IP, port int, log *slog.Logger) (*transport, error) {
 	if t.udp, err = net.ListenUDP("udp", &net.UDPAddr{IP: ip, Port: t.port()}); err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = t.udp.SetReadBuffer(socketBuffer) // the default will do otherwise
+	_ = t.udp.SetReadBuffer(socketBuffer) // the default size is acceptable
 	return t, nil
 }
 
-// serve passes on packets and streams; until then they wait in the kernel. Call it when memberlist knows its own node. memberlist starts to read
-// before that, and then ignores a claim that the node has left, or lists its own node as dead and never refutes anything again.
+// serve starts delivering packets and streams, which wait in the kernel until then. Call it once
+// memberlist knows its own node. memberlist starts reading before that, and would then ignore a
+// claim that the node has left, or list its own node as dead and never refute anything again.
 func (t *transport) serve() {
 	t.listening.Go(t.readPackets)
 	t.listening.Go(t.acceptStreams)
@@ -87,12 +91,12 @@ func (t *transport) acceptStreams() {
 		select {
 		case t.streams <- conn:
 		case <-t.closed:
-			_ = conn.Close() // nothing was said on it
+			_ = conn.Close() // nothing was sent on it
 		}
 	}
 }
 
-// pause waits after an error, and says whether to go on.
+// pause waits after an error and reports whether to continue.
 func (t *transport) pause(err error) bool {
 	select {
 	case <-t.closed:

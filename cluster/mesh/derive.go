@@ -7,7 +7,8 @@ import (
 	"fmt"
 )
 
-// Derive gives 32 secret bytes for a purpose, which follow from the node's key: whoever has the key has them, and no other file is to be kept.
+// Derive derives 32 secret bytes for a purpose from the node's key. Anyone who has the key can
+// derive them, so no other file needs to be stored.
 func (i *Identity) Derive(purpose string) ([]byte, error) {
 	key, err := x509.MarshalPKCS8PrivateKey(i.key)
 	if err != nil {

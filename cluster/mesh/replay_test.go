@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What was recorded on the way of a member's connection opens nothing when it comes a second time.
+// Replaying the recorded traffic of a member's connection does not open a connection.
 func TestARecordedConnectionIsRefused(t *testing.T) {
 	a, b := pair(t, "raft")
 	cable, err := net.Listen("tcp", "127.0.0.1:0")

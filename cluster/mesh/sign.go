@@ -11,8 +11,8 @@ import (
 	"fmt"
 )
 
-// Sign proves that this node has said a text. The purpose keeps what was said for one thing from being used for another. The public key is
-// part of the signature, so whoever knows the node's ID needs nothing else.
+// Sign signs text with this node's key. The purpose prevents a signature from being reused in
+// another context. The signature includes the public key, so a verifier needs only the node's ID.
 func (i *Identity) Sign(purpose, text string) ([]byte, error) {
 	spki, err := x509.MarshalPKIXPublicKey(i.key.Public())
 	if err != nil {
@@ -30,10 +30,11 @@ func (i *Identity) Sign(purpose, text string) ([]byte, error) {
 	return append(append([]byte{byte(len(spki))}, spki...), signature...), nil
 }
 
-// errSignature marks what no node has signed.
+// errSignature is returned for a signature that no node created.
 var errSignature = errors.New("the signature is not valid")
 
-// SignedBy gives the ID of the node that has signed a text for a purpose. Whether that node may say so is for the caller to know.
+// SignedBy returns the ID of the node that signed text for a purpose. The caller must check whether
+// that node is authorized.
 func SignedBy(purpose, text string, signature []byte) (id string, err error) {
 	if len(signature) == 0 || len(signature) <= 1+int(signature[0]) {
 		return "", errSignature
@@ -57,7 +58,8 @@ func SignedBy(purpose, text string, signature []byte) (id string, err error) {
 	return fingerprint(spki), nil
 }
 
-// signed is what is signed: TLS, for which the key also signs, never signs anything that begins so.
+// signed returns the message to sign. TLS, which uses the same key, never signs a message with this
+// prefix.
 func signed(purpose, text string) []byte {
 	return []byte("cvlab signature\x00" + purpose + "\x00" + text)
 }

@@ -7,20 +7,22 @@ import (
 	"syscall"
 )
 
-// Why Run ends a node that cannot rely on its disk: it would hold up the others, or say what it did not write.
+// Errors with which Run stops a node that cannot rely on its disk. Such a node would stall the
+// others, or acknowledge data that it did not write.
 var (
-	// ErrDisk is each of the following. The caller must end the process soon, and must not wait for what uses the disk.
+	// ErrDisk is wrapped by each of the following errors. The caller must exit the process soon,
+	// and must not wait for goroutines that use the disk.
 	ErrDisk = errors.New("this node is stopping, but running experiments continue")
-	// ErrDiskHangs: an operation does not end.
+	// ErrDiskHangs means that an operation does not complete.
 	ErrDiskHangs = fmt.Errorf("the disk is not responding: %w", ErrDisk)
-	// ErrDiskFull: a write found no room, and the reserve is used up.
+	// ErrDiskFull means that a write ran out of space and the reserve is used up.
 	ErrDiskFull = fmt.Errorf("the disk is full; free some space: %w", ErrDisk)
-	// ErrDiskFailed: a write failed for another reason.
+	// ErrDiskFailed means that a write failed for another reason.
 	ErrDiskFailed = fmt.Errorf("a disk write failed: %w", ErrDisk)
 )
 
-// noSpace says whether a write failed because the file system or the owner's share of it is full. bbolt has some of its
-// causes only as text.
+// noSpace reports whether a write failed because the file system is full or the owner's quota is
+// exceeded. bbolt includes some causes only as text.
 func noSpace(err error) bool {
 	if err == nil {
 		return false
@@ -33,7 +35,7 @@ func noSpace(err error) bool {
 	return false
 }
 
-// diskError names what the disk did not do.
+// diskError wraps a failed disk operation in ErrDiskFull or ErrDiskFailed.
 func diskError(doing, path string, err error) error {
 	kind := ErrDiskFailed
 	if noSpace(err) {
@@ -42,7 +44,8 @@ func diskError(doing, path string, err error) error {
 	return fmt.Errorf("%w: %s in %s: %w", kind, doing, path, err)
 }
 
-// openError names the disk where it is the reason that a store cannot be opened: then it may be tried again later.
+// openError returns a disk error if the disk is why a store cannot be opened, in which case opening
+// may be retried later.
 func openError(path string, err error) error {
 	if noSpace(err) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
 		return diskError("open the log", path, err)

@@ -20,7 +20,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 )
 
-// wornLog is a closed log with a history: entries of several pages, and some that were deleted.
+// wornLog creates a closed log with some history: entries that span several pages, and deleted
+// entries.
 func wornLog(t *testing.T) (path string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -38,7 +39,7 @@ func wornLog(t *testing.T) (path string) {
 	return filepath.Join(dir, logFile)
 }
 
-// contents is all that raft would read from a log, as text.
+// contents returns everything that raft would read from a log, as text.
 func contents(path string) (string, error) {
 	var b strings.Builder
 	s, err := surveyLog(context.Background(), path, true, func(l *raft.Log) {
@@ -72,7 +73,7 @@ func TestNoBitOfALogFlipsUnnoticed(t *testing.T) {
 		case err != nil:
 			found++
 		case now == whole:
-			harmless++ // in a free page, or behind the last value of one
+			harmless++ // in a free page, or after a page's last value
 		default:
 			t.Fatalf("bit %#x of byte %d changes what raft reads, and nothing notices", bit, at)
 		}
@@ -127,7 +128,7 @@ func FuzzWatermark(f *testing.F) {
 	})
 }
 
-// The last-index file is beside the log, on the same disk, and raft waits for it, too.
+// The last-index file is on the same disk as the log, and raft waits for it too.
 func TestALastIndexFileThatHangsIsNoticed(t *testing.T) {
 	l, err := Open(Options{Dir: t.TempDir(), Damaged: func(err error) { t.Error(err) }, MakeRoom: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -15,7 +15,7 @@ func TestAGapInTheLogIsDamageUnlessASnapshotCoversIt(t *testing.T) {
 		must(t, Create(dir, Beginning{Term: 1, Snapshot: raft.SnapshotMeta{Index: snapshot, Term: 1}, State: raft.SnapshotSink.Close}))
 		db, err := openStore(filepath.Join(dir, logFile))
 		must(t, err)
-		for _, index := range []uint64{1, 2, 30, 31} { // as older programs wrote them
+		for _, index := range []uint64{1, 2, 30, 31} { // as older binaries wrote them
 			entry := &raft.Log{Index: index, Term: 1}
 			entry.Extensions = addEntrySum(entry)
 			must(t, db.StoreLog(entry))

@@ -13,21 +13,22 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
-// How long the log may be checked before it is opened. A disk reads 100 MB/s or more and a log has tens of MB, so after an
-// unclean stop all of it is read. After a clean one, what takes longer than a second is left to the checks at every read.
+// Time limits for verifying the log before it is opened. A disk reads 100 MB/s or more and a log
+// has tens of MB, so after an unclean shutdown the whole log is read. After a clean one, anything
+// not verified within a second is left to the checks on every read.
 const (
 	surveyLimit      = 10 * time.Second
 	cleanSurveyLimit = time.Second
 )
 
-// inspection is what was found in a raft directory.
+// inspection is the result of inspecting a raft directory.
 type inspection struct {
 	log       logSurvey
 	snapshots snapshotSurvey
-	skipped   bool // the log was too large to be checked in time
+	skipped   bool // the log was too large to verify in time
 }
 
-// reach is the newest index that the directory knows.
+// reach returns the highest index in the directory's log or snapshots.
 func (i inspection) reach() uint64 {
 	if i.snapshots.best != nil {
 		return max(i.log.last, i.snapshots.best.Index)
@@ -35,10 +36,10 @@ func (i inspection) reach() uint64 {
 	return i.log.last
 }
 
-// lenient says whether snapshots may have been made by a version that wrote no checksums.
+// lenient reports whether snapshots may come from a version that wrote no checksums.
 func (i inspection) lenient() bool { return !i.log.adopted || i.log.from > 1 }
 
-// inspect checks a raft directory from end to end. Damage that does no harm gives a warning.
+// inspect verifies a whole raft directory. Harmless damage only logs a warning.
 func inspect(dir string, log *slog.Logger) (inspection, error) {
 	var found inspection
 	path := filepath.Join(dir, logFile)
@@ -60,7 +61,7 @@ func inspect(dir string, log *slog.Logger) (inspection, error) {
 	found.log, err = surveyLog(ctx, path, true, nil)
 	switch {
 	case errors.Is(err, errInUse):
-		found.skipped = true // opening it will say by whom
+		found.skipped = true // opening the log will report the conflict
 		return found, nil
 	case errors.Is(err, context.DeadlineExceeded):
 		found.skipped = true
@@ -79,7 +80,8 @@ func inspect(dir string, log *slog.Logger) (inspection, error) {
 	return found, found.connects(dir, last, marked)
 }
 
-// connects says whether log and snapshots reach each other, and reach as far as they did.
+// connects returns an error if there is a gap between the snapshots and the log, or if they end
+// earlier than they used to.
 func (i inspection) connects(dir string, last LastIndex, marked bool) error {
 	best := uint64(0)
 	if i.snapshots.best != nil {
@@ -100,7 +102,7 @@ func (i inspection) connects(dir string, last LastIndex, marked bool) error {
 	return nil
 }
 
-// reason names the damaged snapshots.
+// reason returns the error of the first damaged snapshot, or "".
 func (s snapshotSurvey) reason() string {
 	for _, name := range slices.Sorted(maps.Keys(s.bad)) {
 		return s.bad[name].Error()
@@ -108,7 +110,8 @@ func (s snapshotSurvey) reason() string {
 	return ""
 }
 
-// quarantine moves damaged snapshots that are not needed out of raft's way, where they can be looked at.
+// quarantine moves unneeded damaged snapshots out of raft's directory, to a place where they can be
+// examined.
 func (i inspection) quarantine(raftDir string, log *slog.Logger) error {
 	if i.skipped || len(i.snapshots.bad) == 0 {
 		return nil

@@ -14,8 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Release e41a3922 wrote new entries to a journal and moved them to raft.db later, so a node that
-// it did not stop cleanly has acknowledged entries there. The journal is only read now.
+// Release e41a3922 wrote new entries to a journal and moved them to raft.db later, so after an
+// unclean shutdown of that release the journal holds acknowledged entries. This version only reads
+// the journal.
 //
 // The file has a fixed size. It starts with an empty record, followed by one record per write:
 //
@@ -29,8 +30,8 @@ const (
 	recordHeader = markerSize + 4 + 4
 )
 
-// migrateJournal appends the journal's entries to db and removes the journal. It is idempotent.
-// The caller syncs the directory.
+// migrateJournal appends the journal's entries to db and removes the journal. It is idempotent. The
+// caller syncs the directory.
 func migrateJournal(db Store, dir string) error {
 	last, err := db.LastIndex()
 	if err != nil {
@@ -52,8 +53,8 @@ func migrateJournal(db Store, dir string) error {
 
 func recordSum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
-// readJournal returns the journal's entries after index last. With a DamageError it still returns
-// the intact ones.
+// readJournal returns the journal's entries after index last. It returns the intact ones even with
+// a DamageError.
 func readJournal(dir string, last uint64) ([]*raft.Log, error) {
 	path := filepath.Join(dir, journalName)
 	content, err := os.ReadFile(path)

@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// failer is what *testing.T and *rapid.T have in common.
+// failer is the common subset of *testing.T and *rapid.T.
 type failer interface {
 	Helper()
 	Fatal(args ...any)
@@ -63,8 +63,8 @@ func padJournal(start []byte) []byte {
 	return content
 }
 
-// journaledLog returns the directory of a killed release e41a3922 with ten entries, of which
-// raft.db has only the first.
+// journaledLog returns a directory as release e41a3922 leaves it when killed. It has ten entries,
+// of which only the first is in raft.db.
 func journaledLog(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -77,7 +77,7 @@ func journaledLog(t *testing.T) string {
 	return killed(t, dir, t.TempDir())
 }
 
-// killed copies the files of an open log, which is what kill -9 leaves.
+// killed copies the files of an open log, to simulate kill -9.
 func killed(t failer, dir, to string) string {
 	t.Helper()
 	must(t, os.CopyFS(to, os.DirFS(dir)))
@@ -136,7 +136,7 @@ func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
 	dir := journaledLog(t)
 	for _, c := range []struct {
 		story    string
-		entry    string // its content is changed
+		entry    string // the entry to corrupt
 		powerCut bool
 		refusal  string
 	}{
@@ -149,7 +149,7 @@ func TestOnlyTheNewestRecordMayBeTornByAPowerCut(t *testing.T) {
 			path := filepath.Join(dir, journalName)
 			content, err := os.ReadFile(path)
 			must(t, err, os.WriteFile(path, bytes.Replace(content, bytes.Repeat([]byte(c.entry), 20), make([]byte, 20), 1), 0o600))
-			if c.powerCut { // the last-index file says nothing then
+			if c.powerCut { // a power cut invalidates the last-index file
 				must(t, os.Remove(filepath.Join(dir, "watermark")))
 			}
 			saved, err := Salvage(t.Context(), dir)
@@ -189,7 +189,7 @@ func TestTheJournalIsMovedToRaftDB(t *testing.T) {
 	path := filepath.Join(dir, journalName)
 	content, err := os.ReadFile(path)
 	must(t, err)
-	for range 2 { // the second round is a start after a crash just before the removal
+	for range 2 { // round 2: a crash just before the removal
 		must(t, os.WriteFile(path, content, 0o600))
 		l, err := openDir(dir, true)
 		must(t, err)

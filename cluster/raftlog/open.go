@@ -20,34 +20,39 @@ import (
 
 const logFile = "raft.db"
 
-// Options say how to open the log of a node.
+// Options configures how a node's log is opened.
 type Options struct {
 	Dir string
-	// Member says that other nodes count on this log: it must be there, and hold what it held.
+	// Member indicates that other nodes rely on this log, so it must exist and must not have lost
+	// data.
 	Member bool
-	// Damaged is told when something damaged is read while raft runs. The call that met it never returns.
+	// Damaged is called when damaged data is read while raft is running. The call that hit the
+	// damage never returns.
 	Damaged func(error)
-	// MakeRoom frees space for a write that found none; false when nothing is left to free.
+	// MakeRoom frees space after a write ran out of it. It returns false if nothing is left to
+	// free.
 	MakeRoom func() bool
-	// Wrap puts something between the checks and the file; tests put faults there. Nil outside of tests.
+	// Wrap inserts a layer between the checks and the file, so that tests can inject faults. It is
+	// nil otherwise.
 	Wrap   func(Store) Store
 	Logger *slog.Logger
 }
 
-// Log is what raft keeps on disk: entries, term and vote, and snapshots, each behind a checksum.
+// Log is raft's persistent storage: entries, term and vote, and snapshots, each protected by a
+// checksum.
 type Log struct {
 	Entries   *ChecksummedLog
 	Snapshots raft.SnapshotStore
-	// Watch knows which operations are under way, and what has failed.
+	// Watch tracks the operations in progress and their failures.
 	Watch *WatchedLog
-	// Last remembers outside of the log how far it reaches.
+	// Last records the log's last index outside the log.
 	Last *LastIndexFile
 
 	db *raftboltdb.BoltStore
 }
 
-// Open checks everything in a raft directory before any library reads it, and opens it. The error is a DamageError if this
-// node must not go on from it.
+// Open verifies a raft directory before any library reads it, and then opens it. It returns a
+// DamageError if this node must not continue from that directory.
 func Open(o Options) (_ *Log, err error) {
 	if err := atomicfile.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", err)
@@ -57,7 +62,7 @@ func Open(o Options) (_ *Log, err error) {
 	}
 	found, err := inspect(o.Dir, o.Logger)
 	if errors.Is(err, ErrDamaged) && !o.Member {
-		// A start was cut short before anything was promised on this log.
+		// Startup was interrupted before anything in this log was acknowledged.
 		o.Logger.Warn("recreating an incomplete log", "error", err)
 		found, err = inspection{}, os.RemoveAll(o.Dir)
 		err = errors.Join(err, atomicfile.MkdirAll(o.Dir, 0o700))
@@ -66,7 +71,8 @@ func Open(o Options) (_ *Log, err error) {
 		return nil, err
 	}
 	path := filepath.Join(o.Dir, logFile)
-	// A member's log may be empty, if it never heard from a leader; but it is one that this program has made.
+	// A member's log may be empty if it never heard from a leader, but this binary must have
+	// created it.
 	if o.Member && found.reach() == 0 && !found.log.adopted && !found.skipped {
 		return nil, Damage(path, "", errors.New("it contains no data"))
 	}
@@ -112,13 +118,13 @@ func Open(o Options) (_ *Log, err error) {
 	if l.Entries, err = newChecksummedLog(l.Watch, path, l.Last, o.Damaged); err != nil {
 		return nil, errors.Join(err, l.Last.close())
 	}
-	// Three snapshots: the older ones and the trailing log stand in for a corrupt newest one.
+	// Retain three snapshots: the older ones and the trailing log can replace a corrupt newest one.
 	files, err := raft.NewFileSnapshotStoreWithLogger(o.Dir, 3, NewRaftLogger(o.Logger))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open snapshots: %w", err), l.Last.close())
 	}
-	// The libraries sync their files but not the names. A journal that came back after a power cut
-	// could also revive entries that were deleted since.
+	// The libraries sync their files but not the directory. A journal that reappeared after a power
+	// cut could also restore entries that were deleted since.
 	if err := atomicfile.SyncDir(o.Dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("open consensus log: %w", err), l.Last.close())
 	}
@@ -129,7 +135,8 @@ func Open(o Options) (_ *Log, err error) {
 // Flush makes the last-index file durable.
 func (l *Log) Flush() { l.Last.sync() }
 
-// Close closes the log. After damage its locks may be held for ever, and the process is about to end.
+// Close closes the log. It does nothing after damage, because the log's locks may then be held
+// forever and the process is about to exit.
 func (l *Log) Close() error {
 	if l.Entries.IsDead() {
 		return nil
@@ -137,7 +144,7 @@ func (l *Log) Close() error {
 	return errors.Join(l.db.Close(), l.Last.close())
 }
 
-// Exists says whether a raft directory holds a log.
+// Exists reports whether a raft directory holds a log.
 func Exists(dir string) (bool, error) {
 	_, err := os.Stat(filepath.Join(dir, logFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -150,11 +157,11 @@ func openStore(path string) (*raftboltdb.BoltStore, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,
 		BoltOptions: &bbolt.Options{
-			Timeout:        5 * time.Second, // a second daemon holds the lock: say so instead of waiting for ever
-			NoFreelistSync: true,            // else every commit rewrites a freelist that never shrinks
+			Timeout:        5 * time.Second, // fail if a second daemon holds the lock
+			NoFreelistSync: true,            // or each commit rewrites an ever-growing freelist
 			FreelistType:   bbolt.FreelistMapType,
 		},
-		NoSync: false, // what was acknowledged is on disk
+		NoSync: false, // acknowledged entries must be durable
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("open consensus log: another cvlab node uses %s; stop it first: %w", filepath.Dir(path), err)

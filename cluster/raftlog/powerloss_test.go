@@ -21,7 +21,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// poweredLog opens the log on a power-loss disk, and returns the moment from which it is a member's.
+// poweredLog opens the log on a power-loss disk, and returns the moment from which it counts as a
+// member's log.
 func poweredLog(t *testing.T, disk *powerloss.TestDisk) (*Log, powerloss.Moment) {
 	t.Helper()
 	l, err := openDir(filepath.Join(disk.Dir, "raft"), false)
@@ -94,7 +95,8 @@ func TestPowerLossAfterAnUnfinishedLogIsReplaced(t *testing.T) {
 	must(t, l.Close())
 }
 
-// The last clean stop has noted ten entries. That note must not outlive the deletion of some.
+// The last clean shutdown recorded ten entries. That record must not survive the deletion of some
+// of them.
 func TestPowerLossWhileEntriesAreOverwritten(t *testing.T) {
 	disk := powerloss.New(t)
 	l, _ := poweredLog(t, disk)
@@ -138,7 +140,7 @@ func installSnapshot(t *testing.T, l *Log, index uint64) (id string) {
 	return sink.ID()
 }
 
-// A follower receives a snapshot that reaches beyond its log, and then deletes the log.
+// A follower receives a snapshot that extends beyond its log, and then deletes the log.
 func TestPowerLossWhileASnapshotIsInstalled(t *testing.T) {
 	disk := powerloss.New(t)
 	l, _ := poweredLog(t, disk)
@@ -167,7 +169,8 @@ func TestPowerLossWhileAnUnfinishedSnapshotIsRemoved(t *testing.T) {
 	eachReboot(disk, 0, func(_ powerloss.Crash, l *Log) error { return hasLetters(l, 1, 3) })
 }
 
-// No power cut loses the journal's entries, or brings back those that were deleted after the move.
+// No power cut loses the journal's entries, or restores entries that were deleted after the
+// migration.
 func TestPowerLossWhileTheJournalIsMoved(t *testing.T) {
 	disk := powerloss.New(t)
 	killed(t, journaledLog(t), filepath.Join(disk.Dir, "raft"))

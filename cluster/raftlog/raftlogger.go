@@ -9,18 +9,19 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLog lets raft speak through slog. Raft reports ordinary life at INFO (each election, each peer), so its INFO
-// becomes DEBUG here and only warnings keep their rank.
+// raftLog forwards raft's log output to slog. Raft logs routine events at INFO (each election, each
+// peer), so its INFO becomes DEBUG, and only warnings and errors retain their level.
 type raftLog struct{ slog *slog.Logger }
 
 func NewRaftLogger(l *slog.Logger) hclog.Logger {
-	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off}) // it writes nothing itself
+	// Only the sink writes output.
+	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off})
 	log.RegisterSink(raftLog{l})
 	return log
 }
 
-// repeated are the beginnings of what raft says about a peer that is switched off, at ERROR, several times a second for as
-// long as it is off. Members and its own report say it once.
+// repeated reports whether msg is one that raft logs at ERROR several times a second for as long as
+// a peer is offline. The cluster's member status already reports that once.
 func repeated(msg string) bool {
 	for _, begin := range []string{
 		"failed to heartbeat to", "failed to appendEntries to", "failed to make request", "failed to contact",

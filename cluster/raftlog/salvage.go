@@ -14,21 +14,21 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
-// Salvaged is what can be read of a log that may be damaged.
+// Salvaged holds the readable parts of a log that may be damaged.
 type Salvaged struct {
-	// Snapshot is the newest one that is whole; nil if there is none.
+	// Snapshot is the newest intact snapshot, or nil if there is none.
 	Snapshot *raft.SnapshotMeta
-	// Entries are those that are whole, by index; some between them may be missing.
+	// Entries holds the intact entries by index. There may be gaps.
 	Entries map[uint64]*raft.Log
-	// Newest is the newest entry that the log has ever held, as far as that is known, Term the greatest term.
+	// Newest is the highest index that the log is known to have held, and Term is the highest term.
 	Newest, Term uint64
-	// Lost says in sentences what is damaged.
+	// Lost holds messages that describe the damage.
 	Lost []string
 
 	dir string
 }
 
-// Salvage reads all of a raft directory that can be read. It changes nothing.
+// Salvage reads all readable parts of a raft directory without modifying it.
 func Salvage(ctx context.Context, dir string) (*Salvaged, error) {
 	s := &Salvaged{Entries: map[uint64]*raft.Log{}, dir: dir}
 	path := filepath.Join(dir, logFile)
@@ -67,13 +67,13 @@ func Salvage(ctx context.Context, dir string) (*Salvaged, error) {
 	return s, nil
 }
 
-// OpenSnapshot gives the state in Snapshot.
+// OpenSnapshot opens the state stored in Snapshot.
 func (s *Salvaged) OpenSnapshot() (io.ReadCloser, error) {
 	names, err := snapshotNames(s.dir)
 	if err != nil {
 		return nil, err
 	}
-	files, err := snapshotFiles(s.dir, len(names)) // all are kept
+	files, err := snapshotFiles(s.dir, len(names)) // retain all snapshots
 	if err != nil {
 		return nil, err
 	}
@@ -85,16 +85,16 @@ func snapshotFiles(dir string, retain int) (*raft.FileSnapshotStore, error) {
 	return raft.NewFileSnapshotStoreWithLogger(dir, retain, NewRaftLogger(slog.New(slog.DiscardHandler)))
 }
 
-// Beginning is a log that begins with a snapshot.
+// Beginning describes a new log that starts with a snapshot.
 type Beginning struct {
-	// Term is beyond all that were seen, so that no vote of the past counts.
+	// Term is higher than any term seen, so that no earlier vote counts.
 	Term uint64
-	// Snapshot has Index, Term and Configuration of the snapshot; State writes its content.
+	// Snapshot holds the snapshot's Index, Term and Configuration. State writes its content.
 	Snapshot raft.SnapshotMeta
 	State    func(raft.SnapshotSink) error
 }
 
-// Create writes a new log into an empty directory, durably.
+// Create durably writes a new log into an empty directory.
 func Create(dir string, n Beginning) error {
 	store, err := openStore(filepath.Join(dir, logFile))
 	if err != nil {

@@ -14,12 +14,13 @@ func measure(dir string) (usage, error) {
 		return usage{}, fmt.Errorf("measure the disk of %s: %w", dir, err)
 	}
 	block := int64(st.Bsize)
-	// Files is 0 where files are not counted.
+	// Files is 0 on file systems that do not count inodes.
 	return usage{total: int64(st.Blocks) * block, free: int64(st.Bavail) * block, noFiles: st.Files > 0 && st.Ffree < fewInodes,
 		inMemory: st.Type == unix.TMPFS_MAGIC}, nil
 }
 
-// allocate takes blocks for a whole file; errors.ErrUnsupported where the file system cannot promise them.
+// allocate reserves blocks for a whole file. It returns errors.ErrUnsupported if the file system
+// cannot guarantee them.
 func allocate(f *os.File, size int64) error {
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); err != nil {
 		return err
@@ -29,10 +30,11 @@ func allocate(f *os.File, size int64) error {
 		return err
 	}
 	if st.Blocks*512 < size/2 {
-		return errors.ErrUnsupported // ZFS says yes and makes a hole
+		return errors.ErrUnsupported // ZFS reports success but creates a hole
 	}
 	return nil
 }
 
-// lockShared fails when somebody writes to a file. The lock goes with the file.
+// lockShared takes a shared lock, and fails if a writer has locked the file. Closing the file
+// releases the lock.
 func lockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) }

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// Nodes run on Linux. Elsewhere the command line has this package for its errors and its state, and none of this is called.
+// Nodes run only on Linux. On other platforms the CLI imports this package for its errors and state
+// types, and never calls these functions.
 
 func measure(string) (usage, error) { return usage{}, errors.ErrUnsupported }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// OpenFile reads cluster.json. A damaged one gives a DamageError, whose advice fits any file of the node.
+// OpenFile reads cluster.json. If it is damaged, openFile returns a DamageError whose advice
+// applies to any file of the node.
 func OpenFile(dir string) (*membership.FileStore, error) {
 	f, err := membership.ReadFile(dir)
 	if bad, is := errors.AsType[*membership.FileError](err); is {
@@ -19,7 +20,7 @@ func OpenFile(dir string) (*membership.FileStore, error) {
 	return f, err
 }
 
-// Founded says whether a data directory is part of a cluster, whole or not.
+// Founded reports whether a data directory is part of a cluster, intact or not.
 func Founded(dataDir string) (bool, error) {
 	for _, name := range []string{"cluster.json", "raft", recoveredDir} {
 		if there, err := exists(filepath.Join(dataDir, name)); err != nil || there {
@@ -29,7 +30,7 @@ func Founded(dataDir string) (bool, error) {
 	return false, nil
 }
 
-// exists says whether a file is there.
+// exists reports whether a file exists.
 func exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

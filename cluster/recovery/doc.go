@@ -2,6 +2,6 @@
 //
 // PlanRecovery and PlanRestore work on the data directory of a stopped node, and start a new
 // recovery epoch from its log or from a backup. Epochs runs inside a member: it detects a newer
-// epoch, and moves the node to the recovered cluster. SetAsideCluster makes joining another
-// cluster reversible.
+// epoch, and moves the node to the recovered cluster. SetAsideCluster makes joining another cluster
+// reversible.
 package recovery

@@ -36,11 +36,12 @@ func writeLogOf(t *testing.T, dir, cluster string) {
 }
 
 func textOf(path ...string) string {
-	text, _ := os.ReadFile(filepath.Join(path...)) // a missing file is empty
+	text, _ := os.ReadFile(filepath.Join(path...)) // a missing file reads as empty
 	return string(text)
 }
 
-// The votes of an old epoch must never meet the cluster.json of a new one, nor be missing without.
+// The votes of an old epoch must never be in place with the new epoch's cluster.json, and never be
+// missing with the old one.
 func TestPowerLossWhileMovingToARecoveredCluster(t *testing.T) {
 	disk := powerloss.New(t)
 	keys := [][]byte{make([]byte, membership.GossipKeySize)}

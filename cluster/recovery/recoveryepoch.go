@@ -23,21 +23,24 @@ import (
 )
 
 const (
-	// askEpochLimit is how long a leader that has just started waits with its first change for members that may know a newer epoch.
+	// askEpochLimit is how long a leader that has just started delays its first change to wait for
+	// members that may know a newer epoch.
 	askEpochLimit = 700 * time.Millisecond
-	// returnLimit is how long a node that has met a newer epoch asks to be taken in; it decides nothing meanwhile.
+	// returnLimit is how long a node that has seen a newer epoch keeps requesting admission. It
+	// makes no decisions meanwhile.
 	returnLimit, returnAgain = 15 * time.Second, 300 * time.Millisecond
-	// outdatedDir is the log of a node that is moving on to the recovered cluster.
+	// outdatedDir holds the old log of a node that is moving to the recovered cluster.
 	outdatedDir = "raft.outdated"
 )
 
-// ErrOutdated ends Run on a node whose cluster was recovered without it.
+// ErrOutdated is returned by Run on a node whose cluster was recovered without it.
 var ErrOutdated = errors.New("the cluster was recovered without this node; to join as a new node: cvlab join PEER --as-new")
 
-// ErrMovesOn ends Run on a node whose cluster was recovered elsewhere and has taken it in: open it again, and it goes on there.
+// ErrMovesOn is returned by Run when the node's cluster was recovered elsewhere and has admitted
+// the node. Open the member again to continue in that cluster.
 var ErrMovesOn = errors.New("the cluster was recovered on another machine, and this node is rejoining it")
 
-// Epochs is what a member has to do with members that are at another epoch.
+// Epochs handles members that are at a different epoch.
 type Epochs struct {
 	ID       string
 	Dir      string // the data directory
@@ -49,15 +52,15 @@ type Epochs struct {
 	Locator  *discovery.Locator
 	Contacts *discovery.Contacts
 	Stop     func() // makes the member reject further changes
-	// Checked is closed when the members that answer at a start know no newer epoch.
+	// Checked is closed if none of the members that respond at startup knows a newer epoch.
 	Checked chan<- struct{}
 	// JustJoined must be set before AskEpochs if this process has just joined the cluster.
 	JustJoined bool
 
 	mu      sync.Mutex
-	leaving bool                // a newer epoch was met
-	taken   *joinproto.Response // the recovered cluster takes this node in
-	refused map[string]int      // nodes that were not taken in, with how many changes they have that are not here
+	leaving bool                // a newer epoch was seen
+	taken   *joinproto.Response // set once the recovered cluster admits this node
+	refused map[string]int      // per rejected node, its changes missing here
 }
 
 func (e *Epochs) leave() {
@@ -86,7 +89,7 @@ func (e *Epochs) TakenIn() *joinproto.Response {
 	return e.taken
 }
 
-// note keeps the answer that a returning node got.
+// note records the outcome of a returning node's request.
 func (e *Epochs) note(node string, lacks int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -98,10 +101,11 @@ func (e *Epochs) note(node string, lacks int) {
 	}
 }
 
-// AskEpochs looks, once after a start, whether a member knows a newer epoch. All machines of an old majority may have been switched on
-// together, and would start work before they meet the recovered cluster. The mesh tells the peer list what the others say of themselves.
+// AskEpochs checks once after startup whether any member knows a newer epoch. All machines of an
+// old quorum may have been powered on together, and would start work before they meet the recovered
+// cluster. The mesh passes the epochs that the others report to the peer list.
 func (e *Epochs) AskEpochs(ctx context.Context) error {
-	if e.JustJoined { // the leader that admitted it has asked
+	if e.JustJoined { // the admitting leader has already checked
 		close(e.Checked)
 		return nil
 	}
@@ -122,7 +126,7 @@ func (e *Epochs) AskEpochs(ctx context.Context) error {
 	return nil
 }
 
-// WatchEpoch ends the member when it meets a member that is at a newer epoch.
+// WatchEpoch stops the member when it sees a member at a newer epoch.
 func (e *Epochs) WatchEpoch(ctx context.Context) error {
 	for {
 		news := e.Peers.EpochNews()
@@ -137,8 +141,9 @@ func (e *Epochs) WatchEpoch(ctx context.Context) error {
 	}
 }
 
-// leaveEpoch stops deciding at once, and then finds out whether this node can go on in the recovered cluster. It can if all that people have
-// done here is known there: what else its log has, such as elections and starts, is settled between node and cluster.
+// leaveEpoch stops making decisions immediately, and then determines whether this node can continue
+// in the recovered cluster. It can if all user changes made here are known there. The rest of its
+// log, such as elections and starts, is reconciled between the node and the cluster.
 func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 	e.leave()
 	e.Stop()
@@ -166,7 +171,8 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 	}
 }
 
-// askToReturn falls back to the question that older programs know; they take nobody in.
+// askToReturn sends opReturn, and falls back to the request that older binaries understand. Those
+// never admit a returning node.
 func (e *Epochs) askToReturn(ctx context.Context, id string) (joinproto.Response, error) {
 	a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, Deeds: deeds(e.State.View())})
 	if err == nil {
@@ -178,7 +184,8 @@ func (e *Epochs) askToReturn(ctx context.Context, id string) (joinproto.Response
 	return joinproto.Response{}, err
 }
 
-// leftBehind says that this node cannot go on in the recovered cluster by itself, and how it can.
+// leftBehind returns an error that explains that this node cannot continue in the recovered cluster
+// automatically, and what the user can do.
 func (e *Epochs) leftBehind(id string, a joinproto.Response) error {
 	peer := e.Locator.JoinAddress(id)
 	if len(a.Lacks) == 0 {
@@ -193,10 +200,12 @@ func (e *Epochs) leftBehind(id string, a joinproto.Response) error {
 	return message.Err("cluster.left_behind", "node", e.Locator.NameOf(id), "peer", peer, "count", len(a.Lacks), "changes", lost).Because(ErrOutdated)
 }
 
-// maxDeeds bounds what a returning node asks about. Those of before the recovery are known, and they are asked newest first.
+// maxDeeds limits how many changes a returning node sends for checking. It sends the newest first,
+// and those from before the recovery are known anyway.
 const maxDeeds = 500
 
-// deeds gives the newest changes that people would miss. Sign-ins, tokens and machines that joined are none: they are made again.
+// deeds returns the newest changes that users would miss if they were lost. Sign-ins, tokens and
+// machine joins are excluded, because they can be repeated.
 func deeds(v fsm.View) []joinproto.Deed {
 	var all []joinproto.Deed
 	for line := range v.Audit(0) {
@@ -215,7 +224,8 @@ func deeds(v fsm.View) []joinproto.Deed {
 	return all
 }
 
-// knows says whether the state has a change, or are so far beyond it that its line is forgotten.
+// knows reports whether the state contains a change, or has advanced so far that the change's audit
+// line was dropped.
 func knows(v fsm.View, d joinproto.Deed) bool {
 	for line := range v.Audit(d.Index + 1) {
 		if !line.Refused {
@@ -225,7 +235,7 @@ func knows(v fsm.View, d joinproto.Deed) bool {
 	return true
 }
 
-// TakeBack answers opReturn to a member that missed the recovery.
+// TakeBack serves opReturn for a member that missed the recovery.
 func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Response {
 	v := e.State.View()
 	n := v.Node(caller)
@@ -251,7 +261,8 @@ func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Respo
 	return a
 }
 
-// Problems names the members that are not part of the recovered cluster, with the way out.
+// Problems names the members that are not part of the recovered cluster, and explains how to fix
+// that.
 func (e *Epochs) Problems(now time.Time) []message.Message {
 	var all []message.Message
 	if old := e.Peers.Older(now); len(old) > 0 {
@@ -270,8 +281,9 @@ func (e *Epochs) Problems(now time.Time) []message.Message {
 	return all
 }
 
-// MoveOn makes a closed member's directory one of the recovered cluster. The old log is set aside: votes and entries of the old epoch mean
-// nothing there. A crash at any moment is settled by finishMove.
+// MoveOn converts a closed member's directory to the recovered cluster. The old log is set aside,
+// because votes and entries of the old epoch are meaningless there. finishMove recovers from a
+// crash at any point.
 func (e *Epochs) MoveOn(a joinproto.Response) error {
 	old := filepath.Join(e.Dir, outdatedDir)
 	err := errors.Join(os.RemoveAll(old), atomicfile.Rename(consensus.Dir(e.Dir), old))
@@ -288,7 +300,7 @@ func (e *Epochs) MoveOn(a joinproto.Response) error {
 	return ErrMovesOn
 }
 
-// FinishMove puts the old log where files are kept that nothing needs, or brings it back if cluster.json is still the old one.
+// FinishMove quarantines the old log, or restores it if cluster.json is still the old one.
 func FinishMove(dir string, f membership.ClusterFile, now time.Time) error {
 	from, to := filepath.Join(dir, outdatedDir), filepath.Join(dir, "raft")
 	if there, err := exists(from); err != nil || !there {
@@ -301,7 +313,8 @@ func FinishMove(dir string, f membership.ClusterFile, now time.Time) error {
 	return err
 }
 
-// CatchEpoch takes over the epoch of the state, should a recovery have ended just before it wrote cluster.json.
+// CatchEpoch adopts the epoch of the replicated state, in case a recovery was interrupted just
+// before it wrote cluster.json.
 func (e *Epochs) CatchEpoch() error {
 	_, _, epoch := e.State.View().Cluster()
 	if epoch <= mesh.NthEpoch(e.File.Get().Epoch) {

@@ -1,6 +1,7 @@
-// Package runs has the words in which the parts of a node speak of what runs have written: output, files, metrics and checkpoints.
-// Package archive reads them on any machine, wherever they lie. The words are apart from it because the command line, which also runs
-// on macOS and Windows, has them too.
+// Package runs defines the types that a node's components use for the data that runs write: output,
+// files, metrics and checkpoints. Package archive reads that data from any machine, wherever it is
+// stored. The types are separate because the CLI, which also runs on macOS and Windows, uses them
+// too.
 package runs
 
 import (
@@ -11,30 +12,32 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Ref names the files that one machine has of one attempt.
+// Ref identifies the files of one attempt on one machine.
 type Ref struct {
 	Token      fsm.Token `json:"token"`
 	Experiment uint64    `json:"experiment"`
-	Attempt    int       `json:"attempt"` // 1, 2, 3 …
+	Attempt    int       `json:"attempt"` // starts at 1
 	Node       string    `json:"node"`    // ID of the machine that runs or ran it
 }
 
-// Of gives the files of an attempt; of a gang, those of rank 0.
+// Of returns the Ref of an attempt's files. For a gang, those are the files of rank 0.
 func Of(a *fsm.Attempt) Ref {
 	return Ref{Token: a.Token, Experiment: a.Experiment, Attempt: a.Number, Node: a.Node}
 }
 
-// OfRank gives the files that one machine of a gang has.
+// OfRank returns the Ref of the files on one machine of a gang.
 func OfRank(a *fsm.Attempt, rank int) Ref {
 	r := Of(a)
 	r.Node = a.Parts()[rank].Node
 	return r
 }
 
-// Records is the directory, within a run's files, of what cvlab itself has written about it. A run cannot put anything there.
+// Records is the directory, among a run's files, that holds cvlab's own records of the run. A run
+// cannot write there.
 const Records = ".cvlab"
 
-// TokenFile is the file in a run's directory with the token of its program. It is neither shown nor copied.
+// TokenFile is the file in a run's directory that holds its program's token. It is neither shown
+// nor copied.
 const TokenFile = ".cvlab-token"
 
 // Output is the path of what the run has printed.
@@ -42,26 +45,27 @@ const Output = Records + "/out.log"
 
 // File is one file of a run.
 type File struct {
-	Path     string    `json:"path"` // with slashes, below the run directory, or below Records
+	Path     string    `json:"path"` // slash-separated; in the run directory or Records
 	Size     int64     `json:"size"` // in bytes
 	Modified time.Time `json:"modified"`
-	// Final says that the run has ended and this is all there will ever be.
+	// Final reports whether the run has finished and the file is complete.
 	Final bool `json:"final"`
 }
 
-// Page is a part of the files of a run, sorted by the parts of their paths, the output before all. It may be short, even empty, and
-// others follow.
+// Page is a part of a run's file listing, sorted by path component with the output first. It may be
+// short or even empty although more pages follow.
 type Page struct {
 	Files []File
-	// Omitted counts what is not kept or shown: links, pipes, devices, names that are no text, and what lies too deep.
+	// Omitted counts the entries that are neither stored nor shown: links, pipes, devices, names
+	// that are not valid text, and paths that are too deep.
 	Omitted int
-	Next    string // where the next page begins; empty after the last
-	// Source is the ID of the machine whose files these are: the run's own, or one that has a copy.
+	Next    string // cursor of the next page; empty after the last
+	// Source is the ID of the machine that listed the files: the run's own, or one that has a copy.
 	Source string
 }
 
-// Reader is an open file of a run. Its size is that at the time of opening, also while the file grows; when the file shrinks or is
-// replaced, reading ends with an error, or early.
+// Reader is an open file of a run. Its size is fixed when it is opened, even if the file grows. If
+// the file shrinks or is replaced, reading fails or ends early.
 type Reader struct {
 	File
 	// Version changes whenever the file does.
@@ -69,17 +73,18 @@ type Reader struct {
 	Content
 }
 
-// Content is what a Reader reads.
+// Content provides the bytes of a Reader.
 type Content interface {
 	io.ReadSeekCloser
 	io.ReaderAt
 }
 
-// Part says which bytes of a file are wanted.
+// Part specifies which bytes of a file to read.
 type Part struct {
-	From int64 // bytes from the start; negative counts from the end
-	Most int   // bytes to give at most
-	// Wait asks to block until there is something at From, the run has ended, or about 10 s have passed.
+	From int64 // offset; negative counts from the end
+	Most int   // maximum number of bytes to return
+	// Wait blocks the read until there is data at From, the run has finished, or about 10 s have
+	// passed.
 	Wait bool
 }
 
@@ -88,17 +93,19 @@ type Chunk struct {
 	Data []byte
 	From int64 // offset of the first byte of Data
 	Next int64 // offset after the last byte of Data
-	Size int64 // of the file now
-	// Ended says that nothing more will be written: Size is final.
+	Size int64 // current size of the file
+	// Ended reports whether writing has finished, so that Size is final.
 	Ended bool
-	// Incomplete says that the end of the file may be missing: it was read from a copy, and the machine that has all of it does not answer.
+	// Incomplete reports whether the end of the file may be missing, because it was read from a
+	// copy and the machine with the complete file is unreachable.
 	Incomplete bool
 }
 
-// What cannot be found wraps fs.ErrNotExist.
+// Errors for missing files wrap fs.ErrNotExist.
 var (
-	// ErrNotRegular is wrapped by errors about what a run may have put in the place of a file.
+	// ErrNotRegular is wrapped by errors for a path at which a run has put something other than a
+	// regular file.
 	ErrNotRegular = message.Err("api.not_regular_file")
-	// ErrChanged is wrapped when a file was written to or replaced while it was read.
+	// ErrChanged is wrapped by errors for a file that was modified or replaced while it was read.
 	ErrChanged = message.Err("api.file_changed")
 )

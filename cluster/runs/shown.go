@@ -6,15 +6,17 @@ import (
 	"sync"
 )
 
-// escapes are what terminals take as commands: colours, titles, links.
+// escapes matches terminal escape sequences, such as colors, titles and links.
 var escapes = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?|[ -/]*[0-~])`)
 })
 
-// LongLine is how much of a line is looked at, from its end: progress bars write megabytes into one.
+// LongLine is how many bytes at the end of a line are examined. Progress bars write megabytes into
+// one line.
 const LongLine = 64 << 10
 
-// ShownLine is what a terminal would show of a line in the end. The pages follow the same rule (ui/src/log/line.ts).
+// ShownLine returns the text that a terminal would finally display for a line. The web UI follows
+// the same rule (ui/src/log/line.ts).
 func ShownLine(line []byte) []byte {
 	line = line[max(0, len(line)-LongLine):]
 	line = withoutEscapes(line)
@@ -28,7 +30,8 @@ func ShownLine(line []byte) []byte {
 	return line
 }
 
-// withoutEscapes leaves out escapes. Colours, which long output is full of, are found without the expression: it is ten times slower.
+// withoutEscapes removes escape sequences. Color codes, which are frequent in long output, are
+// matched without the regular expression, because it is ten times slower.
 func withoutEscapes(line []byte) []byte {
 	at := bytes.IndexByte(line, 0x1b)
 	if at < 0 {

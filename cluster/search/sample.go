@@ -1,5 +1,6 @@
-// Package search has the two decisions of a search: which values a trial gets, and whether it is stopped early. Both are functions of the
-// replicated state and the search's seed, so every machine comes to the same answer.
+// Package search makes the two decisions of a search: which values a trial gets, and whether it is
+// stopped early. Both are functions of the replicated state and the search's seed, so every machine
+// reaches the same result.
 package search
 
 import (
@@ -15,18 +16,20 @@ import (
 type Sampler struct {
 	search *fsm.Search
 	goal   fsm.Goal
-	// tried are the trials that have values; rated is how many of them have a score or have failed.
+	// tried holds the trials that have values. rated is how many of them have a score or have
+	// failed.
 	tried []tried
 	rated int
 }
 
-// tried is a trial with its best value so far, NaN without one.
+// tried is a trial with its best score so far, or NaN if it has none.
 type tried struct {
 	point fsm.Point
 	score float64
 }
 
-// NewSampler reads what the trials of a batch have reached. The batch need not be stored, as that of a preview is not.
+// NewSampler returns a Sampler with the results of a sweep's trials so far. The sweep need not be
+// stored, as in a preview.
 func NewSampler(v fsm.View, b *fsm.Batch) *Sampler {
 	metric, goal := v.Objective(b)
 	s := &Sampler{search: b.Spec.Search, goal: goal}
@@ -46,7 +49,8 @@ func (s *Sampler) note(p fsm.Point, score float64, failed bool) {
 	}
 }
 
-// RandomTrials is how many of the first trials of a search get random values, whatever the others reach.
+// RandomTrials returns how many of a search's first trials get random values, regardless of other
+// trials' results.
 func RandomTrials(s *fsm.Search) int {
 	if s.Method == fsm.SearchRandom {
 		return s.Trials
@@ -54,10 +58,12 @@ func RandomTrials(s *fsm.Search) int {
 	return min(s.Trials, 10, max(4, s.Trials/4))
 }
 
-// redraws is how often values that another trial has are drawn again, first by the model and then at random.
+// redraws is how many times values that duplicate another trial's are redrawn, first from the model
+// and then at random.
 const redraws = 20
 
-// Next chooses the values of the trial with an ordinal, and remembers them for the following calls. No two trials get the same ones.
+// Next chooses the values for the trial with the given ordinal, and records them for later calls.
+// No two trials get the same values.
 func (s *Sampler) Next(ordinal int) fsm.Point {
 	dice := rand.New(rand.NewPCG(*s.search.Seed, uint64(ordinal)))
 	var model *model
@@ -81,7 +87,8 @@ func (s *Sampler) taken(p fsm.Point) bool {
 	return slices.ContainsFunc(s.tried, func(t tried) bool { return slices.Equal(t.point, p) })
 }
 
-// nextFree counts on from a point to the first combination that no trial has. Chance hardly finds the last ones of a small space.
+// nextFree enumerates combinations from p to the first one that no trial has. Random draws rarely
+// find the last free ones in a small space.
 func (s *Sampler) nextFree(p fsm.Point) fsm.Point {
 	if math.IsInf(s.search.Size(), 1) || !s.taken(p) {
 		return p

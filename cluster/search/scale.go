@@ -7,9 +7,11 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Values are drawn and modelled between 0 and 1. This file maps that to a range and back.
+// Values are drawn and modeled in the unit interval [0, 1]. This file maps between that interval
+// and a range.
 
-// ends gives the interval that 0 to 1 stands for. Half a step is added on each side, so that the ends are as likely as their neighbours.
+// ends returns the interval that the unit interval maps to. Half a step is added on each side, so
+// that the endpoints are as likely as their neighbors.
 func ends(r *fsm.Range) (low, high float64) {
 	low, high = r.Min, r.Max
 	if r.Step > 0 {
@@ -21,19 +23,20 @@ func ends(r *fsm.Range) (low, high float64) {
 	return low, high
 }
 
-// toUnit gives the place of a number in its range.
+// toUnit maps a number in a range to the unit interval.
 func toUnit(r *fsm.Range, x float64) float64 {
 	low, high := ends(r)
 	if r.Log {
 		x = math.Log(x)
 	}
-	if high <= low { // the ends differ only in their last digits
+	if high <= low { // the bounds differ only in their last digits
 		return 0.5
 	}
 	return min(1, max(0, (x-low)/(high-low)))
 }
 
-// fromUnit gives the value at a place of a range. A fraction has only the digits that make a difference, since it appears in names and tables.
+// fromUnit maps a point in the unit interval to a value in the range. A fraction is rounded to the
+// digits that matter, since it appears in names and tables.
 func fromUnit(r *fsm.Range, u float64) float64 {
 	if len(r.Choices) > 0 {
 		return min(math.Floor(u*r.Size()), r.Size()-1)
@@ -54,7 +57,7 @@ func fromUnit(r *fsm.Range, u float64) float64 {
 	return min(max(r.Min, x), r.Max)
 }
 
-// indexOf gives the number of the step that is nearest to a value, or the index of a choice.
+// indexOf returns the index of the step nearest to a value, or the index of a choice.
 func indexOf(r *fsm.Range, x float64) float64 {
 	if len(r.Choices) > 0 {
 		return x
@@ -62,24 +65,27 @@ func indexOf(r *fsm.Range, x float64) float64 {
 	return math.Round((x - r.Min) / r.Step)
 }
 
-// valueAt is the reverse of indexOf.
+// valueAt is the inverse of indexOf.
 func valueAt(r *fsm.Range, index float64) float64 {
 	if len(r.Choices) > 0 {
 		return index
 	}
 	x := r.Min + index*r.Step
 	if !r.Integer {
-		// Without this, three steps of 0.1 are 0.30000000000000004, and three from -0.3 are not 0.
+		// Without rounding, three steps of 0.1 yield 0.30000000000000004, and three from -0.3 do
+		// not yield 0.
 		decimals := 14 - int(math.Floor(math.Log10(max(math.Abs(r.Min), math.Abs(r.Max)))))
-		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'f', max(0, decimals), 64), 64) // what was just written can be read
+		// FormatFloat's output always parses.
+		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'f', max(0, decimals), 64), 64)
 	}
 	if x == 0 {
-		return min(max(r.Min, 0), r.Max) // not -0
+		return min(max(r.Min, 0), r.Max) // avoid -0
 	}
 	return min(max(r.Min, x), r.Max)
 }
 
 func rounded(x float64, digits int) float64 {
-	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', digits, 64), 64) // what was just written can be read
+	// FormatFloat's output always parses.
+	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', digits, 64), 64)
 	return x
 }

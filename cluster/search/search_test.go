@@ -14,7 +14,7 @@ import (
 
 func choices(n int) []json.RawMessage { return make([]json.RawMessage, n) }
 
-// explore runs a search over a function, one trial after the other.
+// explore runs a search over a function, one trial at a time.
 func explore(s fsm.Search, seed uint64, score func(fsm.Point) float64) []tried {
 	s.Seed = &seed
 	sampler := &Sampler{search: &s, goal: fsm.Min}
@@ -30,7 +30,7 @@ func bowl(method fsm.SearchMethod) (fsm.Search, func(fsm.Point) float64) {
 	s := fsm.Search{Method: method, Trials: 40, Ranges: []fsm.Range{{Min: 1e-6, Max: 1, Log: true}, {Min: 0, Max: 1}, {Choices: choices(3)}}}
 	return s, func(p fsm.Point) float64 {
 		if p[0] > 0.3 {
-			return math.NaN() // it diverges
+			return math.NaN() // the trial diverges
 		}
 		x, y := math.Log10(p[0])+2, p[1]-0.2
 		return x*x + 10*y*y + math.Abs(p[2]-1)

@@ -9,11 +9,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// fewestCompared is how many trials must have reached a check before one of them is stopped there.
+// fewestCompared is how many trials must have reached a check before any of them is stopped there.
 const fewestCompared = 3
 
-// CheckAt gives the number of values of the metric after which a trial reaches the check with an index. Values are counted instead of steps,
-// because trials with different batch sizes count steps differently.
+// CheckAt returns the number of metric values after which a trial reaches the check with the given
+// index. It counts values instead of steps, because trials with different batch sizes count steps
+// differently.
 func CheckAt(s *fsm.Search, index int) float64 {
 	if s.Stop == fsm.StopHalving {
 		return float64(s.FirstCheck) * math.Pow(float64(s.Factor), float64(index))
@@ -21,7 +22,8 @@ func CheckAt(s *fsm.Search, index int) float64 {
 	return float64(s.FirstCheck) * float64(index+1)
 }
 
-// Reached gives the number of checks that a trial has reached with so many values of the metric.
+// Reached returns the number of checks that a trial has reached with the given number of metric
+// values.
 func Reached(s *fsm.Search, values uint64) int {
 	n := 0
 	for s.Stop != "" && s.FirstCheck > 0 && n < fsm.MaxChecks && CheckAt(s, n) <= float64(values) {
@@ -30,7 +32,7 @@ func Reached(s *fsm.Search, values uint64) int {
 	return n
 }
 
-// Others gives the scores that the other trials of a batch had at the check with an index.
+// Others returns the scores that a sweep's other trials had at the check with the given index.
 func Others(v fsm.View, b *fsm.Batch, trial uint64, index int) []float64 {
 	var scores []float64
 	for ordinal := range b.Spec.Search.Points {
@@ -41,7 +43,8 @@ func Others(v fsm.View, b *fsm.Batch, trial uint64, index int) []float64 {
 	return scores
 }
 
-// Judge says why a trial is stopped at a check where the others had these scores; the zero Message lets it go on. A tie goes on.
+// Judge returns the reason to stop a trial at a check where the other trials had the given scores,
+// or the zero Message if it continues. A tied trial continues.
 func Judge(s *fsm.Search, at fsm.Check, others []float64) message.Message {
 	own, step := float64(at.Best), strconv.FormatFloat(float64(at.Step), 'f', -1, 64)
 	others = slices.SortedFunc(slices.Values(others), func(a, b float64) int { return compare(s.Goal, a, b) })
@@ -69,7 +72,8 @@ func Judge(s *fsm.Search, at fsm.Check, others []float64) message.Message {
 	return message.Message{}
 }
 
-// apart writes two different numbers with four digits, or with as many as tell them apart.
+// apart formats two different numbers with four significant digits, or as many as are needed to
+// distinguish them.
 func apart(a, b float64) (first, second string) {
 	for digits := 4; digits <= 17 && first == second; digits++ {
 		first, second = strconv.FormatFloat(a, 'g', digits, 64), strconv.FormatFloat(b, 'g', digits, 64)

@@ -11,10 +11,12 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// model is the tree-structured Parzen estimator of Bergstra et al. (2011). For each range it has one density of the good trials' values and
-// one of all others'. Candidates are drawn from the first, and the one with the best ratio of both is taken.
+// model is the tree-structured Parzen estimator of Bergstra et al. (2011). For each range it has
+// one density for the good trials' values and one for all others. Candidates are drawn from the
+// first, and the one with the best ratio of the two densities is chosen.
 //
-// goptuna fits the densities. Its tpe.Sampler is not used, because it draws from the global random source: a seed would not fix its values.
+// goptuna fits the densities. Its tpe.Sampler is not used because it draws from the global random
+// source, so a seed would not make its values reproducible.
 type model struct {
 	ranges     []fsm.Range
 	good, rest []density
@@ -23,13 +25,13 @@ type model struct {
 const (
 	// candidates is how many points are compared for one trial.
 	candidates = 24
-	// One in goodShare of the trials with a score is good, but at most mostGood.
+	// One in goodShare of the scored trials counts as good, up to a maximum of mostGood.
 	goodShare = 5
 	mostGood  = 25
 )
 
-// newModel gives nil when no trial has a score. A trial without one counts among the bad ones: that keeps trials which start together apart,
-// and leads away from values that fail.
+// newModel returns nil if no trial has a score. A trial without a score counts as bad, which
+// spreads out trials that start together and steers away from values that fail.
 func newModel(ranges []fsm.Range, all []tried, goal fsm.Goal) *model {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b tried) int { return compare(goal, a.score, b.score) })
@@ -75,14 +77,14 @@ func (m *model) draw(dice *rand.Rand) fsm.Point {
 	return best
 }
 
-// density says how likely the values of a range are. For numbers it is a mixture of normal distributions, cut off at the ends of the range;
-// for choices it has only weights.
+// density is a probability density over a range. For numbers it is a mixture of normal
+// distributions, truncated to the range. For choices it consists only of weights.
 type density struct {
 	of *fsm.Range
 	tpe.ParzenEstimator
 }
 
-// fit makes the density of the values that trials have in the range with an index.
+// fit fits a density to the trials' values for the range with the given index.
 func fit(r *fsm.Range, trials []tried, index int) density {
 	d := density{of: r}
 	if len(r.Choices) > 0 {
@@ -97,7 +99,7 @@ func fit(r *fsm.Range, trials []tried, index int) density {
 	for i, t := range trials {
 		seen[i] = toUnit(r, t.point[index])
 	}
-	slices.Sort(seen) // the estimator finds the right neighbours only in sorted values
+	slices.Sort(seen) // the estimator needs sorted input for neighbors
 	d.ParzenEstimator = *tpe.NewParzenEstimator(seen, 0, 1, tpe.ParzenEstimatorParams{ConsiderPrior: true, PriorWeight: 1, ConsiderMagicClip: true, Weights: ones})
 	return d
 }
@@ -110,14 +112,14 @@ func (d *density) draw(dice *rand.Rand) float64 {
 	if len(d.of.Choices) > 0 {
 		return float64(part)
 	}
-	for { // at least a third of each distribution lies within the range
+	for { // at least a third of each distribution is in range
 		if u := d.Mus[part] + d.Sigmas[part]*dice.NormFloat64(); u >= 0 && u <= 1 {
 			return fromUnit(d.of, u)
 		}
 	}
 }
 
-// at gives the density at a value, but for a constant factor.
+// at returns the density at x, up to a constant factor.
 func (d *density) at(x float64) float64 {
 	if len(d.of.Choices) > 0 {
 		return d.Weights[int(x)]

@@ -22,16 +22,17 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
-// bareRaft is three processes in which net/http hands each request's body to hashicorp/raft on raft-boltdb. They have no accounts, no JSON,
-// no encryption and no state, so they show what the libraries alone cost.
+// bareRaft is a cluster of three processes in which net/http passes each request body to
+// hashicorp/raft on raft-boltdb. It has no accounts, JSON, encryption or state, so it measures the
+// cost of the libraries alone.
 type bareRaft struct {
 	running []*processes.Process
-	lines   []io.Closer // a server ends when its standard input does
+	lines   []io.Closer // a server exits when its stdin is closed
 	clients []*http.Client
 	leader  string // URL
 }
 
-// startBareRaft starts this program three times as bareRaftServer.
+// startBareRaft starts three instances of this binary, each running bareRaftServer.
 func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err error) {
 	b := &bareRaft{}
 	defer func() {
@@ -68,7 +69,7 @@ func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err erro
 	})
 }
 
-// writer gives a client with one connection to the leader.
+// writer returns a client with one connection to the leader.
 func (b *bareRaft) writer() write {
 	c := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
 	b.clients = append(b.clients, c)
@@ -94,11 +95,11 @@ func (b *bareRaft) end() {
 		c.CloseIdleConnections()
 	}
 	for i, p := range b.running {
-		_, _ = b.lines[i].Close(), p.Kill() // it may have ended by itself
+		_, _ = b.lines[i].Close(), p.Kill() // it may have exited already
 	}
 }
 
-// bareRaftServer is the program "bare-raft FILE API-ADDRESS RAFT-ADDRESS MEMBER…".
+// bareRaftServer implements the command "bare-raft FILE API-ADDRESS RAFT-ADDRESS MEMBER…".
 func bareRaftServer(args []string, stderr io.Writer) int {
 	if len(args) < 4 {
 		_, _ = fmt.Fprintln(stderr, "usage: bench bare-raft FILE API-ADDRESS RAFT-ADDRESS MEMBER…")
@@ -115,7 +116,8 @@ func bareRaftServer(args []string, stderr io.Writer) int {
 	return 0
 }
 
-// newBareRaft starts a server with those settings of package cluster that matter for speed. It lasts as long as the process.
+// newBareRaft starts a server with the performance-relevant settings of package cluster. The server
+// runs until the process exits.
 func newBareRaft(file, own string, members []string) (*raft.Raft, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{Path: file, BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
 	if err != nil {
@@ -142,7 +144,7 @@ func newBareRaft(file, own string, members []string) (*raft.Raft, error) {
 	return raft.NewRaft(c, noState{}, cache, store, snapshots, wire)
 }
 
-// serveBareRaft answers until the standard input ends.
+// serveBareRaft serves requests until standard input is closed.
 func serveBareRaft(server *raft.Raft, address string) error {
 	api := &http.Server{Addr: address, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		record, err := io.ReadAll(r.Body)
@@ -155,7 +157,7 @@ func serveBareRaft(server *raft.Raft, address string) error {
 	})}
 	var serving errgroup.Group
 	serving.Go(api.ListenAndServe)
-	_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end, too
+	_, _ = io.Copy(io.Discard, os.Stdin) // treat an error like EOF
 	_ = api.Close()
 	if err := serving.Wait(); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -163,7 +165,7 @@ func serveBareRaft(server *raft.Raft, address string) error {
 	return nil
 }
 
-// noState is a raft.FSM that forgets every entry.
+// noState is a raft.FSM that discards every entry.
 type noState struct{}
 
 func (noState) Apply(*raft.Log) any { return nil }

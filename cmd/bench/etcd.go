@@ -24,13 +24,13 @@ import (
 
 // etcd is a cluster of three etcd processes with their default settings.
 type etcd struct {
-	urls    []string // for clients
+	urls    []string // client URLs
 	running []*processes.Process
 	clients []*http.Client
 	keys    atomic.Uint64
 }
 
-// startEtcd starts one in a directory, and waits until each member takes a put.
+// startEtcd starts a cluster in dir and waits until each member accepts a put.
 func startEtcd(ctx context.Context, program, dir string) (_ *etcd, err error) {
 	e := &etcd{}
 	defer func() {
@@ -51,7 +51,7 @@ func startEtcd(ctx context.Context, program, dir string) (_ *etcd, err error) {
 		name := "etcd" + strconv.Itoa(i)
 		cmd := exec.Command(program, "--name", name, "--data-dir", filepath.Join(dir, name), "--listen-client-urls", url, "--advertise-client-urls", url,
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i], "--initial-cluster", strings.Join(members, ","))
-		cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // it would take ETCD_* for settings
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // etcd would read ETCD_* as settings
 		p, err := processes.Start(cmd, filepath.Join(dir, name+".log"))
 		if err != nil {
 			return nil, fmt.Errorf("start etcd: %w", err)
@@ -80,11 +80,11 @@ func (e *etcd) end() {
 		c.CloseIdleConnections()
 	}
 	for _, p := range e.running {
-		_ = p.Kill() // it may have ended by itself
+		_ = p.Kill() // it may have exited already
 	}
 }
 
-// member gives the address of the leader, or of another member.
+// member returns the address of the leader if leads is set, and of a follower otherwise.
 func (e *etcd) member(ctx context.Context, leads bool) (string, error) {
 	for _, url := range e.urls {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/metrics", nil)
@@ -112,8 +112,8 @@ func fetch(c *http.Client, req *http.Request) ([]byte, *http.Response, error) {
 	return body, resp, errors.Join(err, resp.Body.Close())
 }
 
-// putter gives a client with one connection, which puts 1 KiB under a new key. It speaks gRPC, as etcd's own clients do: the JSON gateway
-// would make etcd look slower than it is.
+// putter returns a client with one connection that puts 1 KiB under a new key. It uses gRPC, as
+// etcd's own clients do, because the JSON gateway would make etcd look slower than it is.
 func (e *etcd) putter(url string) write {
 	var plainHTTP2 http.Protocols
 	plainHTTP2.SetUnencryptedHTTP2(true)

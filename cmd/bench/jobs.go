@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// jobsPart measures how many jobs that do nothing three nodes get through, and what each costs.
+// jobsPart measures the throughput of three nodes for no-op jobs, and the cost per job.
 type jobsPart struct {
 	b            *bench
 	jobs, rounds int
@@ -50,7 +50,7 @@ func (p jobsPart) measure(ctx context.Context) error {
 		for range p.rounds {
 			before := measureAll(l)
 			took := runSweep(ctx, l, p.jobs, "true")
-			waitQuiet(ctx, l) // copies and sizes of the runs follow their ends, and are part of the cost
+			waitQuiet(ctx, l) // copying and sizing follow each run and count as cost
 			var own, children time.Duration
 			for i, after := range measureAll(l) {
 				own, children = own+after.cpu-before[i].cpu, children+after.children-before[i].children
@@ -75,7 +75,7 @@ func (p jobsPart) measure(ctx context.Context) error {
 // sweepLimit bounds the wait for a sweep of short jobs.
 const sweepLimit = 10 * time.Minute
 
-// runSweep submits a sweep of jobs with one GPU each, and gives the time until all have completed.
+// runSweep submits a sweep of single-GPU jobs and returns the time until all have completed.
 func runSweep(ctx context.Context, l *lab.Cluster, jobs int, command ...string) time.Duration {
 	leads, _ := l.Leader(ctx)
 	folds := int(math.Sqrt(float64(jobs))) // a grid of two lists
@@ -93,12 +93,13 @@ func runSweep(ctx context.Context, l *lab.Cluster, jobs int, command ...string) 
 	return waitCompleted(ctx, l, leads, began)
 }
 
-// waitCompleted waits until all experiments have completed, and gives the time since began.
+// waitCompleted waits until all experiments have completed and returns the time since began.
 func waitCompleted(ctx context.Context, l *lab.Cluster, leads *lab.Node, began time.Time) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
 	defer cancel()
 	for countByStatus(ctx, l, leads, fsm.Pending, fsm.Running) > 0 {
-		l.Must(backoff.Sleep(ctx, max(50*time.Millisecond, time.Since(began)/50))) // often enough for 2 %, and no load for the leader
+		// 2% resolution without loading the leader.
+		l.Must(backoff.Sleep(ctx, max(50*time.Millisecond, time.Since(began)/50)))
 	}
 	took := time.Since(began)
 	if n := countByStatus(ctx, l, leads, fsm.Failed, fsm.Cancelled); n > 0 {
@@ -107,7 +108,7 @@ func waitCompleted(ctx context.Context, l *lab.Cluster, leads *lab.Node, began t
 	return took
 }
 
-// numbers gives a YAML list from 0 to n-1.
+// numbers returns a YAML list from 0 to n-1.
 func numbers(n int) string {
 	list := make([]string, n)
 	for i := range list {
@@ -116,9 +117,10 @@ func numbers(n int) string {
 	return "[" + strings.Join(list, ", ") + "]"
 }
 
-// countByStatus says how many experiments have one of some states.
+// countByStatus returns the number of experiments in any of the given states.
 func countByStatus(ctx context.Context, l *lab.Cluster, m *lab.Node, states ...fsm.Status) (n int) {
-	// The counts are of all states. No experiment is held, so none has to be explained.
+	// The counts cover all states regardless of the filter. No experiment is held, so the server
+	// computes no wait reasons.
 	list, err := l.Client(m).Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Held}, Limit: 1})
 	l.Mustf(err, "count experiments")
 	for _, s := range states {
@@ -127,7 +129,7 @@ func countByStatus(ctx context.Context, l *lab.Cluster, m *lab.Node, states ...f
 	return n
 }
 
-// waitQuiet waits until each node has used at most a twentieth of a core for some seconds.
+// waitQuiet waits until each node has used at most 5% of a core for a few seconds.
 func waitQuiet(ctx context.Context, l *lab.Cluster) {
 	const span = 3 * time.Second
 	l.Until(ctx, sweepLimit, "the nodes to become idle", func() bool {
@@ -142,8 +144,9 @@ func waitQuiet(ctx context.Context, l *lab.Cluster) {
 	})
 }
 
-// runJobs does the least that a replicated queue must do for jobs of true, and gives the time for all: one entry each for the assignment, the start
-// and the end, and the process. It has no supervisor, and writes no file.
+// runJobs does the minimum work of a replicated queue for jobs that run true(1), and returns the
+// total time. Each job takes one process and one log entry each for its assignment, start and
+// finish. It uses no supervisor and writes no files.
 func (b *bareRaft) runJobs(ctx context.Context, jobs, slots int) (time.Duration, error) {
 	var taken atomic.Int64
 	began := time.Now()
@@ -166,7 +169,8 @@ func (b *bareRaft) runJobs(ctx context.Context, jobs, slots int) (time.Duration,
 	return time.Since(began), err
 }
 
-// spool runs jobs of true through a task-spooler of its own, and gives the time until the last one has ended.
+// spool runs true(1) jobs through a private task-spooler instance and returns the time until the
+// last one exits.
 func spool(ctx context.Context, program, dir string, jobs, slots int) (time.Duration, error) {
 	const script = `trap '"$0" -K' EXIT; "$0" -S "$2" && for _ in $(seq "$1"); do "$0" true; done && "$0" -w`
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, program, strconv.Itoa(jobs), strconv.Itoa(slots))

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// memoryPart measures what an experiment that has really run costs each node for ever.
+// memoryPart measures the memory that each node permanently retains per experiment that has
+// actually run.
 type memoryPart struct {
 	b            *bench
 	jobs, rounds int
@@ -71,10 +72,11 @@ func (p memoryPart) run(ctx context.Context, l *lab.Cluster) {
 	waitCompleted(ctx, l, leads, began)
 }
 
-// leastMemory gives each node's least own memory during some seconds of rest. A node gives garbage back only some time after its last work, and a
-// first reading from before that would hide its growth. For mapped files it takes the median, because a release lowers them only for a moment.
+// leastMemory returns each node's minimum private memory over a few idle seconds. A node releases
+// garbage only some time after its last work, and an earlier first reading would hide its growth.
+// For mapped files it uses the median, because a release lowers them only briefly.
 func leastMemory(ctx context.Context, l *lab.Cluster) []usageOf {
-	const readings = 15 // a second apart; the archive's last work comes 10 s after a run
+	const readings = 15 // 1 s apart; the archive works until 10 s after a run
 	least, mapped := measureAll(l), make([][]float64, len(l.Nodes))
 	for range readings {
 		l.Must(backoff.Sleep(ctx, time.Second))

@@ -11,11 +11,11 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// nodesPart measures how the cost of a cluster grows with the number of its machines.
+// nodesPart measures how the cost of a cluster grows with the number of machines.
 type nodesPart struct {
 	b      *bench
 	nodes  []int
-	length time.Duration // of the rest that is measured
+	length time.Duration // of the measured idle period
 }
 
 func (b *bench) nodesCommand() *cobra.Command {
@@ -68,7 +68,7 @@ func (p nodesPart) rest(ctx context.Context, l *lab.Cluster) {
 	}
 }
 
-// sweep runs one, and fails unless the leader has stayed and every node is alive afterwards.
+// sweep runs a sweep and fails if the leader changed or any node is not alive afterwards.
 func (p nodesPart) sweep(ctx context.Context, l *lab.Cluster) {
 	leads, _ := l.Leader(ctx)
 	before, err := l.Status(ctx, leads)

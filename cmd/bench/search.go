@@ -21,11 +21,11 @@ type searchPart struct {
 	b     *bench
 	seeds int
 	epoch time.Duration
-	with  []string // settings of the search
+	with  []string // search settings
 }
 
-// The grid has the ends of the search's ranges, and between them the steps that people take: about 3 for the learning rate and 2 for the
-// width. With both optimizers that makes 36 trainings.
+// The grid covers the endpoints of the search's ranges with typical steps in between: a factor of
+// about 3 for the learning rate and 2 for the width. With both optimizers that makes 36 runs.
 const (
 	gridRates  = "lr=[0.0003, 0.001, 0.003, 0.01, 0.03, 0.1]"
 	gridWidths = "hidden=[16, 32, 64]"
@@ -42,7 +42,7 @@ func (b *bench) searchCommand() *cobra.Command {
 	return c
 }
 
-// cost is what a sweep has found and used.
+// cost holds a sweep's best result and its resource usage.
 type cost struct {
 	best, seconds   float64
 	epochs, stopped int
@@ -72,7 +72,8 @@ func (p searchPart) measure(ctx context.Context) error {
 	})
 }
 
-// sweep submits the example's config with a request's changes, waits for all its experiments, and adds up what they have used.
+// sweep submits the example config with the overrides in r, waits for all its experiments and sums
+// their usage.
 func (p searchPart) sweep(ctx context.Context, c *client.Client, r api.AddRequest) (cost, error) {
 	r.Config = trainer.SearchConfig()
 	added, err := c.Add(ctx, r)

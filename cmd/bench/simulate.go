@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 )
 
-// simPart plays traces through the planner. It starts no node.
+// simPart replays traces through the planner. It starts no nodes.
 type simPart struct {
 	b        *bench
 	lab      sim.Lab

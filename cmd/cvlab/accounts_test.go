@@ -9,7 +9,7 @@ func TestAccountsFromTheCommandLine(t *testing.T) {
 	m := newLab(t, 1, "--sim-gpus", "1").machines[0]
 	for _, c := range []struct {
 		args string
-		want string // in what it says
+		want string // substring of the output
 		code int
 	}{
 		{"cluster accounts", "all experiments ", 0},

@@ -14,8 +14,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// One of three machines lacks a package that the kit needs, and the data set that another program needs. Sweeps end whole all the same,
-// people read what is wrong with the machine, and it gets work again when somebody has mended it.
+// One of three machines lacks a package that the kit needs and a dataset that another program
+// needs. Sweeps still complete, users are told what is wrong with the machine, and it gets work
+// again once it is repaired.
 func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	needs.Machine(t)
 	t.Parallel()
@@ -56,7 +57,8 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	if ran["m3"] > 0 {
 		t.Errorf("m3 got %d configs that its kit cannot run", ran["m3"])
 	}
-	// No kit proves this one beforehand. What m3 has failed is run again, and costs no retries.
+	// No kit check detects this fault in advance. Runs that failed on m3 are rerun without using up
+	// retries.
 	ran = l.complete(first, api.AddRequest{Config: sweep + `cvlab: {command: 'if [ "$CVLAB_NODE" = m3 ]; then echo no data set here; exit 1; fi; sleep 1'}` + "\n"})
 	if out := first.must("devices"); ran["m3"] == 0 || !strings.Contains(out, "m3: Scheduling paused") || !strings.Contains(out, "no data set here") {
 		t.Errorf("m3 ran %d, and nobody is told why it gets no more:\n%s", ran["m3"], out)
@@ -66,7 +68,7 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 		t.Errorf("a person's word does not bring m3 back:\n%s", out)
 	}
 
-	// Somebody installs the package, and does not restart the node.
+	// Install the package without restarting the node.
 	install("poor")
 	l.eventually(time.Minute, "m3 to find that its kit works", func() bool {
 		devices, err := first.client().Devices(t.Context())
@@ -76,7 +78,8 @@ func TestABrokenMachineDoesNotEatTheQueue(t *testing.T) {
 	l.waitStatus(poor, id, fsm.Completed)
 }
 
-// complete submits a sweep, waits until all of it has completed, and counts the attempts on each machine.
+// complete submits a sweep, waits until all its experiments have completed, and returns the number
+// of attempts per machine.
 func (l *lab) complete(m *machine, r api.AddRequest) map[string]int {
 	l.t.Helper()
 	added, err := m.client().Add(l.t.Context(), r)

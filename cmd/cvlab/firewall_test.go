@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Three machines, and nobody has opened the firewall of the third: it joins, and gets neither a vote nor work until somebody does.
+// The third of three machines has a closed firewall. It joins, but gets neither a vote nor work
+// until the firewall is opened.
 func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	needs.Machine(t)
 	h := newHosts(t, 3)
@@ -38,7 +39,7 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 			return n.State == cluster.Unreachable && n.Role == "learner" && strings.Contains(strings.Join(n.Closed, " "), "8001/tcp")
 		})
 	}
-	for range 8 { // the two open machines have four cards: without the rule some would be put on the third
+	for range 8 { // more than the open machines' four GPUs, so some could land on the third
 		first.must("run", "--gpus", "1", "--", "sleep", "3")
 	}
 	var ran api.Queue
@@ -61,7 +62,7 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 		t.Errorf("cvlab doctor there does not say it: %v\n%s", err, out)
 	}
 
-	// The second has no vote, so the cluster goes on without it, as it said.
+	// The second machine is a non-voter, so the cluster continues without it, as reported.
 	second.kill()
 	first.must("run", "--", "true")
 	second.start(nil, "up")
@@ -74,7 +75,8 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	h.eventually(30*time.Second, "it votes", func() bool { s := first.cluster(); return s.Voters == 3 && s.Tolerates == 1 })
 	first.must("run", "--device", closed.name, "--follow", "--", "true")
 
-	// Its firewall closes again, and it restarts: a voter that nobody reaches stands in for nobody.
+	// The firewall closes again and the node restarts. An unreachable voter provides no fault
+	// tolerance.
 	closed.closeFirewall()
 	closed.kill()
 	closed.start(nil, "up")

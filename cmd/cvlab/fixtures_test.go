@@ -49,7 +49,7 @@ var (
 	snappyBody = regexp.MustCompile(`"snappy":"([A-Za-z0-9+/=]+)"`)
 )
 
-// fixtureScan searches files, and all that is packed in them, for traces of a real machine.
+// fixtureScan searches files, including their packed contents, for traces of a real machine.
 type fixtureScan struct {
 	found    []string
 	unpacked map[string]int // by format

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The manual is in the program: it is read without a node and without a network.
+// The manual is embedded in the binary and can be read without a node or a network.
 func TestHelpPrintsTheManual(t *testing.T) {
 	t.Setenv("LC_ALL", "C.UTF-8")
 	ask := func(args ...string) (int, string) {

@@ -17,15 +17,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// hosts are machines with a network stack and a firewall of their own: network namespaces, joined by a bridge in one more. Nothing of it
-// touches the network of this computer.
+// hosts simulates machines with their own network stack and firewall, as network namespaces
+// connected by a bridge in a further namespace. It does not touch the real network.
 type hosts struct {
 	t   *testing.T
 	dir string
 	all []*host
 }
 
-// host is one of them, with its node while that runs.
+// host is one simulated machine and its node, if running.
 type host struct {
 	of                *hosts
 	name, space, addr string
@@ -33,7 +33,7 @@ type host struct {
 	ended             chan struct{}
 }
 
-// newHosts makes n hosts, m1 and so on.
+// newHosts creates n hosts named m1, m2 and so on.
 func newHosts(t *testing.T, n int) *hosts {
 	t.Helper()
 	needs.Root(t)
@@ -75,7 +75,8 @@ func (h *hosts) ip(args ...string) {
 	}
 }
 
-// closeFirewall lets nothing in but ssh, answers and what is named, as firewalld does where it was just installed.
+// closeFirewall blocks all inbound traffic except ssh, replies and the ports in open, like a fresh
+// firewalld installation.
 func (x *host) closeFirewall(open ...string) {
 	x.of.t.Helper()
 	more := ""
@@ -93,7 +94,7 @@ func (x *host) openFirewall() {
 
 func (x *host) dir() string { return filepath.Join(x.of.dir, x.name) }
 
-// start runs the node until the end of the test; what its terminal shows is in said.
+// start runs the node until the test ends. Its terminal output is captured in said.
 func (x *host) start(env []string, args ...string) {
 	t := x.of.t
 	t.Helper()
@@ -117,9 +118,9 @@ func (x *host) start(env []string, args ...string) {
 	})
 }
 
-// kill ends the node as a power cut would.
+// kill stops the node abruptly, as in a power loss.
 func (x *host) kill() {
-	_ = x.cmd.Process.Kill() // it may have ended
+	_ = x.cmd.Process.Kill() // it may have exited already
 	<-x.ended
 }
 
@@ -152,7 +153,8 @@ func (x *host) must(args ...string) string {
 	return out
 }
 
-// cluster gives what the host says of its cluster, empty while it does not answer.
+// cluster returns the cluster status reported by the host, or the zero value if it does not
+// respond.
 func (x *host) cluster() (s api.ClusterStatus) {
 	if out, err := x.try("cluster", "--json"); err == nil {
 		if err := json.Unmarshal([]byte(out), &s); err != nil {
@@ -162,7 +164,7 @@ func (x *host) cluster() (s api.ClusterStatus) {
 	return s
 }
 
-// member is one node as a host sees it.
+// member returns the host's view of the named node.
 func (x *host) member(name string) api.ClusterNode {
 	for _, n := range x.cluster().Nodes {
 		if n.Name == name {

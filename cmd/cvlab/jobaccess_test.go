@@ -13,8 +13,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// A member's experiment runs on three machines, on each with the account of the node, which has an administrator's token. What it asks for with cvlab
-// is asked for in her name all the same, also after its node was restarted and another one leads.
+// A member's experiment runs on three machines, each time under the node's account, which has an
+// administrator token. Its cvlab requests are still made as the member, even after its node has
+// restarted and another node leads.
 func TestExperimentsUseCvlabAsTheirPerson(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")

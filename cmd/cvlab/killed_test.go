@@ -18,10 +18,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// savingJob is the argument with which this test binary is a job that saves each second under one name.
+// savingJob is the argument that makes this test binary a job that overwrites one checkpoint every
+// second.
 const savingJob = "save-often"
 
-// saveOften counts up from its checkpoint, and saves so many bytes with each number.
+// saveOften counts up from its checkpoint and saves the given number of bytes with each count.
 func saveOften(bytes string) error {
 	size, err := strconv.Atoi(bytes)
 	if err != nil {
@@ -49,9 +50,10 @@ func saveOften(bytes string) error {
 	}
 }
 
-// A machine dies at any moment while its jobs replace their only checkpoint each second. They go on elsewhere from one of the newest, never
-// from the start. CVLAB_TEST_KILLS=13 kills that often, 52 jobs in all. TestMachineDiesWhileCheckpointsAreReplaced in cluster/archive does the
-// same to the copying alone, each time.
+// A machine dies at a random moment while its jobs replace their only checkpoint every second. The
+// jobs resume elsewhere from a recent checkpoint, never from the start. CVLAB_TEST_KILLS=13 runs 13
+// kills, 52 jobs in total. TestMachineDiesWhileCheckpointsAreReplaced in cluster/archive covers the
+// replication alone on every test run.
 func TestMachineDiesBetweenCheckpoints(t *testing.T) {
 	t.Parallel()
 	needs.Machine(t)
@@ -82,7 +84,8 @@ func TestMachineDiesBetweenCheckpoints(t *testing.T) {
 				return len(list) == 0 || list[0].Seq < 3
 			})
 		})
-		time.Sleep(time.Duration(random.IntN(3000)) * time.Millisecond) // the moment of death is what is tested
+		// Randomize the moment of the kill.
+		time.Sleep(time.Duration(random.IntN(3000)) * time.Millisecond)
 		before := map[uint64]uint64{}
 		for _, id := range ids {
 			before[id] = l.get(ask, id).Checkpoints[0].Seq

@@ -28,11 +28,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// manual is where the pages lie, and README beside them.
+// manual is the directory that contains the manual's pages and a README.
 const manual = "../../ui/docs"
 
-// TestManual does what the manual says. The words behind the language of a fenced block say what to do with it; neither GitHub nor our pages show
-// them:
+// TestManual runs the examples in the manual. The words after the language of a fenced block
+// specify how to test it; neither GitHub nor the web UI displays them:
 //
 //	```sh run              run it with bash, and expect exit code 0, or 3 for "run=3"
 //	```text output         the expected output of the previous block: these lines in order,
@@ -43,11 +43,13 @@ const manual = "../../ui/docs"
 //	```yaml settings       a settings file
 //	```yaml other          YAML that cvlab does not read
 //
-// Each page has a lab of its own: an empty directory ~/vision, in which its blocks run one after another, and a node "gpu1" with two pretended GPUs, unless
-// the page starts that one itself. So its first experiment has number 1. Configs run on the built-in example. http://127.0.0.1:8000 stands for that node.
-// Pages that use Python are skipped where there is none.
+// Each page gets its own lab: an empty directory ~/vision, in which its blocks run in order, and a
+// node "gpu1" with two simulated GPUs, unless the page starts that node itself. Its first
+// experiment therefore has ID 1. Configs run on the built-in example. http://127.0.0.1:8000 refers
+// to that node. Pages that use Python are skipped if it is not installed.
 //
-// In all other blocks, and in the text, commands and their flags have to exist, and cvlab has to accept the configs.
+// In all other blocks and in the text, commands and their flags must exist, and cvlab must accept
+// the configs.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(manual + "/en/*.md")
@@ -74,7 +76,7 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// A Korean page shows the same examples as the English one, with comments of its own.
+// A Korean page shows the same examples as the English one, apart from their comments.
 func TestManualInKorean(t *testing.T) {
 	files, err := filepath.Glob(manual + "/ko/*.md")
 	if err != nil || len(files) == 0 {
@@ -103,7 +105,7 @@ func TestManualInKorean(t *testing.T) {
 	}
 }
 
-// block is a fenced block of a page: its line there, the words behind the fence, and its text.
+// block is a fenced block of a page: its line number, info string and text.
 type block struct {
 	line       int
 	info, text string
@@ -131,7 +133,7 @@ func (b block) language() string { return strings.Split(b.info, " ")[0] }
 
 func (b block) has(mark string) bool { _, has := b.mark(mark); return has }
 
-// mark finds a word behind the language, and what it says behind "=".
+// mark looks for a word in the info string after the language, and returns the value after "=".
 func (b block) mark(name string) (value string, has bool) {
 	for _, w := range strings.Fields(b.info)[min(1, len(strings.Fields(b.info))):] {
 		if key, value, _ := strings.Cut(w, "="); key == name {
@@ -150,7 +152,7 @@ func (b block) withoutComments() string {
 	return comment.ReplaceAllString(b.text, "")
 }
 
-// check reads what is not run.
+// check validates a block that is not run.
 func (b block) check(t *testing.T) {
 	t.Helper()
 	var err error
@@ -175,7 +177,7 @@ func (b block) check(t *testing.T) {
 
 var inline = regexp.MustCompile("`([^`\n]+)`")
 
-// checkSpans reads commands and cvlab: blocks in the text.
+// checkSpans validates the commands and cvlab: blocks in inline code.
 func checkSpans(t *testing.T, page string) {
 	t.Helper()
 	fenced := false
@@ -190,7 +192,8 @@ func checkSpans(t *testing.T, page string) {
 		for _, s := range inline.FindAllStringSubmatch(line, -1) {
 			err := checkCommand(s[1])
 			if options, is := strings.CutPrefix(s[1], "cvlab: {"); is {
-				if _, err = spec.Make(spec.Request{Config: s[1]}, nil); err != nil { // some options are only for commands of one's own
+				// Some options require a custom command.
+				if _, err = spec.Make(spec.Request{Config: s[1]}, nil); err != nil {
 					_, err = spec.Make(spec.Request{Config: "cvlab: {command: x, " + options}, nil)
 				}
 			}
@@ -203,7 +206,7 @@ func checkSpans(t *testing.T, page string) {
 
 var ours = regexp.MustCompile(`(?:^|[;&|(]|sudo|sudo -E)\s*(?:[A-Z_]+=\S+\s+)*cvlab((?: [^;&|>\n]*)?)`)
 
-// checkCommand wants every cvlab command in a line, and its flags, to exist.
+// checkCommand checks that every cvlab command in a line, and its flags, exist.
 func checkCommand(line string) error {
 	for _, found := range ours.FindAllStringSubmatch(line, -1) {
 		words := strings.Fields(found[1])
@@ -250,7 +253,7 @@ func checkFlags(cmd *cobra.Command, words []string) error {
 	return nil
 }
 
-// runPage does what a page says.
+// runPage runs the blocks of a page.
 func runPage(t *testing.T, page []block) {
 	l := &lab{t: t, dir: t.TempDir()}
 	t.Cleanup(l.end)
@@ -262,7 +265,7 @@ func runPage(t *testing.T, page []block) {
 	if slices.ContainsFunc(page, func(b block) bool {
 		return (b.has("run") || b.has("file")) && strings.Contains(b.info+b.text, "python")
 	}) {
-		venv := filepath.Join(l.dir, "venv") // in which the program is called python, as people have it
+		venv := filepath.Join(l.dir, "venv") // provides the usual command name, python
 		modules := "json"
 		if slices.ContainsFunc(page, func(b block) bool { return b.has("file") && strings.Contains(b.text, "import requests") }) {
 			modules = "requests"
@@ -303,7 +306,7 @@ func runPage(t *testing.T, page []block) {
 	}
 }
 
-// startNode starts a node as a block of the manual says.
+// startNode starts a node with the command in a block of the manual.
 func (l *lab) startNode(name, text string) {
 	l.t.Helper()
 	_, command, _ := strings.Cut(text, "cvlab ")
@@ -339,7 +342,7 @@ func (l *lab) runBlock(dir, on, text string) (printed string, code int) {
 	return out.String(), cmd.ProcessState.ExitCode()
 }
 
-// missingLine gives the first line that a program did not print behind the ones before it.
+// missingLine returns the first line of want that was not printed after the preceding ones.
 func missingLine(want, printed string) string {
 	lines := strings.Split(printed, "\n")
 	for line := range strings.Lines(want) {

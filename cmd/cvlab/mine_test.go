@@ -20,7 +20,7 @@ func TestMine(t *testing.T) {
 	l.waitStatus(m, sweep, fsm.Completed)
 	l.waitStatus(m, sweep+1, fsm.Completed)
 
-	for range 2 { // a second look at once loses nothing
+	for range 2 { // an immediate second call shows the same news
 		out := m.must("mine")
 		got := strings.Join(strings.Fields(out), " ")
 		for _, want := range []string{"broken failed", "ValueError: no such class", "sweep 2 tune 2 completed", "Running: none", "later held", "Your share"} {

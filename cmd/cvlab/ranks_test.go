@@ -11,11 +11,12 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// torchrun is the launcher with what Debian's PyTorch 1.13 needs beside Python 3.11: without them it dies of its own defaults.
+// torchrun is the launcher command with the flags that Debian's PyTorch 1.13 needs on Python 3.11,
+// where its defaults crash it.
 var torchrun = []string{"torchrun", "-r", "9:1", "-t", "9:1"}
 
-// What the documentation says about several GPUs and machines trains one model: the ranks find each other, whatever the machines call
-// themselves, and two runs on one machine do not get in each other's way.
+// The documented multi-GPU and multi-machine setups train one model: the ranks find each other
+// regardless of host names, and two runs on one machine do not interfere.
 func TestRanksTrainOneModel(t *testing.T) {
 	needs.Machine(t)
 	needs.Python(t, "torch")

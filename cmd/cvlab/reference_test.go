@@ -23,7 +23,7 @@ import (
 
 var updateReference = flag.Bool("update-reference", false, "write the reference pages of the manual")
 
-// The reference pages of the manual are made from the tables of options, settings and commands.
+// The manual's reference pages are generated from the tables of options, settings and commands.
 func TestReference(t *testing.T) {
 	for page, text := range map[string]string{
 		"en/options.md": optionsPage(message.English), "ko/options.md": optionsPage(message.Korean),

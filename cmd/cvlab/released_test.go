@@ -234,13 +234,14 @@ type holds struct {
 	More        map[string]any    `json:"more"`    // other responses, by path
 }
 
-// compare checks that m returns all that the release returned. A backup has no files of runs.
+// compare checks that m returns everything that the release returned. A backup contains no run
+// files.
 func (r release) compare(m *machine, files bool) {
 	t := m.lab.t
 	t.Helper()
 	var want holds
 	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
-	strict.DisallowUnknownFields() // or they would go unchecked
+	strict.DisallowUnknownFields() // unknown fields would go unchecked
 	m.lab.must(strict.Decode(&want))
 
 	for _, e := range want.Experiments {
@@ -250,7 +251,7 @@ func (r release) compare(m *machine, files bool) {
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
 	m.holds("users", want.Users, m.ask("/api/users"))
 	for path, response := range want.More {
-		if path == "/api/secrets" && !files { // they are sealed for machines that a restore lacks
+		if path == "/api/secrets" && !files { // sealed for machines that a restored cluster lacks
 			for _, secret := range response.(map[string]any)["secrets"].([]any) {
 				secret.(map[string]any)["machines"] = 0.0
 			}
@@ -270,8 +271,8 @@ func (r release) compare(m *machine, files bool) {
 	}
 }
 
-// compareRecords checks the records for which no response is constant, such as the fading usage of
-// fair share, by comparing a new backup with the release's.
+// compareRecords checks the records that have no constant API response, such as the decaying
+// fair-share usage, by comparing a new backup with the release's.
 func (r release) compareRecords(m *machine) {
 	t := m.lab.t
 	t.Helper()
@@ -289,7 +290,7 @@ func (r release) compareRecords(m *machine) {
 				continue
 			}
 		case "keys":
-			// Keys expire after seven days. Each start adds that of a join token, so killed.tar.*
+			// Keys expire after seven days. Each start adds a join token's key, so killed.tar.*
 			// lacks the last one.
 			age := time.Since(time.Unix(0, decodeJSON[struct{ At int64 }](t, x.Record).At))
 			if age > 6*24*time.Hour || bytes.Contains(line, []byte("join-token-")) {
@@ -312,22 +313,22 @@ var rewordedSinceFirstRelease = strings.NewReplacer(
 	"waits until experiment 8 has completed", "Waiting for experiment 8 to complete",
 )
 
-// equivalent reports whether a field of a response changed in a way that loses nothing stored.
+// equivalent reports whether a response field changed without losing stored data.
 func equivalent(key string, was, now any) bool {
 	switch key {
 	case "activity": // counts the days before today
 		return true
-	case "redirects": // the addresses at which the node listens now
+	case "redirects": // the node's current listen addresses
 		return true
 	case "best": // guessed since version 8 for a project without a chosen metric
 		return was == nil
 	case "reason", "sentence", "what": // the first release returned these without codes
 		return rewordedSinceFirstRelease.Replace(fmt.Sprint(was)) == now
-	case "index": // of the last change, which includes measuring a run's files
+	case "index": // last change, including measuring a run's files
 		before, _ := was.(float64)
 		after, ok := now.(float64)
 		return ok && after >= before
-	case "modified_at": // the archive rounds the times of files
+	case "modified_at": // the archive rounds file times
 		before, beforeErr := time.Parse(time.RFC3339Nano, fmt.Sprint(was))
 		after, afterErr := time.Parse(time.RFC3339Nano, fmt.Sprint(now))
 		return beforeErr == nil && afterErr == nil && after.Sub(before).Abs() < time.Microsecond

@@ -33,16 +33,16 @@ func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
 		m.start("up")
 		m.waitLed()
 		load.waitForProgress()
-		load.paused(l.sameReplicas) // before the repair of replicas can hide a difference
+		load.paused(l.sameReplicas) // before replica repair can hide a difference
 	}
 	load.waitForProgress()
 
-	// An upgraded node follows the release.
+	// An upgraded node follows a leader that runs the release.
 	leader, followers := l.leader()
 	upgraded, last := followers[0], followers[1]
 	restart(upgraded, upgraded.terminate, nil)
 	restart(leader, leader.terminate, nil)
-	// The release follows an upgraded node.
+	// A node that runs the release follows an upgraded leader.
 	for now, _ := l.leader(); now == last; now, _ = l.leader() {
 		restart(last, last.terminate, released)
 	}
@@ -139,7 +139,7 @@ func (s *submissionLoad) submit(ctx context.Context, m *machine, token string) {
 	}
 }
 
-// waitForProgress waits until further jobs were submitted through every machine, and have run.
+// waitForProgress waits until more jobs have been submitted through every machine and have run.
 func (s *submissionLoad) waitForProgress() {
 	t := s.lab.t
 	t.Helper()

@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// notebook is what a student may type; the last part runs while the machine that it talks to dies.
+// notebook is a typical user script. Its last part runs while the machine that it is connected to
+// dies.
 const notebook = `
 import math, pathlib, sys
 from cvlab_client import Lab, Refused
@@ -57,7 +58,8 @@ assert good.status == "completed" and bad.wait(120).status == "failed", (good, b
 print(bad)
 `
 
-// The Python client and cvlab wait go on with another machine when theirs dies, and say how it ended.
+// The Python client and cvlab wait fail over to another machine when theirs dies, and report the
+// outcome.
 func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 	t.Parallel()
 	python := needs.Python(t, "json")
@@ -76,7 +78,7 @@ func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 	ana := append(processes.Environment(), "CVLAB_SERVER_URL=https://"+second.http, "CVLAB_FINGERPRINT="+here.Node, "CVLAB_TOKEN="+l.tokenOf("ana"),
 		"HOME="+l.dir, "PATH="+filepath.Dir(testProgram.path)+":"+os.Getenv("PATH"))
 	said := func(name string) string {
-		text, _ := os.ReadFile(filepath.Join(l.dir, name)) // it may not have begun
+		text, _ := os.ReadFile(filepath.Join(l.dir, name)) // it may not have started yet
 		return string(text)
 	}
 	begin := func(name string, words ...string) *exec.Cmd {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Two trials learn and complete. The third has a learning rate that learns nothing, and is stopped long before its end.
+// Two trials learn and complete. The third has a learning rate at which it learns nothing, and is
+// stopped early.
 func TestSearchFromTheCommandLine(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
@@ -23,7 +24,7 @@ func TestSearchFromTheCommandLine(t *testing.T) {
 			"--search", "ranges.lr=[0.01, 0.02, 1.0e-9]"}, more...),
 			"--", "bash", "-c", `case {lr} in 1.0e-9) n=10000;; *) n=4;; esac; exec "$0" example train --lr {lr} --epochs $n`, l.program())...)
 	}
-	// The preview of a seed tells which trial comes last.
+	// A seed's preview shows which trial comes last.
 	var seed string
 	for _, seed = range strings.Fields("seed=1 seed=2 seed=3 seed=4 seed=5 seed=6 seed=7 seed=8") {
 		if preview := run("--dry-run", "--search", seed); strings.Contains(preview, "3  lr=1.0e-9") {

@@ -18,14 +18,16 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
-// isolatedVariable names the program under test in a process that isolated has started.
+// isolatedVariable names the binary under test in a process started by isolated.
 const isolatedVariable = "CVLAB_TEST_ISOLATED"
 
-// labAddress stands for a server in the lab's network. It is on the loopback interface of an isolated test.
+// labAddress represents a server on the lab's network. It is on the loopback interface of an
+// isolated test.
 const labAddress = "192.0.2.1"
 
-// isolated runs the calling test again in mount and network namespaces of its own, and says whether this is that run. Its accounts and mounts
-// are seen by nobody else, and it reaches no servers but its own.
+// isolated reruns the calling test in its own mount and network namespaces, and reports whether
+// this is that rerun. Its accounts and mounts are invisible to other processes, and it can reach
+// only its own servers.
 func isolated(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(isolatedVariable) != "" {
@@ -51,14 +53,15 @@ func isolated(t *testing.T) bool {
 	return false
 }
 
-// sharedMachine is a machine of an isolated test on which people have accounts.
+// sharedMachine is a machine with several user accounts in an isolated test.
 type sharedMachine struct {
 	*machine
 	homes  string
 	people map[string]*person
 }
 
-// newSharedMachine makes the accounts, each with a home that is closed to the others. No node runs yet.
+// newSharedMachine creates the accounts, each with a private home directory. It does not start a
+// node.
 func newSharedMachine(t *testing.T, names ...string) *sharedMachine {
 	t.Helper()
 	l := &lab{t: t, dir: t.TempDir()}
@@ -84,7 +87,8 @@ func newSharedMachine(t *testing.T, names ...string) *sharedMachine {
 	return s
 }
 
-// up starts the node with the account of a person, or of root for nil, and gives everybody a member's token.
+// up starts the node as the given user, or as root if as is nil, and issues every user a member
+// token.
 func (s *sharedMachine) up(as *person) {
 	l := s.lab
 	l.t.Helper()
@@ -112,7 +116,7 @@ func (s *sharedMachine) up(as *person) {
 	}
 }
 
-// must runs a command that has to succeed.
+// must runs a command that must succeed.
 func (u *person) must(args ...string) string {
 	u.t.Helper()
 	out, errs, code := u.cvlab(args...)
@@ -122,7 +126,8 @@ func (u *person) must(args ...string) string {
 	return out
 }
 
-// squashRoot moves the homes to a file system that lets root into none of them, as NFS with root_squash does.
+// squashRoot moves the home directories to a file system that denies root access to them, like NFS
+// with root_squash.
 func (s *sharedMachine) squashRoot() {
 	l := s.lab
 	l.t.Helper()
@@ -133,7 +138,8 @@ func (s *sharedMachine) squashRoot() {
 	l.must(err)
 	top := &squashed{root.(*fs.LoopbackNode)}
 	top.RootData.RootNode = top
-	// Without timeouts the kernel remembers no names, so each path is looked up as whoever uses it.
+	// Without timeouts the kernel caches no names, so each path is looked up with the caller's
+	// credentials.
 	server, err := fs.Mount(s.homes, top, &fs.Options{
 		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, Options: []string{"default_permissions"}},
 	})
@@ -143,7 +149,7 @@ func (s *sharedMachine) squashRoot() {
 	l.t.Cleanup(func() { l.must(server.Unmount()) })
 }
 
-// squashed is a file or directory of that file system.
+// squashed is a file or directory of the root-squashing file system.
 type squashed struct{ *fs.LoopbackNode }
 
 // WrapChild implements fs.NodeWrapChilder.

@@ -28,9 +28,10 @@ func TestFourPeopleShareRootsNode(t *testing.T) { fourPeopleShare(t, "root") }
 
 func TestFourPeopleShareAnOrdinaryUsersNode(t *testing.T) { fourPeopleShare(t, "lab") }
 
-// fourPeopleShare has four people run experiments from their own accounts, within limits. They are notified, and see their usage.
+// fourPeopleShare has four users run experiments from their own accounts, within limits. They
+// receive notifications and see their usage.
 func fourPeopleShare(t *testing.T, daemon string) {
-	needs.Machine(t) // notifications wait ten seconds for further ones
+	needs.Machine(t) // notifications are batched for ten seconds
 	if !isolated(t) {
 		return
 	}
@@ -75,7 +76,8 @@ func fourPeopleShare(t *testing.T, daemon string) {
 			t.Errorf("tim's job\n%s", strings.Join(reached, "\n"))
 		}
 	} else {
-		// One account cannot be kept from itself, and the node has to say so. This also shows that the probe finds what is open.
+		// An account cannot be isolated from itself, and the node must report that. This also shows
+		// that the probe detects accessible resources.
 		for _, want := range []string{"reads " + s.dir + "/token", "changes " + s.dir + "/runs/1/1/result.txt", "connects ", "signals ", "reads /proc/"} {
 			if !slices.ContainsFunc(reached, func(did string) bool { return strings.HasPrefix(did, want) }) {
 				t.Errorf("the probe does not say %q", want)
@@ -120,7 +122,8 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	}
 }
 
-// webhook serves an address for notifications. notified gives the path and the content of each event, sorted and without repeats.
+// webhook serves a URL for notifications. notified returns the path and content of each event,
+// sorted and deduplicated.
 func webhook(t *testing.T) (url string, notified func() []string) {
 	t.Helper()
 	listener, err := net.Listen("tcp", labAddress+":0")
@@ -154,7 +157,8 @@ func webhook(t *testing.T) (url string, notified func() []string) {
 	}
 }
 
-// accessProbe prints what it may do with the node's port, and with each file and process of a list. It changes nothing.
+// accessProbe prints the access that it has to the node's port and to each listed file and process.
+// It changes nothing.
 const accessProbe = `
 import http.client, os, socket, sys
 
@@ -183,8 +187,8 @@ for method, path, headers, want in [("GET", "/api/me", own, 200), ("GET", "/api/
     assert status == want, (method, path, status)
 `
 
-// reachedBy has a job of a person try all files and processes of the node and of other people, and gives what it could do. own is the number
-// of the person's own experiment.
+// reachedBy runs a job as u that probes all files and processes of the node and of other users, and
+// returns the accesses that succeeded. own is the ID of u's own experiment.
 func (s *sharedMachine) reachedBy(u *person, own string) []string {
 	l := s.lab
 	l.t.Helper()
@@ -192,7 +196,8 @@ func (s *sharedMachine) reachedBy(u *person, own string) []string {
 	pids := []int{s.cmd.Process.Pid}
 	var targets []string
 	for _, top := range []string{s.dir, s.homes} {
-		l.must(filepath.WalkDir(top, func(path string, _ fs.DirEntry, _ error) error { // some files come and go
+		// Some files are transient.
+		l.must(filepath.WalkDir(top, func(path string, _ fs.DirEntry, _ error) error {
 			if slices.Contains(theirs, path) {
 				return fs.SkipDir
 			}
@@ -216,11 +221,13 @@ func (s *sharedMachine) reachedBy(u *person, own string) []string {
 	l.must(os.WriteFile(list, []byte(strings.Join(targets, "\n")), 0o644))
 	u.must("run", "--no-code", "--device", "cpu", "--", needs.Python(l.t, "http.client"), "-c", accessProbe, list, s.http)
 	return slices.DeleteFunc(strings.Split(u.must("logs", "6", "--follow"), "\n"), func(did string) bool {
-		return did == "" || did == "reads "+s.homes || did == "reads "+s.dir+"/data" || strings.HasPrefix(did, "reads "+s.dir+"/python") // these are for all
+		// These are public.
+		return did == "" || did == "reads "+s.homes || did == "reads "+s.dir+"/data" || strings.HasPrefix(did, "reads "+s.dir+"/python")
 	})
 }
 
-// The login, programs, Python environments and data in a home all work, though the node can look at none of them as root.
+// The login, programs, Python environments and data in a home directory all work, even though the
+// node cannot read them as root.
 func TestHomesOnAFileServerThatRefusesRoot(t *testing.T) {
 	if !isolated(t) {
 		return

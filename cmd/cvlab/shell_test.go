@@ -24,10 +24,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// servingJob is the argument with which this test binary is a web server of an experiment.
+// servingJob is the argument that makes this test binary an experiment's web server.
 const servingJob = "serve-pages"
 
-// servePages says its port, and serves a page of so many bytes.
+// servePages prints its port and serves a page of the given size in bytes.
 func servePages(size string) error {
 	n, err := strconv.Atoi(size)
 	if err != nil {
@@ -41,7 +41,7 @@ func servePages(size string) error {
 	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(bytes.Repeat([]byte("p"), n)) }))
 }
 
-// window is a terminal on a person's desk, with a command of cvlab in it.
+// window is a user's terminal running a cvlab command.
 type window struct {
 	t      *testing.T
 	master *os.File
@@ -91,7 +91,7 @@ func (m *machine) window(args ...string) *window {
 	})
 	reading.Go(func() { w.ended <- w.cmd.Wait() })
 	t.Cleanup(func() {
-		_ = w.cmd.Process.Kill() // it has ended, if all went well
+		_ = w.cmd.Process.Kill() // normally it has exited already
 		master.Close()
 		reading.Wait()
 	})
@@ -117,7 +117,7 @@ func (w *window) text() string {
 	return w.shown.String()
 }
 
-// until waits until something was shown, and gives what a pattern has found.
+// until waits for output that matches pattern, and returns the submatches.
 func (w *window) until(pattern string) []string {
 	w.t.Helper()
 	p := regexp.MustCompile(pattern)
@@ -137,7 +137,8 @@ func (w *window) typeIn(text string) {
 	}
 }
 
-// typeUntil types a line until it has its effect: what is typed while a connection breaks may be lost with it.
+// typeUntil types a line repeatedly until it takes effect, since input may be lost when a
+// connection breaks.
 func (w *window) typeUntil(line, shown string) {
 	w.t.Helper()
 	for end := time.Now().Add(60 * time.Second); time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
@@ -149,7 +150,7 @@ func (w *window) typeUntil(line, shown string) {
 	w.t.Fatalf("%q was not shown; there is\n%s", shown, w.text())
 }
 
-// code waits for the end of the command.
+// code waits for the command to exit and returns its exit code.
 func (w *window) code() int {
 	w.t.Helper()
 	select {
@@ -166,8 +167,9 @@ func (w *window) code() int {
 	}
 }
 
-// A person works in a shell on another machine. The node through which they came dies, and the one below the shell is restarted: they go on. They leave,
-// come back through a third machine, look at a server of theirs, and end it.
+// A user works in a shell on another machine. The session survives the death of the node that it
+// goes through and a restart of the node that hosts the shell. The user then detaches, reattaches
+// through a third machine, connects to their own server, and exits.
 func TestShell(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
@@ -196,7 +198,7 @@ func TestShell(t *testing.T) {
 	}
 
 	w = other.window("shell", "1")
-	w.until("second 2") // what was on the screen is there again
+	w.until("second 2") // the screen contents are restored
 	self, err := os.Executable()
 	l.must(err)
 	const size = 8 << 20
@@ -215,7 +217,7 @@ func TestShell(t *testing.T) {
 	}
 	_, own, err := net.SplitHostPort(works.http)
 	l.must(err)
-	no := other.window("forward", "1", "0:"+own) // that of the node itself
+	no := other.window("forward", "1", "0:"+own) // the node's own port
 	no.until("no process in this experiment is listening on port " + own + ` yet\s+start the server`)
 	no.typeIn("\x03")
 	no.code()
@@ -235,7 +237,7 @@ func TestShell(t *testing.T) {
 	}
 }
 
-// Ctrl-C while it waits for its turn ends the experiment, too. A batch job has no terminal.
+// Ctrl-C while the shell is queued also cancels the experiment. A batch job has no terminal.
 func TestShellWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "1")
@@ -254,7 +256,7 @@ func TestShellWaitsForItsTurn(t *testing.T) {
 	l.waitStatus(m, 2, fsm.Cancelled)
 	m.must("cancel", "1")
 	w = m.window("shell", "--device", "cpu", "--", "sh", "-c", "echo answer $((6*7)); exit 3")
-	w.until("answer 42") // also when it has ended before its terminal was open
+	w.until("answer 42") // even if it exits before its terminal is open
 	if code := w.code(); code != 3 {
 		t.Errorf("exit code %d, want 3:\n%s", code, w.text())
 	}

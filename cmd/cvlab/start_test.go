@@ -19,13 +19,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// tokenOf makes a person's token.
+// tokenOf creates a token for a user.
 func (l *lab) tokenOf(user string) string {
 	l.t.Helper()
 	return strings.TrimSpace(l.machines[0].must("token", "create", "--user", user, "--role", "member"))
 }
 
-// clientOf asks a machine as a person. It is patient with a busy test machine on which a process takes long to start.
+// clientOf returns a client for m that uses the given token. It retries for long enough to tolerate
+// slow process starts on a busy test machine.
 func (m *machine) clientOf(token string, stale func(api.Stale)) *client.Client {
 	m.lab.t.Helper()
 	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token, RetryFor: 90 * time.Second, Stale: stale})
@@ -33,7 +34,7 @@ func (m *machine) clientOf(token string, stale func(api.Stale)) *client.Client {
 	return c
 }
 
-// An administrator who switches the first machine on again after a power cut must not believe that the queue is gone.
+// After a power loss, the first machine to restart must not make the queue appear empty.
 func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 	l := newLab(t, 3, "--sim-gpus", "1")
 	first, second := l.machines[1], l.machines[2]
@@ -47,7 +48,8 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 			return err == nil && len(q.Experiments) == 4 && q.Counts[fsm.Running] == 3
 		})
 	}
-	// A node notes how far it is some milliseconds after a change, and without a leader it goes no further.
+	// A node records its applied index a few milliseconds after a change, and does not apply beyond
+	// it without a leader.
 	l.eventually(30*time.Second, first.name+" to note its whole log as applied", func() bool {
 		var noted raftlog.LastIndex
 		text, _ := os.ReadFile(filepath.Join(first.dir, "raft", "watermark"))
@@ -104,7 +106,7 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 	}
 }
 
-// Who asks one machine all the time does not notice that it starts again.
+// A client that continuously polls one machine does not notice its restart.
 func TestARestartGoesUnnoticed(t *testing.T) {
 	l := newLab(t, 3)
 	m := l.machines[2]

@@ -27,8 +27,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// unitOf stands in for systemd on one machine: it starts the node again whenever that ends, from a file of the machine's own, and the
-// machine has a systemctl that tells it so.
+// unitOf simulates systemd on one machine: it restarts the node from the machine's own binary
+// whenever it exits, and provides a matching fake systemctl.
 type unitOf struct {
 	m       *machine
 	dir     string
@@ -39,7 +39,7 @@ type unitOf struct {
 	starts int
 }
 
-// installed has a machine's node kept running like that, instead of by hand.
+// installed puts the machine's manually started node under a simulated systemd.
 func (m *machine) installed() *unitOf {
 	m.lab.t.Helper()
 	m.kill()
@@ -86,7 +86,8 @@ func (u *unitOf) run(ctx context.Context) {
 			err = os.WriteFile(filepath.Join(u.dir, "pid"), []byte(fmt.Sprint(cmd.Process.Pid)), 0o644)
 		}
 		u.mu.Unlock()
-		// A child that another test forked while the program was written has it open for a moment.
+		// A child that another test forked while the binary was being written briefly holds it
+		// open.
 		if err != nil && !errors.Is(err, syscall.ETXTBSY) && ctx.Err() == nil {
 			u.m.lab.t.Error(err)
 			return
@@ -94,12 +95,12 @@ func (u *unitOf) run(ctx context.Context) {
 		_ = cmd.Wait()
 		select {
 		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond): // as RestartSec of the unit
+		case <-time.After(100 * time.Millisecond): // like the unit's RestartSec
 		}
 	}
 }
 
-// signal sends a signal to the node, unless that has just ended.
+// signal sends a signal to the node, unless it has just exited.
 func (u *unitOf) signal(s os.Signal) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -112,7 +113,7 @@ func (u *unitOf) started() int {
 	return u.starts
 }
 
-// programFile writes a file that somebody could take for a program.
+// programFile writes a file to pass to upgrade as a binary.
 func (l *lab) programFile(name string, content []byte) string {
 	l.t.Helper()
 	path := filepath.Join(l.dir, name)
@@ -120,8 +121,8 @@ func (l *lab) programFile(name string, content []byte) string {
 	return path
 }
 
-// Three machines get another program while each of them trains: bad files change nothing, one that does not run is put back, and a
-// good one comes to all, the leader last.
+// Three machines are upgraded while each runs a job. Invalid files change nothing, a binary that
+// fails to run is rolled back, and a good one is installed everywhere, on the leader last.
 func TestUpgrade(t *testing.T) {
 	needs.Machine(t)
 	t.Parallel()
@@ -141,7 +142,7 @@ func TestUpgrade(t *testing.T) {
 		l.eventually(30*time.Second, "all to run", func() bool { said[id] = strings.Join(l.witnessed(id), " "); return said[id] != "" })
 	}
 
-	// Started by hand, as they are now, they say what to type.
+	// The nodes were started manually, so upgrade prints instructions.
 	out := asked.must("upgrade", next)
 	if n := strings.Count(out, "install -m 755 "); n != 3 {
 		t.Errorf("%d of 3 machines say what to type:\n%s", n, out)
@@ -162,7 +163,8 @@ func TestUpgrade(t *testing.T) {
 	good, err := os.ReadFile(next)
 	l.must(err)
 	foreign := bytes.Clone(good[:1<<20])
-	binary.LittleEndian.PutUint16(foreign[18:], map[string]uint16{"amd64": 183, "arm64": 62}[runtime.GOARCH]) // the machine in an ELF header
+	// e_machine in the ELF header.
+	binary.LittleEndian.PutUint16(foreign[18:], map[string]uint16{"amd64": 183, "arm64": 62}[runtime.GOARCH])
 	version := fmt.Sprintf(`{"version":"v9","platform":"%s/%s","oldest":%%d,"newest":%%d}`, runtime.GOOS, runtime.GOARCH)
 	script := "#!/bin/sh\n[ \"$1\" = version ] && echo '" + version + "' && exit\nexit 1\n"
 	for _, c := range []struct {
@@ -183,7 +185,7 @@ func TestUpgrade(t *testing.T) {
 	if out := asked.must("upgrade", next, "--dry-run"); strings.Count(out, "replace and restart") != 3 || strings.Count(out, "last, because it is the leader") != 1 {
 		t.Errorf("the dry run says:\n%s", out)
 	}
-	// One machine is away. With another one gone for a moment nothing could be changed.
+	// One machine is down. Restarting another one would lose the quorum.
 	units["m3"].signal(syscall.SIGSTOP)
 	l.eventually(60*time.Second, "m3 to be missed", func() bool {
 		s, err := asked.client().Cluster(t.Context())
@@ -198,7 +200,7 @@ func TestUpgrade(t *testing.T) {
 		t.Fatalf("nodes were started %d times, want 3: something was replaced", n)
 	}
 
-	// It says that it is a cvlab, and ends at once when it is to run as a node.
+	// This binary identifies itself as cvlab, but exits immediately when run as a node.
 	_, errs, code := asked.cvlabWithin(5*time.Minute, "upgrade", l.programFile("broken", fmt.Appendf(nil, script, fsm.Oldest, fsm.Newest)))
 	if code != exitFailed || !strings.Contains(errs, "rolled back to the previous binary") || !strings.Contains(errs, "Not yet upgraded") {
 		t.Fatalf("a program that does not run: exit code %d, said %q", code, errs)
@@ -270,7 +272,7 @@ func TestUpgrade(t *testing.T) {
 
 func must[T any](v T, _ error) T { return v }
 
-// waitWhole waits until any one machine may be away.
+// waitWhole waits until the cluster tolerates the failure of any one machine.
 func (l *lab) waitWhole(m *machine) {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)

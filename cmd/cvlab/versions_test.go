@@ -17,19 +17,19 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// The commits of the releases. Their data and their messages must always be understood.
+// The commits of the releases. Their data and messages must remain readable forever.
 const (
 	firstRelease  = "c9d313b"  // state version 1
 	secondRelease = "e41a3922" // state version 11
 )
 
-// releasedBuild lets tests that run at once share one build.
+// releasedBuild lets concurrent tests share one build.
 var releasedBuild sync.Mutex
 
 // releasedProgram builds a release from the repository's own history.
 func releasedProgram(t *testing.T, commit string) string {
 	t.Helper()
-	needs.Machine(t) // compiling a second program takes both cores for a minute
+	needs.Machine(t) // building a second binary takes two cores for a minute
 	releasedBuild.Lock()
 	defer releasedBuild.Unlock()
 	program := testProgram.path + "." + commit
@@ -43,11 +43,12 @@ func releasedProgram(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	execute(t, root, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", dir)
 	execute(t, dir, "git", "checkout", "--quiet", commit)
-	execute(t, dir, "go", "build", "-trimpath", noDebugInfo, "-o", program, "./cmd/cvlab") // with -trimpath a later run finds it in the cache
+	// -trimpath lets later runs use the build cache.
+	execute(t, dir, "go", "build", "-trimpath", noDebugInfo, "-o", program, "./cmd/cvlab")
 	return program
 }
 
-// nextProgram builds today's program with a state version more.
+// nextProgram builds the current binary with one additional state version.
 func nextProgram(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cvlab.next")
@@ -64,14 +65,14 @@ func execute(t *testing.T, dir, name string, args ...string) {
 	}
 }
 
-// terminate ends the node as its service manager does; what it runs goes on.
+// terminate stops the node as its service manager would. Its experiments keep running.
 func (m *machine) terminate() {
 	m.lab.must(m.cmd.Process.Signal(syscall.SIGTERM))
 	<-m.ended
 	m.cmd = nil
 }
 
-// sameReplicas waits until all machines have the same state at the same place of the log.
+// sameReplicas waits until all machines have the same state at the same log index.
 func (l *lab) sameReplicas() {
 	l.t.Helper()
 	l.eventually(30*time.Second, "equal replicas", func() bool {
@@ -102,7 +103,8 @@ func (l *lab) waitVersion(version int) {
 	}
 }
 
-// A cluster of the first release gets today's program everywhere at once. Nothing that it had is lost, and no job is touched.
+// All nodes of a first-release cluster are upgraded to the current binary simultaneously. No data
+// is lost and no job is disturbed.
 func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	t.Parallel()
 	released := releasedProgram(t, firstRelease)
@@ -120,7 +122,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	for _, m := range l.machines {
 		m.terminate()
 	}
-	l.env = nil // today's program
+	l.env = nil // the current binary
 	for _, m := range l.machines {
 		m.start("up")
 	}
@@ -135,7 +137,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 			t.Errorf("%s says %q, want %q", got.Name, got.Message, want)
 		}
 	}
-	// At the first version today's program makes what the released one made, to the byte.
+	// At state version 1, the current binary produces byte-for-byte the same state as the release.
 	l.submit(l.machines[1], api.AddRequest{Command: []string{"true"}, Hold: true})
 	l.sameReplicas()
 
@@ -147,7 +149,7 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 		t.Errorf("a new message is %q with the codes %v", got.Message, got.Codes)
 	}
 
-	// A machine that was left behind with the released program stops, and its log says what to do.
+	// A machine that still has the released binary stops, and its log explains what to do.
 	behind := l.machines[2]
 	behind.terminate()
 	l.env = []string{programVariable + released}
@@ -171,14 +173,14 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	}
 }
 
-// While a cluster is upgraded, people with the released program read what a run on a machine with today's writes, and its next attempt goes on there from
-// its checkpoint.
+// During an upgrade, a node with the released binary can read the output of a run on a node with
+// the current binary, and can resume the run from its checkpoint.
 func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	t.Parallel()
 	l := newLabWith(t, []string{programVariable + releasedProgram(t, firstRelease)}, 2, "--cpu-slots", "1")
 	older, newer := l.machines[0], l.machines[1]
 	newer.terminate()
-	l.env = nil // today's program
+	l.env = nil // the current binary
 	newer.start("up")
 	newer.waitLed()
 	newer.must("drain", older.name)
@@ -199,7 +201,8 @@ func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	}
 }
 
-// From this version on machines are replaced one by one, the leader last. Everything that is submitted meanwhile is taken.
+// From this version on, machines are upgraded one at a time, the leader last. Every submission
+// during the upgrade is accepted.
 func TestRollingUpgrade(t *testing.T) {
 	needs.Machine(t)
 	t.Parallel()
@@ -238,7 +241,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("%d experiments are there, %d were acknowledged", total, want)
 	}
 
-	// The new rule counts from the new version on, and for all.
+	// The new rule takes effect on all nodes when the version is raised.
 	if got := l.get(leader, l.submit(leader, api.AddRequest{Command: []string{"true"}, Hold: true})); len(got.Tags) != 0 {
 		t.Errorf("before the raise a new experiment has the tags %v", got.Tags)
 	}
@@ -249,7 +252,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	l.sameReplicas()
 
-	// The program of before cannot follow any more, and names the way out.
+	// The previous binary can no longer follow the log, and explains how to fix that.
 	behind := others[0]
 	behind.terminate()
 	l.env = nil
@@ -266,8 +269,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// submitAlways submits held experiments through one machine until ctx ends, and wants each to be acknowledged. It tells how long the
-// longest took, which is that of the machine's own restart.
+// submitAlways submits held experiments through one machine until ctx is done, and requires each to
+// be acknowledged. It logs the longest latency, which is caused by that machine's own restart.
 func (l *lab) submitAlways(ctx context.Context, m *machine, taken *atomic.Int64) {
 	client, longest := m.client(), time.Duration(0)
 	for ctx.Err() == nil {

@@ -1,10 +1,10 @@
-// Command fsyncmutants checks that the tests notice a missing sync.
+// Command fsyncmutants checks that the tests detect a missing sync.
 //
 //	go run ./cmd/fsyncmutants [PATTERN]
 //
 // It finds every sync in the product, removes one at a time, and expects the test that syncs.txt
-// names for it to fail. PATTERN is a regular expression that selects some of them. Run it as root
-// in the root of the module; the tests mount a disk of executor/lib/powerloss.
+// names for it to fail. PATTERN is a regular expression that selects a subset. Run it as root from
+// the module root; the tests mount an executor/lib/powerloss disk.
 //
 // Each package is compiled only once: an overlay puts every sync behind a condition, and an
 // environment variable names the one to skip. The sources are not changed.
@@ -121,7 +121,8 @@ type runner struct {
 	passed     map[test]bool     // with all syncs in place
 }
 
-// notices reports whether a test fails without one sync. It must pass with all of them.
+// notices reports whether a test fails when one sync is skipped. The test must pass with all syncs
+// in place.
 func (r *runner) notices(ctx context.Context, t test, id string) (bool, error) {
 	if r.programs[t.pkg] == "" {
 		program := filepath.Join(r.work, fmt.Sprint(len(r.programs), ".test"))

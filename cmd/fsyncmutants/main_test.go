@@ -35,7 +35,8 @@ func TestEverySyncIsListed(t *testing.T) {
 	}
 }
 
-// sample has each form of sync. Its test misses the removal of either f.Sync.
+// sample writes a module that contains each form of sync. Its test does not detect the removal of
+// either f.Sync.
 func sample(t *testing.T) string {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

@@ -24,7 +24,8 @@ type site struct {
 	id         string
 	file       string
 	start, end int // offsets of the code
-	// mutant replaces the code. It is a format whose argument is the condition for skipping.
+	// mutant replaces the code. It is a format string whose argument is the condition for skipping
+	// the sync.
 	mutant string
 	// imports is the offset after the package clause.
 	imports int

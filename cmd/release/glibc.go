@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// oldest is the oldest glibc that nodes run with: Ubuntu 20.04 has 2.31, RHEL 8 has 2.28.
+// oldest is the oldest glibc that nodes support. Ubuntu 20.04 has 2.31, and RHEL 8 has 2.28.
 const oldest = "2.28"
 
 //go:embed glibc/symbols.txt
@@ -25,8 +25,9 @@ var glibcSymbols string
 //go:embed glibc/start.c
 var startSource string
 
-// node builds the program for machines with Linux. A program that is linked with this computer's glibc wants one as new as that;
-// this one is linked with stand-ins for the libraries, which are empty and offer nothing newer than the oldest.
+// node builds the Linux binary. Linking against the host's glibc would require that version at run
+// time, so the binary is linked against empty stub libraries that export no symbols newer than
+// oldest.
 func (b builder) node(ctx context.Context, arch string) error {
 	cc, err := compiler(arch)
 	if err != nil {
@@ -52,7 +53,7 @@ func (b builder) node(ctx context.Context, arch string) error {
 	return runsWith(to, oldest)
 }
 
-// compiler gives the C compiler for an architecture.
+// compiler returns the C compiler for an architecture.
 func compiler(arch string) (string, error) {
 	if arch == runtime.GOARCH {
 		return "gcc", nil
@@ -65,10 +66,10 @@ func compiler(arch string) (string, error) {
 	return cc, nil
 }
 
-// library is a stand-in: the symbols of each version.
+// library describes a stub library: its symbols by version.
 type library map[string][]string
 
-// readSymbols reads the list of symbols as they are called on an architecture.
+// readSymbols parses the symbol list for an architecture.
 func readSymbols(list, arch string) (map[string]library, error) {
 	libraries := map[string]library{}
 	for line := range strings.Lines(list) {
@@ -111,7 +112,7 @@ func (b builder) standIns(ctx context.Context, cc, arch, dir string) error {
 	return nil
 }
 
-// source gives the C source of a stand-in, and the linker's script with its versions.
+// source returns the C source of a stub library and its linker version script.
 func (l library) source() (code, script string) {
 	var c, s strings.Builder
 	for _, version := range slices.Sorted(maps.Keys(l)) {
@@ -130,7 +131,7 @@ func (l library) source() (code, script string) {
 	return c.String(), s.String()
 }
 
-// compile writes a source into the directory and hands it to the compiler.
+// compile writes a source file into dir and compiles it.
 func (b builder) compile(ctx context.Context, cc, source, dir, name string, args ...string) error {
 	file := filepath.Join(dir, name)
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
@@ -139,8 +140,9 @@ func (b builder) compile(ctx context.Context, cc, source, dir, name string, args
 	return b.command(ctx, "", nil, cc, append(args, file)...)
 }
 
-// runsWith says what a program wants that a version of glibc does not have. What has no version at all was in no library that it
-// was linked with; the linker is told to let that pass, because NVIDIA's functions are looked up when the program runs.
+// runsWith returns an error listing the symbols that a binary needs and the given glibc version
+// lacks. An unversioned symbol was in none of the linked libraries; the linker is told to allow
+// that, because NVIDIA's functions are resolved at run time.
 func runsWith(program, version string) error {
 	file, err := elf.Open(program)
 	if err != nil {
@@ -164,12 +166,13 @@ func runsWith(program, version string) error {
 	return errors.Join(missing...)
 }
 
-// newer says whether version a of glibc came after version b.
+// newer reports whether glibc version a is newer than b.
 func newer(a, b string) bool {
 	return slices.Compare(numbers(a), numbers(b)) > 0
 }
 
-// numbers gives those of a version. What is none, such as PRIVATE, promises nothing and counts as newer than everything.
+// numbers returns the components of a version. A non-numeric version, such as PRIVATE, has no
+// compatibility guarantee and counts as newer than any other.
 func numbers(version string) []int {
 	var all []int
 	for word := range strings.SplitSeq(version, ".") {

@@ -1,11 +1,12 @@
-// Command release builds everything that people install, in one go:
+// Command release builds all release artifacts:
 //
 //	go run ./cmd/release            all of it, into the directory release
 //	go run ./cmd/release --help     parts of it, and other directories
 //
-// For nodes that is one program for each architecture of Linux, which runs with glibc 2.28 and everything newer, and packages
-// for Debian's and Red Hat's families; for people's laptops the commands for macOS and Windows. It wants Debian or Ubuntu with
-// gcc and a cross compiler (apt install gcc gcc-aarch64-linux-gnu).
+// For nodes it builds one binary per Linux architecture, which runs with glibc 2.28 or newer, and
+// packages for the Debian and Red Hat families. It also builds the clients for macOS and Windows.
+// It requires Debian or Ubuntu with gcc and a cross compiler (apt install gcc
+// gcc-aarch64-linux-gnu).
 package main
 
 import (
@@ -49,7 +50,7 @@ func run(args []string, stderr io.Writer) int {
 	return 0
 }
 
-// builder builds into one directory.
+// builder builds artifacts into one output directory.
 type builder struct {
 	out string
 	log io.Writer
@@ -78,7 +79,7 @@ func (b builder) build(ctx context.Context, parts []string) error {
 	return nil
 }
 
-// program gives the path of the program for a system.
+// program returns the path of the binary for a platform.
 func (b builder) program(system, arch string) string {
 	name := "cvlab-" + system + "-" + arch
 	if system == "windows" {
@@ -87,7 +88,7 @@ func (b builder) program(system, arch string) string {
 	return filepath.Join(b.out, name)
 }
 
-// clients builds the commands for the systems of people's laptops.
+// clients builds the client binaries for macOS and Windows.
 func (b builder) clients(ctx context.Context) error {
 	for _, to := range [][2]string{{"darwin", "arm64"}, {"darwin", "amd64"}, {"windows", "amd64"}, {"windows", "arm64"}} {
 		env := []string{"GOOS=" + to[0], "GOARCH=" + to[1], "CGO_ENABLED=0"}
@@ -98,7 +99,7 @@ func (b builder) clients(ctx context.Context) error {
 	return nil
 }
 
-// goBuild builds the program of this repository. Paths of this computer are kept out of it, so that others get the same bytes.
+// goBuild builds the cvlab binary. It trims local paths, so that the build is reproducible.
 func (b builder) goBuild(ctx context.Context, env []string, to, ldflags string) error {
 	if err := b.command(ctx, "", env, "go", "build", "-trimpath", "-ldflags", ldflags, "-o", to, programPath); err != nil {
 		return err
@@ -107,7 +108,7 @@ func (b builder) goBuild(ctx context.Context, env []string, to, ldflags string) 
 	return nil
 }
 
-// command runs a command in a directory, or in this one.
+// command runs a command in dir, or in the current directory if dir is empty.
 func (b builder) command(ctx context.Context, dir string, env []string, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
-// TestNewSymbolsAreFound shows that the check can fail: a program that is linked with the library of this computer is too new for an older one.
+// TestNewSymbolsAreFound shows that the check can fail: a program linked against the host's glibc
+// is too new for an older glibc.
 func TestNewSymbolsAreFound(t *testing.T) {
 	needs.Program(t, "gcc", "gcc")
 	dir := t.TempDir()
@@ -29,7 +30,8 @@ func TestNewSymbolsAreFound(t *testing.T) {
 	}
 }
 
-// TestStandInsOfferTheSymbols links a small C program with the stand-ins, in place of the library, and runs it with the real one.
+// TestStandInsOfferTheSymbols links a small C program against the stub libraries and runs it with
+// the real glibc.
 func TestStandInsOfferTheSymbols(t *testing.T) {
 	needs.Program(t, "gcc", "gcc")
 	dir := t.TempDir()

@@ -13,13 +13,14 @@ import (
 	"strings"
 )
 
-// nfpm makes packages without the tools of the distributions. It is run as a program, as its many modules have no place among this one's.
+// nfpm builds packages without the distributions' tools. It runs as a separate program to keep its
+// many dependencies out of this module.
 const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2"
 
 //go:embed package
 var packageFiles embed.FS
 
-// packages makes a package for each family of distributions out of each program for Linux that is there.
+// packages builds a package for each distribution family from each Linux binary that is present.
 func (b builder) packages(ctx context.Context) error {
 	out, err := filepath.Abs(b.out)
 	if err != nil {
@@ -63,7 +64,8 @@ func (b builder) packages(ctx context.Context) error {
 	return nil
 }
 
-// packageVersion is the module's version; a program that was built outside of a clone has none.
+// packageVersion returns the package version for a module version. A binary built outside a Git
+// clone has no module version.
 func packageVersion(version string) string {
 	if !strings.HasPrefix(version, "v") {
 		return "0.0.0"
@@ -83,7 +85,7 @@ func prepare(dir string) error {
 	return nil
 }
 
-// compress replaces each file of a directory by a compressed one.
+// compress replaces each file in dir with a gzipped copy.
 func compress(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {

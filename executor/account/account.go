@@ -1,7 +1,9 @@
-// Package account acts as the people whose experiments run here: it finds their Unix accounts, looks at files with their rights, and starts
-// processes that have these rights and no more.
+// Package account acts as the users whose experiments run on this machine. It looks up their Unix
+// accounts, accesses files with their permissions, and starts processes with exactly their
+// privileges.
 //
-// All of it needs root. A nil *Account is the account of this process itself, and changes nothing.
+// All of this requires root. A nil *Account represents this process's own account and changes
+// nothing.
 package account
 
 import (
@@ -16,17 +18,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Account is the rights of a process: what the kernel knows of a person.
+// Account holds a user's process credentials, as the kernel knows them.
 type Account struct {
 	UID    uint32   `json:"uid"`
 	GID    uint32   `json:"gid"`
-	Groups []uint32 `json:"groups,omitempty"` // all further ones
+	Groups []uint32 `json:"groups,omitempty"` // supplementary groups
 	Umask  uint32   `json:"umask"`
-	// MayGain lets setuid programs give it more rights, as some container programs need.
+	// MayGain allows gaining privileges through setuid programs, which some container tools need.
 	MayGain bool `json:"may_gain,omitempty"`
 }
 
-// Validate refuses root, whoever asks for it.
+// Validate rejects root, regardless of the requester.
 func (a *Account) Validate() error {
 	if a != nil && (a.UID == 0 || a.GID == 0 || a.UID == ^uint32(0) || a.GID == ^uint32(0) || a.Umask > 0o777) {
 		return fmt.Errorf("an experiment may not run as user %d, group %d", a.UID, a.GID)
@@ -34,10 +36,11 @@ func (a *Account) Validate() error {
 	return nil
 }
 
-// Do runs f with the person's rights to files. A home on a file server that trusts no root opens only so. f must not start goroutines or
-// processes: they would have root's rights.
+// Do runs f with the user's file permissions, which is the only way to access a home directory on a
+// file server that does not trust root. f must not start goroutines or processes, because they
+// would have root's permissions.
 //
-// The rights belong to a thread of its own, which ends with f.
+// The permissions apply to a dedicated thread, which exits when f returns.
 func (a *Account) Do(f func()) error {
 	if a == nil {
 		f()
@@ -46,7 +49,7 @@ func (a *Account) Do(f func()) error {
 	var err error
 	var done sync.WaitGroup
 	done.Go(func() {
-		runtime.LockOSThread() // for good: the runtime ends the thread with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits too
 		if err = a.borrow(); err == nil {
 			f()
 		}
@@ -55,13 +58,14 @@ func (a *Account) Do(f func()) error {
 	return err
 }
 
-// borrow gives the calling thread the person's rights to files. The package syscall would change all threads of the process.
+// borrow switches the calling thread to the user's file permissions. Package syscall would change
+// all threads of the process.
 func (a *Account) borrow() error {
 	groups := append([]uint32{a.GID}, a.Groups...)
 	if _, _, no := syscall.RawSyscall(syscall.SYS_SETGROUPS, uintptr(len(groups)), uintptr(unsafe.Pointer(&groups[0])), 0); no != 0 {
 		return fmt.Errorf("act as user %d: %w", a.UID, no)
 	}
-	// These two calls fail in silence, and tell afterwards what holds.
+	// These two calls fail silently, so read the IDs back to verify them.
 	_, gerr := unix.SetfsgidRetGid(int(a.GID))
 	_, uerr := unix.SetfsuidRetUid(int(a.UID))
 	gid, _ := unix.SetfsgidRetGid(-1)
@@ -72,7 +76,8 @@ func (a *Account) borrow() error {
 	return nil
 }
 
-// Credential is how a new process gets the rights of the account; nil keeps those of this one.
+// Credential returns the credential that starts a process as the account. It returns nil for a nil
+// Account, so that the process inherits this one's.
 func (a *Account) Credential() *syscall.Credential {
 	if a == nil {
 		return nil
@@ -80,13 +85,14 @@ func (a *Account) Credential() *syscall.Credential {
 	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: append([]uint32{a.GID}, a.Groups...)}
 }
 
-// Confine has all processes that the calling thread starts from now on begin without capabilities, without root's keys, and unable to gain
-// rights. The goroutine must have locked its thread, and never give it back.
+// Confine makes all processes that the calling thread starts from now on run without capabilities,
+// without root's keyring, and unable to gain privileges. The goroutine must have locked its thread
+// and must never unlock it.
 func (a *Account) Confine() error {
 	if a == nil {
 		return nil
 	}
-	_, _ = unix.KeyctlJoinSessionKeyring("") // some kernels have no keys
+	_, _ = unix.KeyctlJoinSessionKeyring("") // some kernels have no keyring support
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
 		return fmt.Errorf("drop capabilities: %w", err)
 	}
@@ -103,7 +109,8 @@ func (a *Account) Confine() error {
 		return nil
 	}
 	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_READ, c, 0, 0, 0) == nil; c++ {
-		// Some containers do not let root do this. What follows keeps the set out of reach all the same.
+		// Some containers forbid this even for root. no_new_privs, set below, makes the bounding
+		// set unusable anyway.
 		_ = unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
@@ -112,7 +119,7 @@ func (a *Account) Confine() error {
 	return nil
 }
 
-// Start starts a command as the person.
+// Start starts a command as the user.
 func (a *Account) Start(c *exec.Cmd) error {
 	if a == nil {
 		return c.Start()
@@ -124,7 +131,7 @@ func (a *Account) Start(c *exec.Cmd) error {
 	var err error
 	var done sync.WaitGroup
 	done.Go(func() {
-		runtime.LockOSThread() // for good, as in Do
+		runtime.LockOSThread() // never unlocked, as in Do
 		if err = a.Confine(); err == nil {
 			err = c.Start()
 		}
@@ -133,7 +140,7 @@ func (a *Account) Start(c *exec.Cmd) error {
 	return err
 }
 
-// Run runs a command as the person, and waits for its end.
+// Run runs a command as the user and waits for it to exit.
 func (a *Account) Run(c *exec.Cmd) error {
 	if err := a.Start(c); err != nil {
 		return err

@@ -12,26 +12,28 @@ import (
 	"time"
 )
 
-// Person is an account of this machine with what a login gives it.
+// Person is an account on this machine, with its login information.
 type Person struct {
 	Account
 	Name, Home, Shell string
 }
 
 var (
-	// ErrUnknown is returned when the machine has no account of the name.
+	// ErrUnknown is returned when the machine has no account with the given name.
 	ErrUnknown = errors.New("this machine has no such account")
-	// ErrSystem is returned for root and for the accounts of services.
+	// ErrSystem is returned for root and for service accounts.
 	ErrSystem = errors.New("it is a system account")
-	// ErrSilent is returned when the machine's own tools do not say who has an account.
+	// ErrSilent is returned when the machine's account lookup tools fail.
 	ErrSilent = errors.New("account lookup failed on this machine")
 )
 
-// findTime is how long the machine may take to look up an account: one that a directory service knows comes over the network.
+// findTime is the timeout for an account lookup, which may query a directory service over the
+// network.
 const findTime = 10 * time.Second
 
-// Find looks an account up by its name, with the machine's own tools: this program does not see those of LDAP or SSSD by itself. The account may
-// have another name than was asked for: some directory services take Ana for ana, or leave out the domain.
+// Find looks up an account by name with the machine's own tools, because this binary cannot see
+// LDAP or SSSD accounts itself. The returned name may differ from the requested one: some directory
+// services treat Ana as ana, or omit the domain.
 func Find(ctx context.Context, name string) (*Person, error) {
 	if !ValidName(name) {
 		return nil, ErrUnknown
@@ -61,21 +63,22 @@ func Find(ctx context.Context, name string) (*Person, error) {
 	return p, nil
 }
 
-// Nobody is the user and the group of what has no owner.
+// Nobody is the user and group ID for anything that has no owner.
 const Nobody = 65534
 
-// ValidName says whether a word may be the name of an account. A number would be looked up as a user ID.
+// ValidName reports whether name is a possible account name. A number is not, because it would be
+// looked up as a user ID.
 func ValidName(name string) bool {
 	return name != "" && len(name) <= 256 && name[0] != '-' && strings.Trim(name, "0123456789") != "" && !strings.ContainsFunc(name, func(c rune) bool {
 		return c <= ' ' || c == 0x7f || strings.ContainsRune(":/,", c)
 	})
 }
 
-// entry reads the account's line of the user database.
+// entry reads the account's entry in the user database.
 func entry(ctx context.Context, name string) (*Person, error) {
 	line, err := ask(ctx, "getent", "passwd", name)
 	switch exit, ended := errors.AsType[*exec.ExitError](err); {
-	case errors.Is(err, exec.ErrNotFound): // a small system without directory services
+	case errors.Is(err, exec.ErrNotFound): // a minimal system without directory services
 		u, err := user.Lookup(name)
 		if err != nil {
 			return nil, ErrUnknown
@@ -98,7 +101,7 @@ func entry(ctx context.Context, name string) (*Person, error) {
 	return &Person{Account: Account{UID: uint32(uid), GID: uint32(gid), Umask: 0o022}, Name: f[0], Home: f[5], Shell: f[6]}, nil
 }
 
-// HasID says whether an account of this machine has a user ID, and its name.
+// HasID returns the name of this machine's account with the given user ID, or "" if there is none.
 func HasID(ctx context.Context, uid uint32) (name string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
@@ -127,7 +130,8 @@ func ask(ctx context.Context, program string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// firstPerson is the least user ID of a person, as the distribution says. What lies below belongs to services.
+// firstPerson returns the lowest user ID of a regular user, as configured by the distribution.
+// Lower IDs belong to services.
 func firstPerson() uint32 {
 	const usual = 1000
 	text, err := os.ReadFile("/etc/login.defs")

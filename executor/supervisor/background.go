@@ -15,49 +15,53 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// What goes on after the main process has ended: "nohup python train.py &", "&>" in a plain sh, launchers that exit early, and on the other side
-// servers and monitors that nobody stopped. Work is never cut off, and helpers do not hold a GPU for ever.
+// These limits apply to processes that outlive the main process. Some do real work: "nohup python
+// train.py &", "&>" in a plain sh, or the children of launchers that exit early. Others are servers
+// and monitors that were never stopped. Work is never interrupted, and helpers must not hold a GPU
+// forever.
 const (
-	// idleLimit is how long a run goes on in which nothing works any more.
+	// idleLimit is how long a run continues after all of its processes have gone idle.
 	idleLimit = time.Minute
-	// firstLook is when what is left behind is looked at for the first time: the "tee" at the end of a pipeline needs less.
+	// firstLook is the delay before leftover processes are first checked. A "tee" at the end of a
+	// pipeline exits sooner.
 	firstLook = time.Second
-	// nextLook lies between two looks; one reads some files of each process.
+	// nextLook is the interval between checks. Each check reads a few files per process.
 	nextLook = 10 * time.Second
-	// busyShare of a core is what a server or monitor that waits does not need.
+	// busyShare is the fraction of a core that an idle server or monitor stays below.
 	busyShare = 0.05
 )
 
-// leftover is one process that goes on after the main process.
+// leftover is a process that outlives the main process.
 type leftover struct {
 	Proc
 	name    string
 	state   byte
-	total   uint64        // processor time with its ended children, 100 a second
-	written uint64        // bytes, likewise
+	total   uint64        // CPU ticks (100/s), including exited children
+	written uint64        // bytes, including exited children
 	born    time.Duration // on CLOCK_BOOTTIME
 	gpu     bool
-	serves  bool // it waits for connections
+	serves  bool // it listens for connections
 }
 
-// mainRun is what the main process did, with the children that it waited for.
+// mainRun summarizes the main process, including the children that it waited for.
 type mainRun struct {
 	failed bool
 	ended  time.Duration // on CLOCK_BOOTTIME
 	lived  time.Duration
-	used   time.Duration // of processor time
+	used   time.Duration // CPU time
 }
 
-// background watches what goes on after the main process. It has no clock and reads nothing itself.
+// background monitors the processes that outlive the main process. It does not read the clock or
+// /proc itself.
 type background struct {
 	main   mainRun
 	limit  time.Duration // see idleLimit
 	before map[Proc]leftover
-	at     time.Time // of the look before
-	worked time.Time // when something last did
+	at     time.Time // time of the previous check
+	worked time.Time // when a process last did work
 }
 
-// newBackground begins with what is there when the main process ends.
+// newBackground starts monitoring with the processes that remain when the main process exits.
 func newBackground(main mainRun, left []leftover, now time.Time) *background {
 	b := &background{main: main, limit: idleLimit, worked: now}
 	if short, err := time.ParseDuration(os.Getenv(idleVar)); err == nil {
@@ -74,7 +78,7 @@ func (b *background) remember(left []leftover, now time.Time) {
 	}
 }
 
-// over takes another look and says whether what is left may be stopped.
+// over records another sample and reports whether the leftover processes may be stopped.
 func (b *background) over(left []leftover, now time.Time) bool {
 	working, wrote := b.working(left, now)
 	if working && (wrote || !b.main.failed) {
@@ -84,13 +88,14 @@ func (b *background) over(left []leftover, now time.Time) bool {
 	return b.main.failed && !working || now.Sub(b.worked) >= b.limit
 }
 
-// pause is how long it takes until the next look.
+// pause returns the delay until the next check.
 func (b *background) pause() time.Duration { return min(nextLook, b.limit/4) }
 
-// working says whether one of them has worked since the look before, and whether such a one has written anything.
+// working reports whether any process has done work since the previous check, and whether such a
+// process has written anything.
 func (b *background) working(left []leftover, now time.Time) (working, wrote bool) {
 	for _, p := range left {
-		old := b.before[p.Proc] // nothing for a new one: then all that it did is new
+		old := b.before[p.Proc] // zero for a new process, so all its work counts
 		computed, written := p.total-min(old.total, p.total), p.written > old.written
 		busy := float64(computed) >= busyShare*second*now.Sub(b.at).Seconds() && computed > 0
 		trickles := computed > 0 || written
@@ -104,25 +109,27 @@ func (b *background) working(left []leftover, now time.Time) (working, wrote boo
 	return working, wrote
 }
 
-// accompanied says whether a process was there for most of a run whose work others did: a monitor in the background, which writes a line now and
-// then for ever.
+// accompanied reports whether a process existed for most of a run in which others did the work.
+// Such a process is a background monitor, which would write an occasional line forever.
 func (b *background) accompanied(p leftover) bool {
 	return b.helped(p) && p.born <= b.main.ended-b.main.lived/2
 }
 
-// helped says whether a process did little beside the main one, which did something.
+// helped reports whether a process used little CPU time compared with a main process that did real
+// work.
 func (b *background) helped(p leftover) bool {
 	used := uint64(b.main.used.Seconds() * second)
 	return used >= second/2 && p.total <= used/4
 }
 
-// unfinished says whether an end now may cut work off: something works, or it has only been idle for a while and is no helper.
+// unfinished reports whether stopping now could interrupt work: a process is working, or one that
+// is not a helper is only temporarily idle.
 func (b *background) unfinished(left []leftover, now time.Time) bool {
 	working, _ := b.working(left, now)
 	return working || slices.ContainsFunc(left, func(p leftover) bool { return !p.serves && !b.helped(p) })
 }
 
-// idled says what was stopped for want of work.
+// idled returns the message that names the processes stopped for being idle.
 func idled(left []leftover) message.Message {
 	const most = 4
 	var named []string
@@ -135,7 +142,7 @@ func idled(left []leftover) message.Message {
 	return message.New("job.left_idle", "processes", named)
 }
 
-// leftBehind looks at all processes below this one.
+// leftBehind inspects all descendants of this process.
 func leftBehind() []leftover {
 	if !hasChildren() {
 		return nil
@@ -151,13 +158,14 @@ func leftBehind() []leftover {
 	return all
 }
 
-// hasChildren says whether this process has any: it costs nothing, while a look at all processes of the machine takes as long as a short job.
+// hasChildren reports whether this process has children. The check is cheap, whereas scanning all
+// of the machine's processes takes as long as a short job.
 func hasChildren() bool {
 	err := unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
 	return !errors.Is(err, unix.ECHILD)
 }
 
-// called is how people know a process: its program, and the script or module that it runs.
+// called returns a process's display name: its program, and the script or module that it runs.
 func called(s stat) string {
 	words := wordsOf(s.PID, "cmdline")
 	if len(words) == 0 || words[0] == "" {
@@ -178,17 +186,18 @@ func called(s stat) string {
 	return strings.ToValidUTF8(name[:min(longest, len(name))], "")
 }
 
-// written gives how many bytes a process and its ended children have written, to whatever; 0 where the kernel does not count.
+// written returns how many bytes a process and its exited children have written to any destination,
+// or 0 if the kernel does not count them.
 func written(pid int) uint64 {
 	return uint64(max(0, counter("/proc/"+strconv.Itoa(pid)+"/io", "wchar:")))
 }
 
-// listeners gives the sockets of this machine on which somebody waits for connections, as /proc/PID/fd names them.
+// listeners returns this machine's listening sockets, named as in /proc/PID/fd.
 func listeners() map[string]bool {
 	found := map[string]bool{}
 	for _, table := range []struct {
 		name         string
-		state, inode int // columns
+		state, inode int // column indexes
 		listens      string
 	}{{"tcp", 3, 9, "0A"}, {"tcp6", 3, 9, "0A"}, {"unix", 3, 6, "00010000"}} {
 		data, _ := os.ReadFile("/proc/self/net/" + table.name)

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Each case is a minute or more of looks at one or two processes that went on after the main process.
+// Each case simulates a minute or more of checks on one or two processes that outlive the main
+// process.
 func TestWhenWhatIsLeftIsStopped(t *testing.T) {
 	const hour = time.Hour
-	type rate struct{ ticks, bytes uint64 } // between two looks
+	type rate struct{ ticks, bytes uint64 } // between two checks
 	launcher := mainRun{lived: time.Second, ended: hour, used: 2 * time.Millisecond}
 	training := mainRun{lived: hour / 2, ended: hour, used: hour / 2}
 	failed := training

@@ -15,17 +15,21 @@ import (
 )
 
 const (
-	// saveLook is how often those who may save something are looked at, while the others wait for them.
+	// saveLook is how often processes that may be saving are polled, while the others wait for
+	// them.
 	saveLook = 100 * time.Millisecond
-	// A shutdown of the machine sends SIGTERM to all processes, in any order. When a job died of one that nobody here sent, the supervisor's own
-	// may come so much later; another end may be the consequence, too.
+	// A machine shutdown sends SIGTERM to all processes, in any order. If a job died of a SIGTERM
+	// that the supervisor did not send, the supervisor's own may arrive up to termWait later. Other
+	// exits may also result from a shutdown, and use otherWait.
 	termWait  = 2 * time.Second
 	otherWait = 100 * time.Millisecond
-	// successShare limits that wait after exit code 0 to this fraction of the job's time.
+	// successShare limits that wait after exit code 0 to the job's run time divided by
+	// successShare.
 	successShare = 1000
 )
 
-// stop begins the end, or hastens it. Only the first reason counts, and none if all work was done before.
+// stop starts stopping the job, or speeds up a stop in progress. Only the first reason is recorded,
+// and none if all work was already done.
 func (j *job) stop(reason, message string, grace time.Duration) {
 	unfinished := j.unfinished()
 	if j.reason == "" && unfinished {
@@ -36,7 +40,7 @@ func (j *job) stop(reason, message string, grace time.Duration) {
 	}
 	switch {
 	case j.phase == killing:
-	case grace == 0 || j.ice != nil: // what is frozen may not execute, not even to end in order
+	case grace == 0 || j.ice != nil: // a frozen job may not run, even to exit cleanly
 		j.kill()
 	case j.phase == stopping, j.phase == lingering:
 		j.hasten(grace)
@@ -52,17 +56,17 @@ func (j *job) stop(reason, message string, grace time.Duration) {
 	}
 }
 
-// decoded gives the text of a reason.
+// decoded returns the text of an encoded reason.
 func decoded(why string) string { return message.Decode(why).String() }
 
-// hangUp tells the program of a terminal that nobody is there any more: shells do not mind SIGTERM.
+// hangUp sends SIGHUP to the program of a terminal, because shells ignore SIGTERM.
 func (j *job) hangUp() {
 	if j.term != nil {
 		j.tell(j.main, unix.SIGHUP)
 	}
 }
 
-// unfinished says whether an end now would cut work off.
+// unfinished reports whether stopping now would interrupt work.
 func (j *job) unfinished() bool {
 	if j.status == nil {
 		return true
@@ -70,27 +74,29 @@ func (j *job) unfinished() bool {
 	return j.phase == draining && !j.rest.main.failed && j.rest.unfinished(leftBehind(), time.Now())
 }
 
-// endInOrder tells those first who may save something, and everybody at once if there is nobody like that.
+// endInOrder first signals the processes that may save something. If there are none, it signals all
+// processes together.
 func (j *job) endInOrder(grace time.Duration) {
 	first, hold := lookAround(os.Getpid()).endFirst()
 	if len(first) == 0 {
 		j.endAll()
 		return
 	}
-	for _, p := range hold { // or they would go on with their next command
+	for _, p := range hold { // or they would run their next command
 		j.tell(p.Proc, unix.SIGSTOP)
 	}
 	for _, p := range first {
 		if j.tell(p.Proc, unix.SIGTERM) {
 			j.first = append(j.first, p.Proc)
 		}
-		j.tell(p.Proc, unix.SIGCONT) // a stopped process would not see it
+		j.tell(p.Proc, unix.SIGCONT) // a stopped process would not handle SIGTERM
 	}
 	j.log.Info("signaling processes that handle SIGTERM first", "processes", len(first), "held", len(hold), "grace", grace)
 	j.timer.Reset(min(saveLook, grace))
 }
 
-// awaitFirst tells the others once those who were told first have ended, or the grace is nearly over.
+// awaitFirst signals the remaining processes once those signaled first have exited, or the grace
+// period is nearly over.
 func (j *job) awaitFirst() {
 	left := time.Until(j.due)
 	if j.saving() && left > min(j.rec.Limits.Linger, j.rec.Limits.Grace/4) {
@@ -116,7 +122,7 @@ func (j *job) awaitFirst() {
 	j.set(max(0, left))
 }
 
-// saving says whether one of those who were told first still lives.
+// saving reports whether any of the processes signaled first is still alive.
 func (j *job) saving() bool {
 	for _, p := range j.first {
 		if s, err := readStat(p.PID); err == nil && s.Start == p.Start && s.state != 'Z' {
@@ -140,13 +146,13 @@ func (j *job) died(d death) {
 	}
 }
 
-// mainEnded decides what becomes of those who go on.
+// mainEnded handles the main process's exit, and decides what happens to the remaining processes.
 func (j *job) mainEnded(d death) {
 	j.status = &d.status
 	if j.term != nil {
 		j.term.mainEnded(d.status, hasChildren())
 	}
-	defer func() { j.endedAt = time.Now() }() // to look at the others takes a while
+	defer func() { j.endedAt = time.Now() }() // inspecting the others takes a while
 	if j.request.reason != "" && j.reason == "" && (d.status.Signal() == unix.SIGUSR1 || d.status.ExitStatus() == 128+int(unix.SIGUSR1)) {
 		j.reason, j.message = j.request.reason, j.request.message
 	}
@@ -163,7 +169,8 @@ func (j *job) mainEnded(d death) {
 	}
 }
 
-// othersEnded takes note of work in the background that failed by itself. A helper that did little beside the main process does not count.
+// othersEnded records background work that failed on its own. A helper that did little compared
+// with the main process does not count.
 func (j *job) othersEnded(d death) {
 	if j.phase != draining || j.failure != nil || d.status == 0 || d.status.Signal() == unix.SIGPIPE {
 		return
@@ -175,10 +182,10 @@ func (j *job) othersEnded(d death) {
 	}
 }
 
-// lookAtRest stops what goes on after the main process once nothing of it works.
+// lookAtRest stops the processes that outlive the main process once none of them is working.
 func (j *job) lookAtRest() {
 	now, left := time.Now(), leftBehind()
-	if j.ice != nil { // what is frozen cannot work
+	if j.ice != nil { // frozen processes cannot work
 		j.rest.worked = now
 		j.rest.remember(left, now)
 		j.set(j.rest.pause())
@@ -199,15 +206,16 @@ func (j *job) lookAtRest() {
 	j.set(j.rec.Limits.Linger)
 }
 
-// say puts a line into the job's output.
+// say writes a line to the job's output.
 func (j *job) say(text string) {
 	if j.out != nil {
 		fmt.Fprintf(j.out, "cvlab: %s\n", text)
 	}
 }
 
-// shutDown deals with a SIGTERM to the supervisor, after a moment for the deaths that came with it, since what they say is different
-// afterwards. It says whether nothing is left.
+// shutDown handles a SIGTERM to the supervisor. It first waits briefly for process exits caused by
+// the same shutdown, because they would be interpreted differently afterward. It reports whether
+// all processes have exited.
 func (j *job) shutDown(deaths <-chan death) bool {
 	told := time.Now()
 	for moment := time.After(otherWait / 2); ; {
@@ -225,7 +233,7 @@ func (j *job) shutDown(deaths <-chan death) bool {
 	}
 }
 
-// toldToEnd is what SIGTERM to the supervisor means.
+// toldToEnd stops the job after a SIGTERM to the supervisor.
 func (j *job) toldToEnd(at time.Time) {
 	if j.heard {
 		return
@@ -238,7 +246,8 @@ func (j *job) toldToEnd(at time.Time) {
 	j.stop(ReasonStopped, why, j.rec.Limits.Grace)
 }
 
-// shutdownWait is how long after the end of the main process a SIGTERM to the supervisor may still tell why it ended.
+// shutdownWait returns how long after the main process's exit a SIGTERM to the supervisor still
+// counts as the cause of that exit.
 func (j *job) shutdownWait() time.Duration {
 	status := j.ended()
 	if status != nil && (status.Signal() == unix.SIGTERM || status.ExitStatus() == 128+int(unix.SIGTERM)) {
@@ -247,14 +256,15 @@ func (j *job) shutdownWait() time.Duration {
 	return otherWait
 }
 
-// awaitShutdown finds out whether a job that ended by itself was in fact ended by the shutdown of its machine.
+// awaitShutdown determines whether a job that seemed to exit on its own was in fact stopped by a
+// shutdown of its machine.
 func (j *job) awaitShutdown(ctx context.Context) {
 	status := j.ended()
 	if j.reason != "" || j.heard || status == nil {
 		return
 	}
 	wait := j.shutdownWait()
-	if *status == 0 { // many trainings answer SIGTERM so; but nearly all such ends are true, and the next job waits for the GPU
+	if *status == 0 { // rarely due to SIGTERM; the next job needs the GPU
 		wait = min(wait, time.Since(j.begun)/successShare)
 	}
 	if backoff.Sleep(ctx, wait) != nil {
@@ -262,7 +272,7 @@ func (j *job) awaitShutdown(ctx context.Context) {
 	}
 }
 
-// next does what is due.
+// next performs the step that is due.
 func (j *job) next() {
 	switch {
 	case j.phase == draining:
@@ -274,8 +284,8 @@ func (j *job) next() {
 	}
 }
 
-// kill is one round of SIGKILL. Rounds go on because a process may fork between being listed and being killed, and
-// because one that hangs in the kernel has to be waited for.
+// kill sends one round of SIGKILL. Rounds repeat because a process may fork between being listed
+// and being killed, and because a process that hangs in the kernel must be waited for.
 func (j *job) kill() {
 	if j.phase != killing {
 		j.log.Info("killing", "reason", j.reason)
@@ -293,7 +303,8 @@ func (j *job) signal(sig unix.Signal) {
 	}
 }
 
-// tell signals one process and says whether that worked. One that has ended meanwhile is no matter; one that belongs to somebody else is said.
+// tell signals one process and reports whether that succeeded. A process that has already exited is
+// ignored; one that belongs to another user is logged.
 func (j *job) tell(p Proc, sig unix.Signal) bool {
 	err := signalProc(p, sig)
 	if err != nil && !errors.Is(err, unix.ESRCH) && !j.refused[p] {
@@ -314,7 +325,8 @@ func (j *job) hasten(d time.Duration) {
 	}
 }
 
-// ended gives the status that counts: of the main process, or of the work that it left in the background. Nil if nobody knows.
+// ended returns the status that counts: that of the main process, or of the work that it left in
+// the background. It returns nil if the status is unknown.
 func (j *job) ended() *syscall.WaitStatus {
 	if j.status != nil && *j.status == 0 && j.failure != nil {
 		return j.failure
@@ -322,14 +334,14 @@ func (j *job) ended() *syscall.WaitStatus {
 	return j.status
 }
 
-// exit says how it ended, once loop has returned.
+// exit returns the job's exit record, once loop has returned.
 func (j *job) exit() Exit {
 	e := Exit{Token: j.rec.Token, Reason: j.reason, Message: j.message}
 	if e.Reason == "" {
 		e.Reason = ReasonExited
 	}
 	switch status := j.ended(); {
-	case status == nil: // nobody waited for it: the kernel says that no child is left, so it has ended
+	case status == nil: // not reaped, but no child is left, so it exited
 		e.Code, e.Message = -1, message.New("job.exit_code_unknown").Encode()
 	case status.Signaled():
 		e.Signal = int(status.Signal())

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// A training that answers a shutdown's SIGTERM with an exit code may be gone before its supervisor is told. It has neither completed nor failed.
+// A training job that handles a shutdown's SIGTERM by exiting with a code may be gone before its
+// supervisor is signaled. It has neither completed nor failed.
 func TestShutdownAfterAnExit(t *testing.T) {
 	for _, c := range []struct {
 		code             syscall.WaitStatus
@@ -24,7 +25,7 @@ func TestShutdownAfterAnExit(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			j := newJob(Record{}, Proc{}, nil, nil, slog.New(slog.DiscardHandler))
 			j.begun, j.endedAt, j.status = time.Now().Add(-c.ran), time.Now(), new(c.code<<8)
-			j.phase = killing // so that it signals no children of the test
+			j.phase = killing // so that the test's children are not signaled
 			ctx, cancel := context.WithTimeout(t.Context(), c.told)
 			defer cancel()
 			j.awaitShutdown(ctx)

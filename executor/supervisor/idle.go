@@ -7,29 +7,31 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// idleness decides when an interactive job is ended because nothing happens in it. It has no clock and reads nothing itself.
+// idleness decides when an interactive job is stopped for being idle. It does not read the clock or
+// /proc itself.
 type idleness struct {
 	limit  time.Duration
-	busy   time.Time // when something last happened
-	ticks  uint64    // processor time of all its processes at the look before, 100 a second
-	at     time.Time // of that look
+	busy   time.Time // time of the last activity
+	ticks  uint64    // total CPU ticks (100/s) at the previous check
+	at     time.Time // time of that check
 	warned bool
 }
 
-// idleStep is what a look at an interactive job comes to.
+// idleStep is the outcome of an idle check on an interactive job.
 type idleStep int
 
 const (
 	idleGoesOn idleStep = iota
-	idleWarn            // it ends soon
-	idleWoken           // somebody has answered the warning
+	idleWarn            // the job will be stopped soon
+	idleWoken           // there was activity after the warning
 	idleOver
 )
 
-// warning is how long before the end people are warned.
+// warning returns how long before the stop users are warned.
 func (i *idleness) warning() time.Duration { return min(5*time.Minute, i.limit/3) }
 
-// look takes note of what has happened since the look before: used is when somebody last worked with the job, or it showed something.
+// look records the activity since the previous check. used is when a user last worked with the job,
+// or the job last produced output.
 func (i *idleness) look(now, used time.Time, ticks uint64) idleStep {
 	computed := float64(ticks - min(i.ticks, ticks))
 	if i.at.IsZero() || computed >= busyShare*second*now.Sub(i.at).Seconds() && computed > 0 {
@@ -53,15 +55,15 @@ func (i *idleness) look(now, used time.Time, ticks uint64) idleStep {
 	return idleGoesOn
 }
 
-// pause is how long it takes until the next look.
+// pause returns the delay until the next check.
 func (i *idleness) pause() time.Duration {
 	return max(min(i.limit/20, time.Minute), 10*time.Millisecond)
 }
 
-// lookIdle warns people who have left an interactive job, and ends it.
+// lookIdle warns the users of an idle interactive job, and later stops it.
 func (j *job) lookIdle() {
 	defer func() { j.idleLook = time.After(j.idle.pause()) }()
-	if j.ice != nil { // it may not work, and nobody can work with it
+	if j.ice != nil { // a frozen job can neither work nor be used
 		j.term.use()
 	}
 	var ticks uint64

@@ -9,13 +9,13 @@ import (
 func TestIdleness(t *testing.T) {
 	type event struct {
 		minute int
-		key    bool   // pressed, or something was shown
-		ticks  uint64 // of processor time since the event before
+		key    bool   // a key press, or output
+		ticks  uint64 // CPU ticks since the previous event
 	}
 	for _, c := range []struct {
 		name   string
 		events []event
-		want   []idleStep // other than goes on, in order
+		want   []idleStep // steps other than idleGoesOn, in order
 	}{
 		{"nothing happens", nil, []idleStep{idleWarn, idleOver}},
 		{"a key answers the warning", []event{{minute: 27, key: true}}, []idleStep{idleWarn, idleWoken, idleWarn, idleOver}},
@@ -42,7 +42,7 @@ func TestIdleness(t *testing.T) {
 					got = append(got, step)
 				}
 				if step == idleOver {
-					last := 0 // minute in which something happened
+					last := 0 // minute of the last activity
 					for _, e := range c.events {
 						if e.key || e.ticks > 1000 {
 							last = e.minute

@@ -10,15 +10,16 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// lookedRenames finds what was renamed into a directory by looking at it, for a machine whose inotify watches are used up by editors and
-// the like. It is slower and sees less than a watch: of two files that follow each other within seconds under one name only the last.
+// lookedRenames detects renames into a directory by polling, for machines whose inotify watches are
+// used up by editors and similar tools. It is slower and sees less than a watch: if two files get
+// the same name within seconds, it sees only the last.
 type lookedRenames struct {
 	dir   string
 	seen  map[string]stamp
 	known Renames
 }
 
-// stamp tells a file from the one that had its name before.
+// stamp distinguishes a file from the previous file with the same name.
 type stamp struct {
 	inode uint64
 	size  int64
@@ -26,26 +27,27 @@ type stamp struct {
 }
 
 const (
-	// lookEvery is how often the directory is looked at.
+	// lookEvery is how often the directory is polled.
 	lookEvery = 2 * time.Second
-	// quietFor is how long nobody must have written to what shows no sign of a rename. Sign and writing may fall on one tick of the clock.
+	// quietFor is how long a file that shows no sign of a rename must go unmodified before it
+	// counts. A write and a rename may fall on the same clock tick.
 	quietFor = time.Minute
 )
 
-// look notes what is there now and was not before, and says whether there was any.
+// look records the files that are new since the previous poll, and reports whether there were any.
 func (l *lookedRenames) look(now time.Time) (news bool) {
 	entries, err := os.ReadDir(l.dir)
 	if err != nil {
-		return false // the job has removed it, and may make it again
+		return false // the job removed it and may recreate it
 	}
 	for _, e := range entries {
 		info, err := os.Lstat(filepath.Join(l.dir, e.Name()))
 		if err != nil {
-			continue // it has gone just now
+			continue // it was just removed
 		}
 		sys := info.Sys().(*syscall.Stat_t)
 		is := stamp{sys.Ino, info.Size(), info.ModTime()}
-		// A write sets both times, a rename only that of the inode.
+		// A write updates both mtime and ctime, and a rename only ctime.
 		renamed := time.Unix(sys.Ctim.Unix()).After(info.ModTime())
 		if l.seen[e.Name()] == is || !renamed && now.Sub(info.ModTime()) < quietFor {
 			continue
@@ -57,7 +59,7 @@ func (l *lookedRenames) look(now time.Time) (news bool) {
 	return news
 }
 
-// run looks until ctx ends, and then once more.
+// run polls until ctx is done, and then once more.
 func (l *lookedRenames) run(ctx context.Context, store func(Renames)) {
 	for {
 		ended := ctx.Err() != nil

@@ -8,11 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Linux has had handles on processes (pidfds) since 5.1 and 5.3. Before, a process is signalled by its number, right after a look at its
-// start time.
+// Linux supports process handles (pidfds) since 5.1 and 5.3. On older kernels, a process is
+// signaled by PID right after its start time is checked.
 
-// signalProc signals exactly this process: the number is checked after it has been pinned by a handle, so a stranger that
-// got the number meanwhile is never touched. ESRCH says that the process has gone.
+// signalProc signals exactly this process. It verifies the process after pinning it with a pidfd,
+// so it never signals another process that has reused the PID. It returns ESRCH if the process has
+// exited.
 func signalProc(p Proc, sig unix.Signal) error {
 	fd, err := pin(p)
 	if errors.Is(err, unix.ENOSYS) {
@@ -31,7 +32,8 @@ func signalProc(p Proc, sig unix.Signal) error {
 	return errors.Join(err, unix.Close(fd))
 }
 
-// pin opens a handle on p: ESRCH if that process is gone, ENOSYS if the kernel has no handles.
+// pin opens a pidfd for p. It returns ESRCH if the process has exited, and ENOSYS if the kernel has
+// no pidfds.
 func pin(p Proc) (int, error) {
 	fd, err := openHandle(p.PID)
 	if err != nil {
@@ -43,10 +45,12 @@ func pin(p Proc) (int, error) {
 	return fd, nil
 }
 
-// openHandle gives a handle that Go's poller can wait for. The flag for that came with Linux 5.10, the same by fcntl did before.
+// openHandle returns a nonblocking pidfd that Go's poller can wait on. It uses fcntl, because the
+// flag for that was added only in Linux 5.10.
 func openHandle(pid int) (int, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
-	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // EPERM: some containers refuse what they do not know
+	// Some containers return EPERM for unknown calls.
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
 		return -1, unix.ENOSYS
 	}
 	if err != nil {
@@ -58,7 +62,7 @@ func openHandle(pid int) (int, error) {
 	return fd, nil
 }
 
-// HasHandles says whether this kernel has handles on processes.
+// HasHandles reports whether this kernel supports pidfds.
 func HasHandles() bool {
 	f := handleOf(os.Getpid())
 	if f == nil {
@@ -68,7 +72,8 @@ func HasHandles() bool {
 	return true
 }
 
-// handleOf gives a handle on a child that was not waited for yet, so that its number is certainly its own; nil if there is none.
+// handleOf returns a pidfd for a child that has not been reaped, so its PID cannot have been
+// reused. It returns nil if no pidfd is available.
 func handleOf(child int) *os.File {
 	fd, err := openHandle(child)
 	if err != nil {
@@ -77,7 +82,8 @@ func handleOf(child int) *os.File {
 	return os.NewFile(uintptr(fd), "pidfd")
 }
 
-// withFD makes a system call on a file that Go's poller has, and that stays open meanwhile.
+// withFD makes a system call on a file managed by Go's poller, and keeps the file open during the
+// call.
 func withFD(file syscall.Conn, call func(fd int) error) error {
 	conn, err := file.SyscallConn()
 	if err != nil {

@@ -14,20 +14,21 @@ import (
 	"strings"
 )
 
-// ErrNotListening is returned when no process of an attempt waits for connections on a port, whoever else does.
+// ErrNotListening is returned when no process of an attempt listens on a port, even if another
+// process does.
 var ErrNotListening = errors.New("no process of this attempt listens on the port")
 
-// socket is one on which somebody waits for connections over TCP.
+// socket is a listening TCP socket.
 type socket struct {
 	at    netip.AddrPort
 	inode string
 }
 
-// Listens says whether a process of an attempt waits for connections on a port.
+// Listens reports whether a process of an attempt is listening on a port.
 func Listens(l Life, port uint16) bool { return len(ownSockets(l, listening(port))) > 0 }
 
-// DialPort connects to a port on which a process of an attempt listens. It reaches nobody else's: the node itself and other people's programs
-// listen on this machine, too.
+// DialPort connects to a port on which a process of an attempt listens. It never connects to any
+// other process, although the node itself and other users' programs also listen on this machine.
 func DialPort(ctx context.Context, l Life, port uint16) (net.Conn, error) {
 	own := ownSockets(l, listening(port))
 	if len(own) == 0 {
@@ -41,7 +42,7 @@ func DialPort(ctx context.Context, l Life, port uint16) (net.Conn, error) {
 				failed = errors.Join(failed, err)
 				continue
 			}
-			// If it still listens, nobody else can have taken the connection.
+			// If the socket is still listening, no other process can have accepted the connection.
 			if now := listening(port); !slices.Contains(now, s) || slices.ContainsFunc(now, func(x socket) bool { return x != s && takes(x, host) }) {
 				return nil, errors.Join(fmt.Errorf("connect to port %d: %w", port, ErrNotListening), conn.Close())
 			}
@@ -51,12 +52,13 @@ func DialPort(ctx context.Context, l Life, port uint16) (net.Conn, error) {
 	return nil, fmt.Errorf("connect to port %d: %w", port, failed)
 }
 
-// hosts are the addresses by which a socket is reached from this machine, the best first.
+// hosts returns the addresses at which a socket is reachable from this machine, best first.
 func (s socket) hosts() []netip.Addr {
 	four := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	switch a := s.at.Addr(); {
 	case a == netip.IPv6Unspecified():
-		return []netip.Addr{netip.IPv6Loopback(), four} // it takes both, or the second one is somebody else's: takes tells
+		// Dual-stack, or takes detects an IPv4 listener.
+		return []netip.Addr{netip.IPv6Loopback(), four}
 	case a == netip.IPv4Unspecified():
 		return []netip.Addr{four}
 	default:
@@ -64,13 +66,13 @@ func (s socket) hosts() []netip.Addr {
 	}
 }
 
-// takes says whether a socket would get a connection to an address, too.
+// takes reports whether a socket could also receive a connection to host.
 func takes(s socket, host netip.Addr) bool {
 	a := s.at.Addr()
 	return a == host || a.IsUnspecified() && a.Is4() == host.Is4()
 }
 
-// ownSockets gives those that a process of the attempt has.
+// ownSockets returns the sockets in all that a process of the attempt has open.
 func ownSockets(l Life, all []socket) []socket {
 	if len(all) == 0 {
 		return nil
@@ -84,7 +86,8 @@ func ownSockets(l Life, all []socket) []socket {
 		}
 	}
 	for _, p := range allProcs() {
-		if !below[p.PID] && !hasEnv(p.PID, mark) { // processes of a container belong to another daemon
+		// Container processes descend from another daemon.
+		if !below[p.PID] && !hasEnv(p.PID, mark) {
 			continue
 		}
 		files := openFiles(p.PID)
@@ -97,7 +100,7 @@ func ownSockets(l Life, all []socket) []socket {
 	return own
 }
 
-// listening lists who waits for connections on a port of this machine.
+// listening lists the sockets that listen on a port of this machine.
 func listening(port uint16) []socket {
 	var found []socket
 	for _, table := range []string{"tcp", "tcp6"} {
@@ -115,7 +118,7 @@ func listening(port uint16) []socket {
 	return found
 }
 
-// readAddress reads ADDRESS:PORT as the kernel writes it: in words of the machine's own order.
+// readAddress parses ADDRESS:PORT as the kernel formats it, in 32-bit words of native byte order.
 func readAddress(text string) (netip.AddrPort, error) {
 	host, port, _ := strings.Cut(text, ":")
 	raw, err := hex.DecodeString(host)

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process is what has to be known of one of the job's processes before it gets a signal.
+// process holds the facts about one of the job's processes that determine whether it gets a signal.
 type process struct {
 	stat
-	caught  sigset // it has a handler for these
-	immune  sigset // it would not die of these: caught, ignored or blocked
+	caught  sigset // signals that it has a handler for
+	immune  sigset // signals that are caught, ignored or blocked
 	gpu     bool   // it computes on a GPU
-	waiting bool   // it sleeps until a child ends
-	worker  bool   // Python's multiprocessing started it as a part of its parent
+	waiting bool   // it is waiting for a child to exit
+	worker  bool   // a Python multiprocessing worker of its parent
 }
 
 // sigset is a set of signals as /proc/PID/status shows it.
@@ -24,13 +24,14 @@ type sigset uint64
 
 func (s sigset) has(sig unix.Signal) bool { return sig > 0 && sig <= 64 && s&(1<<(uint(sig)-1)) != 0 }
 
-// tree is the job's processes at one moment, below the supervisor.
+// tree is a snapshot of the job's processes below the supervisor.
 type tree struct {
 	root     int
 	children map[int][]*process
 }
 
-// lookAround gives the processes below root with all that recipients depends on.
+// lookAround returns the processes below root, with all the information needed to choose signal
+// recipients.
 func lookAround(root int) tree {
 	var all []process
 	for _, s := range descendants(root) {
@@ -58,22 +59,25 @@ func (t tree) below(pid int) []*process {
 	return list
 }
 
-// waitFor gives those who are to hear of a request: the topmost processes that have a handler for it and will not hand it to
-// somebody who would die of it. The default action of SIGUSR1 is death, and launchers ("uv run", sudo, docker, mpirun) forward all signals to
-// a program that may have no handler. Nothing tells what a handler does, so whoever has descendants that would die must be seen to do the
-// work itself. In doubt nobody is asked: a checkpoint less costs minutes, a signal too many costs the training.
+// waitFor returns the processes that should receive a request signal: the topmost ones that have a
+// handler for it and will not forward it to a process that would die of it. SIGUSR1 terminates a
+// process by default, and launchers ("uv run", sudo, docker, mpirun) forward all signals to a
+// program that may have no handler. A handler's behavior cannot be inspected, so a process with
+// descendants that would die must visibly do the work itself. When in doubt, no process is
+// signaled: a missed checkpoint costs minutes, but a stray signal kills the training.
 func (t tree) waitFor(sig unix.Signal) []*process { return t.ask(t.root, nil, sig) }
 
 func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) {
 	for _, p := range t.children[pid] {
 		switch below := t.below(p.PID); {
-		case p.forkedBy(parent) && parent.caught.has(sig): // a data loader, with the handler of the training: not meant
+		case p.forkedBy(parent) && parent.caught.has(sig):
+			// Skip a data loader that inherited the handler.
 		case p.caught.has(sig) && !p.diesInOrder() && !p.startsElsewhere():
 			if atRisk := mortal(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
 				found = append(found, p)
 				continue
 			}
-		case p.doesTheWorkOf(below): // what helps it may have a handler, but knows nothing of checkpoints
+		case p.doesTheWorkOf(below): // its helpers may have handlers but save nothing
 			continue
 		}
 		found = append(found, t.ask(p.PID, p, sig)...)
@@ -81,16 +85,18 @@ func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) 
 	return found
 }
 
-// endFirst gives those who are to hear first that the job must end, because they may save something then: the topmost processes with a handler of
-// their own for SIGTERM. Data loaders and the rest of a pipeline must outlive them. A launcher that waits for such a process is passed over, since it may
-// tell more than that one. Shells would go on with their next command when it has ended, so those above it are given to be held. Nobody first
-// means that all may be told at once.
+// endFirst returns the processes to signal first when the job must stop, because they may save
+// something then: the topmost ones with their own SIGTERM handler. Data loaders and the rest of a
+// pipeline must outlive them. A launcher that waits for such a process is skipped, since it may
+// signal other processes too. Shells above such a process would run their next command when it
+// exits, so they are returned in hold, to be suspended. If first is empty, all processes may be
+// signaled together.
 func (t tree) endFirst() (first, hold []*process) { return t.saving(t.root, nil) }
 
 func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 	for _, p := range t.children[pid] {
 		if parent != nil && parent.caught.has(unix.SIGTERM) && (p.forkedBy(parent) || p.worker) {
-			continue // PyTorch's data loaders have a handler, too
+			continue // PyTorch's data loaders also have a handler
 		}
 		below := t.below(p.PID)
 		inner, held := t.saving(p.PID, p)
@@ -101,7 +107,7 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 		case p.caught.has(unix.SIGTERM) && (len(inner) == 0 || !p.onlyLaunched(below)):
 			inner = []*process{p}
 		case !p.caught.has(unix.SIGTERM) && p.doesTheWorkOf(below):
-			inner = nil // it ends at once, and what is below it is a part of it
+			inner = nil // it exits immediately; its children are part of it
 		default:
 			hold = append(hold, held...)
 		}
@@ -110,7 +116,7 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 	return first, hold
 }
 
-// forkedBy says whether a process runs the program of its parent, without having started one of its own.
+// forkedBy reports whether a process was forked from its parent without a later exec.
 func (p *process) forkedBy(parent *process) bool {
 	return parent != nil && p.stack != 0 && p.stack == parent.stack
 }
@@ -124,8 +130,8 @@ func mortal(all []*process, sig unix.Signal) (some []*process) {
 	return some
 }
 
-// diesInOrder says whether the handler is a shell's own, which ends it: bash catches all deadly signals as soon as a script has a trap for
-// its EXIT.
+// diesInOrder reports whether the handler is a shell's built-in one, which terminates it. bash
+// catches all fatal signals as soon as a script sets an EXIT trap.
 func (p *process) diesInOrder() bool { return p.isShell() && p.caught.has(unix.SIGXCPU) }
 
 func (p *process) isShell() bool {
@@ -136,7 +142,8 @@ func (p *process) isShell() bool {
 	return false
 }
 
-// startsElsewhere says whether a launcher forwards signals to programs that are not below it: in a container, or on other machines.
+// startsElsewhere reports whether a launcher forwards signals to programs that are not its
+// descendants, because they run in a container or on other machines.
 func (p *process) startsElsewhere() bool {
 	switch p.name {
 	case "docker", "podman", "nerdctl", "srun", "mpirun", "mpiexec", "mpiexec.hydra", "orterun", "prterun":
@@ -145,36 +152,40 @@ func (p *process) startsElsewhere() bool {
 	return false
 }
 
-// second is one of processor time.
+// second is one second of CPU time, in clock ticks.
 const second = 100
 
-// answersFor says whether a process with a handler for SIGUSR1 is the training, and not a launcher of those who would die of the signal.
+// answersFor reports whether a process with a SIGUSR1 handler is the training itself, rather than a
+// launcher of the processes that would die of the signal.
 func (p *process) answersFor(atRisk []*process) bool {
 	gpu, busiest := load(atRisk)
 	switch {
 	case p.gpu:
 		return true
-	case gpu, p.caught.has(unix.SIGUSR1) && p.caught.has(unix.SIGUSR2): // a handler for everything is a launcher's
+	case gpu, p.caught.has(unix.SIGUSR1) && p.caught.has(unix.SIGUSR2):
+		// Only launchers handle every signal.
 		return false
-	case p.isShell(): // it forwards nothing by itself, and somebody wrote a trap for this; "sleep" is no training
+	case p.isShell(): // a deliberate trap, not forwarded; "sleep" is no training
 		return busiest <= p.ticks
 	}
 	return !p.waiting && p.ticks > 4*busiest+second
 }
 
-// doesTheWorkOf says whether a process certainly works itself, and the others only help it.
+// doesTheWorkOf reports whether a process certainly does the work itself, and the others only
+// assist it.
 func (p *process) doesTheWorkOf(others []*process) bool {
 	gpu, busiest := load(others)
 	return p.gpu || !gpu && !p.waiting && !p.isShell() && p.ticks > 2*busiest+second
 }
 
-// onlyLaunched says whether a process certainly leaves the work to the others.
+// onlyLaunched reports whether a process certainly leaves the work to the others.
 func (p *process) onlyLaunched(others []*process) bool {
 	gpu, busiest := load(others)
 	return !p.gpu && (gpu || p.waiting || busiest > 3*p.ticks+second)
 }
 
-// load says whether one of them computes on a GPU, and how much processor time the busiest one used.
+// load reports whether any of the processes computes on a GPU, and how much CPU time the busiest
+// one used.
 func load(all []*process) (gpu bool, busiest uint64) {
 	for _, p := range all {
 		gpu, busiest = gpu || p.gpu, max(busiest, p.ticks)
@@ -182,7 +193,7 @@ func load(all []*process) (gpu bool, busiest uint64) {
 	return gpu, busiest
 }
 
-// handlers reads for which signals a process has a handler, and of which it would not die.
+// handlers returns the signals that a process has a handler for, and those that would not kill it.
 func handlers(pid int) (caught, immune sigset) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err != nil {
@@ -196,18 +207,19 @@ func handlers(pid int) (caught, immune sigset) {
 	}
 	caught, blocked := set("SigCgt"), set("SigBlk")
 	if blocked.has(unix.SIGSEGV) && blocked.has(unix.SIGABRT) {
-		blocked = 0 // everything is blocked for the moment in which a shell starts a command
+		blocked = 0 // a shell briefly blocks all to start a command
 	}
 	return caught, caught | set("SigIgn") | blocked
 }
 
-// onGPU says whether a process has opened what programs compute through: NVIDIA's unified memory or AMD's compute driver. Tools that
-// only look at a card do not.
+// onGPU reports whether a process has a compute device open: NVIDIA's unified memory or AMD's
+// compute driver. Tools that only monitor a GPU do not open these.
 func onGPU(pid int) bool {
 	return slices.ContainsFunc(openFiles(pid), func(name string) bool { return name == "/dev/nvidia-uvm" || name == "/dev/kfd" })
 }
 
-// openFiles names what a process has open; nothing of one that has ended or is another account's.
+// openFiles returns the names of a process's open files, or nil if it has exited or belongs to
+// another account.
 func openFiles(pid int) (names []string) {
 	dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
 	d, err := os.Open(dir)
@@ -224,7 +236,7 @@ func openFiles(pid int) (names []string) {
 	return names
 }
 
-// waitsForChild says whether the first thread of a process sleeps until a child ends.
+// waitsForChild reports whether a process's main thread is waiting for a child to exit.
 func waitsForChild(pid int) bool {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/wchan")
 	return err == nil && string(data) == "do_wait"

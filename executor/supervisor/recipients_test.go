@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// household makes the processes of a job from lines "NAME CHILD-OF SIGNALS-WITH-A-HANDLER SECONDS-OF-PROCESSOR-TIME WHAT-ELSE…".
+// household builds a job's process tree from lines of the form "NAME CHILD-OF
+// SIGNALS-WITH-A-HANDLER SECONDS-OF-PROCESSOR-TIME WHAT-ELSE…".
 func household(t *testing.T, text string) (tree, map[int]string) {
 	t.Helper()
 	numbers, names := map[string]int{"-": 1}, map[int]string{}
@@ -67,7 +68,8 @@ func namesOf(names map[int]string, all []*process) string {
 	return strings.Join(list, " ")
 }
 
-// Who hears of a request for a checkpoint. A wrong name in here is a dead training.
+// Each case lists the processes that receive a checkpoint request. A wrong recipient would kill a
+// training.
 func TestWhoIsAskedForACheckpoint(t *testing.T) {
 	for _, c := range []struct{ name, processes, want string }{
 		{"a script with a handler", "python - USR1 100", "python"},
@@ -103,7 +105,7 @@ func TestWhoIsAskedForACheckpoint(t *testing.T) {
 	}
 }
 
-// Who hears first that the job must end; "" means all at once.
+// Each case lists the processes that are signaled first when the job stops; "" means all together.
 func TestWhoEndsFirst(t *testing.T) {
 	for _, c := range []struct{ name, processes, first, held string }{
 		{"nobody has a handler", "sh - - 0 waits\npython sh INT 100\ntee sh - 0", "", ""},
@@ -147,7 +149,7 @@ func TestHandlers(t *testing.T) {
 	}
 }
 
-// dash blocks all signals while it starts a command, and would die of them right afterwards.
+// dash blocks all signals while it starts a command, and would die of them right afterward.
 func TestBlockedForAMomentIsNotImmune(t *testing.T) {
 	for _, c := range []struct {
 		block string

@@ -18,22 +18,24 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// sharedDir is memory that looks like a directory. What a killed job leaves there takes memory until somebody removes it, and data loaders die
-// with "bus error" once it is full.
+// sharedDir is the memory-backed shared memory directory. Files that a killed job leaves there use
+// memory until they are removed, and data loaders die with "bus error" once it is full.
 const sharedDir = "/dev/shm"
 
-// sharedMemory knows the files that a job has made in a directory of shared memory. Others of the same account use it too, so a file is the job's
-// only if one of its processes had it open when it was new.
+// sharedMemory tracks the files that a job has created in a shared memory directory. Other
+// processes of the same account use it too, so a file belongs to the job only if one of the job's
+// processes had it open when it was new.
 type sharedMemory struct {
 	dir  string
-	root int // whose descendants are the job's processes
-	uid  int // of the job
+	root int // its descendants are the job's processes
+	uid  int // the job's user ID
 	log  *slog.Logger
 	made map[string]uint64 // inode by name
 }
 
-// noteShared begins to note what the job makes in shared memory, and gives a function that removes it once all processes of the job have ended.
-// Without inotify nothing is noted.
+// noteShared starts tracking the files that the job creates in shared memory, and returns a
+// function that removes them once all of the job's processes have exited. Without inotify, nothing
+// is tracked.
 func (s *standing) noteShared() func() {
 	m := &sharedMemory{dir: sharedDir, root: os.Getpid(), uid: os.Geteuid(), log: s.log, made: map[string]uint64{}}
 	if s.rec.Account != nil {
@@ -67,7 +69,8 @@ func (m *sharedMemory) watch() (*os.File, error) {
 	return f, nil
 }
 
-// Data loaders may make many files a second. So looks at the job's processes may take a second together, and a fiftieth of all further time.
+// Data loaders may create many files per second. Scans of the job's processes are therefore limited
+// to one second in total, plus a fiftieth of the elapsed time.
 const (
 	firstLooks = time.Second
 	shareLooks = 50
@@ -95,7 +98,8 @@ func (m *sharedMemory) run(ctx context.Context, f *os.File) {
 	}
 }
 
-// claim notes which of the new files a process of the job has open. PyTorch closes its own at once and puts the process into the name.
+// claim records which of the new files a process of the job has open. PyTorch closes its files
+// immediately, but puts the PID in their names.
 func (m *sharedMemory) claim(names map[string]bool) {
 	for _, p := range descendants(m.root) {
 		mark := "torch_" + strconv.Itoa(p.PID) + "_"
@@ -117,13 +121,14 @@ func (m *sharedMemory) note(name string) {
 	if err != nil || !info.Mode().IsRegular() {
 		return
 	}
-	// A job may open what another account lets it read, and that is not to be removed for it.
+	// A job may open files that another account lets it read, and those must not be removed on its
+	// behalf.
 	if made := info.Sys().(*syscall.Stat_t); int(made.Uid) == m.uid {
 		m.made[name] = made.Ino
 	}
 }
 
-// openBelow gives the names of the files right below a directory that a process has open.
+// openBelow returns the names of the files directly in dir that a process has open.
 func openBelow(pid int, dir string) (names []string) {
 	for _, name := range openFiles(pid) {
 		if filepath.Dir(name) == dir {
@@ -133,7 +138,7 @@ func openBelow(pid int, dir string) (names []string) {
 	return names
 }
 
-// free removes the job's files that nobody uses any more.
+// free removes the job's files that no process uses anymore.
 func (m *sharedMemory) free() {
 	left := map[string]string{} // name by path
 	for name, inode := range m.made {
@@ -149,7 +154,8 @@ func (m *sharedMemory) free() {
 		for _, name := range openBelow(p.PID, m.dir) {
 			delete(left, filepath.Join(m.dir, name))
 		}
-		maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID)) // none of one that has ended
+		// Empty if the process has exited.
+		maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
 		for path := range left {
 			if bytes.Contains(maps, []byte(path)) {
 				delete(left, path)

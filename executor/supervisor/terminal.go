@@ -17,41 +17,43 @@ import (
 	conversation "github.com/deveronica/cvlab/executor/terminal"
 )
 
-// Terminal is what an attempt gets in which a person works.
+// Terminal configures the terminal of an interactive attempt.
 type Terminal struct {
-	// IdleLimit is how long nothing may happen in it before it is ended; 0 for ever.
+	// IdleLimit is how long the attempt may be idle before it is stopped. 0 means no limit.
 	IdleLimit time.Duration `json:"idle_limit_ns,omitempty"`
 }
 
-// terminal is the master's side of the pseudo-terminal in which a job works. What the job shows goes into its output file, and whoever
-// looks on reads it there. So nothing of it is kept in memory, and who comes back goes on where they were. While somebody looks on, the job
-// waits for them, as it would for a terminal on the desk: after "yes" and Ctrl-C nobody reads gigabytes of y.
+// terminal is the master side of a job's pseudo-terminal. The job's screen output goes to its
+// output file, and viewers read it from there, so none of it is held in memory and a reconnecting
+// viewer resumes where it left off. While a viewer is attached, the job waits for it as it would
+// for a local terminal, so that "yes" followed by Ctrl-C does not leave gigabytes of output to
+// read.
 type terminal struct {
 	master *os.File
-	slave  *os.File // the job's; also held here, so that the master never ends before the job does
+	slave  *os.File // held open, so the master outlives the job
 	out    *os.File
-	path   string // of out, for readers
+	path   string // path of out, for readers
 	log    *slog.Logger
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and made anew when anything below changes
-	size    int64         // of the output
+	changed chan struct{} // closed and replaced when a field below changes
+	size    int64         // size of the output
 	viewers map[*viewer]struct{}
-	used    time.Time // when a key was pressed or something shown
+	used    time.Time // time of the last key press or output
 	exit    *conversation.Exit
-	over    bool // nothing of the job lives
-	whole   bool // all is shown, and nothing more comes
+	over    bool // all of the job's processes have exited
+	whole   bool // the output is complete
 
 	ending sync.Once
 	pumped sync.WaitGroup
 }
 
-// viewer is somebody who looks on.
+// viewer is a client attached to the terminal.
 type viewer struct {
-	taken int64 // offset up to which they have seen the screen
+	taken int64 // output offset that the viewer has acknowledged
 }
 
-// openTerminal makes a pseudo-terminal. The job's side belongs to its account.
+// openTerminal creates a pseudo-terminal. The job's side is owned by the job's account.
 func openTerminal(out *os.File, dir string, a *account.Account, log *slog.Logger) (*terminal, error) {
 	info, err := out.Stat()
 	if err != nil {
@@ -102,12 +104,12 @@ func (t *terminal) resize(rows, columns uint16) error {
 	})
 }
 
-// redraw has a program that fills the screen draw it anew: it does so when the size changes.
+// redraw makes a full-screen program repaint by briefly changing the terminal's size.
 func (t *terminal) redraw(rows, columns uint16) error {
 	return errors.Join(t.resize(max(1, rows-1), columns), t.resize(rows, columns))
 }
 
-// start begins to take what the job shows.
+// start starts reading the job's terminal output.
 func (t *terminal) start() { t.pumped.Go(t.run) }
 
 func (t *terminal) run() {
@@ -118,7 +120,7 @@ func (t *terminal) run() {
 		if n > 0 {
 			t.show(buffer[:n], true)
 		}
-		if err != nil { // after end, when nothing is left
+		if err != nil { // after end, once the output is drained
 			break
 		}
 	}
@@ -128,7 +130,8 @@ func (t *terminal) run() {
 	t.tellLocked()
 }
 
-// awaitViewers waits while somebody who looks on is far behind. One who takes nothing at all is given up by their own writer.
+// awaitViewers blocks while any viewer is far behind. A viewer that accepts no data at all is
+// disconnected by its own writer.
 func (t *terminal) awaitViewers() {
 	for {
 		t.mu.Lock()
@@ -146,7 +149,7 @@ func (t *terminal) awaitViewers() {
 	}
 }
 
-// show puts text on the screen, which is the end of the output.
+// show puts text on the screen by appending it to the output.
 func (t *terminal) show(text []byte, byJob bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -166,13 +169,13 @@ func (t *terminal) tellLocked() {
 	t.changed = make(chan struct{})
 }
 
-// Write shows lines of the supervisor's own, wherever the cursor stands.
+// Write shows the supervisor's own lines, regardless of the cursor position.
 func (t *terminal) Write(lines []byte) (int, error) {
 	t.show(append([]byte("\r\n"), bytes.ReplaceAll(lines, []byte("\n"), []byte("\r\n"))...), false)
 	return len(lines), nil
 }
 
-// use notes that somebody works with the job in another way than by this terminal.
+// use records activity in the job from outside this terminal.
 func (t *terminal) use() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -185,7 +188,7 @@ func (t *terminal) lastUsed() time.Time {
 	return t.used
 }
 
-// mainEnded tells those who look on how the program ended that they work in.
+// mainEnded notifies the viewers of how the terminal's program exited.
 func (t *terminal) mainEnded(status syscall.WaitStatus, left bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -196,7 +199,8 @@ func (t *terminal) mainEnded(status syscall.WaitStatus, left bool) {
 	t.tellLocked()
 }
 
-// end is called when nothing of the job lives. It returns when all that the job has shown is in the output. Of a nil terminal there is nothing.
+// end is called once all of the job's processes have exited. It returns when all of the job's
+// terminal output is in the output file. It does nothing on a nil terminal.
 func (t *terminal) end() {
 	if t == nil {
 		return
@@ -209,13 +213,14 @@ func (t *terminal) end() {
 		}
 		t.tellLocked()
 		t.mu.Unlock()
-		_ = t.master.SetReadDeadline(time.Now().Add(time.Second)) // somebody else may have been handed the other side
+		// Another process may hold the slave side.
+		_ = t.master.SetReadDeadline(time.Now().Add(time.Second))
 		t.slave.Close()
 		t.pumped.Wait()
 	})
 }
 
-// farewell ends it, and waits until those who look on have been told of the end, but not for long.
+// farewell ends the terminal and waits briefly until the viewers have been notified.
 func (t *terminal) farewell() {
 	t.end()
 	defer t.master.Close()

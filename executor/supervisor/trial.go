@@ -24,26 +24,28 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// A trial finds out whether this machine lets a supervisor do its work. Kernels, containers and security modules refuse different things, and
-// a job that can be neither stopped nor frozen would run in two places one day. Nothing is asked or guessed: a process and a child
-// of it in another session are started, signalled, frozen, thawed and killed, by the code that does it to jobs.
+// A trial checks whether a supervisor can do its work on this machine. Kernels, containers and
+// security modules deny different operations, and a job that can be neither stopped nor frozen
+// would eventually run in two places. The trial does not query or guess capabilities: it starts,
+// signals, freezes, thaws and kills a process and its child in another session, with the same code
+// that handles jobs.
 const (
 	trialWord  = "--trial"
 	trialJob   = "--trial-job"
 	trialChild = "--trial-child"
 
 	trialVar   = "CVLAB_TRIAL"
-	trialLimit = 20 * time.Second // for all of it, on a machine that is busy
+	trialLimit = 20 * time.Second // for the whole trial, on a busy machine
 	trialPause = 2 * time.Millisecond
 )
 
-// Try makes a trial and says by what means it went well, or what this machine does not let a supervisor do. argv is the program with its first
-// arguments, as in Launch.
+// Try runs a trial and returns the mechanisms that worked, or an error that names what a supervisor
+// cannot do on this machine. argv is the binary with its first arguments, as in Launch.
 func Try(ctx context.Context, argv []string) (means string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
 	c := exec.CommandContext(ctx, argv[0], append(argv[1:len(argv):len(argv)], trialWord)...)
-	if os.Getenv(trialVar) != "" { // argv is not cvlab, but a program that makes trials itself, such as its tests
+	if os.Getenv(trialVar) != "" { // argv is not cvlab but calls Try, e.g. a test
 		return "", message.Err("trial.start", "error", "nested self-test")
 	}
 	c.Env, c.Dir = environ(trialVar+"=1"), "/"
@@ -59,7 +61,7 @@ func Try(ctx context.Context, argv []string) (means string, err error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// trialPart does what one of the processes of a trial does, and gives its exit code.
+// trialPart runs one of the processes of a trial and returns its exit code.
 func trialPart(part string, stderr io.Writer) int {
 	switch part {
 	case trialJob:
@@ -85,7 +87,8 @@ func trialArguments(part string) []string {
 	return append(slices.Clone(os.Args[1:len(os.Args)-1]), part)
 }
 
-// playJob writes its letter again and again, and S when it gets the signal. It ends by itself in case nobody ends it.
+// playJob writes its letter repeatedly, and S when it receives the signal. It exits on its own in
+// case it is never killed.
 func playJob(sig os.Signal, letter byte, begin func() error) {
 	got := make(chan os.Signal, 1)
 	signal.Notify(got, sig)
@@ -107,7 +110,7 @@ func playJob(sig os.Signal, letter byte, begin func() error) {
 	}
 }
 
-// rehearsal is the supervisor's side.
+// rehearsal is the supervisor's side of a trial.
 type rehearsal struct {
 	*job
 	out    *os.File
@@ -144,8 +147,8 @@ func try(log *slog.Logger) (string, error) {
 	}
 	r := &rehearsal{job: newJob(rec, b.main, group, nil, log), out: out, deaths: deaths}
 	err = r.perform()
-	if left := r.end(); left != nil { // in any case
-		return "", left // what does not die is not waited for
+	if left := r.end(); left != nil { // clean up even after a failure
+		return "", left // do not wait for an unkillable process
 	}
 	work.Wait()
 	means := "all at once, as a control group"
@@ -160,7 +163,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// perform does to the processes what is done to jobs.
+// perform applies the operations used on jobs to the trial's processes.
 func (r *rehearsal) perform() error {
 	if !r.until(func() bool { return r.writes("ab") && len(descendants(os.Getpid())) == 2 }) {
 		return message.Err("trial.find")
@@ -179,7 +182,7 @@ func (r *rehearsal) perform() error {
 	return nil
 }
 
-// end kills what was started and waits until nothing of it is left.
+// end kills the trial's processes and waits until all have exited.
 func (r *rehearsal) end() error {
 	limit := time.After(freezeLimit + freezeLimit)
 	for {
@@ -217,7 +220,7 @@ func (r *rehearsal) text() []byte {
 
 func (r *rehearsal) said(what string) bool { return bytes.ContainsAny(r.text(), what) }
 
-// writes says whether all of these letters are written from now on.
+// writes reports whether each of the letters is written after the call starts.
 func (r *rehearsal) writes(letters string) bool {
 	before := len(r.text())
 	return r.until(func() bool {
@@ -230,7 +233,7 @@ func (r *rehearsal) writes(letters string) bool {
 	})
 }
 
-// moves says whether anything is written in the time of some writes.
+// moves reports whether anything is written within a few write intervals.
 func (r *rehearsal) moves() bool {
 	before := len(r.text())
 	time.Sleep(10 * trialPause)

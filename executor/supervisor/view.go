@@ -26,29 +26,32 @@ import (
 )
 
 const (
-	// lookBack is how much of the screen somebody gets who has seen nothing of it yet.
+	// lookBack is how much recent output a new viewer receives.
 	lookBack = 16 << 10
-	// farewellTime is how long the other side may take to hang up after the end.
+	// farewellTime is how long the peer may take to close the connection after the program exits.
 	farewellTime = 2 * time.Second
-	// settle is how long nothing more must be shown after the end of the program.
+	// settle is how long the output must be quiet after the program exits, before the exit is
+	// reported.
 	settle = 30 * time.Millisecond
 )
 
-// view is one conversation with a person's terminal.
+// view is one connection to a user's terminal.
 type view struct {
 	*terminal
 	*viewer
 	conn *websocket.Conn
-	read *os.File // the output
+	read *os.File // the output file
 	sent int64
 }
 
-// nonceHeader has the nonce of the attempt, with which the node shows that it means this one.
+// nonceHeader carries the attempt's nonce, with which the node proves that it is addressing this
+// attempt.
 const nonceHeader = "Cvlab-Nonce"
 
 type connKey struct{}
 
-// serveTerminal lets people in whom this machine's node sends, until ctx ends.
+// serveTerminal serves the terminal connections that this machine's node forwards, until ctx is
+// done.
 func (s *standing) serveTerminal(ctx context.Context, t *terminal) {
 	l, err := listenOn(s.dir, TerminalFile)
 	if err != nil {
@@ -80,7 +83,8 @@ func (s *standing) serveTerminal(ctx context.Context, t *terminal) {
 	}
 }
 
-// ToTerminal gives what leads requests to the terminal of an attempt, whose directory is dir. One that has just been launched may take a moment.
+// ToTerminal returns a RoundTripper that routes requests to the terminal of the attempt in dir. An
+// attempt that was just launched may take a moment to accept them.
 func ToTerminal(dir, nonce string) http.RoundTripper {
 	reach := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		for end := time.Now().Add(askTimeout); ; {
@@ -105,7 +109,7 @@ func (t toTerminal) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// serveView leads a conversation until the program ends, or the other side does.
+// serveView serves one viewer until the program exits or the peer disconnects.
 func (t *terminal) serveView(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	rows, _ := strconv.ParseUint(q.Get(conversation.RowsParameter), 10, 16)
@@ -120,7 +124,8 @@ func (t *terminal) serveView(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer read.Close()
-	// The node that people reach has looked at who they are, and at the page from which they come.
+	// The node that the user connected to has already checked the user's identity and the request's
+	// origin.
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{conversation.Protocol}, InsecureSkipVerify: true})
 	if err != nil {
 		return
@@ -143,12 +148,13 @@ func (t *terminal) serveView(w http.ResponseWriter, r *http.Request) {
 	}
 	err = v.converse(r.Context(), back)
 	if errors.Is(err, errExited) {
-		_ = conn.Close(websocket.StatusNormalClosure, "") // the other end may be gone
+		_ = conn.Close(websocket.StatusNormalClosure, "") // the peer may be gone
 	}
 	t.log.Info("a terminal client disconnected", "why", err)
 }
 
-// begin enters the viewer, and gives what it is shown before it goes on from the end: nothing when it says where it was.
+// begin registers the viewer and returns the recent output to show before it follows from the end.
+// It returns nil if the viewer specifies an offset.
 func (v *view) begin(from int64) (back []byte) {
 	v.mu.Lock()
 	size := v.size
@@ -163,7 +169,7 @@ func (v *view) begin(from int64) (back []byte) {
 		return nil
 	}
 	back = make([]byte, min(size, lookBack))
-	n, _ := v.read.ReadAt(back, size-int64(len(back))) // what cannot be read is not shown
+	n, _ := v.read.ReadAt(back, size-int64(len(back))) // unreadable output is skipped
 	back = back[:n]
 	if size > lookBack {
 		_, back, _ = bytes.Cut(back, []byte("\n"))
@@ -171,7 +177,8 @@ func (v *view) begin(from int64) (back []byte) {
 	return queries().ReplaceAll(back, nil)
 }
 
-// queries are what programs ask a terminal. It would answer once more, and the answer would be taken for typed.
+// queries matches the escape sequences with which programs query a terminal. If they were replayed,
+// the terminal would respond again, and the response would be treated as typed input.
 var queries = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\x1b\[[?>=]?[0-9;]*(?:c|n|\$p|u|t)|\x1b\[>[0-9;]*q|\x1b\][0-9;]*;\?(?:\x07|\x1b\\)|\x1bP[^\x1b]*\x1b\\|\x05`)
 })
@@ -189,7 +196,7 @@ func (v *view) converse(ctx context.Context, back []byte) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return v.listen(ctx) })
 	g.Go(func() error {
-		defer v.leave() // the job waits for nobody who is not written to
+		defer v.leave() // the job must not wait for a finished writer
 		if len(back) > 0 {
 			if err := conversation.Send(ctx, v.conn, websocket.MessageBinary, back); err != nil {
 				return err
@@ -203,7 +210,7 @@ func (v *view) converse(ctx context.Context, back []byte) error {
 	return g.Wait()
 }
 
-// tell shows the screen as it comes, and at last how the program ended.
+// tell streams the output as it arrives, and finally the program's exit status.
 func (v *view) tell(ctx context.Context) error {
 	piece := make([]byte, conversation.Piece)
 	for stuck := time.Now(); ; {
@@ -222,7 +229,8 @@ func (v *view) tell(ctx context.Context) error {
 			v.sent += int64(n)
 			stuck = time.Now()
 			continue
-		case v.sent < size && time.Since(stuck) > viewerPatience: // it comes back by itself, if it is only slow
+		case v.sent < size && time.Since(stuck) > viewerPatience:
+			// A viewer that is only slow reconnects.
 			return errors.New("the client is not reading")
 		case exit != nil && v.sent == size:
 			if !whole && backoff.Sleep(ctx, settle) == nil && v.grown(size) {
@@ -231,7 +239,8 @@ func (v *view) tell(ctx context.Context) error {
 			if err := conversation.Say(ctx, v.conn, conversation.Notice{Exit: exit}); err != nil {
 				return err
 			}
-			// The other side hangs up. If this one did, the network could drop what is still under way.
+			// Let the peer close the connection. Closing it here could drop data that is still in
+			// transit.
 			_ = backoff.Sleep(ctx, farewellTime)
 			return errExited
 		}
@@ -250,7 +259,7 @@ func (v *view) tell(ctx context.Context) error {
 	}
 }
 
-// viewerPatience is how long a viewer may take nothing, or say nothing when it is asked whether it is there.
+// viewerPatience is how long a viewer may accept no data, or take to respond to a ping.
 const viewerPatience = 20 * time.Second
 
 func (v *view) grown(size int64) bool {
@@ -259,7 +268,7 @@ func (v *view) grown(size int64) bool {
 	return v.size > size
 }
 
-// listen hands the job what is typed.
+// listen forwards keyboard input to the job.
 func (v *view) listen(ctx context.Context) error {
 	v.conn.SetReadLimit(1 << 20)
 	for {
@@ -275,7 +284,8 @@ func (v *view) listen(ctx context.Context) error {
 			continue
 		}
 		var c conversation.Control
-		if err := json.Unmarshal(data, &c); err != nil { // not strict: a newer client may say more
+		// Lenient: a newer client may send more fields.
+		if err := json.Unmarshal(data, &c); err != nil {
 			return fmt.Errorf("read terminal input: %w", err)
 		}
 		if c.Rows > 0 && c.Columns > 0 {

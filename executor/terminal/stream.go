@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// StreamProtocol names a connection to a port in the handshake. Each binary message is a piece of it, and an empty one is the end of
-// what this side sends.
+// StreamProtocol is the WebSocket subprotocol for a connection to a port. Each binary message is a
+// piece of the stream, and an empty one marks the end of that side's data.
 const StreamProtocol = "cvlab.port.1"
 
-// errBothEnded ends a stream of which both sides have said all.
+// errBothEnded ends a stream after both sides have finished sending.
 var errBothEnded = errors.New("the stream has ended")
 
-// Join passes on what comes from either side to the other, until both have ended or one breaks. It closes both. Used is told of each piece; nil
-// for nobody.
+// Join copies data in both directions until both sides have finished or one fails. It closes both
+// connections. If used is not nil, it is called for each piece.
 func Join(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func()) error {
 	defer func() { _ = ws.CloseNow() }()
 	defer conn.Close()
@@ -43,13 +43,13 @@ func Join(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func()) e
 	})
 	err := g.Wait()
 	if errors.Is(err, errBothEnded) {
-		_ = ws.Close(websocket.StatusNormalClosure, "") // the other end may be gone
+		_ = ws.Close(websocket.StatusNormalClosure, "") // the peer may be gone
 		return nil
 	}
 	return err
 }
 
-// upload sends what the connection says.
+// upload sends the data read from conn to the WebSocket.
 func upload(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(), ended chan<- struct{}) error {
 	buffer := make([]byte, 32<<10)
 	for {
@@ -75,7 +75,7 @@ func upload(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(),
 	}
 }
 
-// download hands the connection what the other side sends.
+// download writes the data received from the WebSocket to conn.
 func download(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(), ended chan<- struct{}) error {
 	over := false
 	for {
@@ -94,7 +94,7 @@ func download(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func(
 				_ = half.CloseWrite() // it may be closed already
 			}
 			ended <- struct{}{}
-			continue // a WebSocket hears of its own end only by reading
+			continue // a WebSocket detects a close only by reading
 		}
 		if used != nil {
 			used()

@@ -1,10 +1,12 @@
-// Package terminal is what a person's terminal and an interactive experiment say to each other, and how a connection to a port of an
-// experiment travels. Both go over a WebSocket, through any node, and machines and laptops of different versions speak it: what is here may
-// gain fields, and never changes its meaning.
+// Package terminal defines the protocol between a user's terminal and an interactive experiment,
+// and the protocol that tunnels a connection to an experiment's port. Both run over a WebSocket
+// through any node, between machines and laptops of different versions, so the messages may gain
+// fields but must never change their meaning.
 //
-// In the conversation of a terminal, binary messages are bytes: the screen's in one direction, the keyboard's in the other. Text messages are
-// JSON, a Notice from the experiment and a Control from the person. All that is shown also stands in the experiment's output, and the offsets
-// are those in it, so who has lost the connection goes on exactly where it was.
+// In the terminal protocol, binary messages are raw bytes: screen output in one direction and
+// keyboard input in the other. Text messages are JSON: a Notice from the experiment or a Control
+// from the user. All screen output is also stored in the experiment's output, and offsets refer to
+// that file, so a client that lost its connection resumes exactly where it left off.
 package terminal
 
 import (
@@ -17,45 +19,47 @@ import (
 )
 
 const (
-	// Protocol names the conversation in the handshake.
+	// Protocol is the WebSocket subprotocol for a terminal.
 	Protocol = "cvlab.terminal.1"
-	// Window is how much of the screen may be under way without a Control that says it was taken.
+	// Window is how much screen output may be in flight before a Control acknowledges it.
 	Window = 256 << 10
-	// Piece is the greatest binary message.
+	// Piece is the maximum size of a binary message.
 	Piece = 16 << 10
-	// patience is how long one message may take to be handed on.
+	// patience is the timeout for sending one message.
 	patience = 30 * time.Second
 )
 
-// Parameters of the request for a terminal. Without FromParameter it begins with the newest part of the screen.
+// Query parameters of a terminal request. Without FromParameter, the terminal starts with the most
+// recent output.
 const (
 	FromParameter    = "from"
 	RowsParameter    = "rows"
 	ColumnsParameter = "columns"
-	// VisitorParameter names who looks on beside the owner. Only nodes say it.
+	// VisitorParameter names a viewer other than the owner. Only nodes set it.
 	VisitorParameter = "visitor"
 )
 
-// Control is what a person's side says beside what was typed.
+// Control is a control message from the user's side, sent in addition to keyboard input.
 type Control struct {
 	Rows    uint16 `json:"rows,omitempty"`
 	Columns uint16 `json:"columns,omitempty"`
-	// Taken is the offset up to which the screen was shown.
+	// Taken is the offset up to which the output has been displayed.
 	Taken int64 `json:"taken,omitempty"`
 }
 
-// Notice is what the experiment's side says beside what it shows.
+// Notice is a control message from the experiment's side, sent in addition to screen output.
 type Notice struct {
-	// At is the offset of the next binary message. What came before it was only a look back.
+	// At is the offset of the next binary message. Any earlier messages only replayed recent
+	// output.
 	At *int64 `json:"at,omitempty"`
-	// Exit says that the program has ended.
+	// Exit is set when the program has exited.
 	Exit *Exit `json:"exit,omitempty"`
 }
 
-// Exit is how the program of a terminal ended.
+// Exit describes how the program of a terminal exited.
 type Exit struct {
 	Code int `json:"code"` // 128+n for signal n
-	// Left says that processes go on that it has started in the background.
+	// Left reports whether processes that the program started in the background are still running.
 	Left bool `json:"left,omitempty"`
 }
 
@@ -68,7 +72,7 @@ func Say(ctx context.Context, c *websocket.Conn, v any) error {
 	return Send(ctx, c, websocket.MessageText, text)
 }
 
-// Send sends one message, and fails when the other end takes nothing for long.
+// Send sends one message. It times out if the peer accepts no data for a long time.
 func Send(ctx context.Context, c *websocket.Conn, kind websocket.MessageType, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

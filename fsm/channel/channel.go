@@ -1,5 +1,6 @@
-// Package channel reads the addresses to which notifications go. They are written as shoutrrr writes them, so that people can copy what they
-// use elsewhere, and the address of a webhook of Slack, Discord or Mattermost is known for what it is.
+// Package channel parses notification addresses. They use shoutrrr's syntax, so that users can
+// reuse addresses from other tools. Plain Slack, Discord and Mattermost webhook URLs are recognized
+// as well.
 //
 //	c, err := channel.Parse("https://hooks.slack.com/services/T0/B0/x")
 //	c.Kind      // slack
@@ -15,10 +16,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Kind says in which form a channel takes a notification.
+// Kind specifies the format in which a channel accepts notifications.
 type Kind string
 
-// The kinds.
+// Values of Kind.
 const (
 	Webhook    Kind = "webhook"
 	Slack      Kind = "slack"
@@ -28,22 +29,25 @@ const (
 	Mail       Kind = "e-mail"
 )
 
-// Channel is an address that was read.
+// Channel is a parsed address.
 type Channel struct {
 	Kind Kind
-	// URL is what notifications are posted to; of mail it is the server, smtp://… or smtps://…, empty for the cluster's.
+	// URL is the endpoint that notifications are posted to. For mail it is the server, smtp://… or
+	// smtps://…, or empty for the cluster's mail server.
 	URL string
-	// Token is what a Slack app signs in with, at URL.
+	// Token authenticates a Slack app at URL.
 	Token string
-	// To are the chats of Telegram, the channel of a Slack app or of Mattermost, or the receivers of mail. From is the sender of mail.
+	// To lists the Telegram chats, the channel of a Slack app or Mattermost, or the mail
+	// recipients. From is the mail sender.
 	To   []string
 	From string
 }
 
-// MaxLength is that of an address in bytes.
+// MaxLength is the maximum length of an address in bytes.
 const MaxLength = 2000
 
-// Parse reads an address. Its error says how one is written and repeats none of it, since addresses have secrets.
+// Parse parses an address. Its error explains the syntax but never quotes the input, since
+// addresses contain secrets.
 func Parse(text string) (Channel, error) {
 	if len(text) > MaxLength || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 		return Channel{}, message.Err("notify.address_invalid")
@@ -70,15 +74,15 @@ func Parse(text string) (Channel, error) {
 	return c, nil
 }
 
-// pattern compiles when it is first needed: every start of the program would pay for it.
+// pattern compiles a regular expression on first use, to keep the cost out of process startup.
 func pattern(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
 
-// mattermostHook is the path of a webhook of Mattermost, which may stand on any machine.
+// mattermostHook matches the path of a Mattermost webhook, which may be on any host.
 var mattermostHook = pattern(`^(/[^/]+)*/hooks/[a-z0-9]{26}$`)
 
-// web is an address that was copied from a browser or from the settings of a chat.
+// web parses an HTTP URL, as copied from a browser or a chat service's settings.
 func web(u *url.URL) (Channel, bool) {
 	c := Channel{Kind: Webhook}
 	if scheme, is := strings.CutPrefix(u.Scheme, "generic+"); is {
@@ -98,7 +102,7 @@ func web(u *url.URL) (Channel, bool) {
 	return c, u.Hostname() != "" && u.Opaque == ""
 }
 
-// plain says whether an address asks for HTTP without TLS.
+// plain reports whether an address requests HTTP without TLS.
 func plain(u *url.URL) bool { return strings.EqualFold(u.Query().Get("disabletls"), "yes") }
 
 func scheme(u *url.URL) string {
@@ -116,7 +120,8 @@ func generic(u *url.URL) (Channel, bool) {
 	return Channel{Kind: Webhook, URL: to.String()}, u.Hostname() != ""
 }
 
-// slack reads slack://hook:T-B-X@webhook and slack://T/B/X for a webhook, and slack://xoxb:1-2-x@CHANNEL for an app.
+// slack parses slack://hook:T-B-X@webhook and slack://T/B/X for a webhook, and
+// slack://xoxb:1-2-x@CHANNEL for an app.
 func slack(u *url.URL) (Channel, bool) {
 	kind, token := "hook", strings.ReplaceAll(strings.Trim(u.Host+u.Path, "/"), "/", "-")
 	if secret, has := u.User.Password(); has {
@@ -130,13 +135,13 @@ func slack(u *url.URL) (Channel, bool) {
 	return Channel{Kind: Slack, URL: to.String()}, kind == "hook" && len(parts) == 3 && parts[0] != "" && parts[1] != "" && parts[2] != ""
 }
 
-// discord reads discord://TOKEN@ID.
+// discord parses discord://TOKEN@ID.
 func discord(u *url.URL) (Channel, bool) {
 	to := url.URL{Scheme: "https", Host: "discord.com", Path: "/api/webhooks/" + u.Host + "/" + u.User.Username()}
 	return Channel{Kind: Discord, URL: to.String()}, u.Host != "" && u.User.Username() != ""
 }
 
-// telegram reads telegram://TOKEN@telegram?chats=@channel,123.
+// telegram parses telegram://TOKEN@telegram?chats=@channel,123.
 func telegram(u *url.URL) (Channel, bool) {
 	q := u.Query()
 	chats := items(q.Get("chats") + "," + q.Get("channels"))
@@ -148,7 +153,7 @@ func telegram(u *url.URL) (Channel, bool) {
 	return Channel{Kind: Telegram, URL: to.String(), To: chats}, token != "" && !strings.Contains(token, "/") && len(chats) > 0
 }
 
-// mattermost reads mattermost://[NAME@]HOST[:PORT]/[PATH/]TOKEN[/CHANNEL].
+// mattermost parses mattermost://[NAME@]HOST[:PORT]/[PATH/]TOKEN[/CHANNEL].
 func mattermost(u *url.URL) (Channel, bool) {
 	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
 	c := Channel{Kind: Mattermost}
@@ -162,7 +167,7 @@ func mattermost(u *url.URL) (Channel, bool) {
 	return c, u.Hostname() != "" && parts[last] != ""
 }
 
-// smtp reads smtp://[USER:PASSWORD@]HOST[:PORT]/?from=A&to=B,C.
+// smtp parses smtp://[USER:PASSWORD@]HOST[:PORT]/?from=A&to=B,C.
 func smtp(u *url.URL) (Channel, bool) {
 	q := u.Query()
 	c := Channel{Kind: Mail, From: first(q, "from", "fromaddress"), To: items(first(q, "to", "toaddresses"))}
@@ -170,14 +175,16 @@ func smtp(u *url.URL) (Channel, bool) {
 	return c, u.Hostname() != "" && mailAddress(c.From) && len(c.To) > 0 && everyMailAddress(c.To)
 }
 
-// mailto reads mailto:A,B, which is sent by the mail server that an administrator has set.
+// mailto parses mailto:A,B. Such mail is sent through the server that an administrator has
+// configured.
 func mailto(u *url.URL) (Channel, bool) {
 	text, err := url.PathUnescape(u.Opaque)
 	to := items(text)
 	return Channel{Kind: Mail, To: to}, err == nil && len(to) > 0 && everyMailAddress(to)
 }
 
-// MailServer reads the address of a mail server, smtp://[USER:PASSWORD@]HOST[:PORT], or smtps://…
+// MailServer validates the address of a mail server: smtp://[USER:PASSWORD@]HOST[:PORT] or
+// smtps://…
 func MailServer(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "smtp" && u.Scheme != "smtps" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || len(text) > MaxLength {
@@ -186,7 +193,8 @@ func MailServer(text string) error {
 	return nil
 }
 
-// CutPassword separates the address of a mail server from its password, which is "" if it has none.
+// CutPassword splits the password from a mail server's address. The password is "" if there is
+// none.
 func CutPassword(text string) (server, password string) {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -199,7 +207,7 @@ func CutPassword(text string) (server, password string) {
 	return u.String(), password
 }
 
-// MailAddress says whether a text is the address of a mailbox and nothing else.
+// MailAddress returns an error unless text is a bare e-mail address.
 func MailAddress(text string) error {
 	if !mailAddress(text) {
 		return message.Err("notify.mail_address_invalid")
@@ -207,7 +215,8 @@ func MailAddress(text string) error {
 	return nil
 }
 
-// mailbox is the usual form of an e-mail address. net/mail also reads names and comments, and brings the network into the state.
+// mailbox matches the usual form of an e-mail address. net/mail is avoided because it also accepts
+// names and comments, and would import networking into the state machine.
 var mailbox = pattern("^[A-Za-z0-9.!#$%&'*+=?^_{|}~-]+@[A-Za-z0-9-]+(\\.[A-Za-z0-9-]+)*$")
 
 func mailAddress(text string) bool { return mailbox().MatchString(text) }
@@ -234,7 +243,7 @@ func items(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
 }
 
-// Short names an address without its secrets, for those whose it is not.
+// Short describes an address without its secrets, for users other than its owner.
 func Short(text string) string {
 	c, err := Parse(text)
 	if err != nil {
@@ -243,7 +252,7 @@ func Short(text string) string {
 	return c.Short()
 }
 
-// Short names a channel without its secrets.
+// Short describes a channel without its secrets.
 func (c Channel) Short() string {
 	if c.Kind == Mail {
 		_, domain, _ := strings.Cut(c.To[0], "@")

@@ -9,18 +9,19 @@ type state int32
 // so the children of a node are adjacent and a node takes 11 bytes.
 type automaton struct {
 	label    []byte  // the byte that leads to a node
-	children []state // those of node n are children[n] to children[n+1]-1
+	children []state // node n has children[n] to children[n+1]-1
 	fail     []state // the longest proper suffix that is also in the trie
 	depth    []uint8
 	match    []uint8 // the length of the longest pattern that ends at a node, or 0
-	// dense has all transitions of the root and its children, where a scan spends most of its time.
+	// dense holds all transitions of the root and its children, where a scan spends most of its
+	// time.
 	dense [][256]state
 }
 
 // newAutomaton builds an automaton from sorted, distinct patterns of 1 to 255 bytes.
 func newAutomaton(patterns []string) *automaton {
 	a := &automaton{label: []byte{0}, depth: []uint8{0}, match: []uint8{0}}
-	// The queue has, for each node without children yet, the patterns that pass through it.
+	// The queue holds, for each node not yet expanded, the patterns that pass through it.
 	for n, queue := state(0), [][]string{patterns}; len(queue) > 0; n, queue = n+1, queue[1:] {
 		rest, depth := queue[0], a.depth[n]
 		if len(rest[0]) == int(depth) {

@@ -6,14 +6,13 @@ import (
 	"unicode/utf8"
 )
 
-// decoder reduces the ways in which programs quote text to one form: JSON, Python's repr, shell
-// quoting, percent-encoding, wrapped lines, colours, and any nesting of these. It does not know
-// which of them a text is in, so it is lossy: it undoes every escape and drops all quotes,
-// backslashes, dollar signs, line breaks and indentation. A value and its quoted forms decode to
-// the same bytes.
+// decoder normalizes the ways in which programs quote text: JSON, Python's repr, shell quoting,
+// percent-encoding, wrapped lines, colors, and any nesting of these. It does not know which of them
+// a text uses, so it is lossy: it undoes every escape and drops all quotes, backslashes, dollar
+// signs, line breaks and indentation. A value and its quoted forms decode to the same bytes.
 type decoder struct {
 	text   []byte
-	indent bool // only blanks have followed the last line break
+	indent bool // only blanks since the last line break
 	buf    [utf8.UTFMax]byte
 }
 
@@ -50,8 +49,8 @@ func (d *decoder) next(at int) (out []byte, end int) {
 	}
 	out = d.buf[:0]
 	for _, b := range raw {
-		// \xe9 is a byte in some languages and U+00E9 in others. The two become equal when bit 6
-		// of high bytes is cleared and UTF-8's prefixes for Latin-1, then 0x82 and 0x83, are dropped.
+		// \xe9 is a byte in some languages and U+00E9 in others. The two become equal when bit 6 of
+		// high bytes is cleared and UTF-8's prefixes for Latin-1, then 0x82 and 0x83, are dropped.
 		if b >= 0xc0 {
 			b &^= 0x40
 		}
@@ -67,7 +66,8 @@ func (d *decoder) next(at int) (out []byte, end int) {
 	return out, end
 }
 
-// colour returns the end of the terminal colour sequence at an offset, or the offset itself.
+// colour returns the end of the terminal color sequence at an offset, or the offset itself if there
+// is none.
 func (d *decoder) colour(at int) int {
 	if d.text[at] != escapeByte || at+1 == len(d.text) || d.text[at+1] != '[' {
 		return at
@@ -99,7 +99,7 @@ func (d *decoder) byteAt(at int) (b byte, end int) {
 	return b, end
 }
 
-// escape decodes what follows a backslash. If that is no escape, it consumes nothing.
+// escape decodes the sequence after a backslash. It consumes nothing if that is not a valid escape.
 func (d *decoder) escape(at int) (out []byte, end int) {
 	b, end := d.byteAt(at)
 	if i := strings.IndexByte("abeEfnrtv", b); i >= 0 {
@@ -139,7 +139,7 @@ func (d *decoder) surrogatePair(first rune, at int) (r rune, end int) {
 	return first, at
 }
 
-// number reads exactly so many digits. The result is negative if they are not there.
+// number parses exactly the given number of digits. The result is negative if they are missing.
 func (d *decoder) number(at, digits int, base byte) (n rune, end int) {
 	if at+digits > len(d.text) {
 		return -1, at
@@ -153,7 +153,8 @@ func (d *decoder) number(at, digits int, base byte) (n rune, end int) {
 	return n, at + digits
 }
 
-// endsInEscape reports whether the text may end in the middle of an escape that begins at an offset.
+// endsInEscape reports whether the text may end in the middle of an escape that starts at an
+// offset.
 func (d *decoder) endsInEscape(at int) bool {
 	rest := d.text[at:]
 	if len(rest) > maxEscape/4 || rest[0] != '\\' && rest[0] != '%' {
@@ -167,7 +168,7 @@ func (d *decoder) endsInEscape(at int) bool {
 	return true
 }
 
-// digit returns the value of a hexadecimal digit, or 16.
+// digit returns the value of a hexadecimal digit, or 16 for any other byte.
 func digit(b byte) byte {
 	switch {
 	case b >= '0' && b <= '9':

@@ -1,5 +1,7 @@
-// Package credential recognises credentials: files that hold them, and values of settings that are passwords, tokens or private keys.
+// Package credential recognizes credentials: files that contain them, and setting values that are
+// passwords, tokens or private keys.
 //
-// It guesses, from names and forms. What it finds is kept from other people, or is not sent at all, so a wrong guess costs little when it
-// is rare; what it does not find is shown as everything else is.
+// Detection is heuristic, based on names and formats. A match is hidden from other users or not
+// sent at all, so rare false positives cost little. A credential that is missed is shown like any
+// other data.
 package credential

@@ -7,10 +7,12 @@ import (
 	"sync"
 )
 
-// MostRead is how much of a file InFile needs to see. No file that holds one credential is larger.
+// MostRead is the number of bytes of a file that InFile needs. No file that holds a single
+// credential is larger.
 const MostRead = 64 << 10
 
-// IsFile says whether a file of that name holds credentials whatever is in it. The path has slashes.
+// IsFile reports whether a file's name alone marks it as holding credentials. The path is
+// slash-separated.
 func IsFile(name string) bool {
 	base := path.Base(name)
 	switch base {
@@ -19,7 +21,7 @@ func IsFile(name string) bool {
 		"id_rsa", "id_dsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk":
 		return true
 	case ".env.example", ".env.sample", ".env.template", ".env.dist":
-		return false // they say which variables there are, without the values
+		return false // templates that list variables without values
 	}
 	switch path.Base(path.Dir(name)) + "/" + base {
 	case ".aws/credentials", ".kube/config", ".streamlit/secrets.toml", "huggingface/token", ".huggingface/token":
@@ -32,18 +34,19 @@ func IsFile(name string) bool {
 	return base == ".env" || base == ".envrc" || strings.HasPrefix(base, ".env.")
 }
 
-// MayBeFile says whether it takes a look into a file of that name to know whether it holds credentials.
+// MayBeFile reports whether a file with this name must be read to determine whether it holds
+// credentials.
 func MayBeFile(name string) bool {
 	base := path.Base(name)
 	return telling(base) != nil || !strings.Contains(base, ".") && suspicious().MatchString(base)
 }
 
-// suspicious matches names that people give to keys and to files by which programs sign in.
+// suspicious matches common names of key files and service credential files.
 var suspicious = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)key|rsa|ssh|deploy|cred|secret|service|account|client|auth|login|gcp|google|firebase|azure|aws`)
 })
 
-// InFile says whether a file holds credentials, by its name and its first MostRead bytes.
+// InFile reports whether a file holds credentials, based on its name and its first MostRead bytes.
 func InFile(name string, text []byte) bool {
 	if IsFile(name) || privateKey().Match(text[:min(len(text), 200)]) {
 		return true
@@ -52,12 +55,14 @@ func InFile(name string, text []byte) bool {
 	return p != nil && p.Match(text)
 }
 
-// privateKey matches a file that is one. Programs and texts that only mention a key have other things before it.
+// privateKey matches a file that starts with a private key. Code and documents that only mention a
+// key have other text before it.
 var privateKey = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\s*(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|PuTTY-User-Key-File)`)
 })
 
-// telling gives what a file of that name has in it when it holds credentials; nil where the name says nothing.
+// telling returns the pattern that a file with this name matches if it holds credentials, or nil if
+// the name is not indicative.
 func telling(base string) *regexp.Regexp {
 	ext := path.Ext(base)
 	switch {
@@ -77,7 +82,7 @@ var packageLogin = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)_authToken\s*=|_auth\s*=|_password\s*=|^\s*password\s*[=:]\s*\S|://[^/\s:@]+:[^/\s@]+@`)
 })
 
-// cloudLogin matches the files by which programs sign in at Google, Azure and others.
+// cloudLogin matches the credential files of Google, Azure and other cloud providers.
 var cloudLogin = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`"(private_key|client_secret|clientSecret|refresh_token|SecretAccessKey|aws_secret_access_key)"\s*:\s*"[^"]{8}`)
 })

@@ -8,15 +8,15 @@ import (
 	"sync"
 )
 
-// Found is a credential in a text.
+// Found is the location of a credential in a string.
 type Found struct {
-	// Name is that of the setting, "" where its form alone tells.
+	// Name is the name of the setting, or "" if the credential was recognized by its format alone.
 	Name     string
 	From, To int
 }
 
-// Find finds credentials in a text, such as a command or the comments of a config, by their forms and by what they are assigned to. They are in
-// order, and none overlaps another.
+// Find returns the credentials in text, such as a command or a config's comments, recognized by
+// their format or by the name they are assigned to. The results are sorted and do not overlap.
 func Find(text string) []Found {
 	var all []Found
 	for line, at := "", 0; at < len(text); at += len(line) {
@@ -27,7 +27,7 @@ func Find(text string) []Found {
 		if !suspect(line) {
 			continue
 		}
-		if strings.Contains(line, "PRIVATE KEY-----") { // it has several lines
+		if strings.Contains(line, "PRIVATE KEY-----") { // a key spans several lines
 			if m := privateKeyBlock().FindStringIndex(text[at:]); m != nil && m[0] < len(line) {
 				all = append(all, Found{From: at + m[0], To: at + m[1]})
 				line = text[at : at+m[1]]
@@ -42,7 +42,7 @@ func Find(text string) []Found {
 func appendLine(all []Found, line string, at int) []Found {
 	for _, m := range forms().FindAllStringSubmatchIndex(line, -1) {
 		from, to := m[0], m[1]
-		for group := 2; group < len(m); group += 2 { // a group is the part that is secret
+		for group := 2; group < len(m); group += 2 { // a capture group marks the secret part
 			if m[group] >= 0 {
 				from, to = m[group], m[group+1]
 			}
@@ -66,7 +66,8 @@ func appendLine(all []Found, line string, at int) []Found {
 	return all
 }
 
-// suspect is a quick look, since few lines have a credential: nothing that the patterns find is without one of these.
+// suspect is a fast prefilter, since few lines contain a credential. Every match of the patterns
+// contains one of these substrings.
 func suspect(line string) bool {
 	for _, mark := range [...]string{"://", "hf_", "sk-", "gh", "glpat-", "AKIA", "ASIA", "xox", "AIza", "npm_", "pypi-", "cv", "eyJ", "wandb_v1", ":AA", ".slack.", "/webhooks/"} {
 		if strings.Contains(line, mark) {
@@ -82,7 +83,7 @@ func suspect(line string) bool {
 	return false
 }
 
-// Apart sorts what was found and drops what lies in something longer that begins no later.
+// Apart sorts the matches and merges overlapping ones.
 func Apart(all []Found) []Found {
 	slices.SortStableFunc(all, func(a, b Found) int { return cmp.Or(a.From-b.From, b.To-a.To) })
 	kept := all[:0]
@@ -99,7 +100,7 @@ func Apart(all []Found) []Found {
 	return kept
 }
 
-// forms matches what well-known services give out, keys, and addresses that sign in.
+// forms matches the tokens and keys of well-known services, and URLs that contain credentials.
 var forms = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(strings.Join([]string{
 		`\bhf_[A-Za-z0-9]{16,}`, `\bsk-(?:proj-|ant-|or-)?[A-Za-z0-9_]*[0-9][A-Za-z0-9_-]{16,}`, `\bgh[pousr]_[A-Za-z0-9]{20,}`, `\bgithub_pat_\w{20,}`, `\bglpat-[\w-]{16,}`,
@@ -116,7 +117,8 @@ var privateKeyBlock = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|\z)`)
 })
 
-// assignment matches NAME=value, name: value and --name value, for the names that nameSays knows.
+// assignment matches NAME=value, name: value and --name value, for the names that nameSays
+// recognizes.
 var assignment = sync.OnceValue(func() *regexp.Regexp {
 	const (
 		name  = `([\w.-]*(?i:key|token|secret|pass|auth|cred|cookie|dsn|webhook|pat|login)[\w.-]*)["']?`

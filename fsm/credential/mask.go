@@ -14,14 +14,16 @@ import (
 const LeastMasked = 8
 
 const (
-	// maxPattern is the length of the longest pattern. Longer values are split, so the context
-	// that a ranged read needs does not depend on them.
+	// maxPattern is the length of the longest pattern. Longer values are split, so the context that
+	// a ranged read needs does not depend on them.
 	maxPattern = 64
 	// leastDecoded is the length of the shortest pattern: decoding removes quotes and backslashes.
 	leastDecoded = 4
-	// leastCut is how much of a value must precede the end of a growing text to be masked.
+	// leastCut is the minimum length of a value's prefix that is masked at the end of a growing
+	// text.
 	leastCut = 4
-	// maxSpan is the most text that one pattern can cover, with escapes and line breaks.
+	// maxSpan is the maximum length of text that one pattern can cover, including escapes and line
+	// breaks.
 	maxSpan = 32 * maxPattern
 )
 
@@ -75,7 +77,7 @@ func (set patternSet) addValue(v string) {
 		}
 	}
 	// Base64 depends on the value's offset in the encoded data, modulo 3. The characters at both
-	// ends also depend on the neighbouring bytes, unless the data ends with the value.
+	// ends also depend on the neighboring bytes, unless the data ends with the value.
 	for offset := range 3 {
 		data := append(make([]byte, offset), v...)
 		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
@@ -86,7 +88,7 @@ func (set patternSet) addValue(v string) {
 	}
 }
 
-// addText adds text, and what the decoder makes of its escaped forms.
+// addText adds text and the decoded versions of its escaped forms.
 func (set patternSet) addText(text string) {
 	set.add(text)
 	set.add(decoded(text))
@@ -109,8 +111,8 @@ func (set patternSet) add(pattern string) {
 	set[pattern[max(0, len(pattern)-maxPattern):]] = struct{}{}
 }
 
-// Reach returns how many bytes before and after a part of a text must be masked along with it to
-// hide the values that cross its ends. It is 0 for a mask that hides nothing.
+// Reach returns how many bytes of context before and after a part of a text must be masked with it
+// to hide values that cross its boundaries. It is 0 for a mask that hides nothing.
 func (m Mask) Reach() int {
 	if m.patterns == nil {
 		return 0
@@ -118,7 +120,7 @@ func (m Mask) Reach() int {
 	return maxSpan + maxEscape
 }
 
-// Size returns the approximate memory of the mask in bytes.
+// Size returns the approximate memory use of the mask in bytes.
 func (m Mask) Size() int {
 	if m.patterns == nil {
 		return 0
@@ -126,7 +128,7 @@ func (m Mask) Size() int {
 	return m.patterns.size()
 }
 
-// Contains reports whether text has one of the values.
+// Contains reports whether text contains one of the values.
 func (m Mask) Contains(text []byte) bool { return len(m.find(text, false)) > 0 }
 
 // Text returns text with *** in place of the values.
@@ -141,11 +143,11 @@ func (m Mask) Text(text string) string {
 	return b.String() + text[done:]
 }
 
-// InPlace overwrites the values with stars. Offsets and line breaks stay where they are. The text
-// may continue, so the beginning of a value at its end is hidden too.
+// InPlace overwrites the values with asterisks, preserving offsets and line breaks. The text may
+// continue, so a prefix of a value at its end is hidden too.
 func (m Mask) InPlace(text []byte) { overwrite(text, m.find(text, true)) }
 
-// InPlaceFinal is InPlace for a text that does not continue: it changes complete values only.
+// InPlaceFinal is like InPlace for a text that does not continue: it masks only complete values.
 func (m Mask) InPlaceFinal(text []byte) { overwrite(text, m.find(text, false)) }
 
 func overwrite(text []byte, found spans) {
@@ -163,7 +165,7 @@ type span struct{ from, to int }
 // spans are sorted and disjoint.
 type spans []span
 
-// add merges in a span that ends after the beginning of every other.
+// add merges in a span that ends after the start of every other span.
 func (all *spans) add(from, to int) {
 	kept := *all
 	for len(kept) > 0 && kept[len(kept)-1].to > from {
@@ -218,12 +220,12 @@ func (m Mask) find(text []byte, growing bool) spans {
 	return s.found
 }
 
-// scan runs the automaton over the literal and the decoded text side by side. The literal state is
-// needed because what precedes a value can turn its first bytes into an escape.
+// scan runs the automaton over the literal and the decoded text in parallel. The literal state is
+// needed because the text before a value can turn its first bytes into an escape.
 type scan struct {
 	*automaton
 	literal, decoded state
-	starts           [maxPattern]int // offsets in the text of the latest decoded bytes, as a ring
+	starts           [maxPattern]int // ring of the text offsets of the latest decoded bytes
 	count            uint            // of decoded bytes
 	found            spans
 }
@@ -250,7 +252,7 @@ func (s *scan) matchDecoded(end int) {
 	}
 }
 
-// prefix is the beginning of a pattern: its length, and its offset in the text.
+// prefix is a partial match of a pattern: its length and its offset in the text.
 type prefix struct{ length, from int }
 
 func (s *scan) decodedPrefix() prefix {

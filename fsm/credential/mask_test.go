@@ -32,7 +32,8 @@ func TestMask(t *testing.T) {
 	}
 }
 
-// However an output is read in parts, with Reach around each, no part shows a value.
+// However an output is split into parts, no part reveals a value if it is masked with Reach bytes
+// of context.
 func TestPartsOfAnOutputShowNothing(t *testing.T) {
 	const secret = "s3cret-value-0123456789"
 	m := NewMask([]string{secret})
@@ -55,7 +56,7 @@ func TestPartsOfAnOutputShowNothing(t *testing.T) {
 	})
 }
 
-// BenchmarkMask hides five secrets in a part of an output, as large as it is read at once.
+// BenchmarkMask hides five secrets in a chunk of output the size of one read.
 func BenchmarkMask(b *testing.B) {
 	m := NewMask([]string{"0f1e2d3c4b5a69788796a5b4c3d2e1f00f1e2d3c", "hf_abcdefghijklmnopqrstuvwxyz", "s3cret/value", "another-secret-1", "another-secret-2"})
 	text := []byte(strings.Repeat("epoch 12/300 step 512 loss=0.1234 lr=1e-4 it/s=12.3\n", 128<<10/53))

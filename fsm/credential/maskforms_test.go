@@ -44,7 +44,8 @@ func asciiJSON(s string) string {
 	})(goJSON(s))
 }
 
-// pythonEscapes returns Python's ascii() of a str, or with bytewise its repr of the encoded bytes.
+// pythonEscapes returns an encoder like Python's ascii() of a str or, if bytewise is set, like its
+// repr of the encoded bytes.
 func pythonEscapes(bytewise bool) func(string) string {
 	return each(func(r rune) (text string) {
 		switch i := strings.IndexRune("\\'\n\r\t", r); {
@@ -104,8 +105,8 @@ func encoders() []encoder {
 	}
 }
 
-// randomSecret returns a value in which the letters G to T stand between awkward characters. No
-// escape and no text around it has these letters, so any that is left after masking is a leak.
+// randomSecret returns a value that mixes the letters G to T with characters that need escaping. No
+// escape or surrounding text contains these letters, so any that remains after masking is a leak.
 func randomSecret(r *rand.Rand) string {
 	awkward := []string{
 		`\`, `"`, `'`, " ", "/", "+", "%", "%41", "$", "&", "<", "\n", "\r\n", "\t", "\n  ", `\n`, `\u0041`,
@@ -131,7 +132,7 @@ func secretLetters(text []byte) (n int) {
 	return n
 }
 
-// inParts masks text as a reader of ranges sees it.
+// inParts masks text in random ranges, as for ranged reads.
 func inParts(r *rand.Rand, m Mask, text []byte) (shown []byte) {
 	for from := 0; from < len(text); {
 		to := min(len(text), from+1+r.IntN(700))
@@ -165,7 +166,7 @@ func checkForms(t *testing.T, seed uint64, all []encoder) {
 		t.Fatalf("seed %d: %q as %s in %s: %q became %q", seed, secret, inner.name, outer.name, form, shown[len(before):len(before)+len(form)])
 	}
 
-	// A live reader sees the text grow byte by byte, and keeps what it has seen.
+	// A live reader sees the text grow byte by byte and retains everything it has seen.
 	form = inner.encode(secret)
 	var live []byte
 	for n := 1; n <= min(len(form), 200); n++ {
@@ -182,7 +183,7 @@ func checkForms(t *testing.T, seed uint64, all []encoder) {
 	form = wrap(encoding.EncodeToString([]byte(head+secret+tail)), 1+r.IntN(80), []string{"\n", "\r\n", "\n    "}[r.IntN(3)])
 	shown = inParts(r, m, []byte(before+form+after))[len(before) : len(before)+len(form)]
 	joined := strings.Join(strings.Fields(string(shown)), "")
-	// Only the characters that also encode the neighbours may be left.
+	// Only the characters that also encode neighboring bytes may remain.
 	if left := len(strings.ReplaceAll(strings.TrimRight(joined, "="), "*", "")); left > (len(head)*8+5)/6+(len(tail)*8+5)/6+min(len(tail), 1) {
 		t.Fatalf("seed %d: %q in base64: %q became %q", seed, secret, form, shown)
 	}
@@ -201,7 +202,8 @@ func FuzzEncodedFormsAreMasked(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64) { checkForms(t, seed, all) })
 }
 
-// FuzzMask checks that a literal value is hidden in any surroundings, and that only stars are written.
+// FuzzMask checks that a literal value is hidden in any context, and that only asterisks are
+// written.
 func FuzzMask(f *testing.F) {
 	f.Add(`C:\`, "new-secret-1", "\n")
 	f.Add("100%", "41abcdefgh%", "41")
@@ -251,7 +253,7 @@ func TestFinalTextKeepsWhatIsNoValue(t *testing.T) {
 	}
 }
 
-// BenchmarkMaskKeys shows that the cost per byte does not follow the number of secrets or lines.
+// BenchmarkMaskKeys shows that the cost per byte does not depend on the number of secrets or lines.
 func BenchmarkMaskKeys(b *testing.B) {
 	text := []byte(strings.Repeat("epoch 12/300 step 512 loss=0.1234 lr=1e-4 it/s=12.3\n", 1<<20/53))
 	for _, count := range []int{1, 10, 100} {

@@ -2,7 +2,8 @@ package credential
 
 import "strings"
 
-// WithoutFiles takes the parts of a patch out, as git writes it, that are about some files. hidden gets the path of a file, and its part.
+// WithoutFiles removes from a Git patch the sections of the files for which hidden returns true.
+// hidden receives a file's path and its section.
 func WithoutFiles(patch string, hidden func(name, part string) bool) string {
 	const begin = "diff --git "
 	var kept strings.Builder

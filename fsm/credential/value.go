@@ -7,8 +7,9 @@ import (
 	"unicode"
 )
 
-// IsValue says whether a setting is a password, a token or the like, by its name and value. Numbers, paths, switches and names of variables
-// are none, and neither are the tokens and keys that models and data sets have. What its form alone tells is for Find.
+// IsValue reports whether a setting is a password, token or similar, based on its name and value.
+// Numbers, paths, booleans and variable names are not, and neither are the tokens and keys of
+// models and datasets. Use Find for credentials that are recognizable by format alone.
 func IsValue(name, value string) bool {
 	switch sure, maybe := nameSays(name); {
 	case value == "":
@@ -20,20 +21,21 @@ func IsValue(name, value string) bool {
 	}
 }
 
-// IsVariable reports whether an environment variable holds a credential. It asks less of the value
-// than IsValue, because variables named like keys are seldom anything else.
+// IsVariable reports whether an environment variable holds a credential. It is less strict about
+// the value than IsValue, because variables named like keys are rarely anything else.
 func IsVariable(name, value string) bool {
 	return IsValue(name, value) || len(Find(value)) > 0 ||
 		IsName(name) && strings.ContainsAny(value, "0123456789") && !ordinary().MatchString(value) && !number().MatchString(value)
 }
 
-// IsName says whether a setting of that name may be a credential, depending on its value.
+// IsName reports whether a setting with this name may be a credential, depending on its value.
 func IsName(name string) bool {
 	sure, maybe := nameSays(name)
 	return sure || maybe
 }
 
-// words splits a name such as wandb.apiKey into its words, in small letters; only the last part of a dotted one counts.
+// words splits a name such as wandb.apiKey into lowercase words. Only the last component of a
+// dotted name is used.
 func words(name string) []string {
 	name = name[strings.LastIndexByte(name, '.')+1:]
 	var b strings.Builder
@@ -48,7 +50,8 @@ func words(name string) []string {
 	return strings.FieldsFunc(b.String(), func(r rune) bool { return r == '_' || r == '-' || r == ' ' })
 }
 
-// nameSays tells whether a setting of that name is a credential unless its value says otherwise, or may be one.
+// nameSays classifies a setting's name. sure means that it is a credential unless its value rules
+// that out, and maybe means that it could be one.
 func nameSays(name string) (sure, maybe bool) {
 	w := words(name)
 	if len(w) == 0 {
@@ -89,14 +92,15 @@ func isPassword(name string) bool {
 
 var number = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[-+]?[0-9][0-9_.eE+-]*$`) })
 
-// ordinary matches values that are no credentials whatever the setting is called: switches, paths, templates, names of variables, and what stands
-// where a credential is to be filled in.
+// ordinary matches values that are never credentials, regardless of the setting's name: booleans,
+// paths, templates, variable names and placeholders.
 var ordinary = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i:^(none|null|~|true|false|yes|no|on|off|env|auto|default|required|optional|x+|\*+|\.\.\.|…|<[^>]*>|your[_ -].*|changeme|hidden_value[0-9_]*)$)` +
 		`|^#|^[~.]?\.?/|^\$|\$\{|\{\{|^\{[\w.-]+\}$|^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$|^\w+\(`)
 })
 
-// random says whether a value looks as if it was drawn: a long run of letters and digits that change places often.
+// random reports whether a value looks randomly generated: a long run of letters and digits that
+// alternate often.
 func random(value string) bool {
 	run, changes, last := 0, 0, 0
 	for _, r := range value {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// hidden writes a text with what was found in it in brackets.
+// marked returns text with the detected credentials in brackets.
 func marked(text string) string {
 	var b strings.Builder
 	done := 0
@@ -47,7 +47,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// What people call their settings is no reason to hide them.
+// Ordinary settings are not hidden because of their names.
 func TestOrdinarySettingsAreShown(t *testing.T) {
 	text, err := os.ReadFile("testdata/ordinary.txt")
 	if err != nil {

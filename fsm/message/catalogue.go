@@ -10,26 +10,27 @@ import (
 	"sync"
 )
 
-// Language is one that the catalogue has.
+// Language is a language that the catalog supports.
 type Language string
 
-// The languages.
+// Values of Language.
 const (
 	English Language = "en"
 	Korean  Language = "ko"
 )
 
-// Each language has a folder with a file for each area. A code begins with the name of its file: "state.held_by" is held_by in state.json.
+// Each language has a directory with one file per area. A code starts with the name of its file:
+// "state.held_by" is held_by in state.json.
 //
 //go:embed en ko
 var files embed.FS
 
-// Catalogue makes texts of messages.
+// Catalogue renders messages as text.
 type Catalogue struct {
-	// inner has the texts of messages that were arguments; nil unless it comes from ForMany.
+	// inner caches the text of nested messages. It is nil unless the catalog comes from ForMany.
 	inner     map[Message]string
 	language  Language
-	templates map[string]template // by code; the area "words" has the words
+	templates map[string]template // by code; Word values are in the area "words"
 }
 
 var english = sync.OnceValue(func() *Catalogue { return read(English) })
@@ -43,17 +44,18 @@ func (l Language) catalogue() *Catalogue {
 	return english()
 }
 
-// In gives the text in a language.
+// In returns the text of m in language l.
 func (m Message) In(l Language) string { return l.catalogue().Text(m) }
 
-// ForMany gives a catalogue for one goroutine that says many messages with the same messages inside, such as the reasons of a long queue.
+// ForMany returns a catalog that caches nested messages, for rendering many similar messages such
+// as the wait reasons of a long queue. It is not safe for concurrent use.
 func (l Language) ForMany() *Catalogue {
 	c := *l.catalogue()
 	c.inner = map[Message]string{}
 	return &c
 }
 
-// NewCatalogue makes a catalogue of templates by code.
+// NewCatalogue returns a catalog of the given templates, keyed by code.
 func NewCatalogue(l Language, source map[string]string) *Catalogue {
 	c := &Catalogue{language: l, templates: make(map[string]template, len(source))}
 	for _, code := range sortedKeys(source) {
@@ -62,7 +64,7 @@ func NewCatalogue(l Language, source map[string]string) *Catalogue {
 	return c
 }
 
-// Source gives the templates of a language by code, as they are written.
+// Source returns the unparsed templates of a language, keyed by code.
 func Source(l Language) (map[string]string, error) {
 	entries, err := files.ReadDir(string(l))
 	if err != nil {
@@ -88,7 +90,7 @@ func Source(l Language) (map[string]string, error) {
 func read(l Language) *Catalogue {
 	source, err := Source(l)
 	if err != nil {
-		source = nil // what is built in cannot be unreadable: a test reads it
+		source = nil // a test checks that the embedded files parse
 	}
 	return NewCatalogue(l, source)
 }

@@ -2,7 +2,7 @@ package message
 
 import "unicode/utf8"
 
-// Clip shortens what somebody else wrote before it is shown or logged; it never cuts a character in two.
+// Clip truncates untrusted text before it is shown or logged. It never splits a character.
 func Clip(s string, most int) string {
 	if len(s) <= most {
 		return s

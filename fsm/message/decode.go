@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// Arguments are read by hand, too: a list shows the reasons of thousands of waiting experiments. Their JSON is that of this package,
-// so it is valid and has no space between values.
+// Arguments are also decoded by hand, because a list shows the reasons of thousands of pending
+// experiments. This package produced their JSON, so it is valid and has no whitespace between
+// values.
 
-// arguments gives the arguments as values: texts, json.Number, Word, Message, and lists of them.
+// arguments returns the decoded arguments: strings, json.Number, Word, Message, and lists of these.
 func (m Message) arguments() map[string]any {
 	args := map[string]any{}
 	members(m.rest, func(name, value string) { args[name] = decodeValue(value) })
@@ -35,7 +36,7 @@ func decodeValue(value string) any {
 	return json.Number(value)
 }
 
-// decodeObject gives the word or the message that an object stands for.
+// decodeObject returns the Word or Message that a JSON object represents.
 func decodeObject(object string) any {
 	var word, code string
 	args := "{}"
@@ -69,7 +70,7 @@ func decodeText(value string) string {
 	return text
 }
 
-// members gives the names and values of an object.
+// members calls each with the name and value of every member of a JSON object.
 func members(object string, each func(name, value string)) {
 	for rest := object[1:]; rest[0] != '}'; rest = strings.TrimPrefix(rest, ",") {
 		colon := endOfValue(rest)
@@ -81,7 +82,7 @@ func members(object string, each func(name, value string)) {
 	}
 }
 
-// endOfValue gives the length of the value that a text begins with.
+// endOfValue returns the length of the JSON value at the start of text.
 func endOfValue(text string) int {
 	depth, quoted := 0, false
 	for i := 0; i < len(text); i++ {

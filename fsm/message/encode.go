@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Messages are written by hand, as encoding/json would write them, since the reasons of thousands of waiting experiments are made
-// at once. A test compares the two.
+// Messages are encoded by hand, with the same output as encoding/json, because the reasons of
+// thousands of pending experiments are built in one pass. A test compares the two.
 
-// encodeArguments gives the canonical JSON object of arguments whose names and values alternate.
+// encodeArguments returns the canonical JSON object for a list of alternating names and values.
 func encodeArguments(args []any) string {
 	if !sorted(args) {
 		args = sortArguments(args)
@@ -88,7 +88,7 @@ func appendArgument(b []byte, v any) []byte {
 	}
 	data, err := json.Marshal(argument(v))
 	if err != nil {
-		return append(b, "null"...) // a number that JSON does not know; the text shows that it is missing
+		return append(b, "null"...) // JSON cannot represent the number; it renders as missing
 	}
 	return append(b, data...)
 }
@@ -107,7 +107,7 @@ func appendList[T any](b []byte, list []T, each func([]byte, T) []byte) []byte {
 	return append(b, ']')
 }
 
-// plain says whether a text stands in JSON as it is.
+// plain reports whether s needs no escaping in JSON.
 func plain(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {

@@ -2,28 +2,29 @@ package message
 
 import "errors"
 
-// Error is an error that people read: its text comes from the catalogue, too.
+// Error is a user-facing error whose text comes from the catalog.
 type Error struct {
 	Message
 	cause error
 }
 
-// Err gives an error that says a message of the catalogue.
+// Err returns an error with a message from the catalog.
 func Err(code string, args ...any) *Error { return &Error{Message: New(code, args...)} }
 
-// Because gives the same error with a cause, for errors.Is and errors.As. What people read does not change.
+// Because returns a copy of e with a cause, for errors.Is and errors.As. The error text does not
+// change.
 func (e *Error) Because(cause error) *Error { return &Error{Message: e.Message, cause: cause} }
 
 // Error implements error, in English.
 func (e *Error) Error() string { return e.String() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Said gives the message.
+// Said returns the message.
 func (e *Error) Said() Message { return e.Message }
 
-// Of gives what an error says: its message if it has one, else its text.
+// Of returns an error's message if it has one, and its text as a plain message otherwise.
 func Of(err error) Message {
 	if err == nil {
 		return Message{}
@@ -31,7 +32,7 @@ func Of(err error) Message {
 	if said, ok := err.(interface{ Said() Message }); ok {
 		return said.Said()
 	}
-	// An error around only one other that adds nothing says what that says.
+	// A wrapper that adds no text uses the message of the wrapped error.
 	if inner := errors.Unwrap(err); inner != nil && inner.Error() == err.Error() {
 		return Of(inner)
 	}

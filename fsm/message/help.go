@@ -10,17 +10,18 @@ import (
 //go:embed help.json
 var helpSource []byte
 
-// By code, or by area for all codes that have no line of their own.
+// help maps codes to manual sections. An area's entry covers all its codes that have no entry of
+// their own.
 var help = sync.OnceValue(func() map[string]string {
 	table := map[string]string{}
 	if err := json.Unmarshal(helpSource, &table); err != nil {
-		return nil // what is built in cannot be unreadable: a test of the manual reads it
+		return nil // a test of the manual checks that the embedded file parses
 	}
 	return table
 })
 
-// Help gives the place of the manual that says more about a message or about one within it, such as "network#firewall", or "". The
-// table is help.json.
+// Help returns the manual section that explains a message or one nested in it, such as
+// "network#firewall", or "". The table is help.json.
 func (m Message) Help() string {
 	if place := help()[m.code]; place != "" {
 		return place

@@ -1,6 +1,6 @@
-// Package message has what cvlab says to people: a code with arguments, of which a catalogue makes text in the reader's language
-// when somebody reads it. So the replicated state, the log and the API hold no sentences, and mending a sentence changes nothing
-// but what is read.
+// Package message represents user-facing messages as a code with arguments, which a catalog renders
+// in the reader's language on demand. The replicated state, the log and the API therefore contain
+// no prose, and rewording a message changes only what is displayed.
 //
 //	m := message.New("state.held_by", "user", "ana")
 //	m.String()                // Held by ana
@@ -16,23 +16,25 @@ import (
 	"time"
 )
 
-// Message is one thing said. The zero value says nothing. Two messages are equal when they say the same.
+// Message is a user-facing message. The zero value is empty. Messages with the same content compare
+// equal.
 type Message struct {
 	code string
-	// rest is the canonical JSON object of the arguments, or, without a code, plain text.
+	// rest is the canonical JSON object of the arguments, or plain text if there is no code.
 	rest string
 }
 
-// Word is an argument that has a translation of its own where the catalogue has one, such as the status "completed".
+// Word is an argument that is itself translated if the catalog has an entry for it, such as the
+// status "completed".
 type Word string
 
-// New gives a message of the catalogue. Names and values of its arguments alternate: texts, numbers, times.Duration, words, messages,
-// and lists of them.
+// New returns a message from the catalog. args holds alternating names and values. Values may be
+// strings, numbers, time.Duration, Word, Message, and lists of these.
 func New(code string, args ...any) Message {
 	return Message{code: code, rest: encodeArguments(args)}
 }
 
-// argument puts a value into the form that it has in JSON.
+// argument converts a value to its JSON representation.
 func argument(v any) any {
 	switch v := v.(type) {
 	case time.Duration:
@@ -59,10 +61,11 @@ func argument(v any) any {
 	return v
 }
 
-// Plain gives words that have no code: a person's own, those of another program, or a sentence that an old version stored.
+// Plain returns a message without a code, for text from a user or another program, or text that an
+// old version stored.
 func Plain(text string) Message { return Message{rest: text} }
 
-// All says several things one after the other.
+// All combines several messages into one.
 func All(messages []Message) Message {
 	switch len(messages) {
 	case 0:
@@ -73,25 +76,26 @@ func All(messages []Message) Message {
 	return New("words.all", "messages", messages)
 }
 
-// Intern lets share replace the message's strings by equal ones, so that many messages take the memory of one.
+// Intern lets share replace the message's strings with equal ones, so that identical messages share
+// memory.
 func (m *Message) Intern(share func(*string)) {
 	share(&m.code)
 	share(&m.rest)
 }
 
-// Equal says whether two messages say the same.
+// Equal reports whether two messages have the same content.
 func (m Message) Equal(o Message) bool { return m == o }
 
-// IsZero says whether nothing is said.
+// IsZero reports whether m is empty.
 func (m Message) IsZero() bool { return m == Message{} }
 
-// Code is the message's code, "" for plain text.
+// Code returns the message's code, or "" for plain text.
 func (m Message) Code() string { return m.code }
 
-// String gives the English text.
+// String returns the English text.
 func (m Message) String() string { return m.In(English) }
 
-// coded is how a message with a code stands in JSON.
+// coded is the JSON form of a message with a code.
 type coded struct {
 	Code string          `json:"code"`
 	Args json.RawMessage `json:"args,omitempty"`
@@ -100,7 +104,7 @@ type coded struct {
 // MarshalJSON writes plain text as a string, and a message with a code as {"code": …, "args": {…}}.
 func (m Message) MarshalJSON() ([]byte, error) { return m.AppendJSON(nil), nil }
 
-// AppendJSON appends what MarshalJSON gives, for long lists.
+// AppendJSON appends the output of MarshalJSON to b, for encoding long lists.
 func (m Message) AppendJSON(b []byte) []byte {
 	if m.code == "" {
 		return appendText(b, m.rest)
@@ -118,12 +122,12 @@ func appendText(b []byte, s string) []byte {
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
-		return append(b, `""`...) // no text fails
+		return append(b, `""`...) // marshaling a string cannot fail
 	}
 	return append(b, text...)
 }
 
-// UnmarshalJSON reads what MarshalJSON writes, and nothing else.
+// UnmarshalJSON accepts only the format that MarshalJSON writes.
 func (m *Message) UnmarshalJSON(data []byte) error {
 	if len(data) == 0 || data[0] != '{' {
 		var text string
@@ -148,7 +152,7 @@ func (m *Message) UnmarshalJSON(data []byte) error {
 			return fmt.Errorf("read message %s: %w", c.Code, err)
 		}
 	}
-	rest, err := json.Marshal(args) // sorted, and without space
+	rest, err := json.Marshal(args) // sorted and without whitespace
 	if err != nil {
 		return fmt.Errorf("read message %s: %w", c.Code, err)
 	}
@@ -156,7 +160,7 @@ func (m *Message) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Encode gives a message as one text, for where only a text can be kept; Decode gives it back.
+// Encode returns a message as a string, for places that can store only strings. Decode reverses it.
 func (m Message) Encode() string {
 	if m.code == "" {
 		return m.rest
@@ -168,7 +172,7 @@ func (m Message) Encode() string {
 	return string(data)
 }
 
-// Decode reads what Encode wrote, and takes any other text as it is.
+// Decode parses the output of Encode, and treats any other string as plain text.
 func Decode(text string) Message {
 	var m Message
 	if len(text) > 0 && text[0] == '{' && m.UnmarshalJSON([]byte(text)) == nil {

@@ -29,7 +29,7 @@ func TestAMessageIsReadInBothLanguages(t *testing.T) {
 	}
 }
 
-// What is stored must come back as the same bytes, or replicas would differ.
+// A stored message must round-trip to the same bytes, or replicas would diverge.
 func TestMessagesKeepTheirBytes(t *testing.T) {
 	inner := message.New("state.held_by", "user", "a < b")
 	for _, m := range []message.Message{
@@ -48,7 +48,7 @@ func TestMessagesKeepTheirBytes(t *testing.T) {
 			t.Errorf("%s became %s (%v)", first, second, err)
 		}
 	}
-	// Order and space are those of whoever wrote it; the message is the same.
+	// Key order and whitespace do not affect the message.
 	var a, b message.Message
 	if err := errors.Join(json.Unmarshal([]byte(`{"code":"x","args":{"b":1,"a":{"word":"held"}}}`), &a),
 		json.Unmarshal([]byte(`{"args": {"a": {"word": "held"}, "b": 1}, "code": "x"}`), &b)); err != nil || a != b {
@@ -61,7 +61,8 @@ func TestMessagesKeepTheirBytes(t *testing.T) {
 	}
 }
 
-// Texts may hold what means something in JSON, and arguments any depth of lists and messages.
+// Strings may contain JSON syntax characters, and arguments may nest lists and messages to any
+// depth.
 func TestArgumentsAreReadBack(t *testing.T) {
 	odd := `a "b" \ {code} [x], <한글>:`
 	state := message.New("plan.gpu_state_unknown", "state", odd)
@@ -124,7 +125,7 @@ func places(text string) []string {
 	return slices.Compact(names)
 }
 
-// Both languages say everything, with the same arguments.
+// Both languages have every message, with the same arguments.
 func TestLanguagesSayTheSame(t *testing.T) {
 	en, ko := catalogue(t, message.English), catalogue(t, message.Korean)
 	for code, text := range en {
@@ -133,7 +134,7 @@ func TestLanguagesSayTheSame(t *testing.T) {
 			t.Errorf("%s has no Korean: add it to fsm/message/ko", code)
 			continue
 		}
-		// A word that English needs, such as a plural, may have no place in Korean.
+		// An argument that English needs, such as one for a plural, may be unused in Korean.
 		for _, name := range places(other) {
 			if !slices.Contains(places(text), name) {
 				t.Errorf("%s: the Korean has an argument %s, which the English has not", code, name)
@@ -161,7 +162,8 @@ func catalogue(t *testing.T, l message.Language) map[string]string {
 	return all
 }
 
-// Every message that the program can say is in the catalogue with the arguments that it is given, and nothing else is.
+// The catalog contains exactly the messages that the code uses, with the arguments that the code
+// passes.
 func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	en := catalogue(t, message.English)
 	said := map[string]bool{}
@@ -183,7 +185,7 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING {
 				if code, err := strconv.Unquote(lit.Value); err == nil && en[code] != "" {
-					said[code] = true // also where a variable carries it
+					said[code] = true // also counts codes passed through a variable
 				}
 			}
 			call, ok := n.(*ast.CallExpr)
@@ -226,7 +228,8 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	}
 	for code := range en {
 		area, _, _ := strings.Cut(code, ".")
-		if !said[code] && !slices.Contains([]string{"words", "option", "setting"}, area) { // options and settings are tables, which have tests of their own
+		// Options and settings have their own table tests.
+		if !said[code] && !slices.Contains([]string{"words", "option", "setting"}, area) {
 			t.Errorf("nothing says %s: remove it from fsm/message/en and ko", code)
 		}
 	}

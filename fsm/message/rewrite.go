@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Text gives an argument that is a text, "" if there is none.
+// Text returns the named string argument, or "" if there is none.
 func (m Message) Text(name string) string {
 	if m.code == "" {
 		return ""
@@ -15,7 +15,7 @@ func (m Message) Text(name string) string {
 	return text
 }
 
-// Recode gives a message with another code and only the named arguments of this one.
+// Recode returns a message with a different code and only the named arguments of m.
 func (m Message) Recode(code string, names ...string) Message {
 	var args []any
 	members(m.rest, func(name, value string) {
@@ -26,7 +26,8 @@ func (m Message) Recode(code string, names ...string) Message {
 	return New(code, args...)
 }
 
-// Rewrite replaces the messages among its arguments, at any depth, and then the message itself, by what a function makes of them.
+// Rewrite applies f to the nested messages at any depth, and then to m itself, and returns the
+// result.
 func (m Message) Rewrite(f func(Message) Message) Message {
 	if m.code == "" {
 		return m
@@ -42,7 +43,8 @@ func (m Message) Rewrite(f func(Message) Message) Message {
 			}
 		case '{':
 			if inner, is := decodeObject(value).(Message); is {
-				if now := inner.Rewrite(f); now != inner { // no text has the same bytes: its quotes are escaped
+				// No string can match, since its quotes are escaped.
+				if now := inner.Rewrite(f); now != inner {
 					m.rest = strings.Replace(m.rest, value, string(now.AppendJSON(nil)), 1)
 				}
 			}

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// template is a text with places for arguments.
+// template is a text with placeholders for arguments.
 //
 //	{name}             the argument; lists are written "a, b and c"
 //	{name,} {name;}    a list written "a, b, c" or "a; b; c"
@@ -17,17 +17,17 @@ import (
 //	{n|GPU|GPUs}       English: the first for 1, the second for other numbers
 //	{name|이|가}        Korean: the first after a final consonant, the second after a vowel
 //
-// Any other brace means itself: "write cvlab: {gpus: 2}, not {{name}}" has one place.
+// Any other brace is literal: "write cvlab: {gpus: 2}, not {{name}}" has one placeholder.
 type template []piece
 
 type piece struct {
-	text string // without an argument
+	text string // literal text, if there is no argument
 	name string
-	// between stands between the items of a list; empty for the language's own way.
+	// between separates the items of a list. Empty means the language's default.
 	between string
 	// duration reports whether the argument is formatted as a duration.
 	duration bool
-	// one and other are what an argument chooses between.
+	// If chooses is set, the argument selects either one or other.
 	chooses    bool
 	one, other string
 }
@@ -56,7 +56,7 @@ func parse(text string) template {
 	return t
 }
 
-// nextPlace gives where the next place for an argument begins and ends; both are the end of the text when there is none.
+// nextPlace returns the start and end of the next placeholder. Both are len(text) if there is none.
 func nextPlace(text string) (from, to int) {
 	for from = range text {
 		if text[from] != '{' {
@@ -71,14 +71,14 @@ func nextPlace(text string) (from, to int) {
 	return len(text), len(text)
 }
 
-// Text gives what a message says. Plain words stay as they are.
+// Text renders a message. Plain text is returned unchanged.
 func (c *Catalogue) Text(m Message) string {
 	if m.code == "" {
 		return m.rest
 	}
 	t, known := c.templates[m.code]
 	if !known {
-		// Said by a newer program than this one.
+		// The message comes from a newer binary.
 		return strings.TrimSpace(m.code + " " + strings.TrimSuffix(m.rest, "{}"))
 	}
 	if m.rest == "{}" && len(t) == 1 && t[0].name == "" {
@@ -103,7 +103,7 @@ func (c *Catalogue) Text(m Message) string {
 	return b.String()
 }
 
-// text writes an argument.
+// text renders an argument.
 func (c *Catalogue) text(v any, between string) string {
 	switch v := v.(type) {
 	case nil:
@@ -159,7 +159,7 @@ func (c *Catalogue) duration(text string) string {
 	return cmp.Or(strings.Join(parts, between), "0"+units[2])
 }
 
-// list writes "a, b and c", or puts the same between all items.
+// list renders items as "a, b and c", or joins them with between if that is set.
 func (c *Catalogue) list(items []any, between string) string {
 	words := make([]string, len(items))
 	for i, v := range items {
@@ -175,7 +175,7 @@ func (c *Catalogue) list(items []any, between string) string {
 	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
-// first says which of two forms goes with an argument.
+// first reports whether an argument takes the first of two forms.
 func (c *Catalogue) first(v any) bool {
 	if c.language == Korean {
 		return endsInConsonant(c.text(v, ""))
@@ -187,8 +187,8 @@ func (c *Catalogue) first(v any) bool {
 	return is && n.String() == "1"
 }
 
-// endsInConsonant says whether the last syllable of a text has a final consonant, as Koreans read it. Digits are read as Korean
-// numbers, Latin letters by their names.
+// endsInConsonant reports whether the last syllable of text has a final consonant when pronounced
+// in Korean. Digits are read as Korean numbers, and Latin letters by their names.
 func endsInConsonant(text string) bool {
 	r, _ := utf8.DecodeLastRuneInString(text)
 	if r >= '가' && r <= '힣' {

@@ -2,7 +2,7 @@ package message
 
 import "testing"
 
-// Sentences show configs, which have braces of their own.
+// Messages quote configs, which contain braces of their own.
 func TestOnlyNamesInBracesArePlaces(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                  "",

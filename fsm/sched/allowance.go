@@ -5,30 +5,33 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// allowance is how many GPUs a person or a project may use at once, and uses. There is one only for whoever has a limit.
+// allowance holds the GPU limit and current GPU use of a user or project. It exists only for
+// subjects that have a limit.
 type allowance struct {
 	fsm.Subject
 	fsm.Bound
-	used    int64 // by attempts that are open, and by those of this plan
-	waiting int   // experiments that have found it used up so far
-	// reserved is for the first waiting experiment that needs several GPUs, or else smaller ones of the same person would use up the limit
-	// for ever.
+	used    int64 // by open attempts and this plan's assignments
+	waiting int   // experiments blocked by the limit so far
+	// reserved is set aside for the first pending multi-GPU experiment. Otherwise smaller
+	// experiments of the same user could use up the limit forever.
 	reserved    int64
 	reservedFor uint64
 }
 
-// room says whether an experiment may use so many GPUs more.
+// room reports whether an experiment may use gpus additional GPUs.
 func (a *allowance) room(gpus int64, experiment uint64) bool {
 	return a.Allows(a.used+a.reserved+gpus) || a.reservedFor == experiment && a.Allows(a.used+gpus)
 }
 
-// allowances remembers what each person and project of a pass may use. Nobody's GPUs are counted while there are no limits.
+// allowances caches the allowance of each user and project during a pass. GPU use is not counted if
+// there are no limits.
 type allowances struct {
 	used map[fsm.Subject]int64
 	of   map[fsm.Subject]*allowance
-	// stopped has the allowances of each workload that was found at a limit.
+	// stopped holds the allowances of each workload that has hit a limit.
 	stopped map[fsm.Workload][]*allowance
-	// last is what was found last, for a person in a project: neighbours in the queue mostly share both.
+	// last caches the latest lookup, for user and project, since adjacent queue entries usually
+	// share both.
 	last          []*allowance
 	user, project string
 }
@@ -51,7 +54,7 @@ func (s *survey) newAllowances() allowances {
 	return allowances{}
 }
 
-// allowancesOf gives those that count for the experiments which a person has in a project.
+// allowancesOf returns the allowances that apply to a user's experiments in a project.
 func (d *demand) allowancesOf(user, project string) []*allowance {
 	s := &d.allowances
 	if s.used == nil || s.user == user && s.project == project {
@@ -74,10 +77,11 @@ func (d *demand) allowancesOf(user, project string) []*allowance {
 	return found
 }
 
-// gpusAtOnce is how many GPUs a need takes on all its machines.
+// gpusAtOnce returns the number of GPUs that a need takes across all its machines.
 func (n *need) gpusAtOnce() int64 { return int64(n.gpus) * int64(n.nodes) }
 
-// overLimit gives the allowance that keeps an experiment from starting, nil for none.
+// overLimit returns the allowance that prevents an experiment from starting, or nil if there is
+// none.
 func (b *batch) overLimit(n *need, experiment uint64) *allowance {
 	for _, a := range b.allowances {
 		if gpus := n.gpusAtOnce(); gpus > 0 && !a.room(gpus, experiment) {
@@ -87,7 +91,8 @@ func (b *batch) overLimit(n *need, experiment uint64) *allowance {
 	return nil
 }
 
-// usedUp says whether an experiment that needs GPUs is certain to find a limit used up, and has nothing to reserve there.
+// usedUp reports whether an experiment that needs GPUs is certain to hit a limit and has nothing to
+// reserve within it.
 func (s *allowances) usedUp(q *fsm.Queued) (full bool) {
 	for _, a := range s.stopped[q.Workload] {
 		if q.Slots > 1 && a.reservedFor == 0 {
@@ -98,7 +103,7 @@ func (s *allowances) usedUp(q *fsm.Queued) (full bool) {
 	return full
 }
 
-// use counts an experiment that gets its slots.
+// use accounts for an experiment that is assigned its slots.
 func (b *batch) use(n *need, experiment uint64) {
 	b.running = append(b.running, experiment)
 	for _, a := range b.allowances {
@@ -108,7 +113,8 @@ func (b *batch) use(n *need, experiment uint64) {
 	}
 }
 
-// reserve keeps for an experiment that waits what its person and its project may use, unless it never starts.
+// reserve sets aside part of the user's and the project's allowance for a pending experiment,
+// unless it can never start.
 func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 	if len(b.allowances) == 0 || n.gpus == 0 || !p.possible(n) {
 		return
@@ -125,7 +131,7 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 	}
 }
 
-// possible says whether enough machines that are not reserved could serve a need, busy or not.
+// possible reports whether enough unreserved machines, busy or not, could satisfy a need.
 func (s *survey) possible(n *need) bool {
 	if !n.judged {
 		fit := 0
@@ -139,7 +145,8 @@ func (s *survey) possible(n *need) bool {
 	return n.couldStart
 }
 
-// atLimit says why an experiment waits for its person or its project to use fewer GPUs.
+// atLimit returns the wait reason of an experiment that is blocked by its user's or project's GPU
+// limit.
 func (a *allowance) atLimit(n *need) message.Message {
 	gpus := n.gpusAtOnce()
 	if !a.Allows(gpus) {
@@ -155,7 +162,8 @@ func (a *allowance) atLimit(n *need) message.Message {
 	return said
 }
 
-// missingAllowance says which experiments' ends would give an experiment room within a limit, and how many GPUs they must free.
+// missingAllowance returns the experiments that must finish for an experiment to fit within a
+// limit, and how many GPUs they must free.
 func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message, lack int) {
 	gpus := n.gpusAtOnce()
 	if !a.Allows(gpus) {
@@ -168,7 +176,7 @@ func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64,
 	return blocking, whenEnded(message.New("plan.fewer_gpus_used", "count", lack, "who", a.Name()), blocking, lack), lack
 }
 
-// holders are the experiments whose ends give an allowance room, those that start now included.
+// holders returns the experiments that use an allowance, including those that this plan starts.
 func (ex *explainer) holders(of *allowance) []uint64 {
 	var ids []uint64
 	for _, r := range ex.s.runs {

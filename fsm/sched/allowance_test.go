@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// Whatever runs and waits, nobody gets more GPUs than their limits allow, and the plan is final. What ran before a limit was set goes on.
+// For any running and pending work, no user or project is assigned more GPUs than its limit allows,
+// and the plan is final. Work that started before a limit was set continues.
 func TestPlansKeepToLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -24,7 +25,7 @@ func TestPlansKeepToLimits(t *testing.T) {
 			w.by = by
 			spec := drawSpec(t, w)
 			spec.Project = rapid.SampledFrom([]string{"p", ""}).Draw(t, "project")
-			w.try(&fsm.Submit{Spec: spec}) // which is refused where it never could start
+			w.try(&fsm.Submit{Spec: spec}) // rejected if it could never start
 		}
 		before := w.state.View().GPUsInUse()
 		w.carry(sched.Make(w.input()).Assignments)
@@ -40,7 +41,8 @@ func TestPlansKeepToLimits(t *testing.T) {
 	})
 }
 
-// A large experiment starts in the end, although its person always has small ones that would use up the limit before.
+// A large experiment eventually starts, even though its user always has small ones that would use
+// up the limit first.
 func TestLargeOneIsNotStarvedByALimit(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 8, "RTX 4090", 24*gib))
@@ -65,7 +67,8 @@ func TestLargeOneIsNotStarvedByALimit(t *testing.T) {
 	}
 }
 
-// A preview counts what the person uses already, and says which limit the rest waits for.
+// A preview counts the user's current usage and reports which limit the remaining experiments wait
+// for.
 func TestPreviewKnowsLimits(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 8, "RTX 4090", 24*gib))

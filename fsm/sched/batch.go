@@ -15,12 +15,13 @@ type demand struct {
 
 	batches map[uint64]*batch
 	needs   map[needKey]*need
-	// lastBatch and lastNeed were seen last: neighbours in the queue mostly share them.
+	// lastBatch and lastNeed cache the last lookups, since neighbors in the queue usually share
+	// them.
 	lastBatch *batch
 	lastNeed  *need
-	// siblings are the experiments that run, of each batch with max_parallel.
+	// siblings lists the running experiments of each batch that has max_parallel.
 	siblings map[uint64][]uint64
-	// allowances are the limits of all whose experiments were seen.
+	// allowances holds the limits of the users and projects whose experiments were seen.
 	allowances allowances
 }
 
@@ -37,18 +38,19 @@ func newDemand(s *survey, plan *Plan, rs *reserver) demand {
 	return d
 }
 
-// batch is one submission as a pass sees it; its experiments share all of it.
+// batch is the per-pass state of one submission, shared by all its experiments.
 type batch struct {
 	id      uint64
 	spec    *fsm.Spec
-	need    *need             // of the last of its experiments that had no attempt yet
-	faults  map[string]*Fault // of machines that fail it, by node ID
-	running []uint64          // its experiments that run, those of this plan included
+	need    *need             // of its last experiment without an attempt
+	faults  map[string]*Fault // machines that fail it, by node ID
+	running []uint64          // running experiments, including this plan's
 	parents []uint64          // not completed yet
-	lost    uint64            // a parent that can never complete, so that it can never start; 0 for none
-	// allowances are the limits of its person and its project.
+	lost    uint64            // a parent that can never complete and so blocks it; 0 for none
+	// allowances holds the limits of the batch's user and project.
 	allowances []*allowance
-	// stuck is set once one of its experiments, as it was submitted, has found no slot or a limit used up.
+	// stuck is set once one of its experiments, with the need it was submitted with, has found no
+	// slot or has hit a limit.
 	stuck bool
 }
 
@@ -75,7 +77,8 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	return d.intern(k, b, lacks)
 }
 
-// lacksOf gives the machines that lacked something lately. Later they are tried again: somebody may have brought it there.
+// lacksOf returns the machines that recently lacked a prerequisite of e. They are retried later,
+// since it may have been installed.
 func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 	lacks := map[string]fsm.Lack{}
 	for _, l := range e.Lacks {
@@ -133,13 +136,13 @@ func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	b := &batch{id: id, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
-	if stored.Count > 1 { // else nobody asks for it again
+	if stored.Count > 1 { // a single run is not looked up again
 		d.batches[id] = b
 	}
 	return b
 }
 
-// lostParent says why a batch can never start.
+// lostParent returns the reason why a batch can never start.
 func (s *survey) lostParent(b *batch) message.Message {
 	switch e := s.view.Experiment(b.lost); {
 	case e == nil:

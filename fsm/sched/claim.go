@@ -14,37 +14,43 @@ type reserver struct {
 	s    *survey
 	plan *Plan // receives preemptions, the promise and the time to plan again
 
-	// claims begin with those of so many reservations. keeping is set once a waiting experiment keeps slots.
+	// claims starts with the claims of reservations, whose count is in reservations. keeping is set
+	// once a pending experiment reserves slots.
 	claims       []*claim
 	reservations int
 	keeping      bool
 	scratch      []entry
 	lastEntries  string
-	// promised has the promise and promisedSeats; first and oldest could get the next one.
+	// promised holds the promise, on promisedSeats. first and oldest are candidates for the next
+	// promise.
 	promised      *fsm.Queued
 	promisedSeats []seat
 	first, oldest waiter
-	// victims are the experiments that are preempted for each one that waits.
+	// victims maps each pending experiment to the experiments that are preempted for it.
 	victims map[uint64][]uint64
 }
 
-// claim keeps slots for a waiting experiment or for a reservation. Other work gets them only if it will not be in the way.
+// claim reserves slots for a pending experiment or a reservation. Other work may use them only if
+// it will not cause a delay.
 type claim struct {
-	// index is its place in need.entries; closed for one that lets nobody in.
+	// index is the claim's position in need.entries, or closed for a claim that admits no other
+	// work.
 	index       int
 	experiment  *fsm.Queued
 	reservation *fsm.Reservation
-	// start is when the slots are expected to be needed, and known says that this is more than a guess.
+	// start is when the slots are expected to be needed. known is set if that is more than a guess.
 	start time.Duration
 	known bool
-	// Work is let in whose time limit ends by limitBy, whose forecast ends by forecastBy, or, if stoppable is set, that may be preempted.
+	// Work is admitted if its time limit expires by limitBy, if it is forecast to finish by
+	// forecastBy, or if stoppable is set and it is preemptible.
 	limitBy, forecastBy time.Duration
 	stoppable           bool
 }
 
 const closed = -1
 
-// entry says whether an experiment may use the slots of a claim, and why; a greater one is less certain to be in nobody's way.
+// entry specifies whether and why an experiment may use a claim's slots. A greater value has a
+// higher risk of delaying the claim's owner.
 type entry = byte
 
 const (
@@ -68,11 +74,11 @@ func backfillOf(e entry) fsm.Backfill {
 	return ""
 }
 
-// unknownClearance is how long before a reservation work of unknown length still starts on its machines. Without such a bound, maintenance
-// that is planned for next month would empty the lab today.
+// unknownClearance is how long before a reservation work of unknown length may still start on its
+// machines. Without this bound, maintenance planned for next month would empty the lab today.
 const unknownClearance = 24 * time.Hour
 
-// entryOf says how a waiting experiment stands to a claim.
+// entryOf returns a pending experiment's entry for a claim.
 func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 	spec, f := &q.Submission.Spec, q.Forecast
 	switch {
@@ -86,7 +92,7 @@ func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 	case spec.TimeLimit > 0 && time.Duration(spec.TimeLimit) <= c.limitBy-rs.s.at:
 		return byLimit
 	case rs.s.view.Stoppable(q.Experiment, spec):
-		// What was preempted a moment ago must not take back the slots that it was stopped for.
+		// A recently preempted experiment must not retake the slots that it was preempted for.
 		if c.stoppable && (q.Class != fsm.ClassPreempted || c.reservation != nil || rs.s.now.Sub(q.QueuedAt) >= settleTime) {
 			return byStopping
 		}
@@ -97,7 +103,8 @@ func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 	return barred
 }
 
-// entriesOf gives an experiment's entry to each claim so far. It is part of its need, so equal needs still get equal answers.
+// entriesOf returns an experiment's entry for each claim so far. The entries are part of its need,
+// so equal needs still get equal results.
 func (rs *reserver) entriesOf(q *fsm.Queued) string {
 	rs.scratch = rs.scratch[:0]
 	for _, c := range rs.claims {
@@ -124,7 +131,7 @@ func (n *need) entry(c *claim) entry {
 	return n.entries[c.index]
 }
 
-// entryTo is the least certain entry to any of some claims.
+// entryTo returns the need's least certain entry among claims.
 func (n *need) entryTo(claims []*claim) entry {
 	worst := unrestricted
 	for _, c := range claims {
@@ -133,7 +140,7 @@ func (n *need) entryTo(claims []*claim) entry {
 	return worst
 }
 
-// barredBy gives the first of some claims that keeps the need out, nil for none.
+// barredBy returns the first of claims that bars the need, or nil if there is none.
 func (n *need) barredBy(claims []*claim) *claim {
 	for _, c := range claims {
 		if n.entry(c) == barred {
@@ -143,13 +150,14 @@ func (n *need) barredBy(claims []*claim) *claim {
 	return nil
 }
 
-// owns says whether the machine is reserved now for the person who has the need.
+// owns reports whether the machine is currently reserved for the need's user.
 func (n *need) owns(m *machine) bool {
 	return len(m.reservations) > 0 && slices.ContainsFunc(m.reservations, func(c *claim) bool { return n.entry(c) == asOwner })
 }
 
-// claimReservations puts the reservations on their machines, and preempts what is in the way of those that are due. That begins StopTime
-// early, so that the machines are free in time.
+// claimReservations adds a claim for each reservation to its machines, and preempts work that
+// blocks a due reservation. Preemption starts StopTime early, so that the machines are free in
+// time.
 func (rs *reserver) claimReservations() {
 	for r := range rs.s.view.Reservations() {
 		if !r.To.After(rs.s.now) {
@@ -181,7 +189,7 @@ func (rs *reserver) evict(m *machine, c *claim) {
 	}
 	for _, r := range runs {
 		a := r.attempt
-		if a == nil { // a look ahead has started it, so it is newer than the reservation
+		if a == nil { // started by a simulation, so newer than the reservation
 			a = &fsm.Attempt{Experiment: r.experiment, Node: m.ID, Token: fsm.Token{RecoveryEpoch: c.reservation.Made.RecoveryEpoch + 1}}
 		}
 		if rs.s.timed(r).limit > c.start && rs.s.view.Evicts(c.reservation, a) {

@@ -10,34 +10,37 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// How many different experiments must fail within fsm.SoonFailed on a machine, and nothing like them work there, until it is taken
-// for the cause.
+// A machine is considered the cause once this many distinct experiments fail on it within
+// fsm.SoonFailed and no similar one works there.
 const (
 	strikesAlike    = 3 // of one submission, or of several with one program
 	strikesAnything = 5 // of several programs
-	programs        = 3 // which are at least so many
+	programs        = 3 // minimum number of those programs
 )
 
-// A machine that is taken for broken gets one experiment to try after a pause, which doubles with each one that fails again.
+// A machine that is considered faulty gets one probe experiment after a pause, which doubles each
+// time the probe fails.
 const (
 	firstPause = 10 * time.Minute
 	maxPause   = 6 * time.Hour
 )
 
-// Fault says that a machine fails what works elsewhere, or may. It follows from the state anew at each look, so it ends with the
-// reasons for it: when something like it works there, when it fails on other machines too, or when a person vouches for the machine.
+// Fault describes a machine that fails experiments that work, or might work, elsewhere. It is
+// recomputed from the state each time, so it clears with its causes: when a similar experiment
+// works there, when the failures also occur on other machines, or when a user clears the machine.
 type Fault struct {
 	Node *fsm.Node
-	// Batch is the submission that it fails, 0 for several. Program is what they run, "" when it fails whatever it gets.
+	// Batch is the failing submission, or 0 for several. Program is the program that they run, or
+	// "" if the machine fails everything.
 	Batch   uint64
 	Program string
-	// Strikes are the failures that show it, the newest last.
+	// Strikes lists the failures that are the evidence, newest last.
 	Strikes []fsm.Strike
-	// Until is when it gets one experiment to try.
+	// Until is when the machine gets a probe experiment.
 	Until time.Time
 }
 
-// Faults finds the machines that are taken for broken.
+// Faults returns the machines that are considered faulty.
 func Faults(v fsm.View, now time.Time) []*Fault {
 	var faults []*Fault
 	j := judge{view: v, now: now, own: map[uint64]bool{}}
@@ -52,7 +55,7 @@ func Faults(v fsm.View, now time.Time) []*Fault {
 type judge struct {
 	view fsm.View
 	now  time.Time
-	own  map[uint64]bool // by submission: whether it is the cause itself
+	own  map[uint64]bool // by submission: whether it is itself at fault
 }
 
 func (j judge) faultsOf(n *fsm.Node) []*Fault {
@@ -79,8 +82,9 @@ func (j judge) faultsOf(n *fsm.Node) []*Fault {
 	return faults
 }
 
-// failsElsewhere says whether other machines have failed a program at about the same time: then some of its runs fail by themselves, and a few
-// in a row on one machine are chance.
+// failsElsewhere reports whether the program failed on other machines at about the same time. If
+// so, some of its runs fail on their own, and a few consecutive failures on one machine are
+// coincidence.
 func (j judge) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
 	program, since := group[0].Program, group[0].At.Add(-firstPause)
 	for other := range j.view.Nodes() {
@@ -91,8 +95,9 @@ func (j judge) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
 	return false
 }
 
-// worksThere says whether something like these failures runs on the machine for longer already than any of them did: it has got past
-// where they failed. Of many runs that end at about the same time the failed ones may be told first.
+// worksThere reports whether a similar experiment has already run on the machine for longer than
+// any of the failed ones, and so has passed their point of failure. When many runs end at about the
+// same time, the failures may be reported first.
 func (j judge) worksThere(n *fsm.Node, group []fsm.Strike, like func(*fsm.Experiment) bool) bool {
 	var longest time.Duration
 	for _, s := range group {
@@ -118,7 +123,8 @@ func fault(n *fsm.Node, strikes []fsm.Strike, batch uint64, program string, leas
 	return &Fault{Node: n, Batch: batch, Program: program, Strikes: strikes, Until: strikes[len(strikes)-1].At.Add(pause)}
 }
 
-// ownFault says whether a submission fails by itself: on several machines, and none of it has worked since.
+// ownFault reports whether a submission is itself at fault: it failed on several machines, and none
+// of its experiments has worked since.
 func (j judge) ownFault(batch uint64) bool {
 	own, known := j.own[batch]
 	if !known {
@@ -141,10 +147,11 @@ func (j judge) failsByItself(batch uint64) bool {
 	return nodes > 1 && !j.worksSince(batch, first)
 }
 
-// siblings is how many experiments of a submission are looked at for one that works.
+// siblings is the number of a submission's experiments that are searched for one that works.
 const siblings = 2000
 
-// worksSince says whether an experiment of a submission has completed since, or has been running for longer than those that failed.
+// worksSince reports whether an experiment of a submission has completed after since, or has been
+// running for longer than the failed ones did.
 func (j judge) worksSince(batch uint64, since time.Time) bool {
 	b := j.view.Batch(batch)
 	if b == nil {
@@ -163,8 +170,8 @@ func (j judge) worksSince(batch uint64, since time.Time) bool {
 	return false
 }
 
-// elsewhere says whether another machine has what the experiment of a strike asks for, busy or not. A machine without a substitute
-// is never given up.
+// elsewhere reports whether another machine, busy or not, meets the requirements of a strike's
+// experiment. A machine without a substitute is never excluded.
 func (j judge) elsewhere(n *fsm.Node, s fsm.Strike) bool {
 	b := j.view.Batch(s.Batch)
 	if b == nil {
@@ -189,7 +196,7 @@ func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
 	return len(n.GPUs) >= need.gpus && (need.gpus > 0 || n.CPUSlots > 0)
 }
 
-// concerns says whether the machine is to get no more of a submission.
+// concerns reports whether the fault excludes the machine for a submission.
 func (f *Fault) concerns(batch uint64, spec *fsm.Spec) bool {
 	if f.Batch != 0 {
 		return f.Batch == batch
@@ -197,12 +204,13 @@ func (f *Fault) concerns(batch uint64, spec *fsm.Spec) bool {
 	return f.Program == "" || f.Program == spec.Program()
 }
 
-// key names the fault among the needs of one pass.
+// key identifies the fault among the needs of one pass.
 func (f *Fault) key() string {
 	return f.Node.ID + "/" + strconv.FormatUint(f.Batch, 10) + "/" + f.Program + "\n"
 }
 
-// excuses gives the experiments that it has failed and that have not been put back for it yet.
+// excuses returns the experiments that failed on the machine and have not yet been requeued for
+// that reason.
 func (f *Fault) excuses(v fsm.View) []uint64 {
 	var ids []uint64
 	for _, s := range f.Strikes {
@@ -213,7 +221,7 @@ func (f *Fault) excuses(v fsm.View) []uint64 {
 	return ids
 }
 
-// What says what the machine gets no more of.
+// What describes the work that the machine no longer gets.
 func (f *Fault) What() message.Message {
 	switch {
 	case f.Batch != 0:
@@ -224,7 +232,7 @@ func (f *Fault) What() message.Message {
 	return message.New("plan.fault_of_all")
 }
 
-// Why says what has shown it, with the words of the newest failure.
+// Why describes the evidence for the fault, quoting the latest failure.
 func (f *Fault) Why(v fsm.View) message.Message {
 	last := message.Message{}
 	for a := range v.Attempts(f.Strikes[len(f.Strikes)-1].Experiment) {
@@ -238,7 +246,7 @@ func (f *Fault) Why(v fsm.View) message.Message {
 	return message.New("plan.fault_saying", "experiments", len(f.Strikes), "message", last)
 }
 
-// groups puts strikes with the same key together, in the order of the keys.
+// groups groups strikes by key, in key order.
 func groups[K cmp.Ordered](strikes []fsm.Strike, key func(fsm.Strike) K) [][]fsm.Strike {
 	sorted := slices.Clone(strikes)
 	slices.SortStableFunc(sorted, func(a, b fsm.Strike) int { return cmp.Compare(key(a), key(b)) })
@@ -256,7 +264,8 @@ func distinctOf[K cmp.Ordered](strikes []fsm.Strike, key func(fsm.Strike) K) int
 	return len(groups(strikes, key))
 }
 
-// tried says whether the machine runs something now by which it can show that it is well again.
+// tried reports whether the machine is currently running an experiment that could show that it has
+// recovered.
 func (f *Fault) tried(v fsm.View) bool {
 	for a := range v.Open(f.Node.ID) {
 		if e := v.Experiment(a.Experiment); e != nil && f.concerns(e.Batch, v.Spec(e)) {
@@ -266,7 +275,7 @@ func (f *Fault) tried(v fsm.View) bool {
 	return false
 }
 
-// faultsWith gives the machines that fail a submission, by node ID; nil for none.
+// faultsWith returns the machines that fail a submission, by node ID, or nil if there are none.
 func (s *survey) faultsWith(batch uint64, spec *fsm.Spec) map[string]*Fault {
 	var with map[string]*Fault
 	for _, f := range s.faults {

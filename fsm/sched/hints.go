@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// hints says with which other options an experiment that has found no slot would start now. Each is tried in a pass of its own.
+// hints returns the option changes that would let a blocked experiment start now. Each change is
+// tried in a separate pass.
 func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []message.Message) {
 	if ex.freeCards == 0 && o.need.gpus > 0 {
 		return nil
@@ -16,7 +17,7 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	startsWith := func(change func(*fsm.Spec)) bool {
 		q, b := *o.queued, *o.queued.Submission
 		change(&b.Spec)
-		b.ID, q.Submission = 0, &b // apart from the rest of its sweep
+		b.ID, q.Submission = 0, &b // detach it from the rest of its sweep
 		changed := slices.Clone(queue)
 		changed[slices.Index(queue, o.queued)] = &q
 		trial := newSurvey(in).newPass()
@@ -26,7 +27,8 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	}
 	var limits []time.Duration
 	for _, c := range ex.reserver.claims {
-		if limit := c.limitBy / 10 * 9; o.need.entry(c) == barred && limit >= 10*time.Second { // with time to submit it again
+		// Leave time to resubmit.
+		if limit := c.limitBy / 10 * 9; o.need.entry(c) == barred && limit >= 10*time.Second {
 			limits = append(limits, limit)
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// CUDA shows a program one instance of a card in MIG mode, so an experiment that wants two GPUs never gets two of them.
+// CUDA exposes only one MIG instance to a program, so an experiment that requests two GPUs never
+// gets two instances.
 func TestInstancesAreGivenOneByOne(t *testing.T) {
 	w := newWorld(t)
 	n := gpuNode("gpu1", 4, "H100 MIG 1g.10gb", 9984*mib)
@@ -34,7 +35,7 @@ func TestInstancesAreGivenOneByOne(t *testing.T) {
 	}
 }
 
-// A card in MIG mode tells no size, and the size is not what keeps it from work.
+// A GPU in MIG mode reports no memory size, but its size is not the reason why it gets no work.
 func TestADividedCardIsNotTooSmall(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 1, "A100", 0))

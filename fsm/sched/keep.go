@@ -8,18 +8,20 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// seat is a card or a CPU slot that a waiting experiment could have once the runs on it have ended.
+// seat is a GPU or CPU slot that a pending experiment could use once the runs on it have ended.
 type seat struct {
 	*machine
 	card *card // nil for a CPU slot
 	runs []*run
-	// free is when they are expected to have ended, and limit when their time limits have. What would be preempted for it does not count.
+	// free is when the runs are expected to finish, and limit is when their time limits expire.
+	// Runs that would be preempted for the experiment are ignored.
 	free, limit time.Duration
-	// guessed says that nothing is known about that, and taken that it is being vacated for another experiment first.
+	// guessed is set if free is only a guess. taken is set if the seat is being vacated for another
+	// experiment first.
 	guessed, taken bool
 }
 
-// seatsOf appends those of a machine, leaving out what is kept for others.
+// seatsOf appends a machine's seats, omitting those reserved for others.
 func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 	if !v.fits() || n.barredBy(v.reservations) != nil {
 		return seats
@@ -58,12 +60,14 @@ func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []s
 	return seats
 }
 
-// makesWay says whether a run was let onto kept slots on the condition that it is preempted for an experiment such as this.
+// makesWay reports whether a run was backfilled onto reserved slots on the condition that it is
+// preempted for an experiment such as q.
 func (rs *reserver) makesWay(r *run, q *fsm.Queued, on *machine) bool {
 	if r.backfill != fsm.BackfillStoppable {
 		return false
 	}
-	// A run on promised machines may stand first in its priority. If it were preempted for anything but the promise, it would be let in again at once.
+	// A run on promised machines may be first in its priority. If it were preempted for anything
+	// but the promise, it would be readmitted immediately.
 	forPromise := q == rs.promised && slices.Contains(rs.s.promise.Nodes, on.ID)
 	if rs.promised != nil && !forPromise && q.Priority <= rs.promised.Priority && slices.ContainsFunc(rs.promisedSeats, func(s seat) bool { return s.hosts(r) }) {
 		return false
@@ -71,8 +75,9 @@ func (rs *reserver) makesWay(r *run, q *fsm.Queued, on *machine) bool {
 	return rs.yields(r, q)
 }
 
-// soonest gives the seats that a need is expected to have first, on as many of the machines as it needs; nil if they have too few. Seats whose
-// time limits end by a promised time come before all others.
+// soonest returns the seats that a need is expected to get first, on as many machines as it
+// requires, or nil if there are too few. Seats whose time limits expire by the promised time are
+// preferred over all others.
 func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time.Duration) []seat {
 	want := max(1, n.gpus)
 	var options []option
@@ -84,7 +89,8 @@ func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised
 		slices.SortStableFunc(seats, func(a, b seat) int {
 			return cmp.Or(compareBool(a.limit > promised, b.limit > promised), cmp.Compare(a.free, b.free), cmp.Compare(len(a.runs), len(b.runs)))
 		})
-		// The run that ends last may free more cards than are missing. Then as many of the earlier ones are left to others.
+		// The run that ends last may free more GPUs than are missing. In that case, leave that many
+		// of the earlier seats to others.
 		last := want - 1
 		for last+1 < len(seats) && seats[last].free > rs.s.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
 			last++
@@ -94,14 +100,15 @@ func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised
 	return seatsIn(options, n.nodes)
 }
 
-// option is the seats of one machine, with what it costs to get them and how many of them are held.
+// option holds the seats of one machine, the cost of getting them, and how many of them are held.
 type option struct {
 	seats []seat
 	cost  time.Duration
 	held  int
 }
 
-// cheapest adds a copy of an option to the few cheapest so far; the first of equals wins.
+// cheapest inserts a copy of o into options, which holds the few cheapest so far. The earlier
+// option wins a tie.
 func cheapest(options []option, few int, o option) []option {
 	i := len(options)
 	for i > 0 && cmp.Or(cmp.Compare(o.cost, options[i-1].cost), cmp.Compare(o.held, options[i-1].held)) < 0 {
@@ -121,7 +128,8 @@ func seatsIn(options []option, machines int) (seats []seat) {
 	return seats
 }
 
-// keep claims seats for an experiment. Work is let in that ends before the last of them is expected to be free, or before a promised time.
+// keep claims seats for an experiment. Other work is admitted if it finishes before the last seat
+// is expected to be free, or before the promised time.
 func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
 	c := rs.open(&claim{experiment: q, start: rs.s.at, known: true, limitBy: promised, forecastBy: promised})
 	for _, s := range seats {
@@ -131,7 +139,8 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 				continue
 			}
 			c.stoppable = true
-			// A run that was let in and overruns must not let in the next one that may overrun, or there would be no end.
+			// A backfilled run that overruns must not admit another that may overrun, or the wait
+			// would be unbounded.
 			if r.backfill != fsm.BackfillForecast {
 				c.forecastBy = max(c.forecastBy, rs.s.timed(r).end)
 			}
@@ -156,7 +165,8 @@ func (rs *reserver) put(c *claim, seats []seat) {
 	}
 }
 
-// clear preempts what was let onto an experiment's seats, once nothing else is in its way there.
+// clear preempts the runs that were backfilled onto an experiment's seats, once nothing else blocks
+// it there.
 func (rs *reserver) clear(q *fsm.Queued, seats []seat) bool {
 	held := false
 	for _, s := range seats {
@@ -171,10 +181,12 @@ func (rs *reserver) clear(q *fsm.Queued, seats []seat) bool {
 	return held
 }
 
-// starves says whether later experiments could take, piece by piece and for ever, what a need waits for.
+// starves reports whether later experiments could indefinitely take, piece by piece, the slots that
+// a need waits for.
 func (rs *reserver) starves(n *need) bool { return n.large() || n.gpus > 0 && rs.s.packed }
 
-// keepFor keeps slots for the first waiting experiment that would else starve. One keeps, not all: ten large ones would stop every small one.
+// keepFor reserves slots for the first pending experiment that would otherwise starve. Only one
+// experiment may do so, because ten large ones would block every small one.
 func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
 	if q == rs.promised && rs.clear(q, rs.promisedSeats) || !rs.starves(n) || rs.keeping || n.sought {
 		return
@@ -192,8 +204,9 @@ func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
 	}
 }
 
-// keepAmong is among how many machines, beyond those that it needs, an experiment chooses where to wait. In a larger cluster, forecasts for
-// all that runs would take longer than the rest of the plan.
+// keepAmong is the number of machines, beyond those that it needs, among which an experiment
+// chooses where to wait. In a larger cluster, forecasting all running work would take longer than
+// the rest of the plan.
 const keepAmong = 64
 
 func (rs *reserver) soonestOfAll(q *fsm.Queued, n *need) []seat {

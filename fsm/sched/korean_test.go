@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// korean.golden.json has everything that is said about the plans of testdata/plans, in English and Korean. After a wanted change:
-// go test ./fsm/sched -update, then read the diff.
+// korean.golden.json holds all messages of the plans in testdata/plans, in English and Korean.
+// After an intended change, run go test ./fsm/sched -update and review the diff.
 func TestKoreanOfPlans(t *testing.T) {
 	said := map[string]string{}
 	note := func(m message.Message) message.Message {

@@ -7,8 +7,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// loadAll gives the machines their cards, and puts the open attempts on these and on CPU slots. With skipFull it leaves out the machines that have
-// nothing to give: in a large cluster with a queue that is nearly all of them, and a plan looks at few.
+// loadAll builds the machines' GPUs and places the open attempts on them and on CPU slots. With
+// skipFull it skips machines that have no free capacity. In a large cluster with a queue that is
+// nearly all of them, and a plan inspects only a few.
 func (s *survey) loadAll(skipFull bool) {
 	var parts []fsm.OpenPart // of one node
 	flush := func() {
@@ -48,7 +49,7 @@ func (s *survey) loadAll(skipFull bool) {
 	}
 }
 
-// holding is how many GPUs a workload holds, with one of its batches.
+// holding is the number of GPUs that a workload holds, with one of its batches.
 type holding struct {
 	batch *fsm.Batch
 	gpus  int64
@@ -66,7 +67,7 @@ func (s *survey) countNotLoaded(p *fsm.OpenPart, sign int64) {
 	h.gpus += sign * int64(len(p.GPUs))
 }
 
-// fills says whether attempts hold all cards of a machine, and matter to a plan in no other way.
+// fills reports whether attempts hold all GPUs of a machine and affect a plan in no other way.
 func fills(parts []fsm.OpenPart, m *machine) bool {
 	held := 0
 	for i := range parts {
@@ -79,7 +80,7 @@ func fills(parts []fsm.OpenPart, m *machine) bool {
 	return held == len(m.GPUs)
 }
 
-// load gives a machine with its cards and runs. A plan must call it before it reads them.
+// load returns m with its GPUs and runs populated. A plan must call it before reading them.
 func (s *survey) load(m *machine) *machine {
 	if m.full {
 		m.full = false
@@ -92,7 +93,7 @@ func (s *survey) load(m *machine) *machine {
 	return m
 }
 
-// addPart adds what an attempt holds on one machine, which is nil if it was removed.
+// addPart adds the slots that an attempt holds on one machine. m is nil if the machine was removed.
 func (s *survey) addPart(p *fsm.OpenPart, m *machine) {
 	r := s.runOf(p)
 	if r.gpus += int64(len(p.GPUs)); m == nil {
@@ -134,7 +135,8 @@ func (s *survey) newRun() *run {
 	return r
 }
 
-// addFormerHolders is for a machine that has joined again under a new ID: it has the same cards, and its old self may still hold them.
+// addFormerHolders handles a machine that has rejoined under a new ID. It has the same GPUs, which
+// attempts under its old ID may still hold.
 func (s *survey) addFormerHolders(m *machine) {
 	for _, c := range m.cards {
 		if len(c.runs) > 0 {
@@ -149,7 +151,7 @@ func (s *survey) addFormerHolders(m *machine) {
 	}
 }
 
-// notReported is the state of a card of which its machine says nothing.
+// notReported is the state of a GPU that its machine does not report.
 const notReported = "not reported"
 
 func (m *machine) addCards() {
@@ -157,7 +159,7 @@ func (m *machine) addCards() {
 	for i := range m.GPUs {
 		g, c := &m.GPUs[i], &all[i]
 		c.GPU, c.on, c.total, c.state, c.runs = g, m, g.Memory, notReported, runs[i:i:i+1]
-		at := i // machines report their cards in the order of the inventory
+		at := i // machines report their GPUs in inventory order
 		if i >= len(m.reported) || m.reported[i].UUID != g.UUID {
 			at = slices.IndexFunc(m.reported, func(x GPUHealth) bool { return x.UUID == g.UUID })
 		}

@@ -15,7 +15,7 @@ func TestACardThatIsAddedToAFullMachineGetsWork(t *testing.T) {
 	w.submit(gpus(1), 3)
 	w.settle()
 
-	// The number of cards stays the same, so counting alone would take the machine for full.
+	// The number of GPUs stays the same, so a count alone would treat the machine as full.
 	replaced := gpuNode("gpu1", 2, "RTX", 24*gib)
 	replaced.GPUs[1].UUID, w.health["gpu1"].GPUs[1].UUID = "new", "new"
 	w.do(&fsm.Update{Node: replaced})

@@ -7,16 +7,19 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// outlookSteps bounds how many experiments and cards one look ahead visits: enough for a queue of about a thousand in a lab.
+// outlookSteps bounds the number of experiments and GPUs that one look-ahead visits. It is enough
+// for a queue of about a thousand in a lab.
 const outlookSteps = 600_000
 
-// Estimate says when a waiting experiment starts if nothing more is submitted: when all runs take the time that is expected, and the least and
-// the most of their forecasts. Latest is zero when it has no bound.
+// Estimate predicts when a pending experiment starts if nothing more is submitted, assuming that
+// all runs take the low, expected or high value of their forecasts. Latest is zero if it is
+// unbounded.
 type Estimate struct {
 	Earliest, Expected, Latest time.Time
 }
 
-// whatIsKnown takes a run time from forecasts. A run of which nothing is known never ends, so no time that people read rests on a guess.
+// whatIsKnown wraps a function that picks a run time from a forecast. A run without any basis is
+// treated as never ending, so that no time shown to users rests on a guess.
 func whatIsKnown(of func(fsm.Forecast) time.Duration) func(fsm.Forecast) time.Duration {
 	return func(f fsm.Forecast) time.Duration {
 		if f.Basis == fsm.BasisNone {
@@ -26,9 +29,10 @@ func whatIsKnown(of func(fsm.Forecast) time.Duration) func(fsm.Forecast) time.Du
 	}
 }
 
-// estimate gives nil when the start depends on runs of unknown length, or is too far down the queue.
+// estimate returns nil if the start depends on runs of unknown length, or if the experiment is too
+// far down the queue.
 func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
-	// Far behind it, experiments hardly change when it starts.
+	// Experiments far behind it barely affect its start.
 	queue = queue[:min(len(queue), 100+slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == id }))]
 	start := func(runTime func(fsm.Forecast) time.Duration) (at time.Time) {
 		s := newSurvey(in)
@@ -46,7 +50,7 @@ func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
 	}
 	e.Earliest = start(func(f fsm.Forecast) time.Duration { return f.Low })
 	e.Latest = start(whatIsKnown(func(f fsm.Forecast) time.Duration { return f.High }))
-	// Shorter runs can close a gap, and longer ones open one.
+	// Shorter runs can close a gap, and longer ones can open one.
 	if e.Earliest.IsZero() || e.Earliest.After(e.Expected) {
 		e.Earliest = e.Expected
 	}
@@ -56,8 +60,9 @@ func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
 	return e
 }
 
-// lookAhead plans, moves the time on to the next end of a run, and plans again, for as long as the caller wants more. It is the planner
-// itself that is played forward, so the answer knows of limits, dependencies, reservations and backfill.
+// lookAhead repeatedly plans and advances the time to the next end of a run, as long as more
+// returns true. It simulates with the planner itself, so the result accounts for limits,
+// dependencies, reservations and backfill.
 func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.Duration, more func(*pass) bool) {
 	queue, s.ended = slices.Clone(queue), map[uint64]bool{}
 	s.actual = runTime
@@ -88,7 +93,7 @@ func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.
 	}
 }
 
-// requeue puts the preempted runs that have left by a time at the end of their priority.
+// requeue puts the preempted runs that have exited by the given time at the end of their priority.
 func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 	for _, r := range s.runs {
 		if !r.stopping || r.leaves > by {
@@ -105,7 +110,7 @@ func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 	return queue
 }
 
-// advance takes the runs out that have ended by a time, and the claims of the last pass.
+// advance removes the runs that have ended by the given time, and the claims of the last pass.
 func (s *survey) advance(to time.Duration) {
 	s.at, s.now = to, s.began.Add(to)
 	over := func(r *run) bool { return r.leaves <= to }

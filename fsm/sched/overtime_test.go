@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// busyLab is a random cluster that is played over hours. Runs take the time that was drawn for them, and obey preemption.
+// busyLab is a random cluster that is simulated over hours. Runs take their randomly drawn time and
+// honor preemption.
 type busyLab struct {
 	*world
 	*rapid.T
@@ -55,7 +56,7 @@ func (l *busyLab) add(change func(*fsm.Spec)) uint64 {
 	return id
 }
 
-// pass lets time go by.
+// pass advances the time by d.
 func (l *busyLab) pass(d time.Duration) {
 	l.now = l.now.Add(d)
 	for range 50 {
@@ -74,8 +75,9 @@ func (l *busyLab) pass(d time.Duration) {
 	l.Fatalf("runs preempt each other without end")
 }
 
-// With all priorities, limits, packing and a reservation: no card is given twice, limits hold, the reserved machine is left to its person,
-// another replica makes the same plan, and in the end everything has run.
+// With all priorities, limits, packing and a reservation: no GPU is assigned twice, limits hold,
+// the reserved machine is left to its user, another replica makes the same plan, and everything
+// eventually runs.
 func TestRulesHoldOverTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := drawLab(t)
@@ -132,7 +134,8 @@ func (l *busyLab) sameOnAnotherReplica() {
 	}
 }
 
-// Where only limited or stoppable work is let in, an experiment starts no later than it was promised, whatever is submitted afterwards.
+// If only time-limited or stoppable work is backfilled, an experiment starts no later than
+// promised, whatever is submitted afterwards.
 func TestPromisesAreKept(t *testing.T) {
 	made := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -163,7 +166,7 @@ func TestPromisesAreKept(t *testing.T) {
 	}
 }
 
-// Short runs come without end, and each stands before a long one that needs a whole machine or more.
+// Short runs arrive endlessly, each ahead of a long one that needs an entire machine or more.
 func TestNothingStarves(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := drawLab(t)
@@ -224,7 +227,8 @@ func TestTimelineShowsARunAgainAfterMaintenance(t *testing.T) {
 	}
 }
 
-// A short urgent run borrows one of the kept GPUs. The large one keeps its machine and its time.
+// A short urgent run borrows one of the reserved GPUs. The large experiment keeps its machine and
+// its start time.
 func TestAPromiseOutlastsAnUrgentRun(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 2, "RTX", 24*gib))
@@ -242,7 +246,7 @@ func TestAPromiseOutlastsAnUrgentRun(t *testing.T) {
 	}
 }
 
-// Where nothing is known of run times, the large one waits on the machine that is nearest to being empty.
+// If no run times are known, the large experiment waits on the machine that is closest to empty.
 func TestAPromiseFollowsTheFreeGPUs(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 2, "RTX", 24*gib))
@@ -285,12 +289,13 @@ func TestNoPlanWhereNothingChanged(t *testing.T) {
 	}
 }
 
-// BenchmarkLargeCluster plans for 1,000 machines with 8 GPUs and 10,000 waiting experiments of 15 people, with mixed sizes and time limits.
+// BenchmarkLargeCluster plans for 1,000 machines with 8 GPUs and 10,000 pending experiments of 15
+// users, with mixed sizes and time limits.
 func BenchmarkLargeCluster(b *testing.B) {
 	for _, c := range []struct {
 		name        string
 		sweep, free int
-		limit       int64 // GPUs of a person
+		limit       int64 // GPUs per user
 	}{
 		{"sweeps of 100, 8 GPUs free", 100, 8, 0}, {"single runs, 8 GPUs free", 1, 8, 0}, {"single runs, 8 GPUs free, all at a limit", 1, 8, 500},
 		{"sweeps of 100, all free", 100, 8000, 0}, {"single runs, all free", 1, 8000, 0},

@@ -3,14 +3,17 @@ package sched
 import "github.com/deveronica/cvlab/fsm"
 
 const (
-	// maxNeighbours is how many experiments share one card at most: they also share its processing time.
+	// maxNeighbours is the maximum number of experiments on one GPU, since they also share its
+	// compute time.
 	maxNeighbours = 4
-	// shareStep rounds learned shares up, so that the runs of a family keep one need.
+	// shareStep is the unit to which learned shares are rounded up, so that the runs of a family
+	// have the same need.
 	shareStep = gib / 2
 )
 
-// shareOf is how much of a card an experiment takes if it shares one: what it asks for, or a quarter more than its family was seen to
-// use. It is 0 for one that gets a card of its own.
+// shareOf returns the GPU memory that an experiment takes if it shares a GPU: the amount that it
+// requests, or 25% more than its family's observed use. It returns 0 for an experiment that gets a
+// GPU to itself.
 func (s *survey) shareOf(q *fsm.Queued, k *needKey) uint64 {
 	if !s.packing || k.gpus != 1 || k.nodes != 1 || q.WholeGPU || s.view.Protected(q.Experiment, &q.Submission.Spec) {
 		return 0
@@ -22,7 +25,8 @@ func (s *survey) shareOf(q *fsm.Queued, k *needKey) uint64 {
 	return (seen + seen/4 + shareStep - 1) / shareStep * shareStep
 }
 
-// shareOn is the need's share of a card; 0 when it would leave no room for a neighbour, or when the card's memory is the machine's.
+// shareOn returns the need's share of a GPU. It returns 0 if that would leave no space for another
+// run, or if the GPU uses the machine's memory.
 func (n *need) shareOn(c *card) uint64 {
 	if c.shared || n.share > c.Memory/4*3 {
 		return 0
@@ -30,8 +34,8 @@ func (n *need) shareOn(c *card) uint64 {
 	return n.share
 }
 
-// fitsBeside says whether the need can join the runs on a card. It does not while they use more than their shares: alone they may, and a
-// neighbour would have them stopped.
+// fitsBeside reports whether the need can join the runs on a GPU. It cannot while they exceed their
+// shares: that is allowed while they are alone, but a new neighbor would get them stopped.
 func (n *need) fitsBeside(c *card) bool {
 	share := n.shareOn(c)
 	if share == 0 || len(c.runs) >= maxNeighbours || c.tier == tierForeign {

@@ -8,16 +8,18 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// settleTime is how long it may take after a preemption until the slots are taken over: their memory is reported as in use for a while.
+// settleTime is how long it may take after a preemption until the slots are taken over, because
+// their memory is still reported as in use for a while.
 const settleTime = 30 * time.Second
 
-// yields says whether a run may be preempted for a waiting experiment.
+// yields reports whether a run may be preempted for a pending experiment.
 func (rs *reserver) yields(r *run, q *fsm.Queued) bool {
 	e := rs.s.view.Experiment(r.experiment)
 	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority)
 }
 
-// makeRoom preempts what an urgent experiment needs gone, where least work is lost. It stops nothing unless that is enough, and says whether it is.
+// makeRoom preempts runs for an urgent experiment, where the least work is lost. It preempts
+// nothing unless that frees enough slots, and reports whether it does.
 func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	if q.Priority != fsm.Urgent || n.noRoom {
 		return false
@@ -49,7 +51,8 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	return !n.noRoom
 }
 
-// fewestRuns takes the first seats, but spares the runs of those that the last run makes up for with its other cards.
+// fewestRuns returns the first want seats, but spares earlier runs whose seats the last run's other
+// GPUs can replace.
 func fewestRuns(seats []seat, want int) []seat {
 	last := seats[want-1].runs
 	spared := func(s seat) bool { return len(s.runs) > 0 && !slices.Equal(s.runs, last) }
@@ -57,7 +60,8 @@ func fewestRuns(seats []seat, want int) []seat {
 	return seats[:want]
 }
 
-// loss is the GPU time since their last checkpoints that the runs on some seats would lose. A run that did not ask to be preemptible goes last.
+// loss returns the GPU time that the runs on seats would lose since their last checkpoints. A run
+// that did not opt in to preemption is the last choice.
 func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 	const lastChoice = never / 100
 	var counted []*run
@@ -81,7 +85,7 @@ func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 	return lost
 }
 
-// vacate preempts the runs on some seats, and keeps the seats from everybody else meanwhile.
+// vacate preempts the runs on seats, and bars all other work from the seats in the meantime.
 func (rs *reserver) vacate(q *fsm.Queued, seats []seat) {
 	for _, s := range seats {
 		for _, r := range s.runs {
@@ -101,7 +105,8 @@ func (rs *reserver) preempt(r *run, c fsm.Preempt) {
 	if r.attempt == nil {
 		return
 	}
-	if _, stops := rs.s.view.Experiment(r.experiment).Stop(r.attempt); stops == "" { // else it was cancelled, or its gang has failed
+	// Otherwise it was cancelled or its gang has failed.
+	if _, stops := rs.s.view.Experiment(r.experiment).Stop(r.attempt); stops == "" {
 		c.Token = r.attempt.Token
 		rs.plan.Preemptions = append(rs.plan.Preemptions, c)
 	}

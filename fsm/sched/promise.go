@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// patience is how long the oldest experiment waits before it gets the promise although it is not first, and how often one gets it so.
+// patience is how long the oldest experiment waits before it gets the promise without being first.
+// It is also the minimum interval between such promises.
 const patience = 12 * time.Hour
 
 // waiter is an experiment that has found no slot.
@@ -16,8 +17,8 @@ type waiter struct {
 	need *need
 }
 
-// honor claims the slots of the promise that stands, before the pass comes to the others of its priority. A promise counts for nothing while
-// its experiment could not start there anyway.
+// honor claims the slots of the current promise before the pass reaches other experiments of its
+// priority. A promise is ignored while its experiment could not start there anyway.
 func (p *pass) honor(q *fsm.Queued) {
 	b := p.demand.batchOf(q.Submission)
 	n := p.demand.needOf(b, q)
@@ -42,7 +43,8 @@ func (p *pass) honor(q *fsm.Queued) {
 	}
 }
 
-// noteWaiter remembers who could get the next promise: the first and the oldest of the highest priority that waits for GPUs.
+// noteWaiter records the candidates for the next promise: the first and the oldest experiment of
+// the highest priority that is waiting for GPUs.
 func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 	switch {
 	case n.gpus == 0 && !n.large() || rs.first.Queued != nil && (q.Priority < rs.first.Priority || q.ID > rs.oldest.ID) || !rs.s.possible(n):
@@ -53,8 +55,8 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 	}
 }
 
-// makePromise gives the promise to the first in the queue if it would starve, and now and then to the oldest, whom the order alone might
-// never bring to the front.
+// makePromise grants the promise to the first experiment in the queue if it would starve, and
+// periodically to the oldest, which the order alone might never bring to the front.
 func (rs *reserver) makePromise() {
 	w := rs.first
 	if rs.s.view.Version() < fsm.VersionOfScheduling || w.Queued == nil || rs.promised != nil && rs.promised.Priority >= w.Priority {
@@ -67,7 +69,7 @@ func (rs *reserver) makePromise() {
 		return
 	}
 	n := *w.need
-	n.entries = n.entries[:rs.reservations] // a promise goes before what others of its priority keep
+	n.entries = n.entries[:rs.reservations] // a promise overrides other claims of its priority
 	seats := rs.soonestOfAll(w.Queued, &n)
 	if seats != nil {
 		rs.promiseSeats(w.ID, seats, overdue)
@@ -88,8 +90,9 @@ func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) 
 	}
 }
 
-// reconsider says which seats the promised experiment keeps when its turn comes, given those that look soonest now. A promise without a
-// latest start moves there if fewer of them are still to become free; so it cannot move for ever.
+// reconsider returns the seats that the promised experiment claims on its turn, given the seats
+// that now appear to be free soonest. A promise without a latest start moves to them only if fewer
+// of them are still held, so it cannot move indefinitely.
 func (rs *reserver) reconsider(soonest []seat) []seat {
 	elsewhere := func(s seat) bool { return !slices.Contains(rs.s.promise.Nodes, s.ID) }
 	switch {
@@ -97,7 +100,8 @@ func (rs *reserver) reconsider(soonest []seat) []seat {
 	case rs.startsBy(rs.promised.ID).IsZero() && stillHeld(soonest) < stillHeld(rs.promisedSeats):
 		rs.promiseSeats(rs.promised.ID, soonest, false)
 		return soonest
-	case !slices.ContainsFunc(soonest, func(s seat) bool { return s.guessed }): // a guess is no reason to empty a second machine
+	case !slices.ContainsFunc(soonest, func(s seat) bool { return s.guessed }):
+		// Do not empty a second machine on a guess.
 		return soonest
 	}
 	return rs.promisedSeats
@@ -113,8 +117,8 @@ func stillHeld(seats []seat) (count int) {
 	return count
 }
 
-// startsBy is the latest start of the promised experiment; zero while something on its slots neither has a time limit that ends in time
-// nor can be preempted.
+// startsBy returns the latest start of the promised experiment. It returns zero while a run on its
+// slots neither has a time limit that expires in time nor can be preempted.
 func (rs *reserver) startsBy(id uint64) time.Time {
 	if rs.promised == nil || rs.promised.ID != id {
 		return time.Time{}
@@ -123,5 +127,5 @@ func (rs *reserver) startsBy(id uint64) time.Time {
 	if slices.ContainsFunc(rs.promisedSeats, func(s seat) bool { return s.limit > latest.Sub(rs.s.began) }) {
 		return time.Time{}
 	}
-	return latest.Add(StopTime) // for what ends at its limit, and then for what is preempted
+	return latest.Add(StopTime) // once for runs at their limit, once for preempted runs
 }

@@ -2,7 +2,7 @@ package sched
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// request says what a need asks for, such as "2 GPUs of one node with 20 GiB free each, where zone=b".
+// request describes a need, such as "2 GPUs of one node with 20 GiB free each, where zone=b".
 func (n *need) request(s *survey) message.Message {
 	request := n.requestOfNode(s)
 	if n.nodes > 1 {
@@ -53,7 +53,7 @@ func (n *need) requestOfGang() message.Message {
 	return request
 }
 
-// amount is so many slots of the sort that the need asks for.
+// amount describes count slots of the kind that the need requests.
 func (n *need) amount(count int) message.Message {
 	if n.gpus == 0 {
 		return message.New("plan.cpu_slots", "count", count)
@@ -61,7 +61,7 @@ func (n *need) amount(count int) message.Message {
 	return message.New("plan.gpus", "count", count)
 }
 
-// additional is how many slots of that sort are missing.
+// additional describes count missing slots of the kind that the need requests.
 func (n *need) additional(count int) message.Message {
 	if n.gpus == 0 {
 		return message.New("plan.more_cpu_slots", "count", count)

@@ -6,34 +6,38 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Times within the planner count from Input.Now. never is later than all of them, with room to add to it.
+// Times in the planner are relative to Input.Now. never is later than all of them, and can be added
+// to without overflow.
 const never = 100 * 365 * 24 * time.Hour
 
-// StopTime is how long a preempted attempt may take to leave: a minute for its checkpoint, and half a minute to end.
+// StopTime is how long a preempted attempt may take to stop: one minute for its checkpoint and 30
+// seconds to exit.
 const StopTime = 90 * time.Second
 
 // run is an open attempt, or one that the plan starts.
 type run struct {
 	experiment uint64
 	batch      *fsm.Batch
-	attempt    *fsm.Attempt // nil for one of the plan
-	gpus       int64        // on all its machines
+	attempt    *fsm.Attempt // nil for a run that the plan starts
+	gpus       int64        // across all its machines
 	share      uint64
 	backfill   fsm.Backfill
-	// assigned says that its attempt has not started yet.
+	// assigned is set if the attempt has not started yet.
 	assigned bool
-	// stopping says that it is being preempted, and awaited that somebody counts on its CPU slot.
+	// stopping is set if the run is being preempted, and awaited if another experiment is counting
+	// on its CPU slot.
 	stopping, awaited bool
-	// The rest is filled in by survey.timed: most plans need it of few runs.
+	// survey.timed fills in the remaining fields on demand, since most plans need them for only a
+	// few runs.
 	timed      bool
 	start      time.Duration
-	end, limit time.Duration // by the forecast, and by its time limit
+	end, limit time.Duration // by forecast and by time limit
 	basis      fsm.Basis
-	// leaves is when it really ends in a look ahead.
+	// leaves is when the run actually ends in a look-ahead.
 	leaves time.Duration
 }
 
-// timed gives a run with its times.
+// timed returns r with its times filled in.
 func (s *survey) timed(r *run) *run {
 	if !r.timed {
 		r.start = -r.attempt.Age(s.began)
@@ -42,7 +46,7 @@ func (s *survey) timed(r *run) *run {
 	return r
 }
 
-// setEnd fills in the times of a run from a forecast that was made at some time.
+// setEnd fills in a run's times from a forecast that was computed at time made.
 func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
 	r.end, r.leaves = made+f.Expected, min(never, made+s.actual(f))
@@ -54,7 +58,7 @@ func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	}
 }
 
-// stop notes that a run is preempted now.
+// stop records that a run is preempted now.
 func (s *survey) stop(r *run) {
 	s.timed(r).stopping = true
 	f := fsm.Forecast{Expected: StopTime / 3, High: StopTime, Basis: fsm.BasisLimit}
@@ -70,7 +74,7 @@ func experimentsOf(runs []*run) (ids []uint64) {
 	return ids
 }
 
-// busyUntil is when the last run on a machine's cards is expected to end.
+// busyUntil returns when the last run on a machine's GPUs is expected to end.
 func (s *survey) busyUntil(m *machine) time.Duration {
 	until := s.at
 	for _, c := range m.cards {

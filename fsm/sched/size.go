@@ -4,13 +4,13 @@ import "slices"
 
 const (
 	gib = 1 << 30
-	// ofItsSize is how many per cent of the size that a card is sold with its driver tells at least: a 24 GB card has 24,564 MiB, or
-	// 22,731 MiB where error correction takes its part.
+	// ofItsSize is the minimum percentage of a GPU's nominal memory that its driver reports: a 24
+	// GB GPU has 24,564 MiB, or 22,731 MiB with error correction enabled.
 	ofItsSize = 92
 )
 
-// sold says whether a size is one that cards, or machines that share their memory with the GPU, are sold with, and gives it in bytes. It may
-// be written as GiB or as GB, as it is printed on boxes.
+// sold reports whether size is a nominal memory size of GPUs, or of machines that share their
+// memory with the GPU, and returns it in bytes. It may be written in GiB or, as marketed, in GB.
 func sold(size uint64) (uint64, bool) {
 	if size == 0 {
 		return 0, false
@@ -24,7 +24,7 @@ func sold(size uint64) (uint64, bool) {
 	return 0, false
 }
 
-// least is how much memory a card has that counts as one of the size asked for.
+// least returns the minimum memory of a GPU that counts as having the requested size.
 func (k *needKey) least() uint64 {
 	if size, is := sold(k.memory); is {
 		return min(k.memory, size/100*ofItsSize)
@@ -32,13 +32,14 @@ func (k *needKey) least() uint64 {
 	return k.memory
 }
 
-// small says whether a card has less memory than was asked for. Of one that does not answer that may be unknown.
+// small reports whether a GPU has less memory than requested. The size of an unresponsive GPU may
+// be unknown.
 func (n *need) small(c *card) bool {
 	return c.total < max(n.least(), n.leastMemory) && (c.total > 0 || c.state == StateOK)
 }
 
-// room is how much of a card's memory must be free. Who asks for all that a card is sold with wants an idle one: driver and desktop take a
-// little of each.
+// room returns how much of a GPU's memory must be free. A request for the GPU's full nominal size
+// means an idle GPU, since the driver and the desktop always use some memory.
 func (n *need) room(c *card) uint64 {
 	if _, is := sold(n.memory); is && c.total/100*(100-idleMemory) < n.memory {
 		return c.total / 100 * (100 - idleMemory)

@@ -10,7 +10,7 @@ import (
 
 const mib = 1 << 20
 
-// Drivers tell less memory than the box of a card does, and an idle card has a little of it in use.
+// Drivers report less than a GPU's nominal memory, and an idle GPU has a little of it in use.
 func TestACardHasTheSizeThatItIsSoldWith(t *testing.T) {
 	for _, c := range []struct {
 		card        string
@@ -45,7 +45,7 @@ func TestACardHasTheSizeThatItIsSoldWith(t *testing.T) {
 	}
 }
 
-// A small difference is not rounded away: "24 GiB, 0 GiB short" helps nobody.
+// A small difference is not rounded away, since "24 GiB, 0 GiB short" would be useless.
 func TestReasonShowsASmallDifference(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("gpu1", 1, "RTX 4090", 24564*mib))
@@ -55,7 +55,8 @@ func TestReasonShowsASmallDifference(t *testing.T) {
 	}
 }
 
-// The figures of a GPU without memory of its own are its machine's: they do not say how much of the GPU somebody leaves, nor that it is in use.
+// A GPU without dedicated memory reports its machine's memory figures. They show neither how much
+// of the GPU another process leaves free, nor whether it is in use.
 func TestAGPUThatSharesItsMachinesMemory(t *testing.T) {
 	w := newWorld(t)
 	w.join(gpuNode("spark", 1, "NVIDIA GB10", 119*gib))

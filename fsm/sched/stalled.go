@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// withdraw takes back what silent machines have kept from starting. What is started may be running, and is theirs until
-// there is proof of its end.
+// withdraw takes back the attempts that unreachable machines have kept from starting. A started
+// attempt may be running, and stays on its machine until there is proof that it ended.
 func (p *pass) withdraw() {
 	for _, r := range p.runs {
 		a := r.attempt
@@ -37,8 +37,9 @@ func (p *pass) withdraw() {
 	}
 }
 
-// withdrawStalled takes back what a machine has had for a minute without starting it, or getting on with the code, the files or the checkpoint
-// that it needs, when another machine could take it. Nothing of it runs, and a start that comes later is refused.
+// withdrawStalled takes back an attempt that a machine has held for a minute without starting it or
+// making progress on fetching its code, files or checkpoint, provided that another machine could
+// take it. None of it is running, and a late start is rejected.
 func (p *pass) withdrawStalled(a *fsm.Attempt) {
 	m := p.stalledBy(a)
 	if m == nil || !p.demand.substitute(a) {
@@ -51,10 +52,11 @@ func (p *pass) withdrawStalled(a *fsm.Attempt) {
 	p.plan.Withdrawals = append(p.plan.Withdrawals, w)
 }
 
-// stalledBy gives the machine that keeps an attempt from starting, nil if there is none or it is too early to tell.
+// stalledBy returns the machine that keeps an attempt from starting, or nil if there is none or it
+// is too early to tell.
 func (s *survey) stalledBy(a *fsm.Attempt) *machine {
 	if s.view.Version() < fsm.VersionOfStalls {
-		return nil // a machine with an older program does not say how it gets on
+		return nil // older binaries do not report their progress
 	}
 	if s.now.Sub(a.AssignedAt) < s.limits.Stalled {
 		return nil
@@ -67,7 +69,7 @@ func (s *survey) stalledBy(a *fsm.Attempt) *machine {
 	return nil
 }
 
-// idle says for how long a machine has not got on with an attempt.
+// idle returns how long a machine has made no progress on an attempt.
 func (s *survey) idle(a *fsm.Attempt, m *machine) time.Duration {
 	idle, inHand := m.begins[a.Token]
 	switch first := a.Parts()[0]; {
@@ -76,13 +78,14 @@ func (s *survey) idle(a *fsm.Attempt, m *machine) time.Duration {
 	case idle >= 0:
 		return idle
 	case first.State() == fsm.AttemptAssigned:
-		return 0 // all wait for rank 0
+		return 0 // all ranks wait for rank 0
 	default:
 		return s.now.Sub(first.StartedAt)
 	}
 }
 
-// substitute says whether other machines than those that have an attempt could take it, busy or not.
+// substitute reports whether enough machines other than the stalled one, busy or not, could take an
+// attempt.
 func (d *demand) substitute(a *fsm.Attempt) bool {
 	e := d.s.view.Experiment(a.Experiment)
 	if e == nil {

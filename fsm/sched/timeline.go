@@ -7,12 +7,13 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Kept says for whom a GPU is withheld from ordinary work.
+// Kept describes for whom a GPU is reserved and therefore withheld from ordinary work.
 type Kept struct {
 	// One of Experiment and Reservation is set. User is "" for maintenance.
 	Experiment, Reservation uint64
 	User                    string
-	// From is when a reservation begins. Until is when it ends, or when the experiment is expected to start; zero if that is not known.
+	// From is when a reservation starts. Until is when it ends, or when the experiment is expected
+	// to start; it is zero if unknown.
 	From, Until time.Time
 }
 
@@ -27,7 +28,8 @@ func (s *survey) keptBy(c *claim) *Kept {
 	return k
 }
 
-// KeptGPUs gives, by UUID, the GPUs that an experiment of unknown length at the end of the queue would not get, also those that are still held.
+// KeptGPUs returns, by UUID, the GPUs that an experiment of unknown length at the end of the queue
+// would not get, including those that are still held.
 func KeptGPUs(in Input) map[string]Kept {
 	p := newSurvey(in).newPass()
 	p.walk(in.View.Queue())
@@ -48,21 +50,22 @@ func KeptGPUs(in Input) map[string]Kept {
 	return kept
 }
 
-// Span is the time of one experiment on a GPU.
+// Span is the period that one experiment spends on a GPU.
 type Span struct {
 	Experiment uint64
 	User       string
-	// Running says that it holds the GPU now; else it is expected to.
+	// Running is set if the experiment holds the GPU now. Otherwise it is expected to.
 	Running bool
-	// To is zero when nobody knows how long it runs; else Basis says how it is known.
+	// To is zero if the run time is unknown. Otherwise Basis specifies the source of the forecast.
 	From, To time.Time
 	Basis    fsm.Basis
 }
 
-// timelineDepth is how many experiments a GPU's time line has after those that run.
+// timelineDepth is the number of experiments on a GPU's timeline after the running ones.
 const timelineDepth = 4
 
-// Timeline gives, by UUID, what runs on each GPU and what is expected there next. Reservations are in the state.
+// Timeline returns, by UUID, the running and the expected experiments of each GPU. Reservations are
+// read from the state instead.
 func Timeline(in Input) map[string][]Span {
 	s := newSurvey(in)
 	on, planned := map[*card][]*run{}, map[*card]int{}

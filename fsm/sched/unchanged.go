@@ -7,20 +7,22 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// forecastAge is how long a plan stands while only time passes. Runs that go on change their forecasts, and with them what may be backfilled.
+// forecastAge is how long a plan stays valid if only time passes. The forecasts of running
+// experiments change over time, and with them the backfill decisions.
 const forecastAge = time.Minute
 
-// Unchanged says whether a plan that had nothing to do still stands. Machines report their health every second, and nearly always nothing
-// in it matters: the load of a card that is held, or a few MiB of one that is not.
+// Unchanged reports whether an empty plan is still valid. Machines report their health every
+// second, and nearly all changes are irrelevant, such as the load of a held GPU or a few MiB on a
+// free one.
 func Unchanged(before Input, plan Plan, now Input) bool {
 	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
 	if !plan.Empty() || before.View != now.View || passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake {
 		return false
 	}
-	whole := map[string]bool{} // the cards that one attempt has to itself
+	whole := map[string]bool{} // GPUs held exclusively by one attempt
 	for p := range now.View.OpenParts() {
 		if p.Attempt.State == fsm.AttemptAssigned {
-			return false // it may have to be taken back
+			return false // it may have to be withdrawn
 		}
 		for _, uuid := range p.GPUs {
 			whole[uuid] = p.Attempt.Share == 0

@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// unfitNodes says of each machine why it cannot take the need, a few by name.
+// unfitNodes explains why the machines cannot satisfy the need, naming a few of them.
 func (n *need) unfitNodes(verdicts []verdict) message.Message {
 	type group struct {
 		state message.Message
@@ -20,14 +20,15 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 			continue
 		}
 		unfit++
-		// What several machines lack is said once, since it comes with what to do.
+		// A prerequisite that several machines lack is reported once, since its message includes
+		// the fix.
 		i := slices.IndexFunc(groups, func(g group) bool { return g.state == v.unfit && g.state.Code() == "plan.node_lacks" })
 		if i < 0 {
 			i, groups = len(groups), append(groups, group{state: v.unfit})
 		}
 		groups[i].nodes = append(groups[i].nodes, v.Name)
 	}
-	fit, more := len(verdicts)-unfit, unfit // fit is without a node asked for
+	fit, more := len(verdicts)-unfit, unfit // fit applies only if no node was requested
 	var reasons []message.Message
 	for _, g := range groups[:min(len(groups), maxNamed)] {
 		reason := message.New("plan.node_state", "node", g.nodes[0], "state", g.state)
@@ -52,7 +53,7 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 	return message.New("plan.no_node_fits", "reasons", reasons)
 }
 
-// unfit says why a machine is none for the need, leaving its cards aside.
+// unfit returns the reason why a machine cannot satisfy the need, ignoring its GPUs.
 func (n *need) unfit(m *machine) message.Message {
 	switch {
 	case n.node != "" && m.ID != n.nodeID:
@@ -83,7 +84,8 @@ func (n *need) unfit(m *machine) message.Message {
 	return message.Message{}
 }
 
-// tooFew says why a machine's cards are not enough even when all work of the queue on them has ended.
+// tooFew explains why a machine's GPUs are insufficient even after all the queue's work on them has
+// ended.
 func (n *need) tooFew(v verdict) message.Message {
 	if len(v.cards) == 0 {
 		if n.node != "" {

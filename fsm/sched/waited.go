@@ -9,8 +9,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// waited says why an experiment has waited as long as it did for its newest attempt. It is worked out from what other attempts held
-// meanwhile, so it costs the state nothing. Machines and limits are taken as they are today.
+// waited explains how long an experiment waited for its latest attempt. The explanation is derived
+// from the slots that other attempts held at the time, so it needs no extra state. It assumes the
+// current machines and limits.
 func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 	a := ex.s.view.Attempt(e.Token)
 	if a == nil || a.StartedAt.IsZero() || e.Origin != "" && a.Number == 1 {
@@ -41,13 +42,13 @@ func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 	return said
 }
 
-// past replays what others held while one experiment waited.
+// past replays the slots that other attempts held while one experiment waited.
 type past struct {
 	*survey
 	experiment *fsm.Experiment
 	batch      *batch
 	need       *need
-	suitable   map[string]*machine // by the UUID of a card, or for CPU slots by the machine's ID
+	suitable   map[string]*machine // by GPU UUID, or by machine ID for CPU slots
 	holders    map[string]int      // by the same key
 	free       map[*machine]int
 	reserved   map[*machine]int
@@ -55,7 +56,7 @@ type past struct {
 	siblings   int
 }
 
-// change is the beginning or the end of something that was held.
+// change is the acquisition or release of a resource.
 type change struct {
 	at    time.Time
 	by    int
@@ -150,11 +151,12 @@ func (h *past) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
 	}
 }
 
-// replay adds up how long each cause held, in the order in which they first did.
+// replay sums how long each cause applied, in order of first occurrence.
 func (h *past) replay(changes []change, from, to time.Time) (said []message.Message) {
 	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
 	var causes []message.Message
-	took, least := map[message.Message]time.Duration{}, max(time.Second/2, to.Sub(from)/20) // slots are free for a moment between any two runs
+	// Slots are briefly free between any two runs.
+	took, least := map[message.Message]time.Duration{}, max(time.Second/2, to.Sub(from)/20)
 	for _, c := range changes {
 		if c.at.After(from) && !c.at.After(to) {
 			cause := h.cause()

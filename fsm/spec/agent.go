@@ -5,26 +5,30 @@ import (
 	"strings"
 )
 
-// Inventory is what a checkout of cvlab-kit offers to configs, as its files tell.
+// Inventory lists the agents and components that a checkout of cvlab-kit offers to configs, as
+// determined from its files.
 type Inventory struct {
-	// Agents has what each agent asks a config for.
+	// Agents holds each agent's config requirements.
 	Agents map[string]Agent `json:"agents"`
-	// Components has the names of each category, sorted.
+	// Components holds the sorted component names of each category.
 	Components map[string][]string `json:"components"`
-	// Files are those beside the code and the data, with slashes: runs do not see them.
+	// Files lists the slash-separated paths of files other than the code and the data. Runs do not
+	// see them.
 	Files []string `json:"files,omitempty"`
 }
 
-// Agent is what one agent asks a config for.
+// Agent describes one agent's config requirements.
 type Agent struct {
-	// Needs are the components that it always makes, such as "optimizer" or "transform.train"; May are those that it makes in some cases.
+	// Needs lists the components that the agent always creates, such as "optimizer" or
+	// "transform.train". May lists those that it creates conditionally.
 	Needs []string `json:"needs,omitempty"`
 	May   []string `json:"may,omitempty"`
-	// Writes says that it writes tables of its own, without the config's logger.
+	// Writes is set if the agent writes its own tables, without the config's logger.
 	Writes bool `json:"writes,omitempty"`
 }
 
-// asks says whether the agent may make a component, or one of a category.
+// asks reports whether the agent may create the given component, or any component of the given
+// category.
 func (a Agent) asks(category string) bool {
 	of := func(key string) bool { return key == category || strings.HasPrefix(key, category+".") }
 	return slices.ContainsFunc(a.Needs, of) || slices.ContainsFunc(a.May, of)
@@ -40,18 +44,20 @@ var (
 	ownWriting = pattern(`\.to_csv\(|csv\.writer\(|DictWriter\(|SummaryWriter\(|metrics\.jsonl|scalars\.json`)
 )
 
-// pythonMethod is what a method of an agent makes and calls; the keys of always are not behind a condition.
+// pythonMethod lists the components that an agent's method creates and the methods that it calls.
+// The keys in always are created unconditionally.
 type pythonMethod struct {
 	always, calls []string
-	left          bool // on a condition; what follows may not be reached
+	left          bool // has a conditional return; later code may not run
 }
 
-// ReadAgent reads the source of an agent. Python is not understood, only its indentation: what stands below an if or a loop, or in an
-// expression that chooses, or after a return on a condition, may not be needed. So it asks for too little rather than for too much.
+// ReadAgent analyzes the source of an agent. It does not parse Python, only indentation: a
+// component inside an if, a loop or a conditional expression, or after a conditional return, is
+// treated as optional. It therefore errs toward requiring too little.
 func ReadAgent(source string) Agent {
 	methods := map[string]*pythonMethod{}
 	var all []string
-	var within []pythonLine // the lines that the current one is indented below
+	var within []pythonLine // the lines that enclose the current one
 	for _, line := range pythonLines(source) {
 		for len(within) > 0 && within[len(within)-1].indent >= line.indent {
 			within = within[:len(within)-1]
@@ -98,7 +104,8 @@ func ReadAgent(source string) Agent {
 	return a
 }
 
-// needed follows what runs in any case: setup and fit, and what they call.
+// needed returns the components of the methods that always run: setup, fit, and the methods that
+// they call.
 func needed(methods map[string]*pythonMethod) []string {
 	var keys []string
 	seen := map[string]bool{}
@@ -118,13 +125,13 @@ func needed(methods map[string]*pythonMethod) []string {
 	return slices.Compact(keys)
 }
 
-// pythonLine is a statement on one line, without its texts and comments.
+// pythonLine is a statement joined into one line, without strings and comments.
 type pythonLine struct {
 	indent int
 	text   string
 }
 
-// pythonLines splits a source into statements: what stands in brackets belongs to the line that opened them.
+// pythonLines splits source into statements. Text in brackets belongs to the line that opened them.
 func pythonLines(source string) []pythonLine {
 	var lines []pythonLine
 	var b strings.Builder
@@ -177,7 +184,8 @@ func pythonLines(source string) []pythonLine {
 	return lines
 }
 
-// endOfPythonText gives the place of the last quote of the text that begins at a quote.
+// endOfPythonText returns the offset of the last closing quote of the string literal that starts at
+// offset at.
 func endOfPythonText(source string, at int) int {
 	quote := source[at : at+1]
 	if strings.HasPrefix(source[at:], strings.Repeat(quote, 3)) {
@@ -190,7 +198,7 @@ func endOfPythonText(source string, at int) int {
 		case strings.HasPrefix(source[i:], quote):
 			return i + len(quote) - 1
 		case source[i] == '\n' && len(quote) == 1:
-			return i - 1 // not closed; the line ends it
+			return i - 1 // unterminated; it ends with the line
 		}
 	}
 	return len(source)

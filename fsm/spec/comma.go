@@ -7,15 +7,19 @@ import (
 )
 
 var (
-	// A number with commas, for thousands or, in much of Europe, before its fraction.
+	// commaNumber matches a number with commas, used as thousands separators or, in much of Europe,
+	// as the decimal mark.
 	commaNumber = pattern(`^[-+]?[0-9]+(?:,[0-9]+)+$`)
-	// Several numbers without brackets around them, of which at least one has a fraction or an exponent.
+	// bareList matches several numbers without enclosing brackets. The caller also requires a
+	// fraction or an exponent.
 	bareList = pattern(`^[-+0-9.eE]+(?:\s*,\s*[-+0-9.eE]+)+$`)
-	// Keys whose values are lists of cards, sizes or the like: "0,1" is what their programs ask for.
+	// listKey matches keys whose values are lists of GPUs, sizes or the like, for which programs
+	// expect "0,1".
 	listKey = pattern(`(?i)gpu|device|cuda|id|size|shape|layer|class|index|split|step|mile`)
 )
 
-// warnCommas tells of numbers that are text because of a comma, and of quotes inside of a call that are none to Python.
+// warnCommas warns about numbers that are parsed as strings because of a comma, and about curly
+// quotes in a call, which Python does not accept.
 func warnCommas(root *value, r *report) {
 	flatten(root, "", func(key string, v *value) {
 		all := append([]*value{v}, v.items...)
@@ -36,7 +40,8 @@ func warnCommas(root *value, r *report) {
 	})
 }
 
-// commaHint says how a number with commas may have been meant: 0,001 is a fraction, 1,000 may be either.
+// commaHint suggests what a number with commas may have meant: 0,001 is a fraction, and 1,000 is
+// ambiguous.
 func commaHint(s string) message.Message {
 	fraction := message.New("config.hint_write", "value", message.Clip(strings.Replace(s, ",", ".", 1), 40))
 	switch whole := strings.ReplaceAll(s, ",", ""); {

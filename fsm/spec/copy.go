@@ -10,8 +10,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Copy gives a config that asks for all that a spec asks for, to be changed and submitted again: the submitted text, with the command and the
-// options that the request gave beside it. What it had to wait for is left out, and so are variables that were not in the text: they may be secrets.
+// Copy returns a config that is equivalent to a spec, for editing and resubmission: the submitted
+// text, plus the command and options that the request specified separately. It omits dependencies,
+// and variables that were not in the text, since those may be secrets.
 func Copy(s *fsm.Spec) (string, error) {
 	inText := &fsm.Spec{}
 	if s.Config != "" {

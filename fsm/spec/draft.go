@@ -13,34 +13,39 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Draft is a stored submission as text for an editor. With the code and the Private variables of the spec it asks for the same again.
+// Draft is a stored submission as editable text. Together with the spec's code and Private
+// variables, it reproduces the submission.
 type Draft struct {
-	// Config has the command and the options too, also those that were given beside the config.
+	// Config includes the command and the options, even those that were specified outside the
+	// config.
 	Config string
-	// Name is a name that was given beside the config; "" if there was none, or if it is in Config now.
+	// Name is a name that was specified outside the config, or "" if there was none or it is now in
+	// Config.
 	Name string
-	// Unknown are the keys of the settings that the config did not have. A program may never read them.
+	// Unknown lists the override keys that the config did not have. The program may never read
+	// them.
 	Unknown []string
 }
 
-// WholeBatch as the ordinal of DraftOf keeps the lists of a sweep.
+// WholeBatch, passed as the ordinal to DraftOf, keeps the lists of a sweep.
 const WholeBatch = -1
 
-// DraftOf writes one experiment of a batch (ordinal from 0) as a draft, changed by settings of the form key=value. What it had to wait for is
-// left out. The error is an *Error.
+// DraftOf returns one experiment of a batch (ordinal from 0) as a draft, with key=value overrides
+// applied. It omits dependencies. The error is an *Error.
 func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	inText, err := remade(old, old.Config)
 	if err != nil {
 		return Draft{}, err
 	}
 	s := *old
-	if ordinal != WholeBatch && old.Chosen(ordinal) { // a trial without values stands for its whole search
+	// A trial without values represents its entire search.
+	if ordinal != WholeBatch && old.Chosen(ordinal) {
 		one, err := Again(old, ordinal, Request{})
 		if err != nil {
 			return Draft{}, err
 		}
 		s = one.Spec
-		s.MaxParallel = old.MaxParallel // the settings may make a sweep again
+		s.MaxParallel = old.MaxParallel // the overrides may make it a sweep again
 	}
 	var d Draft
 	var beside []string
@@ -49,7 +54,8 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	}
 	switch {
 	case old.Name == inText.Spec.Name:
-	case strings.Contains(old.Name, "{{") && inText.Spec.Name == "": // only in the config does it follow the values that people change
+	case strings.Contains(old.Name, "{{") && inText.Spec.Name == "":
+		// Only in the config does it track edited values.
 		beside = append(beside, setting("run_name", old.Name))
 	default:
 		d.Name = old.Name
@@ -57,7 +63,7 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	if w := wishIn(s.Device); !reflect.DeepEqual(w, wishIn(inText.Spec.Device)) && (w.node != "" || has(s.Config, deviceKey)) {
 		beside = append(beside, setting(deviceKey, w.text()))
 		if has(s.Config, blockKey+".gpus") {
-			beside = append(beside, blockKey+".gpus=null") // Copy writes the number that holds
+			beside = append(beside, blockKey+".gpus=null") // Copy writes the effective number
 		}
 	}
 	hadBlock := has(s.Config, blockKey)
@@ -86,7 +92,7 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	return d, nil
 }
 
-// text writes the machine and the GPUs of a wish as a device. A number of GPUs cannot be said there.
+// text formats the machine and GPUs of a wish as a device string, which cannot express a GPU count.
 func (w wish) text() string {
 	switch {
 	case w.cpu:
@@ -97,16 +103,16 @@ func (w wish) text() string {
 	return cmp.Or(w.node, "any")
 }
 
-// setting writes key=value. Plain words get no quotes, as people would write them.
+// setting formats key=value. Plain words are left unquoted, as a user would write them.
 func setting[T string | []string](key string, value T) string {
 	if word, is := any(value).(string); is && isPlainKey(word) {
 		return key + "=" + word
 	}
-	text, _ := json.Marshal(value) // texts never fail
+	text, _ := json.Marshal(value) // marshaling strings cannot fail
 	return key + "=" + string(text)
 }
 
-// has says whether a config has a dotted key.
+// has reports whether a config contains a dotted key.
 func has(text, key string) bool {
 	root, err := load(text)
 	if err != nil {
@@ -116,8 +122,8 @@ func has(text, key string) bool {
 	return err == nil && p != nil
 }
 
-// withBlockLast moves a cvlab: block that settings have put on one line to the end, with a line for each option. A text in which that is not
-// possible stays as it is.
+// withBlockLast moves a cvlab: block that overrides have put on one line to the end, with one line
+// per option. If that is not possible, it returns text unchanged.
 func withBlockLast(text string) string {
 	root, err := load(text)
 	if err != nil || root.get(blockKey) == nil {
@@ -146,10 +152,11 @@ func withBlockLast(text string) string {
 	return text
 }
 
-// plainWord is a text that needs no quotes between brackets, and that no YAML reads as a number.
+// plainWord matches a string that needs no quotes inside brackets and that no YAML parser reads as
+// a number.
 var plainWord = pattern(`^(?:--?[A-Za-z]|\.{0,2}/|[A-Za-z_])[A-Za-z0-9_./=+-]*$`)
 
-// inlineText writes a value on one line, with quotes only where they are needed.
+// inlineText formats a value on one line, with quotes only where needed.
 func inlineText(v *value) string {
 	var parts []string
 	switch v.kind {
@@ -167,7 +174,8 @@ func inlineText(v *value) string {
 	if v.tag != "!!str" {
 		return cmp.Or(v.text, "null")
 	}
-	if strings.Contains(v.text, hiddenValue) && !hasControl(v.text) { // the secret that takes its place may have commas or backslashes
+	// The secret that replaces it may contain commas or backslashes.
+	if strings.Contains(v.text, hiddenValue) && !hasControl(v.text) {
 		return "'" + strings.ReplaceAll(v.text, "'", "''") + "'"
 	}
 	if plainWord().MatchString(v.text) && !pyBool().MatchString(v.text) && !pyNull().MatchString(v.text) {
@@ -176,8 +184,9 @@ func inlineText(v *value) string {
 	return doubleQuoted(v.text)
 }
 
-// KeptEnv gives the values of those named variables that a request gave beside the config of old. A variable that the new config sets anew is
-// left out, since what a person has just written must win.
+// KeptEnv returns the values of the named variables that old's request specified outside its
+// config. It omits a variable that the new config sets or changes, since the user's latest edit
+// must win.
 func KeptEnv(old *fsm.Spec, config string, names []string) map[string]string {
 	envOf := func(text string) map[string]string {
 		root, err := load(text)

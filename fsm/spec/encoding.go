@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/korean"
 )
 
-// The encodings that Decode knows, as people call them.
+// The encodings that Decode recognizes, by their common names.
 const (
 	UTF8        = "UTF-8"
 	UTF16       = "UTF-16"
@@ -19,9 +19,11 @@ const (
 	Windows1252 = "Windows-1252"
 )
 
-// Decode gives the text of a file that an editor, a shell or a program saved, and its encoding. UTF-8 and UTF-16 are certain. A file of
-// an older code page does not say which one it is: what reads as Korean is CP949, all else Windows-1252. Tell people what was taken.
-// What is no text in any of them is given as it is; stray bytes in UTF-8 become U+FFFD, which Parse warns of.
+// Decode returns the text and the encoding of a file saved by an editor, a shell or a program.
+// UTF-8 and UTF-16 are detected reliably. Legacy code pages must be guessed: data that reads as
+// Korean is CP949, and anything else is Windows-1252. Callers should tell the user about a guess.
+// Data that is not text in any of them is returned unchanged. Stray bytes in UTF-8 become U+FFFD,
+// which Parse warns about.
 func Decode(data []byte) (text, encoding string) {
 	if order := utf16Order(data); order != nil {
 		return decodeUTF16(data, order), UTF16
@@ -42,7 +44,8 @@ func Decode(data []byte) (text, encoding string) {
 	return string(western), Windows1252
 }
 
-// mostlyUTF8 finds UTF-8 with a few bytes that are none. Of other encodings, chance alone makes a character here and there.
+// mostlyUTF8 reports whether data is UTF-8 with a few invalid bytes. Other encodings form valid
+// sequences only occasionally, by chance.
 func mostlyUTF8(data []byte) bool {
 	good, bad := 0, 0
 	for i := 0; i < len(data); {
@@ -58,7 +61,8 @@ func mostlyUTF8(data []byte) bool {
 	return good > 3*bad
 }
 
-// utf16Order tells UTF-16 by its mark, or by every second byte of the beginning being 0; nil for anything else.
+// utf16Order detects UTF-16 by its byte order mark, or by zeros in every other byte at the start.
+// It returns nil for anything else.
 func utf16Order(data []byte) binary.ByteOrder {
 	switch {
 	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
@@ -95,8 +99,9 @@ func decodeUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// decodeKorean reads CP949. Accented Western letters before others decode as well, but to characters that nobody writes: so at least
-// two thirds of what is not ASCII must be Hangul of everyday use, whose both bytes are above 0xa0.
+// decodeKorean decodes CP949. An accented Western letter followed by another letter also decodes,
+// but to a rare character. Therefore at least two thirds of the non-ASCII characters must be common
+// Hangul, in which both bytes are above 0xa0.
 func decodeKorean(data []byte) (string, bool) {
 	text, err := korean.EUCKR.NewDecoder().Bytes(data)
 	if err != nil || bytes.ContainsRune(text, utf8.RuneError) {

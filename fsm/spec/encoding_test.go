@@ -56,7 +56,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// FuzzDecode says: text that is UTF-8 comes back as it is, whatever it looks like.
+// FuzzDecode checks that valid UTF-8 text is returned unchanged, whatever it looks like.
 func FuzzDecode(f *testing.F) {
 	f.Add("lr: 1\n")
 	f.Add("\xff\xfea\x00")

@@ -11,10 +11,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// maxFiles is the greatest number of files of earlier runs that one experiment names.
+// maxFiles is the maximum number of files from earlier runs that one experiment may name.
 const maxFiles = 100
 
-// readFiles reads a map such as {init.pt: 17/checkpoints/latest.pt}. What is put in the same place as before takes its place.
+// readFiles parses a map such as {init.pt: 17/checkpoints/latest.pt}. An entry replaces an earlier
+// one with the same destination.
 func readFiles(b *block, v *value) error {
 	said, err := texts(v)
 	if err != nil {
@@ -50,7 +51,7 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 	return fsm.EarlierFile{Name: name, Experiment: run, Path: path}, nil
 }
 
-// FilesOf gives where each file of an earlier run is put, and RUN/PATH.
+// FilesOf maps the destination of each file from an earlier run to its RUN/PATH.
 func FilesOf(s *fsm.Spec) map[string]string {
 	files := map[string]string{}
 	for _, f := range s.Files {

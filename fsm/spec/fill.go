@@ -6,17 +6,19 @@ import (
 	"strings"
 )
 
-// Proposal is a config that has what its agent asks for.
+// Proposal is a config completed with the components that its agent requires.
 type Proposal struct {
 	Config string
-	// Changes are the settings that were added or replaced, such as "metric: accuracy", in the order in which they were made.
+	// Changes lists the added or replaced settings, such as "metric: accuracy", in the order in
+	// which they were applied.
 	Changes []string
 }
 
-// habit is what a part of a config is when nobody has said it. The key is a category, or one with the beginning of a part's name.
+// habit is the default for a component that a config omits. The key is a category, optionally
+// followed by a prefix of the component's name.
 type habit struct{ key, value string }
 
-// usual gives the habits. Parts whose name says that they train come first.
+// usual returns the defaults. Those for components whose name indicates training come first.
 func usual() []habit {
 	return []habit{
 		{"transform.train", `random_flip | to_tensor | normalize`}, {"transform.labeled", `random_flip | to_tensor | normalize`},
@@ -28,11 +30,12 @@ func usual() []habit {
 	}
 }
 
-// usualAgent is the one that trains on labelled data, for a config that names none.
+// usualAgent is the default agent, which trains on labeled data.
 const usualAgent = "supervised"
 
-// Fill proposes a config with the lines that are missing for its agent, and with the nearest names for components that the kit does not
-// have. Comments and everything else stay. It gives nil where there is nothing to propose.
+// Fill proposes a config that adds the lines that its agent needs, and replaces components that the
+// kit lacks with the nearest names. Comments and everything else are preserved. It returns nil if
+// there is nothing to propose.
 func Fill(text string, sets []string, kit *Inventory) *Proposal {
 	text, _ = tidied(text)
 	text, _, err := withSettings(text, sets)
@@ -59,7 +62,7 @@ func Fill(text string, sets []string, kit *Inventory) *Proposal {
 	return &Proposal{Config: f.text, Changes: f.changes}
 }
 
-// filler changes a config step by step. Each step reads the text of the one before.
+// filler edits a config step by step. Each step parses the output of the previous one.
 type filler struct {
 	kitCheck
 	text    string
@@ -80,7 +83,7 @@ func takesCommand(root *value) bool { return readBlock(root, &report{}).runs() }
 
 func (f *filler) set(key, val string) {
 	if val == "" {
-		return // nobody can know it, such as a data set
+		return // no sensible default, as for a dataset
 	}
 	word := val
 	if strings.ContainsAny(val, "|") {
@@ -99,10 +102,11 @@ func (f *filler) set(key, val string) {
 	f.changes = append(f.changes, key+": "+val)
 }
 
-// agent names the agent where there is none, or one that the kit has where a letter was wrong.
+// agent sets the default agent if none is named, or corrects a misspelled name to one that the kit
+// has.
 func (f *filler) agent() {
 	switch name := f.name(); {
-	case name == "" && len(f.chosen()) > 0: // a sweep of agents, or no text
+	case name == "" && len(f.chosen()) > 0: // a sweep over agents, or not a string
 	case name == "":
 		if _, has := f.kit.Agents[usualAgent]; has {
 			f.set("agent", usualAgent)
@@ -121,7 +125,8 @@ func (f *filler) name() string {
 	return ""
 }
 
-// rename gives components that the kit does not have the nearest name that it has, with their settings.
+// rename replaces components that the kit lacks with the nearest name that it has, and keeps their
+// settings.
 func (f *filler) rename(a Agent) {
 	for _, key := range slices.Concat(a.Needs, a.May) {
 		category, _, _ := strings.Cut(key, ".")
@@ -139,7 +144,7 @@ func (f *filler) rename(a Agent) {
 	}
 }
 
-// usualOf is what a part is when nobody has said it, "" if the kit has nothing of the sort.
+// usualOf returns the default for a component, or "" if the kit has nothing suitable.
 func (f *filler) usualOf(key string) string {
 	category, _, _ := strings.Cut(key, ".")
 	has := f.names(category)

@@ -6,8 +6,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// mistake says why a config cannot be started by cvlab-kit, whatever the machine: it names no agent. Of configs that plainly belong to
-// another tool it says which one. The zero Problem is for all others.
+// mistake returns a problem if a config names no agent, so that cvlab-kit cannot start it on any
+// machine. The problem names the tool if the config clearly belongs to another one. A config with
+// an agent yields the zero Problem.
 func mistake(root *value) Problem {
 	if p := root.get("agent"); p != nil && !p.val.isNull() {
 		return Problem{}
@@ -18,7 +19,7 @@ func mistake(root *value) Problem {
 	return Problem{Message: message.New("config.nothing_to_run"), Hint: message.New("config.hint_nothing_to_run")}
 }
 
-// toolOf knows other tools' configs by their keys.
+// toolOf recognizes other tools' configs by their keys.
 func toolOf(root *value) (string, message.Message) {
 	has := func(keys ...string) bool {
 		for _, key := range keys {

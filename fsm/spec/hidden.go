@@ -16,27 +16,30 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Secret is a password, a token or the like in what somebody has submitted.
+// Secret is a password, token or similar credential found in a submission.
 type Secret struct {
-	// Key is the setting that has it, such as wandb.api_key; "" where nothing names it.
+	// Key is the setting that contains the secret, such as wandb.api_key, or "" if it has no name.
 	Key string
-	// Text is as it was written, without quotes around it.
+	// Text is the value as written, without enclosing quotes.
 	Text string
-	// at is where it stands, counted over all texts of the spec.
+	// at is the secret's offset, counted across all texts of the spec.
 	at int
 }
 
-// Name says which secret it is, for people.
+// Name returns a user-facing name for the secret.
 func (x Secret) Name() string { return cmp.Or(x.Key, hiddenValue) }
 
 const (
-	// hiddenValue stands in place of a secret. With the number of a submission and the place in it the real value is found again.
+	// hiddenValue is the placeholder for a secret. A submission ID and an offset in that submission
+	// identify the real value.
 	hiddenValue = "hidden_value"
-	// leastHidden is how long a secret is that is also hidden where nothing but its text tells. A shorter one would be found in other words.
+	// leastHidden is the minimum length at which a secret is also hidden wherever its text occurs.
+	// A shorter one would match inside other words.
 	leastHidden = 8
 )
 
-// written gives what people write in a spec and others read. A config comes first.
+// written returns the user-written strings of a spec that other users can read, starting with the
+// config.
 func written(s *fsm.Spec) []*string {
 	all := []*string{&s.Config, &s.Shell, &s.Name, &s.Image}
 	for _, list := range []*[]string{&s.Command, &s.Notify} {
@@ -48,7 +51,7 @@ func written(s *fsm.Spec) []*string {
 	return all
 }
 
-// Secrets finds what looks like a secret in a spec, in the order of its texts.
+// Secrets returns the likely secrets in a spec, in the order of its texts.
 func Secrets(s *fsm.Spec) []Secret {
 	own := *s
 	var secrets []Secret
@@ -58,7 +61,8 @@ func Secrets(s *fsm.Spec) []Secret {
 		switch {
 		case i == 0:
 			found = credential.Apart(slices.Concat(inConfig(*text), addressesIn(*text, own.Notify), found))
-		case strings.HasPrefix(before, "-") && credential.IsValue(strings.TrimLeft(before, "-"), *text): // --api-key VALUE
+		case strings.HasPrefix(before, "-") && credential.IsValue(strings.TrimLeft(before, "-"), *text):
+			// --api-key VALUE.
 			found = []credential.Found{{Name: strings.TrimLeft(before, "-"), To: len(*text)}}
 		case slices.Contains(own.Notify, *text):
 			found = addressesIn(*text, own.Notify)
@@ -71,7 +75,8 @@ func Secrets(s *fsm.Spec) []Secret {
 	return secrets
 }
 
-// addressesIn finds what follows the scheme of addresses that are told of a run's end, where it has a key: who knows it can write there.
+// addressesIn finds the part after the scheme of each notification address that contains a key,
+// since anyone who knows it can post there.
 func addressesIn(text string, notify []string) []credential.Found {
 	var found []credential.Found
 	for _, address := range notify {
@@ -85,9 +90,10 @@ func addressesIn(text string, notify []string) []credential.Found {
 	return found
 }
 
-// inConfig finds the values that a config gives to settings whose names say what they are. A config that cannot be read has none.
+// inConfig finds the config values whose setting names mark them as credentials. It finds none in a
+// config that cannot be parsed.
 func inConfig(text string) []credential.Found {
-	if text == "" { // of a plain command
+	if text == "" { // a plain command
 		return nil
 	}
 	root, err := read(text)
@@ -124,8 +130,9 @@ func inConfig(text string) []credential.Found {
 	return found
 }
 
-// Hidden gives a spec as everybody may see it: with a placeholder for each secret, from which FillIn finds it again. submission is the ID of the
-// batch that has the spec, 0 for one that is not stored.
+// Hidden returns a spec that is safe to show to all users, with each secret replaced by a
+// placeholder that FillIn can resolve. submission is the ID of the spec's batch, or 0 if it is not
+// stored.
 func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 	h := *s
 	h.Axes, h.Search = HiddenAxes(s.Axes), HiddenSearch(s.Search)
@@ -147,7 +154,8 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 			everywhere = append(everywhere, x.Text)
 		}
 	}
-	slices.SortFunc(everywhere, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) }) // one may be a part of another
+	// One may be a substring of another.
+	slices.SortFunc(everywhere, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	var pairs []string
 	for _, text := range everywhere {
 		pairs = append(pairs, text, first[text])
@@ -170,7 +178,7 @@ func Hidden(s *fsm.Spec, submission uint64) *fsm.Spec {
 	return &h
 }
 
-// HiddenAxes gives the swept values as everybody may see them.
+// HiddenAxes returns the swept values with secrets hidden.
 func HiddenAxes(axes []fsm.Axis) []fsm.Axis {
 	shown := axes
 	for i, a := range axes {
@@ -198,10 +206,10 @@ func HiddenAxes(axes []fsm.Axis) []fsm.Axis {
 	return shown
 }
 
-// ForeignError says that a request has placeholders for secrets that the caller may not use.
+// ForeignError reports that a request has placeholders for secrets that the caller may not use.
 type ForeignError struct {
 	Submission uint64
-	// Keys are the settings for which they have to give values of their own.
+	// Keys lists the settings for which the caller must supply their own values.
 	Keys []string
 }
 
@@ -209,8 +217,9 @@ func (e *ForeignError) Error() string {
 	return fmt.Sprintf("submission %d contains another user's secrets: %s", e.Submission, strings.Join(e.Keys, ", "))
 }
 
-// FillIn puts the real values in place of the placeholders in a request. stored gives the spec of a submission, nil if there is none, and whether the
-// caller may use its secrets. The error is an *Error or a *ForeignError.
+// FillIn replaces the placeholders in a request with the real values. stored returns a submission's
+// spec, or nil if there is none, and whether the caller may use its secrets. The error is an *Error
+// or a *ForeignError.
 func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) error {
 	known, foreign := map[string]string{}, &ForeignError{}
 	for _, text := range requestTexts(r) {
@@ -241,7 +250,7 @@ func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) 
 	return nil
 }
 
-// secretAt finds the secret that a placeholder stands for; nil if there is none.
+// secretAt returns the secret that a placeholder refers to, or nil if there is none.
 func secretAt(stored func(uint64) (*fsm.Spec, bool), submission, at string) (*Secret, bool) {
 	number, err := strconv.ParseUint(submission, 10, 64)
 	if err != nil {
@@ -271,8 +280,8 @@ func requestTexts(r *Request) []*string {
 
 var standIns = pattern(hiddenValue + `_([0-9]+)_([0-9]+)`)
 
-// SecretValues returns what must be masked in the output of a spec's runs: the credentials that are
-// recognised in it, and the values of its other private variables.
+// SecretValues returns the values to mask in the output of a spec's runs: the credentials that are
+// recognized in the spec, and the values of its other private variables.
 func SecretValues(s *fsm.Spec) (credentials, others []string) {
 	for _, x := range Secrets(s) {
 		credentials = append(credentials, x.Text)
@@ -294,8 +303,8 @@ func SecretValues(s *fsm.Spec) (credentials, others []string) {
 	return credentials, others
 }
 
-// Reveals reports whether a spec has the text of a secret where Hidden would have hidden it, whether
-// or not it is still recognised there.
+// Reveals reports whether a spec contains a secret's text where Hidden would have hidden it,
+// whether or not it is still recognized there.
 func Reveals(s *fsm.Spec, secret Secret) bool {
 	own := *s
 	return slices.ContainsFunc(Secrets(s), func(x Secret) bool { return x.Text == secret.Text }) ||

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// usualShell is what an interactive submission without a command runs.
+	// usualShell is the default command of an interactive submission.
 	usualShell = "bash"
-	// usualIdleLimit is how long nothing may happen in an interactive experiment that says nothing else.
+	// usualIdleLimit is the default idle timeout of an interactive experiment.
 	usualIdleLimit = fsm.Duration(30 * time.Minute)
-	// minIdleLimit leaves time for a warning that somebody can answer.
+	// minIdleLimit leaves the user time to react to a warning.
 	minIdleLimit = time.Minute
 )
 
@@ -33,7 +33,8 @@ func readIdleLimit(b *block, v *value) error {
 
 func askedIdleLimit(s *fsm.Spec) any { return durationWords(time.Duration(s.IdleLimit)) }
 
-// completeInteractive finds what does not go together with a terminal. The places are those of the values in the cvlab: block.
+// completeInteractive reports options that conflict with a terminal. places holds the positions of
+// the values in the cvlab: block.
 func (m *maker) completeInteractive(places map[string]*yaml.Node) {
 	s := &m.spec
 	if !s.Interactive {

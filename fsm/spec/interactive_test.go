@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// An interactive submission runs a shell unless it names a command, ends when it is idle, and is the same when it is run again or copied.
+// An interactive submission runs a shell unless it names a command, stops when idle, and is
+// unchanged when rerun or copied.
 func TestInteractive(t *testing.T) {
 	for name, c := range map[string]struct {
 		request Request

@@ -11,14 +11,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// kitCheck compares a config with the kit that will read it.
+// kitCheck validates a config against the kit that will read it.
 type kitCheck struct {
 	kit  *Inventory
 	root *value
 	r    *report
 }
 
-// chosen gives the agents that the config names: several, when it sweeps them.
+// chosen returns the agents that the config names. There are several if it sweeps over them.
 func (c kitCheck) chosen() []*value {
 	p := c.root.get("agent")
 	if p == nil || p.val.isNull() {
@@ -27,7 +27,7 @@ func (c kitCheck) chosen() []*value {
 	return choices(p.val)
 }
 
-// choices gives the values that a swept one stands for, or the value itself.
+// choices returns the items of a swept value, or else the value itself.
 func choices(v *value) []*value {
 	if v.isList() {
 		return v.items
@@ -35,7 +35,7 @@ func choices(v *value) []*value {
 	return []*value{v}
 }
 
-// agents says which agents the config names, of those that the kit has, and warns of the others.
+// agents returns the config's agents that the kit has, and warns about the others.
 func (c kitCheck) agents() []string {
 	var known []string
 	for _, v := range c.chosen() {
@@ -51,7 +51,7 @@ func (c kitCheck) agents() []string {
 	return known
 }
 
-// names gives what the kit has of a category.
+// names returns the kit's component names in a category.
 func (c kitCheck) names(category string) []string {
 	if category == "agent" {
 		return slices.Sorted(maps.Keys(c.kit.Agents))
@@ -67,12 +67,13 @@ func (c kitCheck) unknown(v *value, category, name string, has []string) {
 	c.r.warn(at(v.place(), Problem{Key: category, Message: message.New("kit.unknown", "category", category, "name", message.Clip(name, 60)), Hint: hint}))
 }
 
-// check warns of what the kit will refuse: parts that its agent asks for, names that it does not have, files that a run does not see. It
-// says whether curves depend on the config's logger.
+// check warns about errors that the kit will raise: missing components that its agent needs,
+// unknown names, and files that a run cannot see. It reports whether curves depend on the config's
+// logger.
 func (c kitCheck) check() (logger bool) {
 	agents := c.agents()
 	if _, has := c.kit.Agents[usualAgent]; has && len(c.chosen()) == 0 {
-		agents = []string{usualAgent} // what else is missing is said at once
+		agents = []string{usualAgent} // report other missing components in the same pass
 	}
 	logger = len(agents) == 0
 	for _, name := range agents {
@@ -91,7 +92,7 @@ func (c kitCheck) check() (logger bool) {
 	return logger
 }
 
-// missing gives the parts that an agent always asks for and the config does not have.
+// missing returns the components that an agent always needs and the config lacks.
 func (c kitCheck) missing(a Agent) []string {
 	var keys []string
 	for _, key := range a.Needs {
@@ -103,7 +104,7 @@ func (c kitCheck) missing(a Agent) []string {
 	return keys
 }
 
-// get gives the value of a dotted key, nil for none.
+// get returns the value of a dotted key, or nil if there is none.
 func (c kitCheck) get(key string) *value {
 	if p := c.root.get(key); p != nil {
 		return p.val
@@ -125,7 +126,8 @@ func valueOf(p *pair) *value {
 
 var component = pattern(`^\s*([A-Za-z_][A-Za-z0-9_]*)\s*(?:\(|$)`)
 
-// components looks for names that the kit does not have; a value may be one component, several in a pipeline, or a choice of them.
+// components warns about names that the kit lacks. A value may be one component, a pipeline of
+// components, or a list of choices.
 func (c kitCheck) components(key string, v *value) {
 	category, _, _ := strings.Cut(key, ".")
 	has := c.names(category)
@@ -144,7 +146,7 @@ func (c kitCheck) components(key string, v *value) {
 	}
 }
 
-// steps splits a pipeline, "a | b(x=1)", leaving alone what stands in brackets or quotes.
+// steps splits a pipeline such as "a | b(x=1)", ignoring separators in brackets or quotes.
 func steps(text string) []string {
 	var list []string
 	depth, from, quote := 0, 0, byte(0)
@@ -169,7 +171,8 @@ func steps(text string) []string {
 
 var pathLike = pattern(`[\p{L}\p{N}_.~+-]*(?:/[\p{L}\p{N}_.~+-]+)+`)
 
-// files looks for paths that lead to a file of the checkout. A run has a directory of its own, with a link to the kit's data only.
+// files warns about paths to files of the checkout. A run has its own directory, which links only
+// to the kit's data.
 func (c kitCheck) files(v *value, key string) {
 	if v.kind == yaml.ScalarNode && !v.isNull() {
 		for _, word := range pathLike().FindAllString(v.text, -1) {
@@ -190,7 +193,8 @@ func (c kitCheck) files(v *value, key string) {
 	}
 }
 
-// refusedByKit gives the first of the warnings that says that the kit will not even begin; the zero Problem for none.
+// refusedByKit returns the first warning that means the kit will not start, or the zero Problem if
+// there is none.
 func refusedByKit(warnings []Problem) Problem {
 	for _, w := range warnings {
 		if code := w.Message.Code(); code == "kit.missing" || code == "kit.unknown" {

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// An agent's source tells what a config must have; what depends on something is not asked for.
+// An agent's source determines which components a config must have. Conditional components are not
+// required.
 func TestReadAgent(t *testing.T) {
 	got := spec.ReadAgent(`
 """An agent. Write self.create.nothing() as you like."""
@@ -54,7 +55,7 @@ class Mine(Agent):
 	}
 }
 
-// aKit is what a small kit offers.
+// aKit returns the inventory of a small kit.
 func aKit() *spec.Inventory {
 	return &spec.Inventory{
 		Agents: map[string]spec.Agent{
@@ -119,7 +120,7 @@ log_dir: ./checkpoints
 	}
 }
 
-// What is proposed keeps every line that was there and leaves nothing to warn of. Read the diff after -update.
+// A proposal keeps every existing line and causes no warnings. Review the diff after -update.
 func TestFill(t *testing.T) {
 	files, err := filepath.Glob("testdata/fill/*.yaml")
 	if err != nil || len(files) < 3 {

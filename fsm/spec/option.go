@@ -16,34 +16,37 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Request is a submission: the body of POST /api/queue/add, and what "cvlab run" sends. What it says beside its config is stronger than what
-// the config says. To add an option, add a field here, a row to Options, and its meaning, option.KEY, to the catalogue of messages.
+// Request is a submission: the body of POST /api/queue/add, which "cvlab run" sends. Its fields
+// override the config. A new option needs a field here, a row in Options, and a description,
+// option.KEY, in the message catalog.
 type Request struct {
-	// Config is YAML text. Command is run as it is, without a shell. One of them is given.
+	// Config is YAML text. Command is run verbatim, without a shell. One of them must be set.
 	Config  string   `json:"config,omitempty"`
 	Command []string `json:"command,omitempty"`
-	// Key makes a repeat harmless; the header Idempotency-Key says the same.
+	// Key makes the request idempotent. It is equivalent to the Idempotency-Key header.
 	Key string `json:"key,omitempty"`
-	// Ask is for a client that can ask a person; it travels as a header.
+	// Ask is set by a client that can prompt the user. It is sent as a header.
 	Ask string `json:"-"`
-	// Followed says that a person looks on until it ends; it travels as a header, too.
+	// Followed is set if a user watches the run until it ends. It is also sent as a header.
 	Followed bool `json:"-"`
-	// Code is the digest of a snapshot that was shipped.
+	// Code is the digest of a shipped code snapshot.
 	Code string `json:"code,omitempty"`
 
-	// Each option has its name in JSON, in the cvlab: block and, with dashes, as a flag. An empty value lets the config decide.
-	Name          string            `json:"name,omitempty"`
-	Project       string            `json:"project,omitempty"`
-	Priority      string            `json:"priority,omitempty"`
-	Device        string            `json:"device,omitempty"` // "any" is the same as empty
-	GPUs          *int              `json:"gpus,omitempty"`
-	GPUMemory     string            `json:"gpu_memory,omitempty"`
-	Nodes         int               `json:"nodes,omitempty"`
-	Where         map[string]string `json:"where,omitempty"`
-	Set           []string          `json:"set,omitempty"`    // "key=value"
-	Search        []string          `json:"search,omitempty"` // "key=value" below cvlab.search
-	Env           map[string]string `json:"env,omitempty"`
-	Files         map[string]string `json:"files,omitempty"` // {"init.pt": "17/checkpoints/latest.pt"}
+	// Each option has the same name in JSON, in the cvlab: block and, with dashes, as a flag. An
+	// empty value defers to the config.
+	Name      string            `json:"name,omitempty"`
+	Project   string            `json:"project,omitempty"`
+	Priority  string            `json:"priority,omitempty"`
+	Device    string            `json:"device,omitempty"` // "any" is the same as empty
+	GPUs      *int              `json:"gpus,omitempty"`
+	GPUMemory string            `json:"gpu_memory,omitempty"`
+	Nodes     int               `json:"nodes,omitempty"`
+	Where     map[string]string `json:"where,omitempty"`
+	Set       []string          `json:"set,omitempty"`    // "key=value"
+	Search    []string          `json:"search,omitempty"` // "key=value" under cvlab.search
+	Env       map[string]string `json:"env,omitempty"`
+	// {"init.pt": "17/checkpoints/latest.pt"}.
+	Files         map[string]string `json:"files,omitempty"`
 	After         []uint64          `json:"after,omitempty"`
 	AfterAny      []uint64          `json:"after_any,omitempty"`
 	AfterFailure  []uint64          `json:"after_failure,omitempty"`
@@ -63,23 +66,23 @@ type Request struct {
 	NotifyOn      []string          `json:"notify_on,omitempty"`
 }
 
-// Option is something that a submission may ask for.
+// Option describes one submission option.
 type Option struct {
-	// Key is its name in the cvlab: block of a config, in a Request and in the answers of the API.
+	// Key is the option's name in a config's cvlab: block, in a Request and in API responses.
 	Key string
-	// Config is where a config says it, such as cvlab.gpus; "" for what only a request says.
+	// Config is the option's config key, such as cvlab.gpus, or "" if only a request can set it.
 	Config string
-	// Flag is the flag of "cvlab run"; "" for what only a config says.
+	// Flag is the flag of "cvlab run", or "" if only a config can set the option.
 	Flag string
-	// Values says which values it takes.
+	// Values describes the accepted values.
 	Values message.Message
 
-	field int // of Request; -1 for none
+	field int // field index in Request; -1 for none
 	read  func(b *block, v *value) error
-	asked func(s *fsm.Spec) any // what a stored spec has of it, as a config says it
+	asked func(s *fsm.Spec) any // its value in a stored spec, in config form
 }
 
-// Options is the table of all options, in the order in which people read about them.
+// Options returns the table of all options, in documentation order.
 func Options() []Option { return options() }
 
 var options = sync.OnceValue(func() []Option {
@@ -136,7 +139,7 @@ func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spe
 	return o
 }
 
-// stored is an option whose value is a field of the spec.
+// stored returns an option whose value is a field of the spec.
 func stored[T any](key string, field func(*fsm.Spec) *T, read func(v *value) (T, error), values message.Message) Option {
 	return option(key, func(b *block, v *value) error {
 		x, err := read(v)
@@ -147,21 +150,22 @@ func stored[T any](key string, field func(*fsm.Spec) *T, read func(v *value) (T,
 	}, func(s *fsm.Spec) any { return *field(s) }, values)
 }
 
-// number is an option that is a whole number within limits.
+// number returns an option whose value is an integer within limits.
 func number(key string, field func(*fsm.Spec) *int, least, most int) Option {
 	return stored(key, field, func(v *value) (int, error) { return v.whole(least, most) }, message.New("config.hint_whole", "min", least, "max", most))
 }
 
-// elsewhere moves an option out of the cvlab: block, to another key of the config, or to none.
+// elsewhere moves an option out of the cvlab: block, to another config key or to none.
 func elsewhere(config string, o Option) Option {
 	o.Config = config
 	return o
 }
 
-// Meaning says what the option does.
+// Meaning returns the description of the option.
 func (o Option) Meaning() message.Message { return message.New("option." + o.Key) }
 
-// Of gives a pointer to the option's field of a request; nil for what only the text of a config can say.
+// Of returns a pointer to the option's field in a request, or nil if only a config can set the
+// option.
 func (o Option) Of(r *Request) any {
 	if o.field < 0 {
 		return nil
@@ -169,7 +173,8 @@ func (o Option) Of(r *Request) any {
 	return reflect.ValueOf(r).Elem().Field(o.field).Addr().Interface()
 }
 
-// Asked gives what a spec asks for in the way of a cvlab: block, without what is usual. Of env it has only the names: values may be secrets.
+// Asked returns a spec's options in the form of a cvlab: block, omitting defaults. For env it
+// returns only the names, since the values may be secrets.
 func Asked(s *fsm.Spec) []fsm.Param {
 	usual := fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceAuto}, Launcher: usualLauncher(s), OnContactLoss: usualOnContactLoss}
 	all := []fsm.Param{}
@@ -181,14 +186,15 @@ func Asked(s *fsm.Spec) []fsm.Param {
 		if reflect.DeepEqual(x, o.asked(&usual)) {
 			continue
 		}
-		if text, err := json.Marshal(x); err == nil { // texts, numbers, and lists and maps of them never fail
+		// Strings, numbers, and lists and maps of them cannot fail.
+		if text, err := json.Marshal(x); err == nil {
 			all = append(all, fsm.Param{Key: o.Key, Value: text})
 		}
 	}
 	return all
 }
 
-// settings gives all edits of the config that a request asks for.
+// settings returns all config overrides of a request.
 func (r *Request) settings() []string {
 	all := slices.Clone(r.Set)
 	for _, set := range r.Search {
@@ -197,14 +203,15 @@ func (r *Request) settings() []string {
 	return all
 }
 
-// Check says what is wrong with the options of a request by themselves, before its config is read. Its error is an *Error.
+// Check validates a request's options on their own, before its config is parsed. The error is an
+// *Error.
 func (r *Request) Check() error {
 	var found report
 	r.over(&block{}, &found)
 	return found.err()
 }
 
-// over writes the options that a request has over those that are there.
+// over overwrites the options in b with those that the request sets.
 func (r *Request) over(b *block, found *report) {
 	for _, o := range options() {
 		if o.read == nil || o.Flag == "" {
@@ -220,7 +227,7 @@ func (r *Request) over(b *block, found *report) {
 	}
 }
 
-// saidIn gives a field of a request as a config would have it; nil for an empty one.
+// saidIn converts a request field to a config value. It returns nil for an empty field.
 func saidIn(field any) *value {
 	text := func(s string) *value { return &value{kind: yaml.ScalarNode, tag: "!!str", text: s} }
 	switch x := field.(type) {

@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// An option is a field of Request, a row of Options and a text in each language. What is missing is told here.
+// Each option needs a field in Request, a row in Options and a description in each language. This
+// test reports any that is missing.
 func TestEachOptionIsDeclaredOnce(t *testing.T) {
 	en, err := message.Source(message.English)
 	if err != nil {
@@ -38,7 +39,8 @@ func TestEachOptionIsDeclaredOnce(t *testing.T) {
 	}
 }
 
-// What a request says is in the spec and is told again, and stays when the experiment is run again.
+// A request's options are stored in the spec, reported back, and preserved when the experiment is
+// rerun.
 func TestOptionsGoAllTheWay(t *testing.T) {
 	text := `{"command": ["train"], "priority": "high", "gpus": 2, "gpu_memory": "20GiB", "nodes": 3, "where": {"zone": "b"}, "time_limit": "90m", "retries": 4, "preemptible": true,
 		"max_parallel": 5, "after": [6], "after_any": [7], "after_failure": [8], "env": {"SECRET": "x"}, "files": {"init.pt": "9/a.pt"}, "environment": "vision",
@@ -69,10 +71,11 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 		t.Errorf("what was asked for (-said +stored):\n%s", diff)
 	}
 	for _, o := range Options() {
-		if o.Key == searchKey { // search_test.go has it
+		if o.Key == searchKey { // covered by search_test.go
 			continue
 		}
-		if o.Key == "interactive" || o.Key == "idle_limit" { // TestInteractive has them: they do not go together with all others
+		// Covered by TestInteractive; they conflict with some options.
+		if o.Key == "interactive" || o.Key == "idle_limit" {
 			continue
 		}
 		if _, said := want[o.Key]; !said && o.asked != nil && strings.HasPrefix(o.Config, blockKey) {
@@ -91,7 +94,7 @@ func TestOptionsGoAllTheWay(t *testing.T) {
 	}
 }
 
-// A field that is new in fsm.Spec is taken over when an experiment is run again.
+// A new field in fsm.Spec is carried over when an experiment is rerun.
 func TestAgainLosesNothing(t *testing.T) {
 	var old, before, with fsm.Spec
 	v := reflect.ValueOf(&old).Elem()
@@ -112,7 +115,7 @@ func TestAgainLosesNothing(t *testing.T) {
 	}
 }
 
-// A copy asks for the same as the submission: also for what was said beside the config.
+// A copy is equivalent to the submission, including the options that were set outside the config.
 func TestCopyAsksForTheSame(t *testing.T) {
 	for name, r := range map[string]Request{
 		"config":  {Config: "# mine\nlr: [1, 2]\ncvlab: {command: train, retries: 3}\n", Priority: "high", TimeLimit: Duration(3600e9), Device: "box:[0, 1]", Retries: new(0), Where: map[string]string{"zone": "b"}},

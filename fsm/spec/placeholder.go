@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The placeholders of commands, and of the values of environment variables:
+// placeholder matches the placeholders in commands and in the values of environment variables:
 //
 //	{lr}  {{lr}}    the value, as one argument; the second form is cvlab-kit's
 //	{--lr}          the option and its value (--lr 0.1), all items of a list (--layers 500 500),
@@ -19,10 +19,11 @@ import (
 //	{layers...}     the items of a list, as separate arguments
 //	{config.yaml}   the path of the experiment's config file; {config.json} is the same in JSON
 //
-// A dollar before a brace makes it the shell's own ${key}.
+// A dollar sign before the brace leaves ${key} to the shell.
 var placeholder = pattern(`\$?(?:\{\{([A-Za-z_][A-Za-z0-9_.-]*)\}\}|\{(-{0,2}[A-Za-z_][A-Za-z0-9_.-]*)\})`)
 
-// Names of the files with the config of an experiment, below its run directory. The second is there when the command asks for it.
+// Names of an experiment's config files in its run directory. JSONFile exists only if the command
+// refers to it.
 const (
 	ConfigFile = "config.yaml"
 	JSONFile   = "config.json"
@@ -32,11 +33,11 @@ const (
 type asked struct {
 	text string // with its braces
 	key  string
-	// option is {--key}, spread {key...}.
+	// option is set for {--key}, and spread for {key...}.
 	option, spread bool
 }
 
-// placeholders gives what a command and its variables ask for, each once.
+// placeholders returns the distinct placeholders in a command and its variables.
 func placeholders(s *fsm.Spec) []asked {
 	var all []asked
 	for _, word := range slices.Concat([]string{s.Shell}, s.Command, slices.Sorted(maps.Values(s.Env))) {
@@ -56,7 +57,8 @@ func placeholders(s *fsm.Spec) []asked {
 	return all
 }
 
-// find gives the key of the config that a placeholder means. {--batch-size} is batch_size, too, and {--no-amp} is said when amp is false.
+// find returns the config key that a placeholder refers to. {--batch-size} also matches batch_size,
+// and {--no-amp} is emitted if amp is false.
 func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
 	if known[a.key] != nil {
 		return a.key, false, true
@@ -78,7 +80,7 @@ func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
 	return "", false, false
 }
 
-// words gives what a placeholder becomes; false when it stays as it is.
+// words returns the expansion of a placeholder, or false if it is left unexpanded.
 func (a *asked) words(v *value, negated, chosen bool) ([]string, bool) {
 	truth := v.isScalar() && v.pythonKind() == "bool"
 	switch {
@@ -101,7 +103,7 @@ func (a *asked) words(v *value, negated, chosen bool) ([]string, bool) {
 	return []string{v.shown()}, v.isScalar() || chosen
 }
 
-// words gives the items of a list, or the value as the only word.
+// words returns the items of a list, or the value as a single word.
 func (v *value) words() []string {
 	if !v.isList() {
 		return []string{v.shown()}
@@ -113,7 +115,8 @@ func (v *value) words() []string {
 	return out
 }
 
-// fillers gives the words for the placeholders of one experiment, by their text with braces.
+// fillers returns the expansions of one experiment's placeholders, keyed by their text including
+// braces.
 func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) {
 	all := placeholders(s)
 	if s.Config == "" {
@@ -149,7 +152,8 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 
 func (a *asked) isFile() bool { return !a.option && (a.key == ConfigFile || a.key == JSONFile) }
 
-// fill puts words in place of their placeholders; write gives the text for those at an offset of the word.
+// fill expands the placeholders in word. write returns the text for the expansion at a given offset
+// in word.
 func fill(word string, values map[string][]string, write func(words []string, offset int) string) string {
 	if len(values) == 0 {
 		return word
@@ -169,7 +173,8 @@ func fill(word string, values map[string][]string, write func(words []string, of
 	return b.String()
 }
 
-// AsJSON gives the config that one experiment is handed as JSON, for a command that asks for such a file; "" for any other.
+// AsJSON converts the config that is passed to one experiment to JSON if the command refers to the
+// JSON file. Otherwise it returns "".
 func AsJSON(s *fsm.Spec, handed string) (string, error) {
 	if handed == "" || !slices.ContainsFunc(placeholders(s), func(a asked) bool { return a.key == JSONFile && a.isFile() }) {
 		return "", nil
@@ -181,10 +186,12 @@ func AsJSON(s *fsm.Spec, handed string) (string, error) {
 	return string(root.json()) + "\n", nil
 }
 
-// readsConfig finds commands that take their values from a file or the environment, so that nobody knows which.
+// readsConfig matches commands that read their values from a file or the environment, so that the
+// keys they use are unknown.
 var readsConfig = pattern(`config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
 
-// warnPlaceholders tells of placeholders that are one slip away from a key of the config, and of swept keys that make no difference.
+// warnPlaceholders warns about placeholders that look like a misspelled config key, and about swept
+// keys that have no effect.
 func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 	known, names, used := map[string]*value{}, []string(nil), map[string]bool{}
 	flatten(root, "", func(key string, v *value) {
@@ -209,7 +216,7 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 			continue
 		}
 		near := ""
-		if len(names)*len(all) <= 10_000 { // comparing each with each would be slow
+		if len(names)*len(all) <= 10_000 { // comparing all pairs would be slow
 			near = Nearest(a.key, names)
 		}
 		if a.key == "config" && len(names) > 0 {
@@ -236,7 +243,7 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 	}
 }
 
-// flatten visits all values below maps with their dotted keys, in document order.
+// flatten visits all non-map values with their dotted keys, in document order.
 func flatten(v *value, prefix string, visit func(key string, v *value)) {
 	for _, p := range v.pairs {
 		key := prefix + p.key.Value

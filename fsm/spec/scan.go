@@ -2,13 +2,14 @@ package spec
 
 import "strings"
 
-// part is a piece of a text that YAML reads as one thing. Parts of plain text do not reach over the end of a line.
+// part is a span of text that YAML reads as one token. Parts of a plain scalar do not extend past
+// the end of a line.
 type part struct {
 	kind     partKind
 	from, to int
-	// first says that only indentation and dashes stand before it on its line, so that it may be a key.
+	// first is set if only indentation and dashes precede the part on its line, so it may be a key.
 	first bool
-	// flow says that it stands between brackets.
+	// flow is set if the part is inside brackets.
 	flow bool
 }
 
@@ -17,14 +18,14 @@ type partKind int
 const (
 	plainText partKind = iota
 	quotedText
-	curlyText // between typographic quotes, which are none to YAML
-	blockText // a literal (|) or folded (>) text, its header included
+	curlyText // in typographic quotes, which YAML does not recognize
+	blockText // a literal (|) or folded (>) scalar, including its header
 	comment
 )
 
-// scan finds the parts of a text. What is between them are blanks, line ends and YAML's own characters. It goes by the beginnings of
-// lines and tokens alone, so it works on texts that cannot be parsed, and may be wrong on exotic YAML: whoever changes a text by it
-// checks the result.
+// scan splits text into parts, which are separated by blanks, line breaks and YAML indicators. It
+// looks only at the starts of lines and tokens, so it works on unparsable text but may be wrong on
+// exotic YAML. Callers that edit text based on it must check the result.
 func scan(text string) []part {
 	s := scanner{text: text, i: len(text) - len(strings.TrimPrefix(text, byteOrderMark))}
 	for s.i < len(text) {
@@ -37,9 +38,10 @@ type scanner struct {
 	text  string
 	i     int
 	flow  int  // open brackets
-	fresh bool // a key or a value may begin here
+	fresh bool // a key or value may start here
 	first bool
-	// open says that a plain text may go on in the next line, if that is indented further than parent.
+	// open is set if a plain scalar may continue on the next line, provided that line is indented
+	// more than parent.
 	open   bool
 	parent int
 	parts  []part
@@ -47,10 +49,10 @@ type scanner struct {
 
 func isBlank(b byte) bool { return b == ' ' || b == '\t' }
 
-// ends says whether a line ends at an offset.
+// ends reports whether a line ends at an offset.
 func (s *scanner) ends(i int) bool { return i >= len(s.text) || lineEnd(s.text[i:]) > 0 }
 
-// splits says whether what stands at an offset makes an indicator of the character before it.
+// splits reports whether the character at an offset makes the preceding character an indicator.
 func (s *scanner) splits(i int) bool {
 	return s.ends(i) || isBlank(s.text[i]) || s.flow > 0 && strings.IndexByte(",[]{}", s.text[i]) >= 0
 }
@@ -89,7 +91,7 @@ func (s *scanner) line() {
 	}
 }
 
-// rest takes all that is left of the line.
+// rest consumes the remainder of the line.
 func (s *scanner) rest(kind partKind) {
 	from := s.i
 	for !s.ends(s.i) {
@@ -136,7 +138,7 @@ func (s *scanner) token(begin int) {
 	}
 }
 
-// plain takes a text without quotes, as far as it goes on this line.
+// plain consumes an unquoted scalar, up to its end on this line.
 func (s *scanner) plain() {
 	from, end := s.i, s.i
 	for !s.ends(s.i) {
@@ -149,7 +151,7 @@ func (s *scanner) plain() {
 			end = s.i
 		}
 	}
-	if s.i == from { // it stands where YAML has no use for it
+	if s.i == from { // a character that is invalid here in YAML
 		s.i++
 		end = s.i
 	}
@@ -160,7 +162,7 @@ func (s *scanner) plain() {
 	s.fresh, s.open = false, true
 }
 
-// begin is where the line of an offset begins.
+// begin returns the start of the line that contains an offset.
 func (s *scanner) begin(i int) int { return 1 + strings.LastIndexAny(s.text[:i], "\n\r") }
 
 func (s *scanner) quoted(quote byte) {
@@ -173,7 +175,8 @@ func (s *scanner) quoted(quote byte) {
 	s.fresh, s.open = false, false
 }
 
-// curly takes a text between typographic quotes, if it ends on this line and nothing else follows it.
+// curly consumes a string in typographic quotes, if it ends on this line and nothing else follows
+// it.
 func (s *scanner) curly() bool {
 	for _, pair := range []struct{ open, closing string }{{"“„”", "”“"}, {"‘‚’", "’‘"}} {
 		open, rest := firstRune(s.text[s.i:])
@@ -213,7 +216,7 @@ func firstRune(s string) (first, rest string) {
 	return s, ""
 }
 
-// block takes a literal or folded text with its header.
+// block consumes a literal or folded scalar with its header.
 func (s *scanner) block() {
 	from := s.i
 	for !s.ends(s.i) && !isBlank(s.text[s.i]) {

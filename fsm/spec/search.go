@@ -12,13 +12,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// NotChosen stands in the config and the command of a trial for a value that it does not have yet.
+// NotChosen is the placeholder in a trial's config and command for a value that has not been chosen
+// yet.
 const NotChosen = "not-chosen-yet"
 
-// search puts the search of a config into the spec.
+// search stores the config's search in the spec.
 func (m *maker) search(b *block) {
 	if len(m.problems) > 0 {
-		return // a range that could not be read would count as missing
+		return // an unparsable range would count as missing
 	}
 	keys, _, err := b.search.space(m.root, b.whole)
 	if bad, ok := asProblems(err); ok {
@@ -35,13 +36,14 @@ func (m *maker) search(b *block) {
 		}
 	}
 	if m.spec.MaxParallel == 0 && s.Method == fsm.SearchTPE {
-		m.spec.MaxParallel = max(2, (s.Trials+3)/4) // trials that all start at once learn nothing from each other
+		// Trials that all start together cannot learn from each other.
+		m.spec.MaxParallel = max(2, (s.Trials+3)/4)
 	}
 	m.spec.Search, m.lists = &s, true
 	m.warnRanges(b.search)
 }
 
-// warnRanges tells of ranges that probably do not do what was meant.
+// warnRanges warns about ranges that probably do not do what the user intended.
 func (m *maker) warnRanges(b *searchBlock) {
 	var names []string
 	flatten(m.root, "", func(key string, _ *value) { names = append(names, key) })
@@ -61,7 +63,8 @@ func (m *maker) warnRanges(b *searchBlock) {
 	}
 }
 
-// space gives all that a search chooses from: its ranges, then the lists of the config, which a grid would sweep. Lists of one value are apart.
+// space returns the search space: the explicit ranges, followed by the config's lists, which a grid
+// would sweep. Lists with a single value are returned separately.
 func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []axis, err error) {
 	keys = slices.Clone(b.keys)
 	w := gridWalk{seen: map[string]bool{}}
@@ -91,7 +94,8 @@ func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []
 	return keys, single, nil
 }
 
-// unusable says why a key cannot be searched beside those before it. A named one comes from cvlab.search, not from a list in the config.
+// unusable returns the reason why a key cannot be searched together with the preceding keys. named
+// is set if the key comes from cvlab.search rather than from a list in the config.
 func (k *searched) unusable(root *value, before []searched, named bool) message.Message {
 	for _, o := range before {
 		if strings.HasPrefix(k.Key+".", o.Key+".") || strings.HasPrefix(o.Key, k.Key+".") {
@@ -112,7 +116,8 @@ func (k *searched) unusable(root *value, before []searched, named bool) message.
 	return message.Message{}
 }
 
-// chosenTrial reads the config of a search again and gives its data with the values of one trial. Keys that the config lacks are added.
+// chosenTrial reparses a search's config and returns its data with one trial's values. Keys that
+// the config lacks are added.
 func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 	point := s.Search.Point(ordinal)
 	if ordinal < 0 || ordinal >= s.Search.Trials || point != nil && !s.Search.Has(point) {
@@ -156,7 +161,7 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 	return r, nil
 }
 
-// loadSearch reads the renderer's text, after it has added the searched keys that the text lacks.
+// loadSearch parses the renderer's text, after adding any searched keys that it lacks.
 func (r *renderer) loadSearch() (*block, error) {
 	for added := false; ; added = true {
 		var err error
@@ -182,7 +187,8 @@ func (r *renderer) loadSearch() (*block, error) {
 	}
 }
 
-// withEnds gives the first trial of a search the first value of each range, and the last trial the last, so that both can be tried out.
+// withEnds assigns the first value of each range to a search's first trial, and the last value to
+// its last trial, so that both can be checked.
 func withEnds(s fsm.Spec) fsm.Spec {
 	if s.Search == nil {
 		return s
@@ -209,7 +215,8 @@ func searchedKeys(s *fsm.Spec) []string {
 	return keys
 }
 
-// askedSearch gives the settings of a search. Its ranges are left to the config, where secrets are hidden.
+// askedSearch returns the settings of a search. Its ranges are left to the config, where secrets
+// are hidden.
 func askedSearch(s *fsm.Spec) any {
 	if s.Search == nil {
 		return nil
@@ -223,7 +230,7 @@ func askedSearch(s *fsm.Spec) any {
 	}{s.Search.Trials, s.Search.Method, s.Search.Seed, s.Search.Metric, s.Search.Stop}
 }
 
-// HiddenSearch gives a search, which may be nil, with its choices as everybody may see them.
+// HiddenSearch returns a search with the secrets in its choices hidden. s may be nil.
 func HiddenSearch(s *fsm.Search) *fsm.Search {
 	if s == nil {
 		return nil

@@ -167,7 +167,8 @@ func TestSecretChoicesAreHidden(t *testing.T) {
 	}
 }
 
-// Whatever the numbers, a trial's config has exactly the value that the state has, as a number of the right type.
+// For any numbers, a trial's config has exactly the value in the state, as a number of the right
+// type.
 func TestNumbersReachTheConfig(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		low := rapid.Float64Range(-1e14, 1e14).Draw(t, "min")
@@ -186,7 +187,8 @@ func TestNumbersReachTheConfig(t *testing.T) {
 	})
 }
 
-// FuzzSearch says: a search is refused with a problem, or the state takes it, and its trials can be handed on and run again by themselves.
+// FuzzSearch checks that a search is either rejected with a problem, or accepted by the state with
+// trials that can be rendered and rerun individually.
 func FuzzSearch(f *testing.F) {
 	f.Add(searchConfig)
 	f.Add("a: [1, 2]\nb: [[1, 2]]\ncvlab: {search: {}}")

@@ -24,23 +24,23 @@ const (
 	maxRanges = 100
 )
 
-// searchBlock is what cvlab.search says.
+// searchBlock is the parsed cvlab.search.
 type searchBlock struct {
 	pair *pair
-	// settings has all but the ranges, to which the lists of the config are added later.
+	// settings holds everything but the ranges, to which the config's lists are added later.
 	settings fsm.Search
 	keys     []searched
 }
 
-// searched is one key of the config with its range.
+// searched is one config key with its range.
 type searched struct {
 	fsm.Range
-	// said is where the range stands in the text, and choices are its values there.
+	// said is the range's location in the text, and choices holds its values there.
 	said    *pair
 	choices []*value
 }
 
-// ranges says whether a search, which may be nil, has a range for a key.
+// ranges reports whether a search has a range for key. b may be nil.
 func (b *searchBlock) ranges(key string) bool {
 	return b != nil && slices.ContainsFunc(b.keys, func(k searched) bool { return k.Key == key })
 }
@@ -52,7 +52,7 @@ type field struct {
 	hint message.Message
 }
 
-// into makes the reader of a field that is stored as it is read.
+// into returns a field reader that stores the parsed value in to.
 func into[T any](to *T, read func(v *value) (T, error)) func(*pair) error {
 	return func(p *pair) (err error) {
 		*to, err = read(p.val)
@@ -64,7 +64,8 @@ func wholeFrom(least, most int) func(v *value) (int, error) {
 	return func(v *value) (int, error) { return v.whole(least, most) }
 }
 
-// readFields reads a map with fixed keys, and says whether nothing was wrong. other has the hints for keys that other tools use.
+// readFields parses a map with fixed keys and reports whether it is valid. other holds hints for
+// keys that other tools use.
 func readFields(m *value, path string, fields []field, other map[string]message.Message, r *report) bool {
 	var names []string
 	for _, f := range fields {
@@ -93,7 +94,7 @@ func readFields(m *value, path string, fields []field, other map[string]message.
 	return fine
 }
 
-// readSearch reads cvlab.search; all that is wrong with it goes into the report.
+// readSearch parses cvlab.search and adds all its problems to r.
 func readSearch(p *pair, r *report) *searchBlock {
 	b := &searchBlock{pair: p, settings: fsm.Search{Trials: usualTrials}}
 	if !p.val.isMap() {
@@ -131,7 +132,7 @@ func readSearch(p *pair, r *report) *searchBlock {
 	return b
 }
 
-// complete fills in what follows from the settings, and finds those that do not go together.
+// complete fills in derived settings and reports conflicting ones.
 func (b *searchBlock) complete(r *report) {
 	s := &b.settings
 	wrong := func(key string, what, hint message.Message) {
@@ -160,7 +161,8 @@ func readMetric(v *value) (string, error) {
 	return readName(v)
 }
 
-// readRanges reads a map of ranges. A map in it that has another map or a list, and neither min nor max, is a level of the config's nesting.
+// readRanges parses a map of ranges. A nested map that contains another map or a list, and neither
+// min nor max, is treated as a nesting level of the config.
 func (b *searchBlock) readRanges(m *value, prefix string, r *report) error {
 	if !m.isMap() {
 		return message.Err("config.not_map", "value", quoted(m))
@@ -203,7 +205,8 @@ func (k *searched) offer(choices []*value) {
 	}
 }
 
-// readNumbers reads {min: 1, max: 9}, and says whether it is right. As in W&B, ends that are written without a dot ask for whole numbers.
+// readNumbers parses {min: 1, max: 9} and reports whether it is valid. As in W&B, endpoints written
+// without a dot select integers.
 func (k *searched) readNumbers(r *report) bool {
 	m, path, hint := k.said.val, rangesPath+"."+k.Key, message.New("search.hint_range")
 	said := func(key string) bool { return m.get(key) != nil && !m.get(key).val.isNull() }
@@ -245,7 +248,8 @@ func (k *searched) readNumbers(r *report) bool {
 	return true
 }
 
-// readNumber reads the end of a range. 1e-4 is a number here, also in quotes, whatever YAML makes of it.
+// readNumber parses an endpoint of a range. 1e-4 is a number here, even in quotes, regardless of
+// how YAML types it.
 func readNumber(v *value) (float64, error) {
 	x, err := strconv.ParseFloat(strings.ReplaceAll(v.text, "_", ""), 64)
 	if !v.isScalar() || err != nil || !(math.Abs(x) <= fsm.MaxRangeNumber) {

@@ -11,14 +11,16 @@ import (
 
 var errorLine = pattern(`^(?:yaml: )?(?:line (\d+): )?(.*)$`)
 
-// syntaxError gives the line that an error of the YAML library names, 0 for none, and what it says of it.
+// syntaxError returns the line number of a YAML library error, or 0 if it has none, and its
+// message.
 func syntaxError(err error) (line int, what string) {
 	m := errorLine().FindStringSubmatch(strings.ReplaceAll(err.Error(), "\n", " "))
 	line, _ = strconv.Atoi(m[1])
 	return line, m[2]
 }
 
-// syntaxMessage gives the library's words a code, for all mistakes that people are likely to make. What is not known stays as it is.
+// syntaxMessage maps the library's messages for all common mistakes to message codes. An unknown
+// message is passed through unchanged.
 func syntaxMessage(what string) message.Message {
 	if anchor, found := strings.CutPrefix(what, "unknown anchor '"); found {
 		return message.New("config.yaml_unknown_anchor", "anchor", message.Clip(strings.TrimSuffix(anchor, "' referenced"), 60))
@@ -51,11 +53,12 @@ func syntaxMessage(what string) message.Message {
 	return message.New(code)
 }
 
-// searchText is the length up to which the line of an error is searched by parsing parts of the text again: the library
-// often names the line where the block begins, which may be hundreds of lines above the mistake.
+// searchText is the maximum text length for which an error's line is located by reparsing parts of
+// the text. The library often reports the line where the block starts, which may be hundreds of
+// lines above the mistake.
 const searchText = 64 << 10
 
-// explain says what is wrong with a text that is not YAML, where, and what to do about it.
+// explain describes a YAML syntax error, its location and how to fix it.
 func explain(text string, err error) Problem {
 	line, what := syntaxError(err)
 	p := Problem{Line: line, Message: message.New("config.invalid_yaml", "error", syntaxMessage(what))}
@@ -75,8 +78,8 @@ func explain(text string, err error) Problem {
 	return p
 }
 
-// searchLine finds the first line up to which the text fails in the same way. The parser reads forwards, so once it fails
-// it fails for every longer text too, and halving finds the border.
+// searchLine returns the first line up to which the text fails with the same error. The parser
+// reads forward, so every longer prefix fails too, and bisection finds the boundary.
 func searchLine(lines []string, what string) int {
 	good, bad := 0, len(lines)
 	for bad-good > 1 {
@@ -96,7 +99,8 @@ var (
 	tightColon  = pattern(`^[ -]*([A-Za-z_][A-Za-z0-9_.-]*):[^ /]`)
 )
 
-// adviseLine gives the column of the likely mistake in a line, 0 when there is none, and what to do about it.
+// adviseLine returns the column of the likely mistake in a line, or 0 if there is none, and a hint
+// on how to fix it.
 func adviseLine(line, what string) (column int, hint message.Message) {
 	indent := len(line) - len(strings.TrimLeft(line, " \t"))
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// What the YAML library says of usual mistakes is known by a code, so that it can be read in each language.
+// The YAML library's messages for common mistakes map to codes, so that they can be translated.
 func TestUsualMistakesHaveCodes(t *testing.T) {
 	for text, code := range map[string]string{
 		"a: - 1":                  "config.yaml_item_not_allowed",

@@ -8,9 +8,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// tidied gives a text as its writer sees it: characters that look like YAML's own, which web pages, chat programs and editors leave, stand
-// there as YAML's own. Nothing else changes, least of all what is between quotes. The notes say what was read as what; a text that
-// needs none of it comes back as it is.
+// tidied returns text as its author sees it: look-alike characters from web pages, chat programs
+// and editors are replaced with the YAML characters that they resemble. Nothing else changes, in
+// particular nothing inside quotes. The notes describe the replacements. Text that needs none is
+// returned unchanged.
 func tidied(text string) (string, []Problem) {
 	odd, lost := strings.ContainsFunc(text, isOdd), strings.IndexRune(text, utf8.RuneError)
 	if !odd && lost < 0 && !strings.Contains(text, "\t") && !strings.Contains(text, "```") || checkText(text) != nil {
@@ -27,7 +28,7 @@ func tidied(text string) (string, []Problem) {
 	if broken != nil {
 		out = t.withoutFences(out)
 	}
-	if odd { // twice, so that what only became YAML by the first change is seen for what it is
+	if odd { // twice, to handle text that only the first pass made valid YAML
 		out = t.withoutOdd(t.withoutOdd(out))
 	}
 	if broken != nil {
@@ -39,7 +40,7 @@ func tidied(text string) (string, []Problem) {
 	return out, t.notes
 }
 
-// tidier remembers the first place of each kind of change.
+// tidier records the first location of each kind of change.
 type tidier struct {
 	notes []Problem
 }
@@ -53,7 +54,8 @@ func (t *tidier) note(text string, offset int, what message.Message) {
 	t.notes = append(t.notes, placed(text, offset, Problem{Message: what}))
 }
 
-// isSpace finds blanks that are none to YAML, isInvisible what has no width at all.
+// isSpace matches spaces that YAML does not treat as whitespace. isInvisible matches zero-width
+// characters.
 func isSpace(r rune) bool { return r > 0x85 && unicode.Is(unicode.Zs, r) }
 
 func isInvisible(r rune) bool {
@@ -72,10 +74,11 @@ func isOdd(r rune) bool {
 	return r > 0x7f && (isSpace(r) || isInvisible(r) || isFullWidth(r) || isCurly(r) || r == '−')
 }
 
-// oddKey is a key that is followed by something like a colon, or by a colon and something like a blank.
+// oddKey matches a key followed by a colon look-alike, or by a colon and a space look-alike.
 var oddKey = pattern(`^([A-Za-z_][A-Za-z0-9_.-]*)[\s\p{Zs}\x{200b}-\x{200f}\x{2060}\x{feff}]*(?:：|:[\p{Zs}\x{200b}-\x{200f}\x{2060}\x{feff}])`)
 
-// withoutOdd writes what stands outside of quotes with YAML's own characters, where those were meant.
+// withoutOdd replaces look-alike characters outside quotes with YAML's own, where those were
+// intended.
 func (t *tidier) withoutOdd(text string) string {
 	var edits []edit
 	for _, p := range scan(text) {
@@ -106,7 +109,7 @@ func (t *tidier) plain(text string, p part, was string) string {
 		if m := oddKey().FindStringSubmatchIndex(was); m != nil {
 			t.noteFirst(text, p.from+m[3], was[m[3]:m[1]])
 			value := strings.TrimLeftFunc(was[m[1]:], func(r rune) bool { return isSpace(r) || isInvisible(r) || r == ' ' })
-			return was[:m[3]] + ": " + value // the value is seen the second time
+			return was[:m[3]] + ": " + value // the second pass handles the value
 		}
 	}
 	edge := func(r rune) bool { return isSpace(r) || isInvisible(r) || r == ' ' }
@@ -119,7 +122,7 @@ func (t *tidier) plain(text string, p part, was string) string {
 		t.noteFirst(text, p.from+strings.Index(was, lost), lost)
 	}
 	if with == "" || !strings.ContainsFunc(with, isOdd) || strings.ContainsFunc(with, func(r rune) bool { return r > 0x7e && !isOdd(r) }) {
-		return with // people's own language: these characters may belong there
+		return with // non-ASCII text, where these characters may be intended
 	}
 	if folded := fold(with); folded != with {
 		t.noteFirst(text, p.from+strings.IndexFunc(was, isOdd), with)
@@ -128,7 +131,7 @@ func (t *tidier) plain(text string, p part, was string) string {
 	return with
 }
 
-// noteFirst tells of the first odd character of a piece of text.
+// noteFirst adds a note for the first odd character in piece.
 func (t *tidier) noteFirst(text string, offset int, piece string) {
 	i := strings.IndexFunc(piece, isOdd)
 	if i < 0 {
@@ -149,8 +152,8 @@ func (t *tidier) noteFirst(text string, offset int, piece string) {
 
 var call = pattern(`^[A-Za-z_][A-Za-z0-9_.]*\s*\(`)
 
-// fold writes a text that is ASCII but for odd characters with the characters they stand for. Typographic quotes only count in a call:
-// in a sentence they are what they are.
+// fold replaces the odd characters in otherwise ASCII text with their ASCII equivalents.
+// Typographic quotes are replaced only in a call, since they are legitimate in prose.
 func fold(s string) string {
 	plain := strings.Map(func(r rune) rune {
 		switch {
@@ -171,7 +174,7 @@ func fold(s string) string {
 	return plain
 }
 
-// straightQuotes puts a text between typographic quotes into those of YAML.
+// straightQuotes replaces the typographic quotes around a string with YAML quotes.
 func straightQuotes(s string) string {
 	open, rest := firstRune(s)
 	inner := strings.TrimRightFunc(rest, isCurly)
@@ -186,7 +189,7 @@ func straightQuotes(s string) string {
 
 var fence = pattern("^[ \t]*```")
 
-// withoutFences makes comments of all that is not between code fences, so that lines keep their numbers.
+// withoutFences comments out everything outside code fences, which preserves line numbers.
 func (t *tidier) withoutFences(text string) string {
 	if !strings.Contains(text, "```") {
 		return text
@@ -216,7 +219,8 @@ func (t *tidier) withoutFences(text string) string {
 
 var leadingTabs = pattern(`(?m)^ *\t[ \t]*`)
 
-// withoutTabIndents indents by spaces what is indented by tabs, if the data are the same however wide a tab is taken to be.
+// withoutTabIndents converts tab indentation to spaces, if the data is the same regardless of the
+// tab width.
 func (t *tidier) withoutTabIndents(text string) string {
 	if !strings.Contains(text, "\t") {
 		return text
@@ -252,8 +256,8 @@ func expandTabs(s string, width int) string {
 	return strings.Repeat(" ", n)
 }
 
-// withoutTabs puts a blank in place of each tab that PyYAML refuses though our library reads it: those outside of quotes, comments and
-// block texts.
+// withoutTabs replaces with a space each tab that PyYAML rejects but our library accepts: those
+// outside quotes, comments and block scalars.
 func withoutTabs(text string) string {
 	if !strings.Contains(text, "\t") {
 		return text
@@ -289,7 +293,7 @@ func withoutTabs(text string) string {
 	return out
 }
 
-// blanked copies data with blanks in place of the tabs inside of plain texts.
+// blanked returns a copy of v with the tabs in plain scalars replaced by spaces.
 func blanked(v *value) *value {
 	out := *v
 	if v.plain {

@@ -10,8 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// TestTextsAsPeopleSaveThem gives configs as editors, web pages and chat programs leave them: what is handed on is what their writer
-// sees, and a note says what was read as what, and where.
+// TestTextsAsPeopleSaveThem uses configs as editors, web pages and chat programs leave them. The
+// run gets the text that the author sees, and a note reports each replacement and its location.
 func TestTextsAsPeopleSaveThem(t *testing.T) {
 	for _, c := range []struct{ name, text, want, note string }{
 		{"tab before a comment", "epochs: 3\t# three\nlr:\t0.1\t\n", "epochs: 3 # three\nlr: 0.1 \n", ""},
@@ -62,14 +62,15 @@ func TestTextsAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestTabsAreRefusedWhereTheirWidthMatters says: nobody guesses what belongs to what.
+// TestTabsAreRefusedWhereTheirWidthMatters checks that ambiguous nesting is never guessed.
 func TestTabsAreRefusedWhereTheirWidthMatters(t *testing.T) {
 	if made, err := parse("a:\n    b: 1\n\tc: 2\n", spec.Request{}); err == nil {
 		t.Errorf("read as %q", made.Spec.Config)
 	}
 }
 
-// TestQuotesKeepTheirText says: whatever stands between quotes, or in a block text, is handed on as it is.
+// TestQuotesKeepTheirText checks that text in quotes or in a block scalar is passed through
+// unchanged.
 func TestQuotesKeepTheirText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := rapid.StringOfN(rapid.RuneFrom([]rune("ab :,#\t'\"“”：，\u00a0\u200b[]{}`-값")), 1, 12, -1).Draw(t, "value")
@@ -88,7 +89,7 @@ func TestQuotesKeepTheirText(t *testing.T) {
 	})
 }
 
-// commandOf gives a spec with other words for its command.
+// commandOf returns a spec with its command replaced by words.
 func commandOf(made *spec.Result, words ...string) *fsm.Spec {
 	s := made.Spec
 	s.Shell, s.Command = "", words

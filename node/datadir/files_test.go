@@ -38,7 +38,7 @@ func TestDataDirectoryHasOneNode(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Lock(dir) // node.json of a node that was killed is no reason
+	again, err := Lock(dir) // a killed node's node.json does not block the lock
 	if err != nil {
 		t.Fatal(err)
 	}

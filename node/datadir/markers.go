@@ -13,8 +13,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// WasRemoved says whether the node of a data directory, by its ID, has learned that it was removed. With another key it is
-// another node.
+// WasRemoved reports whether the node with the given ID in dataDir has learned that it was removed.
+// A node with a different key is a different node.
 func WasRemoved(dataDir, id string) bool {
 	text, err := os.ReadFile(removedFile(dataDir))
 	return err == nil && strings.TrimSpace(string(text)) == id
@@ -22,8 +22,9 @@ func WasRemoved(dataDir, id string) bool {
 
 func removedFile(dataDir string) string { return filepath.Join(dataDir, "removed") }
 
-// The note of a node that leaves, DATA/leaving, holds the cluster's ID, and once the node is out the word "gone" before
-// it: from then on the rest is done at the next start, should this process end in the midst of it.
+// noteFile returns the path of DATA/leaving, the marker of a leaving node. It holds the cluster's
+// ID, prefixed with "gone" once the node is out of the cluster. From then on, an interrupted
+// cleanup is completed at the next start.
 func noteFile(dataDir string) string { return filepath.Join(dataDir, "leaving") }
 
 const gone = "gone "
@@ -50,8 +51,9 @@ func DropLeaving(dataDir string) error {
 	return nil
 }
 
-// Forget makes the data directory one of a machine in no cluster. What experiments have written is kept in a directory of
-// its own, which it names: the next cluster counts from 1 again, and must not find results under its numbers.
+// Forget resets the data directory to that of a machine in no cluster. It moves the experiments'
+// files to a separate directory and returns its path: the next cluster numbers experiments from 1
+// again, and must not find old results under its IDs.
 func Forget(dataDir string) (kept string, err error) {
 	note, _ := ReadLeaving(dataDir)
 	id := strings.TrimPrefix(note, gone)
@@ -72,13 +74,14 @@ func Forget(dataDir string) (kept string, err error) {
 			return "", fmt.Errorf("forget the cluster: %w", err)
 		}
 	}
-	if err := atomicfile.SyncDir(dataDir); err != nil { // the note must outlast the files
+	if err := atomicfile.SyncDir(dataDir); err != nil { // the marker must outlast the files
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	return kept, DropLeaving(dataDir)
 }
 
-// FinishLeaving ends what a node began that was out of its cluster and then ended before its time.
+// FinishLeaving completes the cleanup of a node that left its cluster but exited before it had
+// finished.
 func FinishLeaving(dataDir string) error {
 	if note, there := ReadLeaving(dataDir); !there || !strings.HasPrefix(note, gone) {
 		return nil
@@ -87,7 +90,8 @@ func FinishLeaving(dataDir string) error {
 	return err
 }
 
-// NoteJoin leaves in DATA/join.error why the last join failed, for whoever told the running node to join.
+// NoteJoin records in DATA/join.error why the last join failed, for the caller that asked the
+// running node to join.
 func NoteJoin(dataDir string, why error) error {
 	path := filepath.Join(dataDir, "join.error")
 	if why == nil {
@@ -99,7 +103,8 @@ func NoteJoin(dataDir string, why error) error {
 	return atomicfile.Write(path, []byte(why.Error()+"\n"), 0o600)
 }
 
-// ReadJoinError gives why the last join that a running node was told to do has failed, "" if it has not.
+// ReadJoinError returns the error of the last join requested of a running node, or "" if it did not
+// fail.
 func ReadJoinError(dataDir string) string {
 	text, err := os.ReadFile(filepath.Join(dataDir, "join.error"))
 	if err != nil {

@@ -17,8 +17,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// A node that leaves is a member with all its files, or has none of the cluster's and keeps its
-// results.
+// After a power loss, a leaving node is either a member with all its files, or has none of the
+// cluster's files but retains its results.
 func TestPowerLossWhileLeaving(t *testing.T) {
 	disk := powerloss.New(t)
 	fixture.WriteFiles(t, disk.Dir, map[string]string{"cluster.json": "", KeyFile: "", "raft/raft.db": "", "runs/1/result": ""})

@@ -13,8 +13,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Missing returns why a node must not start on dataDir yet, or the zero message if it may. mount
-// is the expected mount point, if one is configured; an empty fstab means /etc/fstab.
+// Missing returns why a node must not start on dataDir yet, or the zero message if it may. mount is
+// the expected mount point, if one is configured; an empty fstab means /etc/fstab.
 func Missing(dataDir, mount, fstab string) (message.Message, error) {
 	dir, err := resolve(dataDir)
 	if err != nil {
@@ -46,14 +46,14 @@ func Missing(dataDir, mount, fstab string) (message.Message, error) {
 	return message.Message{}, nil
 }
 
-// Begun says whether a node has run on a data directory, or was installed to. The lock's file is made first and stays, whatever else a node
-// forgets.
+// Begun reports whether a node has run on a data directory or was installed to use it. The lock
+// file is created first and remains even when the node deletes its other state.
 func Begun(dataDir string) bool {
 	_, err := os.Stat(filepath.Join(dataDir, "lock"))
 	return err == nil
 }
 
-// MountOf gives the mount point of the file system that a data directory lies on, or will lie on.
+// MountOf returns the mount point of the file system that holds, or will hold, a data directory.
 func MountOf(dataDir string) (string, error) {
 	dir, err := resolve(dataDir)
 	if err != nil {
@@ -66,7 +66,7 @@ func MountOf(dataDir string) (string, error) {
 	return cmp.Or(above(dir, mounted), "/"), nil
 }
 
-// resolve follows links as far as the path exists.
+// resolve resolves symbolic links in the part of the path that exists.
 func resolve(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -83,7 +83,7 @@ func resolve(path string) (string, error) {
 	}
 }
 
-// above gives the longest of some directories that a path lies in, "" for none.
+// above returns the longest of dirs that contains path, or "" if none does.
 func above(path string, dirs map[string]bool) string {
 	for ; ; path = filepath.Dir(path) {
 		if dirs[path] {
@@ -101,7 +101,7 @@ func mountPoints() (map[string]bool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the mount point of the data directory: %w", err)
 	}
-	points := map[string]bool{"/": true} // of which a changed root does not tell
+	points := map[string]bool{"/": true} // not listed in a chroot
 	for line := range strings.Lines(string(table)) {
 		if f := strings.Fields(line); len(f) > 4 {
 			points[unescapeMount(f[4])] = true
@@ -110,7 +110,7 @@ func mountPoints() (map[string]bool, error) {
 	return points, nil
 }
 
-// listed reads the mount points of /etc/fstab.
+// listed returns the mount points in the contents of /etc/fstab.
 func listed(table string) map[string]bool {
 	points := map[string]bool{}
 	for line := range strings.Lines(table) {
@@ -121,12 +121,13 @@ func listed(table string) map[string]bool {
 	return points
 }
 
-// unescapeMount undoes what both tables do to white space and backslashes.
+// unescapeMount decodes the escapes that mountinfo and fstab use for white space and backslashes.
 func unescapeMount(path string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(path)
 }
 
-// Begin makes a data directory for an account, in which a service may found a cluster.
+// Begin creates a data directory, owned by the given account, in which a service may found a
+// cluster.
 func Begin(dataDir string, uid, gid int) error {
 	if err := atomicfile.MkdirAll(dataDir, 0o700); err != nil {
 		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)

@@ -13,11 +13,13 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// sharedDir is what every account of the machine may read of the data directory: the data sets that runs download.
+// sharedDir is the part of the data directory that every local account may read. It holds the
+// datasets that runs download.
 const sharedDir = "data"
 
-// openMode is the mode that an entry of the data directory has where experiments run under people's accounts: they pass to what is theirs, and all runs
-// read what Python finds first. The worker has closed the rest before.
+// openMode returns the mode of a data directory entry when experiments run under users' accounts.
+// Users can traverse to their own files, and all runs can read the directory that Python searches
+// first. The worker has already restricted everything else.
 func openMode(entry string) fs.FileMode {
 	switch entry {
 	case worker.RunsDir, worker.PeopleDir:
@@ -28,20 +30,21 @@ func openMode(entry string) fs.FileMode {
 	return 0
 }
 
-// Share lets other accounts pass through the data directory to what is shared. All the rest is closed to them first, entry by entry, since
-// until now the directory itself has kept them out. An account that may already list the directory was let in by its owner, and sees what it saw.
+// Share lets other accounts traverse the data directory to the shared directory. It first restricts
+// every other entry, because until then only the data directory's own mode protected them. An
+// account that can already list the directory was granted access by its owner and retains it.
 func Share(dataDir string) error {
 	info, err := os.Stat(dataDir)
 	if err != nil {
 		return fmt.Errorf("share datasets: %w", err)
 	}
-	var others fs.FileMode // the bits of those whom the directory has kept out
+	var others fs.FileMode // mode bits of the classes that had no access
 	for _, class := range []fs.FileMode{0o070, 0o007} {
 		if info.Mode()&class&0o444 == 0 {
 			others |= class
 		}
 	}
-	// The first run would make this one for everybody.
+	// Otherwise the first run would create this directory world-readable.
 	if err := os.Mkdir(filepath.Join(dataDir, "runs"), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("share datasets: %w", err)
 	}
@@ -53,7 +56,8 @@ func Share(dataDir string) error {
 		return fmt.Errorf("share datasets: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() == sharedDir || e.Type()&fs.ModeSymlink != 0 { // a link opens nothing: where it leads has a way of its own
+		// A symlink grants nothing; its target has its own mode.
+		if e.Name() == sharedDir || e.Type()&fs.ModeSymlink != 0 {
 			continue
 		}
 		about, err := e.Info()
@@ -72,8 +76,8 @@ func Share(dataDir string) error {
 	return nil
 }
 
-// makeShared makes a directory in which all may read what is written, whatever the umask of who writes. One that is there stays as it is: its
-// owner may have closed it.
+// makeShared creates a directory whose contents are world-readable regardless of the writer's
+// umask. An existing directory is left unchanged, because its owner may have restricted it.
 func makeShared(dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		if errors.Is(err, fs.ErrExist) {
@@ -84,18 +88,19 @@ func makeShared(dir string) error {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return err
 	}
-	// The default ACL takes the place of the umask for all that is made below. Not every file system has it.
+	// The default ACL replaces the umask for everything created below the directory. Not every file
+	// system supports it.
 	_ = unix.Setxattr(dir, "system.posix_acl_default", readableACL(), 0)
 	return nil
 }
 
-// readableACL is u::rwx,g::rx,o::rx as the kernel takes it (linux/posix_acl_xattr.h).
+// readableACL returns u::rwx,g::rx,o::rx in the kernel's encoding (linux/posix_acl_xattr.h).
 func readableACL() []byte {
-	acl := binary.LittleEndian.AppendUint32(nil, 2) // the version
+	acl := binary.LittleEndian.AppendUint32(nil, 2) // format version
 	for _, entry := range [][2]uint16{{0x01, 7}, {0x04, 5}, {0x20, 5}} {
 		acl = binary.LittleEndian.AppendUint16(acl, entry[0])
 		acl = binary.LittleEndian.AppendUint16(acl, entry[1])
-		acl = binary.LittleEndian.AppendUint32(acl, 0xffffffff) // of nobody by name
+		acl = binary.LittleEndian.AppendUint32(acl, 0xffffffff) // no user or group ID
 	}
 	return acl
 }

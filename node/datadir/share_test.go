@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
-// before lays out a data directory as earlier versions left it: only its own mode kept others out.
+// before creates a data directory as earlier versions left it, protected only by its own mode.
 func before(t *testing.T, mode fs.FileMode) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "cvlab")
@@ -65,7 +65,8 @@ func modes(t *testing.T, dir string) string {
 	return said
 }
 
-// Who was kept out gets to the data sets and to nothing else; who was let in sees what it saw. A second start changes nothing.
+// Accounts that had no access can reach the datasets and nothing else. Accounts that had access
+// retain it. A second start changes nothing.
 func TestOnlyDataSetsAreOpened(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -90,11 +91,13 @@ func TestOnlyDataSetsAreOpened(t *testing.T) {
 	}
 }
 
-// The same, as another account of this machine finds it. The link leads to where it could go anyway.
+// The same check, made from another local account. The symlink points to a location that the
+// account could reach anyway.
 func TestAnotherAccountReadsOnlyDataSets(t *testing.T) {
 	needs.Root(t)
 	dir := before(t, 0o700)
-	if err := os.Chmod(filepath.Dir(filepath.Dir(dir)), 0o755); err != nil { // the test's own directory is closed, too
+	// The test's directory is private too.
+	if err := os.Chmod(filepath.Dir(filepath.Dir(dir)), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := Share(dir); err != nil {
@@ -118,7 +121,7 @@ func TestAnotherAccountReadsOnlyDataSets(t *testing.T) {
 	}
 }
 
-// A data set is for all, also when whoever started the node keeps its files to itself.
+// Datasets are world-readable even if the node was started with a restrictive umask.
 func TestDataSetsAreReadableWhateverTheUmask(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := makeShared(dir); err != nil {

@@ -23,10 +23,12 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// insideVariable says that this process is the second one of a test: it has the machine's accounts that the test needs.
+// insideVariable marks the re-executed process of a test, which has the accounts that the test
+// needs.
 const insideVariable = "CVLAB_TEST_INSIDE"
 
-// inside runs the calling test once more in a process of its own, by a command that is put before it, and says whether this is that one.
+// inside reruns the calling test in a separate process, wrapped by the command before, and reports
+// whether the current process is that one.
 func inside(t *testing.T, before ...string) bool {
 	t.Helper()
 	if os.Getenv(insideVariable) != "" {
@@ -42,7 +44,8 @@ func inside(t *testing.T, before ...string) bool {
 	return false
 }
 
-// withAccounts runs the calling test on a machine that knows some accounts. They are only in its own view of /etc.
+// withAccounts runs the calling test with extra accounts, which exist only in its private view of
+// /etc.
 func withAccounts(t *testing.T) bool {
 	t.Helper()
 	needs.Root(t)
@@ -79,7 +82,7 @@ func withAccounts(t *testing.T) bool {
 	return inside(t, "unshare", "--mount", "--propagation", "private", "sh", "-c", private, dir, os.Args[0])
 }
 
-// openDir is a directory that other accounts reach.
+// openDir returns a directory that other accounts can access.
 func openDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "people")
@@ -93,16 +96,16 @@ func openDir(t *testing.T) string {
 	return dir
 }
 
-// peoplesLab is a machine on which experiments run as who has submitted them.
+// peoplesLab starts a machine on which experiments run under the submitter's account.
 func peoplesLab(t *testing.T) *nodetest.Node {
 	t.Helper()
 	dir := filepath.Join(openDir(t), "cvlab")
 	return nodetest.Start(t, 1, func(_ int, o *node.Options) {
-		o.DataDir, o.Accounts = dir, "" // what a lab has that says nothing
+		o.DataDir, o.Accounts = dir, "" // the default when nothing is configured
 	}).Nodes[0]
 }
 
-// person is somebody who uses a machine with a token of their own.
+// person is a user who accesses a machine with their own token.
 type person struct {
 	t *testing.T
 	m *nodetest.Node
@@ -131,7 +134,7 @@ func (p *person) submit(script string) uint64 {
 	return added.Experiments[0].ID
 }
 
-// says runs a script and gives its output.
+// says runs a script and returns its output.
 func (p *person) says(script string) string {
 	p.t.Helper()
 	id := p.submit(script)
@@ -172,7 +175,7 @@ func TestExperimentsRunAsWhoSubmittedThem(t *testing.T) {
 		t.Errorf("bob's says %q", got)
 	}
 
-	// Nobody gets the rights of the system by a name, or by a mapping.
+	// Neither a user name nor a mapping grants the privileges of a system account.
 	for _, name := range []string{"root", "daemon", "nobody", "30001", "-rf", "새 사람"} {
 		got := newPerson(t, m, name).says("id -u; echo $HOME; touch $HOME/made && stat -c %u $HOME/made $CVLAB_RUN_DIR")
 		uid, rest, _ := strings.Cut(got, "\n")
@@ -199,7 +202,8 @@ func TestExperimentsRunAsWhoSubmittedThem(t *testing.T) {
 	}
 }
 
-// probe tries each file of a list, and each process of another. It prints what it can read or change. It starts no programs, which would take long.
+// probe tries each file in one list and each process in another, and prints the ones that it can
+// read or modify. It starts no subprocesses, which would be slow.
 const probe = `
 while IFS= read -r f; do
 	{ true <"$f"; } 2>/dev/null && echo "opens $f"
@@ -215,7 +219,8 @@ done <"$PROCESSES"
 echo tried all
 `
 
-// processes gives the node, and for each experiment that runs there its supervisor and its program.
+// processes returns the node's process, and the supervisor and program of each experiment that runs
+// on it.
 func processes(t *testing.T, m *nodetest.Node) []string {
 	t.Helper()
 	list := []string{fmt.Sprintf("/proc/%d", os.Getpid())}
@@ -228,7 +233,8 @@ func processes(t *testing.T, m *nodetest.Node) []string {
 			continue
 		}
 		life, err := supervisor.ReadLife(dir)
-		for errors.Is(err, supervisor.ErrBlank) || err == nil && life.Job.PID == 0 { // it is just being started
+		// Still starting.
+		for errors.Is(err, supervisor.ErrBlank) || err == nil && life.Job.PID == 0 {
 			<-time.After(10 * time.Millisecond)
 			life, err = supervisor.ReadLife(dir)
 		}
@@ -240,7 +246,7 @@ func processes(t *testing.T, m *nodetest.Node) []string {
 	return list
 }
 
-// A member's job finds nothing of the node and of other people that it could read or change.
+// A member's job cannot read or modify anything that belongs to the node or to other users.
 func TestJobsReachNothingOfOthers(t *testing.T) {
 	needs.Root(t)
 	m := peoplesLab(t)
@@ -266,7 +272,7 @@ func TestJobsReachNothingOfOthers(t *testing.T) {
 	var all []string
 	if err := filepath.WalkDir(m.DataDir(), func(path string, _ fs.DirEntry, err error) error {
 		all = append(all, path)
-		return nil // some files come and go
+		return nil // some files are transient
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -297,7 +303,7 @@ func TestJobsReachNothingOfOthers(t *testing.T) {
 	}
 }
 
-// A lab that goes over to people's accounts goes on with what it has.
+// Existing runs remain usable after a lab switches to per-user accounts.
 func TestRunsOfTheNodesAccountStayUsable(t *testing.T) {
 	needs.Root(t)
 	m := peoplesLab(t)
@@ -336,13 +342,14 @@ func TestRunsOfTheNodesAccountStayUsable(t *testing.T) {
 	}
 }
 
-// A node of an ordinary user has no accounts to give: all runs have its own, and it says so.
+// A node run by an unprivileged user cannot switch accounts. All runs use the node's account, and
+// the node reports this.
 func TestAnOrdinaryUsersNode(t *testing.T) {
 	if os.Getenv(insideVariable) == "" {
 		needs.Root(t)
 		dir := openDir(t)
 		program := filepath.Join(dir, "test")
-		text, err := os.ReadFile(os.Args[0]) // it lies in a closed directory
+		text, err := os.ReadFile(os.Args[0]) // it is in a private directory
 		if err == nil {
 			err = os.WriteFile(program, text, 0o755)
 		}

@@ -31,7 +31,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Names that must survive a path and a query.
+// Names that must round-trip through a URL path and query.
 const (
 	oddProject = "연구 50% a+b?c=d#e"
 	oddFile    = "결과 50% a+b?c#d.csv"
@@ -43,7 +43,7 @@ type calls struct {
 	tested map[string]bool
 }
 
-// check notes a call, and fails the test if it returned an error or a wrong result.
+// check records a call, and fails the test if it returned an error or a wrong result.
 func (c calls) check(name string, got any, err error, ok bool) {
 	c.t.Helper()
 	if c.tested[name] = true; err != nil {
@@ -54,7 +54,7 @@ func (c calls) check(name string, got any, err error, ok bool) {
 	}
 }
 
-// refused is check for a call that reaches its handler, which must refuse it with a message.
+// refused is like check, for a call that must reach its handler and be rejected with a message.
 func (c calls) refused(name string, err error, detail string) {
 	c.t.Helper()
 	e, ok := errors.AsType[*api.Error](err)
@@ -443,7 +443,8 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 
 	program, err := x.ProgramOf(ctx, other.Name())
 	c.check("ProgramOf", program, err, program.Version == "test")
-	// These would replace the test's own process or cluster; the tests of cmd/cvlab carry them out.
+	// These calls would replace the test's own process or cluster. The tests of cmd/cvlab run them
+	// in full.
 	_, err = x.SendProgram(ctx, strings.NewReader("no program"), false)
 	c.refused("SendProgram", err, "not a cvlab binary")
 	_, err = x.TakeProgram(ctx, other.ID(), api.ProgramStep{})

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// filesOf lists what a machine has of an experiment, and how often a text stands anywhere in it.
+// filesOf lists the files that a machine has for an experiment.
 func filesOf(t *testing.T, m *nodetest.Node, e api.Detail) (found []string) {
 	t.Helper()
 	token := e.Attempts[0].Token.String()
@@ -29,8 +29,8 @@ func filesOf(t *testing.T, m *nodetest.Node, e api.Detail) (found []string) {
 	return found
 }
 
-// The machine that ran an experiment is away while somebody deletes its files. It deletes them when it is back, brings them back nowhere, and what is
-// known of the run stays.
+// The machine that ran an experiment is offline while a user deletes its files. When it returns, it
+// deletes them and does not restore them anywhere. The run's metadata remains.
 func TestFilesAreDeletedOnMachinesThatWereAway(t *testing.T) {
 	lab := nodetest.Start(t, 3)
 	id := lab.Nodes[0].Run(`printf 'step,loss\n1,0.5\n2,0.25\n' > m.csv; head -c 100000 /dev/urandom > last.pt; echo hello`)
@@ -80,7 +80,7 @@ func TestFilesAreDeletedOnMachinesThatWereAway(t *testing.T) {
 		t.Errorf("its output: %v", err)
 	}
 
-	// Something was in the way, or came back: the next start finishes it.
+	// If the deletion was blocked or a file reappeared, the next start completes it.
 	maker.Stop()
 	again := filepath.Join(maker.DataDir(), "runs", "1", "1")
 	if err := errors.Join(os.MkdirAll(again, 0o700), os.WriteFile(filepath.Join(again, "last.pt"), nil, 0o600)); err != nil {

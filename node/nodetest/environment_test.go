@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/node/nodetest"
 )
 
-// setNodeEnvironment gives the node, which runs in this process, credentials and shared settings.
+// setNodeEnvironment sets credentials and shared settings in the environment of the node, which
+// runs in this process.
 func setNodeEnvironment(t *testing.T) {
 	for name, value := range map[string]string{
 		"HF_TOKEN": "nodemarker", "AWS_SECRET_ACCESS_KEY": "nodemarker/1", "CVLAB_SOMETHING": "nodemarker", "NCCL_PLUGIN_API_KEY": "nodemarker",
@@ -50,5 +51,6 @@ func TestJobsWithTheNodesAccountLackItsCredentials(t *testing.T) {
 	if wantSharedSettingsOnly(t, env); !strings.Contains(env, "LAB_NOTE=ordinary\n") {
 		t.Error("the job lacks an ordinary variable of the node")
 	}
-	m.WaitStatus(m.Run(`test "$HF_TOKEN" = nodemarker -a -z "$CVLAB_SOMETHING"`), fsm.Completed) // the node's own user
+	// The node's own user.
+	m.WaitStatus(m.Run(`test "$HF_TOKEN" = nodemarker -a -z "$CVLAB_SOMETHING"`), fsm.Completed)
 }

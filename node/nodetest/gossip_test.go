@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Somebody with the gossip key tells the leader that a GPU in use is free, and then that its machine is dead.
+// An attacker with the gossip key reports to the leader that a GPU in use is free, and then that
+// its machine is dead.
 func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
 	lab := nodetest.Start(t, 2)
 	leader := lab.Leader()
@@ -30,7 +31,7 @@ func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
 		}
 		return status.Nodes[slices.IndexFunc(status.Nodes, func(n api.ClusterNode) bool { return n.ID == m.ID() })]
 	}
-	// A later experiment that has run shows that the leader has planned with what it was told.
+	// Running a later experiment proves that the leader has planned since it received the claim.
 	unchanged := func(claim string) {
 		t.Helper()
 		added, err := c.Add(t.Context(), api.AddRequest{Command: []string{"true"}, Device: "cpu"})
@@ -53,7 +54,7 @@ func TestFalseGossipStartsAndStopsNothing(t *testing.T) {
 	}
 	s := gossiptest.Dial(t, seen(leader).Gossip, file.Get().ID, file.Get().GossipKeys[0])
 
-	// The report is recognised by the 7 s that it gives the disk.
+	// The forged report is recognized by its disk sync time of 7 s.
 	free := membership.Report{Kind: membership.KindReport, Start: 1, Node: victim.ID(), Payload: []byte(`{"n":8,"l":7000,"g":[{"i":0,"u":0,"t":24000,"p":0}]}`)}
 	until(t, "the leader has heard that the GPU is free", func(context.Context) bool {
 		heard := seen(victim).Sync == 7

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/node/nodetest"
 )
 
-// tellingKit makes a checkout whose imports and whose git configuration write down who runs them.
+// tellingKit creates a checkout whose imports and git configuration record the account that runs
+// them.
 const tellingKit = `set -e
 cat >tell <<END
 #!/bin/sh
@@ -32,7 +33,7 @@ git config filter.tell.clean './tell git'
 echo >>main.py
 chown -R $OWNER .`
 
-// Whoever can change the checkout gets no more rights by it than experiments have.
+// Write access to the checkout grants no more privileges than experiments have.
 func TestTheKitIsTriedWithoutRoot(t *testing.T) {
 	python := needs.Python(t, "sys")
 	needs.Program(t, "git", "git")
@@ -43,7 +44,7 @@ func TestTheKitIsTriedWithoutRoot(t *testing.T) {
 	for _, c := range []struct {
 		name, owner string
 		rule        fsm.AccountRule
-		machines    int // the last has the kit: one that joins does not know the rule at first
+		machines    int // the last has the kit; a joiner learns the rule late
 		want        string
 	}{
 		{"a person's", "ana", fsm.AccountOfPerson, 2, "git 30001 \nimport 30001 hello\n"},

@@ -19,7 +19,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// starterConfigs are those that the page Execute offers, and the tutorial's, completed as the page does it.
+// starterConfigs returns the configs that the Execute page offers and the tutorial's config,
+// completed as the page completes them.
 func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
 	t.Helper()
 	source, err := os.ReadFile("../../ui/src/pages/execute-templates.ts")
@@ -47,7 +48,8 @@ func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
 	return configs
 }
 
-// upstream is what cvlab-kit had at 88e8974, as far as the starter configs need it.
+// upstream returns the inventory of cvlab-kit at 88e8974, limited to the parts that the starter
+// configs need.
 func upstream() *spec.Inventory {
 	return &spec.Inventory{
 		Agents: map[string]spec.Agent{"supervised": {
@@ -62,7 +64,7 @@ func upstream() *spec.Inventory {
 	}
 }
 
-// What the product itself offers as a beginning lacks nothing that the kit asks for.
+// The starter configs contain everything that the kit requires.
 func TestStarterConfigsAreWhole(t *testing.T) {
 	for name, config := range starterConfigs(t, upstream()) {
 		r, err := spec.Make(spec.Request{Config: config}, upstream())
@@ -77,11 +79,13 @@ func TestStarterConfigsAreWhole(t *testing.T) {
 	}
 }
 
-// atFault are the configs of cvlab-kit's repository, as of 88e8974, that fail by themselves or by the kit's code, and what they end with.
+// atFault lists the configs in cvlab-kit's repository, as of 88e8974, that fail because of the
+// config itself or the kit's code, with their error messages.
 var atFault = map[string]string{
-	"config/example.yaml": "No base class found for component category 'train'", // the agent classification asks for self.create.train
+	// The classification agent uses self.create.train.
+	"config/example.yaml": "No base class found for component category 'train'",
 
-	// Agents that are not there. Curriculum_mstar is, and imports one that is not.
+	// Missing agents. Curriculum_mstar exists but imports a missing one.
 	"config/detection/irg_sfda.yaml":           "No module named 'cvlabkit.agent.irg_sfda'",
 	"config/detection/main.yaml":               "No module named 'cvlabkit.agent.main'",
 	"config/detection/voc.yaml":                "No module named 'cvlabkit.agent.basic'",
@@ -90,30 +94,32 @@ var atFault = map[string]string{
 	"config/mstar_curriculum_fisher.yaml":      "No module named 'cvlabkit.agent.basic'",
 	"config/templates/generated_basic.yaml":    "No module named 'cvlabkit.agent.basic'",
 
-	// The agents fixmatch, adaptive_augmentation_fixmatch and generative_augmentation_fixmatch use a variable that they never set.
+	// The agents fixmatch, adaptive_augmentation_fixmatch and generative_augmentation_fixmatch use
+	// a variable that they never set.
 	"config/ssl/adaptive_augmentation.yaml":   "name 'num_classes' is not defined",
 	"config/ssl/final_0_fixmatch.yaml":        "name 'num_classes' is not defined",
 	"config/ssl/final_1_adaptive_aug.yaml":    "name 'num_classes' is not defined",
 	"config/ssl/fixmatch.yaml":                "name 'num_classes' is not defined",
 	"config/ssl/generative_augmentation.yaml": "name 'num_classes' is not defined",
 
-	// They go on from what config/flow/pretrain_flow_generator.yaml has trained.
+	// These resume from the model trained by config/flow/pretrain_flow_generator.yaml.
 	"config/ssl/fixmatch_flow_randaugment.yaml":      "Flow checkpoint not found",
 	"config/ssl/paper_fixmatch_pretrained_flow.yaml": "Flow checkpoint not found",
 
-	"config/rectified_flow_example.yaml": "not valid YAML", // PyYAML refuses it as well
+	"config/rectified_flow_example.yaml": "not valid YAML", // PyYAML also rejects it
 }
 
-// brief makes an epoch of any of them a matter of seconds.
+// brief shortens an epoch of any of the configs to a few seconds.
 var brief = []string{"epochs=1", "steps_per_epoch=1", "batch_size=2", "num_workers=0", "size=32", "num_labeled=20"}
 
-// With a checkout of cvlab-kit at hand, a node trains every config that its repository has, and every one that cvlab offers as a beginning: one epoch
-// of the first combination, on small data. The preview says of none that trains that it could not, and knows which will have curves.
+// Given a checkout of cvlab-kit, a node trains every config in the repository and every starter
+// config: one epoch of the first combination, on a small dataset. The preview never predicts a
+// failure for a config that trains, and it predicts which configs produce curves.
 func TestEveryConfigOfTheKitTrains(t *testing.T) {
 	python, kit := realKit(t)
 	smallData(t, python, kit)
 	configs := starterConfigs(t, worker.Kit{Dir: kit}.Inventory())
-	delete(configs, "starter sample") // it has a command instead of cvlab-kit
+	delete(configs, "starter sample") // runs a command instead of cvlab-kit
 	if err := filepath.WalkDir(filepath.Join(kit, "config"), func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && filepath.Ext(path) == ".yaml" {
 			text, err := os.ReadFile(path)
@@ -160,10 +166,10 @@ func TestEveryConfigOfTheKitTrains(t *testing.T) {
 	}
 }
 
-// notInstalled matches what Python says of packages that are not the kit's own.
+// notInstalled matches Python's import error for packages other than the kit's own.
 var notInstalled = regexp.MustCompile(`No module named '((?:[^c']|c[^v])[^']*)'`)
 
-// wantTruePreview compares what is said before a submission with a training that has completed.
+// wantTruePreview compares the preview of a config with its completed run.
 func wantTruePreview(t *testing.T, m *nodetest.Node, config string, id uint64) {
 	t.Helper()
 	p, err := m.Client().Preview(t.Context(), api.AddRequest{Config: config})
@@ -187,12 +193,13 @@ func wantTruePreview(t *testing.T, m *nodetest.Node, config string, id uint64) {
 	}
 }
 
-// smallData puts an MSTAR and a CIFAR-10 of a few pictures where the kit's configs look for them.
+// smallData creates MSTAR and CIFAR-10 datasets with a few images each, at the paths that the kit's
+// configs use.
 func smallData(t *testing.T, python, kit string) {
 	t.Helper()
 	mstar := filepath.Join(kit, "data", "mstar")
 	pictures(t, mstar, 10)
-	for _, split := range []string{"TRAIN", "TEST"} { // some configs write it in small letters
+	for _, split := range []string{"TRAIN", "TEST"} { // some configs use lowercase
 		if err := os.Symlink(split, filepath.Join(mstar, strings.ToLower(split))); err != nil {
 			t.Fatal(err)
 		}
@@ -202,7 +209,8 @@ func smallData(t *testing.T, python, kit string) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	// torchvision compares the files with the sums of the real ones, and one loss would fetch the weights of a VGG.
+	// torchvision verifies the files against the checksums of the real ones, and one loss would
+	// download VGG weights.
 	for file, change := range map[string][2]string{
 		"dataset/cifar10.py": {"from torchvision", "import torchvision.datasets.cifar as _c\n_c.check_integrity = lambda *_: True\nfrom torchvision"},
 		"loss/lpips.py":      {"vgg16(weights=vgg_weights)", "vgg16(weights=None)"},

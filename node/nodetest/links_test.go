@@ -17,8 +17,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// A job puts links and pipes in the place of what the node reads and writes for it. The node neither shows nor changes what they lead to, and
-// reports the true exit code. Only a job with the node's account reaches its records at all.
+// A job replaces the files that the node reads and writes for it with symlinks and pipes. The node
+// neither exposes nor modifies their targets, and reports the true exit code. Only a job that runs
+// under the node's account can reach its records at all.
 func TestJobsThatReplaceTheirOwnFiles(t *testing.T) {
 	t.Run("with the person's account", func(t *testing.T) {
 		needs.Root(t)
@@ -34,7 +35,8 @@ func replaceOwnFiles(t *testing.T, m *nodetest.Node, reachesRecords bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	once, err := client.New(client.Options{URL: eve.URL(), Token: token, RetryFor: 1}) // refusals are expected
+	// Rejections are expected.
+	once, err := client.New(client.Options{URL: eve.URL(), Token: token, RetryFor: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +54,7 @@ func replaceOwnFiles(t *testing.T, m *nodetest.Node, reachesRecords bool) {
 			for f in system.jsonl metrics.csv .cvlab-token; do ln -sf "$to/out.log" $f; done`, false},
 	} {
 		if c.losesExit && reachesRecords {
-			continue // it is tried again much later: see the executor's TestJobReplacesItsExitRecord
+			continue // retried much later; see the executor's TestJobReplacesItsExitRecord
 		}
 		to := t.TempDir()
 		file := filepath.Join(to, "out.log")
@@ -86,7 +88,7 @@ func replaceOwnFiles(t *testing.T, m *nodetest.Node, reachesRecords bool) {
 				t.Errorf("%s: the node lists %s", c.name, f.Path)
 			}
 		}
-		t.Cleanup(func() { // the records are closed after the end is reported
+		t.Cleanup(func() { // the records are closed after the final report
 			all, _ := os.ReadDir(to)
 			if text, err := os.ReadFile(file); err != nil || string(text) != secret || len(all) != 1 {
 				t.Errorf("%s: the node has written through the link: %v, %q, %v", c.name, all, text, err)

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// The leader goes when a notification has arrived and before it could say so. The next one sends it again, as the same one.
+// The leader stops after a notification is delivered but before it commits the delivery. The next
+// leader resends it with the same ID.
 func TestNotificationSurvivesItsLeader(t *testing.T) {
 	arrived := make(chan notify.Content, 10)
 	var told atomic.Bool
@@ -28,7 +29,7 @@ func TestNotificationSurvivesItsLeader(t *testing.T) {
 		}
 		arrived <- c
 		if !told.Swap(true) {
-			<-r.Context().Done() // the leader goes before it has an answer
+			<-r.Context().Done() // the leader stops before it gets a response
 		}
 	}))
 	defer hook.Close()

@@ -10,7 +10,8 @@ import (
 
 const outOfMemory = `echo "torch.OutOfMemoryError: CUDA out of memory."; exit 1`
 
-// The node restarts in between: shares hold for attempts that it only finds.
+// The node restarts during the test: shares are also enforced for attempts that it finds on
+// startup.
 func TestWhoOutgrowsItsShareCompletesAlone(t *testing.T) {
 	l := newSharedLab(t, 24)
 	l.Propose("ana", &fsm.SetScheduling{Packing: new(true)})

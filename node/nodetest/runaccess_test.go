@@ -36,8 +36,8 @@ const marker = "MRKR"
 
 const storedSecret = marker + "stored0123456789"
 
-// leakyScript writes its secrets wherever a run can. The shell joins the markers of the files with
-// credentials, so that the script itself has none.
+// leakyScript writes its secrets everywhere that a run can. The shell concatenates the markers for
+// the credential files, so that the script itself contains none.
 const leakyScript = `M=MR; M=${M}KR; cd "$CVLAB_RUN_DIR"; mkdir -p conf checkpoints
 echo "key=$STORED_KEY $MY_KEY $PLAIN public"
 env | grep -E '^(STORED_KEY|MY_KEY|PLAIN)=' > env.txt
@@ -99,7 +99,7 @@ func (u *user) file(id uint64, name string) string {
 	return string(body)
 }
 
-// run submits a request for a CPU slot and waits for its end.
+// run submits a request for a CPU slot and waits for the experiment to finish.
 func (u *user) run(r api.AddRequest) api.Detail {
 	u.t.Helper()
 	r.Device = "cpu"
@@ -138,12 +138,13 @@ func ship(t *testing.T, c *client.Client, diff string, files map[string]string) 
 	return shipped.Digest
 }
 
-// wantNoMarker fails if data has a marker: as it is, in base64, or in a ZIP archive.
+// wantNoMarker fails if data contains a marker verbatim, in base64, or in a ZIP archive.
 func wantNoMarker(t *testing.T, what string, data []byte) {
 	t.Helper()
 	all := slices.Clone(data)
 	for _, word := range regexp.MustCompile(`[\w+/-]{12,}`).FindAll(data, -1) {
-		decoded, _ := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(string(word))) // most words are none
+		// Most words are not base64.
+		decoded, _ := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(string(word)))
 		all = append(all, decoded...)
 	}
 	if z, err := zip.NewReader(bytes.NewReader(data), int64(len(data))); err == nil {
@@ -169,7 +170,7 @@ func unzip(f *zip.File) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// visitor is another member who asks for everything about one run.
+// visitor is another member who requests everything about one run.
 type visitor struct {
 	*user
 	fill  *strings.Replacer
@@ -221,7 +222,7 @@ func (p visitor) try(name, method, request string) {
 	}
 }
 
-// callTools calls every tool for assistants that reads.
+// callTools calls every read-only assistant tool.
 func (p visitor) callTools(id, other uint64) {
 	call := func(method, params string) []byte {
 		_, body := p.request("POST", api.AssistantPath, `{"jsonrpc": "2.0", "id": 1, "method": "`+method+`", "params": `+params+`}`, "Accept", "application/json, text/event-stream")
@@ -257,8 +258,8 @@ func (p visitor) callTools(id, other uint64) {
 	}
 }
 
-// Another member asks for a run and a shell on every path of routesWithRunBytes and
-// optionsWithRunBytes, while following the events and getting the notifications.
+// Another member requests a run and a shell through every path in routesWithRunBytes and
+// optionsWithRunBytes, while following the events and receiving the notifications.
 func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	notified := make(chan []byte, 1000)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -298,12 +299,13 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	if err := os.WriteFile(keys, []byte(session), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The time limit makes the shell fail, which is when the end of an output enters the state.
+	// The time limit makes the shell fail, and a failure stores the tail of the output in the
+	// state.
 	shell := ana.run(api.AddRequest{
 		Interactive: true, TimeLimit: api.Duration(time.Second), Code: code,
 		Command: []string{"sh", "-c", "cat " + keys + " && sleep 60"},
 	})
-	if err := os.Remove(keys); err != nil { // a rerun does not get what was typed
+	if err := os.Remove(keys); err != nil { // a rerun does not get the typed input
 		t.Fatal(err)
 	}
 	if run.Status != fsm.Failed || run.ErrorLine != "Error: *** was refused" || shell.Class != fsm.ClassTimeLimit {
@@ -336,7 +338,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 		_, live := bob.request("GET", api.QueuePath(id, "/logs"), "", "Accept", "text/event-stream")
 		wantNoMarker(t, "live output", live)
 	}
-	// A request that fails for a mistake in this test proves nothing.
+	// A request that fails because of a mistake in this test proves nothing.
 	refused := []string{
 		"POST /api/queue/{id}/retry", "POST /api/queue/bulk", "GET /api/queue/{id}/terminal", "GET /api/queue/{id}/ports/{port}",
 		"GET /api/cluster/backup", "command", "set",
@@ -384,7 +386,8 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	t.Run("copies", func(t *testing.T) {
 		from := func(name string) string { return fmt.Sprint(run.ID, "/", name) }
 		copied := func(u *user, files map[string]string) uint64 {
-			d := u.run(api.AddRequest{Command: []string{"sh", "-c", "find . -type f -exec touch {} +"}, Files: files}) // changed files are kept
+			// Changed files are kept.
+			d := u.run(api.AddRequest{Command: []string{"sh", "-c", "find . -type f -exec touch {} +"}, Files: files})
 			if d.Status != fsm.Completed {
 				t.Fatalf("%s: %s", d.Status, d.Message)
 			}
@@ -427,7 +430,8 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	})
 }
 
-// A follower gets each piece as soon as it is printed, and a secret may be cut anywhere by that.
+// A client that follows the output gets each chunk as soon as it is printed, so a secret may be
+// split at any point.
 func TestLiveOutputMasksAcrossPieces(t *testing.T) {
 	m := nodetest.Start(t, 1).Nodes[0]
 	ana, bob := newUser(t, m, "ana", fsm.Member), newUser(t, m, "bob", fsm.Member)
@@ -450,7 +454,7 @@ func TestLiveOutputMasksAcrossPieces(t *testing.T) {
 	id := ana.submit(fmt.Sprintf("dd if=%s bs=1 count=%d status=none", pipe, len(total)))
 	var seen []byte
 	written := 0
-	feed := func() (err error) { // the next piece, once the follower has all before it
+	feed := func() (err error) { // next chunk, once the client has caught up
 		if len(seen) == written && len(pieces) > 0 {
 			_, err = in.WriteString(pieces[0])
 			written, pieces = written+len(pieces[0]), pieces[1:]
@@ -462,7 +466,7 @@ func TestLiveOutputMasksAcrossPieces(t *testing.T) {
 		seen = append(seen, p.Data...)
 		return feed()
 	})
-	// Up to three characters can be shown before a value is recognised.
+	// Up to three characters can be shown before a value is recognized.
 	if want := `^key=[MRK*]{3}\*+ end\n$`; errors.Join(err, followed) != nil || len(seen) != len(total) || !regexp.MustCompile(want).Match(seen) {
 		t.Errorf("the follower saw %q, %v, %v", seen, err, followed)
 	}

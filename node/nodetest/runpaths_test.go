@@ -12,10 +12,11 @@ import (
 	"github.com/deveronica/cvlab/ui/server"
 )
 
-// routesWithRunBytes has every route whose response can contain something that a run has written or
-// was given, with requests for TestNoPathLeaksARunsSecrets. A request is a path, optionally followed
-// by a space and a body. {id} is a run, {other} a run with other code, {file} each of the run's files,
-// {code} its code and {report} a report about it. Requests that submit are followed to their output.
+// routesWithRunBytes returns every route whose response can contain a run's output or input, with
+// requests for TestNoPathLeaksARunsSecrets. A request is a path, optionally followed by a space and
+// a body. {id} is a run, {other} a run with different code, {file} each of the run's files, {code}
+// its code and {report} a report about it. For requests that submit an experiment, its output is
+// checked too.
 func routesWithRunBytes() map[string][]string {
 	routes := map[string][]string{
 		"GET /api/queue/{id}/logs":         {"/api/queue/{id}/logs", "/api/queue/{id}/logs?tail=3", "/api/queue/{id}/logs?from=6&max=20"},
@@ -27,7 +28,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/queue/{id}/media/files":  {"/api/queue/{id}/media/files?series=table::."},
 		"GET /api/queue/{id}/config":       {"/api/queue/{id}/config", "/api/queue/{id}/config?copy=1"},
 		"GET /api/queue/{id}/diff/{other}": {"/api/queue/{id}/diff/{other}", "/api/queue/{other}/diff/{id}"},
-		// The response's address is requested too.
+		// The address in the response is requested too.
 		"GET /api/queue/{id}/sandbox/{path}": {"/api/queue/{id}/sandbox/page.html"},
 		"GET /api/sandbox/{ticket}/{path}":   nil,
 
@@ -47,14 +48,15 @@ func routesWithRunBytes() map[string][]string {
 		"POST /api/queue/check":                {`/api/queue/check {"command": ["true"], "files": {"x": "{id}/env.txt"}}`},
 		"POST /api/queue/{id}/rerun":           {"/api/queue/{id}/rerun {}"},
 		"POST /api/queue/{id}/clone":           {`/api/queue/{id}/clone {"command": ["sh", "-c", "env; cat *.*; true"], "device": "cpu", "code": "{code}"}`, `/api/queue/{id}/clone {"command": ["env"], "keep_env": ["MY_KEY"]}`},
-		"POST /api/queue/{id}/retry":           {"/api/queue/{id}/retry {}"}, // would resume from its checkpoint
-		"POST /api/queue/bulk":                 {`/api/queue/bulk {"action": "retry", "ids": [{id}]}`},
-		"GET /api/queue/{id}/terminal":         {"/api/queue/{id}/terminal"},
-		"GET /api/queue/{id}/ports/{port}":     {"/api/queue/{id}/ports/8888"},
-		"GET /api/cluster/backup":              {"/api/cluster/backup"},
-		"POST /api/mcp":                        nil, // every tool that the server lists
-		"GET /api/events":                      nil, // followed while the runs are made
-		"POST /api/queue/add":                  nil, // see optionsWithRunBytes
+		// Would resume from its checkpoint.
+		"POST /api/queue/{id}/retry":       {"/api/queue/{id}/retry {}"},
+		"POST /api/queue/bulk":             {`/api/queue/bulk {"action": "retry", "ids": [{id}]}`},
+		"GET /api/queue/{id}/terminal":     {"/api/queue/{id}/terminal"},
+		"GET /api/queue/{id}/ports/{port}": {"/api/queue/{id}/ports/8888"},
+		"GET /api/cluster/backup":          {"/api/cluster/backup"},
+		"POST /api/mcp":                    nil, // every tool that the server lists
+		"GET /api/events":                  nil, // followed while the runs execute
+		"POST /api/queue/add":              nil, // see optionsWithRunBytes
 	}
 	for _, path := range strings.Fields(`
 		/api/queue /api/queue/{id} /api/queue/{id}/why /api/queue/{id}/logs/lines /api/queue/{id}/metrics /api/queue/{id}/system
@@ -65,7 +67,8 @@ func routesWithRunBytes() map[string][]string {
 	return routes
 }
 
-// routesWithoutRunBytes returns nothing of a run, or only what routes above return in the same way.
+// routesWithoutRunBytes lists the routes that return no run data, or only data that the routes
+// above return in the same way.
 const routesWithoutRunBytes = `
 	POST /api/queue/delete  PATCH /api/queue/{id}  POST /api/queue/{id}/cancel  POST /api/queue/{id}/hold
 	POST /api/queue/{id}/release  POST /api/queue/{id}/move  GET /api/queue/keys  POST /api/code  POST /api/code/files
@@ -87,8 +90,8 @@ const routesWithoutRunBytes = `
 	DELETE /api/me/tokens/{token}  GET /api/openapi.json  GET /healthz  GET /readyz  GET /login  GET /login/provider
 	GET /login/callback  POST /login  POST /logout`
 
-// optionsWithRunBytes has the fields of a submission that bring data of another run into the new one,
-// with the rest of a submission that prints what it gets.
+// optionsWithRunBytes returns the submission fields that bring another run's data into the new run,
+// each with the rest of a submission that prints that data.
 func optionsWithRunBytes() map[string][]string {
 	const cat = `"command": ["sh", "-c", "find x; find x -type f -exec cat {} +"], `
 	return map[string][]string{
@@ -103,8 +106,8 @@ func optionsWithRunBytes() map[string][]string {
 	}
 }
 
-// optionsWithoutRunBytes name no other run, or only wait for it. Placeholders of hidden values are
-// refused in all text of a submission at once.
+// optionsWithoutRunBytes lists the fields that refer to no other run or only wait for one. A single
+// check rejects placeholders for hidden values in all text of a submission.
 const optionsWithoutRunBytes = `key name project priority device gpus gpu_memory nodes where search env after after_any after_failure hold
 	time_limit preemptible retries max_parallel environment image launcher interactive idle_limit on_contact_loss lease notify notify_on`
 

@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// saves writes a checkpoint when it is asked to, and prints the one from which it resumes.
+// saves is a script that writes a checkpoint on request and prints the checkpoint that it resumes
+// from.
 const saves = `trap 'echo step 7 > $CVLAB_CKPT_DIR/.new; mv $CVLAB_CKPT_DIR/.new $CVLAB_CKPT_DIR/last' USR1
 [ -z "$CVLAB_RESUME_FROM" ] || cat "$CVLAB_RESUME_FROM"
 await end`
@@ -36,7 +37,8 @@ func TestUrgentPreemptsOnlyLow(t *testing.T) {
 	normal := l.start("ben", saves, api.AddRequest{})
 	urgent := l.start("chul", "await end", api.AddRequest{Priority: "urgent"})
 	second := l.submit("chul", "true", api.AddRequest{Priority: "urgent"})
-	l.complete(l.submit("chul", "true", api.AddRequest{GPUs: new(0)})) // so a plan has seen the second one wait
+	// Ensures a plan has seen the second one pending.
+	l.complete(l.submit("chul", "true", api.AddRequest{GPUs: new(0)}))
 	first := l.complete(urgent)[0]
 	l.wantAfter(l.complete(second)[0], first)
 

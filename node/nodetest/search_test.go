@@ -23,7 +23,8 @@ func searchOf(t *testing.T, m *nodetest.Node, id uint64) *api.Search {
 	return answer.Search
 }
 
-// Three trials on three machines write two values each and wait. The worst is the last to write them, is stopped, and is continued.
+// Three trials on three machines each write two values and wait. The worst trial writes last, is
+// stopped, and is then resumed.
 func TestATrialThatFallsBehindIsStoppedAndContinued(t *testing.T) {
 	lab := nodetest.Start(t, 3)
 	m, signs := lab.Nodes[0], t.TempDir()
@@ -79,7 +80,8 @@ printf 'step,val_acc\n10,{acc}\n20,0.05\n' > m.csv; await end`
 	m.WaitStatus(next.Experiments[0].ID, fsm.Completed)
 }
 
-// The leader goes away in the middle of a search. Each trial runs once, with the values that the state has, and the metric is guessed.
+// The leader stops in the middle of a search. Each trial runs once, with the values stored in the
+// state, and the metric is inferred.
 func TestASearchSurvivesItsLeader(t *testing.T) {
 	lab := nodetest.Start(t, 3)
 	leader, log := lab.Leader(), filepath.Join(t.TempDir(), "ran")

@@ -12,8 +12,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// A secret that was given to one machine is a variable of runs on another, and neither the output nor the reason of a failure shows it. It is in
-// clear text in no file of a node but those of the run itself.
+// A secret that is set on one machine becomes an environment variable of runs on another, and
+// appears in neither the output nor the failure reason. Only the run's own files contain it in
+// clear text.
 func TestRunsGetSecretsThatNobodyReads(t *testing.T) {
 	const canary = "c4nary-s3cret/value"
 	lab := nodetest.Start(t, 2)
@@ -21,7 +22,7 @@ func TestRunsGetSecretsThatNobodyReads(t *testing.T) {
 	if _, err := first.Client().SetSecret(t.Context(), api.SecretRequest{Name: "TEST_API_KEY", Value: canary}); err != nil {
 		t.Fatal(err)
 	}
-	// The other machine has a copy soon, also when it joined after the secret was set.
+	// The other machine soon has a copy, even if it joined after the secret was set.
 	deadline, look := time.After(30*time.Second), time.NewTicker(20*time.Millisecond)
 	defer look.Stop()
 	for there := false; !there; {
@@ -49,7 +50,7 @@ func TestRunsGetSecretsThatNobodyReads(t *testing.T) {
 	for _, m := range lab.Nodes {
 		err := filepath.WalkDir(m.DataDir(), func(path string, d os.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() || strings.Contains(path, "/attempts/") || strings.Contains(path, "/runs/") || strings.Contains(path, "/archive/") {
-				return nil // what runs have printed, and their records
+				return nil // run output and records
 			}
 			if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), canary) {
 				t.Errorf("%s has the value", path)

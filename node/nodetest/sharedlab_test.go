@@ -15,14 +15,16 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// sharedLab is one machine for which several people compete. Its jobs go on when the test lets them.
+// sharedLab is one machine that several users compete for. Its jobs block until the test releases
+// them.
 type sharedLab struct {
 	*nodetest.Node
 	t     *testing.T
 	gates string
 }
 
-// prelude gives scripts "await NAME", which waits for sharedLab.open. A job that the test has left behind ends with the directory.
+// prelude defines "await NAME" for scripts, which waits for sharedLab.open. A job that the test
+// leaves behind exits when the directory is removed.
 const prelude = `await() {
 	touch "$GATES/at-$CVLAB_EXPERIMENT-$CVLAB_ATTEMPT"
 	until [ -e "$GATES/$CVLAB_EXPERIMENT-$1" ]; do [ -d "$GATES" ] || exit 1; sleep 0.05; done
@@ -30,7 +32,7 @@ const prelude = `await() {
 use() { echo $1 > $CVLAB_RUN_DIR/.cvlab-gpu-memory; }
 `
 
-// newSharedLab has GPUs of the given sizes in GiB.
+// newSharedLab starts a lab with GPUs of the given sizes in GiB.
 func newSharedLab(t *testing.T, sizes ...uint64) *sharedLab {
 	t.Helper()
 	var gpus []string
@@ -45,7 +47,7 @@ func newSharedLab(t *testing.T, sizes ...uint64) *sharedLab {
 	return &sharedLab{Node: lab.Nodes[0], t: t, gates: t.TempDir()}
 }
 
-// submit asks for one GPU unless the request says otherwise, and gives the first experiment.
+// submit requests one GPU unless r specifies otherwise, and returns the first experiment.
 func (l *sharedLab) submit(user, script string, r api.AddRequest) uint64 {
 	l.t.Helper()
 	r.Command, r.Env = []string{"sh", "-c", prelude + script}, map[string]string{"GATES": l.gates}
@@ -62,7 +64,7 @@ func (l *sharedLab) submit(user, script string, r api.AddRequest) uint64 {
 	return added.Experiments[0].ID
 }
 
-// start submits a script and waits until it has come to its first await.
+// start submits a script and waits until it reaches its first await.
 func (l *sharedLab) start(user, script string, r api.AddRequest) uint64 {
 	l.t.Helper()
 	id := l.submit(user, script, r)
@@ -70,7 +72,7 @@ func (l *sharedLab) start(user, script string, r api.AddRequest) uint64 {
 	return id
 }
 
-// reached waits until an attempt has come to its first await.
+// reached waits until an attempt reaches its first await.
 func (l *sharedLab) reached(id uint64, attempt int) {
 	l.t.Helper()
 	waitFile(l.t, filepath.Join(l.gates, fmt.Sprintf("at-%d-%d", id, attempt)))
@@ -83,7 +85,8 @@ func (l *sharedLab) open(id uint64, gate string) {
 	}
 }
 
-// complete lets an experiment end, and wants its attempts before the last to have ended in these classes.
+// complete lets an experiment finish, and checks that its earlier attempts ended with the given
+// classes.
 func (l *sharedLab) complete(id uint64, earlier ...fsm.Class) []*fsm.Attempt {
 	l.t.Helper()
 	l.open(id, "end")
@@ -101,14 +104,14 @@ func (l *sharedLab) complete(id uint64, earlier ...fsm.Class) []*fsm.Attempt {
 
 func (l *sharedLab) attempts(id uint64) []*fsm.Attempt { return slices.Collect(l.View().Attempts(id)) }
 
-// firstEnded waits for the end of an experiment's first attempt.
+// firstEnded waits until an experiment's first attempt has ended.
 func (l *sharedLab) firstEnded(id uint64) *fsm.Attempt {
 	l.t.Helper()
 	until(l.t, "the end of the first attempt", func(context.Context) bool { return !l.attempts(id)[0].Open() })
 	return l.attempts(id)[0]
 }
 
-// wantAfter wants an attempt to have been assigned after the end of another one.
+// wantAfter checks that one attempt was assigned after another one ended.
 func (l *sharedLab) wantAfter(later, earlier *fsm.Attempt) {
 	l.t.Helper()
 	if later.Token.Index < earlier.EndIndex {

@@ -15,22 +15,23 @@ import (
 	"github.com/deveronica/cvlab/node/datadir"
 )
 
-// Process is a program of this machine that runs a node, or holds the port that one wants.
+// Process is a local process that runs a node or holds a port that a node needs.
 type Process struct {
 	UID int
-	// PID and what follows are only known to root and to the program's own account.
+	// PID and the following fields are available only to root and to the process's own account.
 	PID int
-	// Dir is its data directory, "" if it is no node.
+	// Dir is the process's data directory, or "" if it is not a node.
 	Dir string
-	// Args are the words that it was started with, in the directory Cwd.
+	// Args holds the process's arguments, and Cwd its working directory.
 	Args []string
 	Cwd  string
-	// Unit is the unit of systemd that keeps it running, "" for none; a user's own if UserUnit.
+	// Unit is the systemd unit that manages the process, or "". UserUnit is set if it is a user
+	// unit.
 	Unit     string
 	UserUnit bool
 }
 
-// FindProcess gives the process of the node that runs on a data directory, nil for none.
+// FindProcess returns the process of the node that runs on a data directory, or nil.
 func FindProcess(dataDir string) *Process {
 	if !datadir.Locked(dataDir) {
 		return nil
@@ -46,7 +47,7 @@ func FindProcess(dataDir string) *Process {
 	return p
 }
 
-// Listening gives the process that listens on a TCP port of this machine, nil for none.
+// Listening returns the process that listens on a local TCP port, or nil.
 func Listening(port int) *Process {
 	uid, inode := -1, ""
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
@@ -78,7 +79,7 @@ func Listening(port int) *Process {
 	return &Process{UID: uid}
 }
 
-// listener finds who listens on a port in the text of /proc/net/tcp.
+// listener finds the socket that listens on a port in the contents of /proc/net/tcp.
 func listener(table string, port int) (uid int, inode string) {
 	for line := range strings.Lines(table) {
 		f := strings.Fields(line)
@@ -140,7 +141,8 @@ func dataDirOf(pid int) string {
 	return ""
 }
 
-// unitOf finds cvlab's unit in the text of /proc/PID/cgroup. On a machine whose homes are shared its name has the machine's in it.
+// unitOf finds cvlab's unit in the contents of /proc/PID/cgroup. With shared home directories, the
+// unit name includes the machine's name.
 func unitOf(groups string) (unit string, user bool) {
 	for line := range strings.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)

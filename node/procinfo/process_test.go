@@ -27,7 +27,7 @@ func TestUnitOf(t *testing.T) {
 	}
 }
 
-// The node that holds a port of this machine is found, with what it was started with.
+// Listening finds the node that holds a local port, along with its arguments.
 func TestListening(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

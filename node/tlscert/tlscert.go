@@ -17,28 +17,30 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Store are those of the HTTP port: the one that the node has made of its own key, by which commands know it, and the one that an
-// administrator may have given it, which browsers trust. The files of the latter are read again when they have changed.
+// Store holds the certificates of the HTTP port: one that the node derives from its own key, which
+// CLI commands use to identify it, and an optional one from an administrator, which browsers trust.
+// The files of the latter are reloaded when they change.
 type Store struct {
 	Own               tls.Certificate
-	CertFile, KeyFile string // empty for none
+	CertFile, KeyFile string // empty if not configured
 	Logger            *slog.Logger
 
 	mu      sync.Mutex
 	looked  time.Time
-	read    string // what the files looked like when they were read
+	read    string // state of the files when last read
 	given   *tls.Certificate
-	problem message.Message // why what is in the files now is not used
+	problem message.Message // why the current files are not used
 }
 
 const (
-	// lookAtCertificate is how often the files are looked at, at most.
+	// lookAtCertificate is the minimum interval between checks of the files.
 	lookAtCertificate = 10 * time.Second
-	// renewedBefore is when a certificate has been renewed by whatever renews it: Let's Encrypt's do so 30 days before the end.
+	// renewedBefore is how long before expiry a certificate should have been renewed. Let's Encrypt
+	// certificates are renewed 30 days before they expire.
 	renewedBefore = 7 * 24 * time.Hour
 )
 
-// Read reads a certificate and its key, and says what keeps them from being used.
+// Read reads a certificate and its key. It returns an error if they cannot be used.
 func Read(certFile, keyFile string) (*tls.Certificate, error) {
 	if certFile == "" || keyFile == "" {
 		return nil, errors.New("--tls-cert and --tls-key must be used together; specify both")
@@ -56,8 +58,9 @@ func Read(certFile, keyFile string) (*tls.Certificate, error) {
 	return &cert, nil
 }
 
-// Get chooses the certificate for a connection. Whoever calls the machine by a name, or address, that the given one does not have gets the node's
-// own; so do commands, which ask for the node's ID.
+// Get selects the certificate for a connection. It returns the node's own certificate if the
+// administrator's does not cover the requested name or address. That includes CLI commands, which
+// request the node's ID.
 func (c *Store) Get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	name := hello.ServerName
 	if name == "" && hello.Conn != nil {
@@ -69,8 +72,9 @@ func (c *Store) Get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return &c.Own, nil
 }
 
-// current gives the certificate in the files, and the last good one while theirs cannot be used: they are replaced one after the other, and a
-// node that has run into an expired one must come up all the same.
+// current returns the certificate in the files, or the last valid one while the files are unusable.
+// The two files are replaced one after the other, and a node must start even if its certificate has
+// expired.
 func (c *Store) current() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +98,7 @@ func (c *Store) current() *tls.Certificate {
 	return c.given
 }
 
-// stateOf changes when a file is written to or replaced.
+// stateOf returns a string that changes when a file is written or replaced.
 func stateOf(file string) string {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -103,7 +107,7 @@ func stateOf(file string) string {
 	return fmt.Sprint(info.Size(), info.ModTime().UnixNano(), " ")
 }
 
-// Alerts say what an administrator must look after.
+// Alerts returns the certificate problems that need an administrator's attention.
 func (c *Store) Alerts() []message.Message {
 	given := c.current()
 	c.mu.Lock()
@@ -117,7 +121,8 @@ func (c *Store) Alerts() []message.Message {
 	return nil
 }
 
-// Trust gives, as PEM, what a program has to trust to know this node by any of its names: its own certificate, and the authority of the given one.
+// Trust returns the PEM certificates that a client must trust to verify this node under any of its
+// names: the node's own certificate and the CA of the administrator's certificate.
 func (c *Store) Trust() string {
 	all := []*x509.Certificate{c.Own.Leaf}
 	if given := c.current(); given != nil {
@@ -125,12 +130,14 @@ func (c *Store) Trust() string {
 	}
 	var text strings.Builder
 	for _, cert := range all {
-		_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}) // a Builder takes everything
+		// Writes to a Builder cannot fail.
+		_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})
 	}
 	return text.String()
 }
 
-// authorityOf gives the root that this machine knows for a certificate, else the last one that came with it.
+// authorityOf returns the system root of a certificate or, if there is none, the last certificate
+// in its chain.
 func authorityOf(given *tls.Certificate) *x509.Certificate {
 	last, between := given.Leaf, x509.NewCertPool()
 	for _, der := range given.Certificate[1:] {

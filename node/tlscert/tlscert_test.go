@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// authority signs certificates as a lab's or a university's does.
+// authority is a test CA, like that of a lab or university.
 type authority struct {
 	t    *testing.T
 	key  *ecdsa.PrivateKey
@@ -57,7 +57,8 @@ func (a *authority) sign(c *x509.Certificate) (*ecdsa.PrivateKey, *x509.Certific
 	return key, cert
 }
 
-// write puts a certificate for gpu1.lab.example, from and to these times from now, with its authority's, into dir.
+// write stores a certificate for gpu1.lab.example, followed by the CA's, in dir. from and to
+// specify its validity relative to now.
 func (a *authority) write(dir string, from, to time.Duration) (certFile, keyFile string) {
 	a.t.Helper()
 	key, cert := a.sign(&x509.Certificate{
@@ -97,7 +98,8 @@ func TestCertificatesThatCannotBeMeant(t *testing.T) {
 	}
 }
 
-// A certificate of 90 days is replaced while the node runs; half-replaced files and expired ones leave the last good one.
+// A 90-day certificate can be replaced while the node runs. Half-replaced or expired files leave
+// the last valid certificate in use.
 func TestCertificateIsReadAgain(t *testing.T) {
 	id, _, err := mesh.LoadOrCreateIdentity(filepath.Join(t.TempDir(), "key"))
 	if err != nil {
@@ -151,7 +153,7 @@ func TestCertificateIsReadAgain(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 		}
-		put(append(old, '\n')) // the certificate is new, its key is not there yet
+		put(append(old, '\n')) // new certificate, but still the old key
 		if !shown("gpu1.lab.example").Equal(first) || len(c.Alerts()) != 1 {
 			t.Errorf("with half of the files replaced: %v", c.Alerts())
 		}

@@ -19,22 +19,24 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// GuardCommand is the command of the program that runs GuardUpgrade.
+// GuardCommand is the cvlab subcommand that runs GuardUpgrade.
 const GuardCommand = "guard-upgrade"
 
-// guard stands over the upgrade of a machine: it puts the new program in place, has the node started again, and puts the old one back
-// when the node does not come up.
+// guard supervises the upgrade of a machine. It installs the new binary, restarts the node, and
+// restores the old binary if the node does not come up.
 type guard struct {
 	replacement
 	dataDir  string
-	before   string        // file of the program that runs until then
-	patience time.Duration // until a node must be ready
+	before   string        // path of the binary that ran before the upgrade
+	patience time.Duration // timeout for the node to become ready
 	logger   *slog.Logger
 }
 
-// GuardUpgrade does what DATA/upgrade.json says, and notes there what became of it. It runs in a process of its own.
+// GuardUpgrade performs the upgrade described in DATA/upgrade.json and records the outcome there.
+// It runs in a separate process.
 func GuardUpgrade(ctx context.Context, dataDir string, patience time.Duration, logger *slog.Logger) error {
-	return guardUpgrade(ctx, dataDir, "/proc/self/exe", patience, logger) // the node has started it as its own program
+	// The node started the guard from its own binary.
+	return guardUpgrade(ctx, dataDir, "/proc/self/exe", patience, logger)
 }
 
 func guardUpgrade(ctx context.Context, dataDir, before string, patience time.Duration, logger *slog.Logger) error {
@@ -48,7 +50,7 @@ func guardUpgrade(ctx context.Context, dataDir, before string, patience time.Dur
 	g := guard{replacement: *r, dataDir: dataDir, before: before, patience: patience, logger: logger}
 	g.State, g.Reason = g.run(ctx)
 	if ctx.Err() != nil {
-		return ctx.Err() // the machine goes down; what was noted stands for that
+		return ctx.Err() // shutting down; the recorded state covers this
 	}
 	logger.Info("upgrade finished", "state", g.State, "reason", g.Reason.String())
 	return g.write(dataDir)
@@ -67,12 +69,12 @@ func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 		why = message.New("upgrade.no_restart", "why", err)
 	}
 	g.logger.Error("the new binary did not start; rolling back", "reason", why.String())
-	stuck, _ := datadir.ReadRunning(g.dataDir) // without a file no process is meant
+	stuck, _ := datadir.ReadRunning(g.dataDir) // a missing file means no process
 	if err := g.putBack(); err != nil {
 		return api.UpgradeFailed, message.All([]message.Message{why, message.New("upgrade.failed", "why", err)})
 	}
 	if err != nil {
-		return api.UpgradePutBack, why // the old program has never ended
+		return api.UpgradePutBack, why // the old binary is still running
 	}
 	if err := g.Service.restart(ctx); err != nil {
 		return api.UpgradeFailed, message.All([]message.Message{why, message.New("upgrade.no_restart", "why", err)})
@@ -85,7 +87,8 @@ func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 
 func (g *guard) old() string { return g.File + ".old" }
 
-// putInPlace swaps the programs, unless somebody has done so by hand, or another machine that shares the directory.
+// putInPlace swaps the binaries, unless that was already done manually or by another machine that
+// shares the directory.
 func (g *guard) putInPlace() error {
 	if err := g.keepOld(); err != nil {
 		return err
@@ -103,8 +106,8 @@ func (g *guard) putInPlace() error {
 	return swap(fresh, g.File)
 }
 
-// keepOld keeps the program that runs under another name. Where it can, it keeps the very file: other machines that share the
-// directory over the network may still run it.
+// keepOld saves the running binary under another name. It uses a hard link if possible, because
+// other machines that share the directory over the network may still be running that file.
 func (g *guard) keepOld() error {
 	runs, err := programSum(g.before)
 	if err != nil {
@@ -132,7 +135,7 @@ func (g *guard) putBack() error {
 	return swap(back, g.File)
 }
 
-// copyProgram copies a program, with the rights of another one, and makes the copy durable.
+// copyProgram copies a binary, with the permissions of the file like, and syncs the copy.
 func copyProgram(from, to, like string) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -144,7 +147,7 @@ func copyProgram(from, to, like string) error {
 		return fmt.Errorf("copy binary: %w", err)
 	}
 	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("copy binary: %w", err) // one that was left behind may be running
+		return fmt.Errorf("copy binary: %w", err) // a leftover copy may be running
 	}
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
 	if err != nil {
@@ -157,7 +160,7 @@ func copyProgram(from, to, like string) error {
 	return nil
 }
 
-// swap puts a file in the place of another one, also for a machine that loses its power.
+// swap replaces a file with another one in a way that survives a power loss.
 func swap(from, to string) error {
 	if err := atomicfile.Rename(from, to); err != nil {
 		return fmt.Errorf("replace binary: %w", err)
@@ -165,7 +168,8 @@ func swap(from, to string) error {
 	return nil
 }
 
-// awaitNode waits until another process than before is ready; else it says why not.
+// awaitNode waits until a node process with a PID other than before is ready. On timeout it returns
+// the reason.
 func (g *guard) awaitNode(ctx context.Context, before int) message.Message {
 	limit, cancel := context.WithTimeout(ctx, g.patience)
 	defer cancel()
@@ -177,7 +181,7 @@ func (g *guard) awaitNode(ctx context.Context, before int) message.Message {
 	return message.Message{}
 }
 
-// ready says whether a node runs the program that lies in place, has a leader, and follows its log.
+// ready reports whether a node runs the installed binary, has a leader, and follows its log.
 func (g *guard) ready(ctx context.Context, before int) bool {
 	r, err := datadir.ReadRunning(g.dataDir)
 	if err != nil || r.PID == before {

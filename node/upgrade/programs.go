@@ -27,20 +27,21 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Programs has the machines of the cluster go over to another cvlab: it takes one from a person, hands it to the other machines, and
-// replaces this one's. They lie in DATA/programs, by checksum.
+// Programs upgrades the cluster's machines to another cvlab binary. It accepts a binary from a
+// user, distributes it to the other machines, and replaces the local one. Binaries are stored in
+// DATA/programs by checksum.
 type Programs struct {
 	dataDir string
-	version string // of the program that runs
+	version string // version of the running binary
 	member  clusterState
 	peers   *peer.Client
 	logger  *slog.Logger
-	own     func() (string, error)             // checksum of the program that runs
-	keeper  func() (*service, message.Message) // who keeps this node running, or why it cannot be replaced
-	mu      sync.Mutex                         // held while a replacement is begun
+	own     func() (string, error)             // checksum of the running binary
+	keeper  func() (*service, message.Message) // the node's service, or why it cannot upgrade
+	mu      sync.Mutex                         // held while starting a replacement
 }
 
-// clusterState is the cluster member as programs needs it.
+// clusterState is the part of the cluster member that programs uses.
 type clusterState interface {
 	ID() string
 	Leader() (id string, known bool)
@@ -57,7 +58,8 @@ func New(dataDir, version string, member clusterState, p *peer.Client, logger *s
 	}
 }
 
-// keepProgram is how long a program is kept at least: the upgrade that has sent it may still be under way.
+// keepProgram is the minimum time that a binary is retained, because the upgrade that sent it may
+// still be in progress.
 const keepProgram = time.Hour
 
 func (p *Programs) file(sum string) string { return filepath.Join(p.dataDir, "programs", sum) }
@@ -67,7 +69,7 @@ func (p *Programs) Take(ctx context.Context, content io.Reader, keep bool) (api.
 	return p.take(ctx, content, "", keep)
 }
 
-// take keeps a program that is good. With a checksum it must be that one.
+// take validates and stores a binary. If want is set, the checksum must match it.
 func (p *Programs) take(ctx context.Context, content io.Reader, want string, keep bool) (api.Program, error) {
 	dir := filepath.Join(p.dataDir, "programs")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -98,7 +100,7 @@ func (p *Programs) take(ctx context.Context, content io.Reader, want string, kee
 	return got, nil
 }
 
-// tidy deletes the programs of earlier upgrades.
+// tidy deletes the binaries of earlier upgrades.
 func (p *Programs) tidy(ctx context.Context, dir, but string) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -111,7 +113,7 @@ func (p *Programs) tidy(ctx context.Context, dir, but string) {
 	}
 }
 
-// try runs a program and refuses one that does not fit this machine and its cluster.
+// try runs a binary and rejects it if it is incompatible with this machine or its cluster.
 func (p *Programs) try(ctx context.Context, file, sum string) (api.Program, error) {
 	got, err := tryProgram(ctx, file)
 	if err != nil {
@@ -139,13 +141,14 @@ func (p *Programs) Replace(ctx context.Context, node string, program api.Program
 	return p.ask(ctx, node, programOrder{Program: &program, Replace: true})
 }
 
-// programOrder is what one node asks of another: to say what it runs, to get a program, or to go over to it.
+// programOrder is a request for another node to report its binary, fetch a binary, or switch to it.
 type programOrder struct {
 	Program *api.Program `json:"program,omitempty"`
 	Replace bool         `json:"replace,omitempty"`
 }
 
-// programReply is the answer; Refused says why the order was not followed.
+// programReply is the response to a programOrder. Refused is the reason if the request was
+// rejected.
 type programReply struct {
 	Of      api.ProgramOf   `json:"of"`
 	Refused message.Message `json:"refused,omitzero"`
@@ -166,7 +169,7 @@ func (p *Programs) ask(ctx context.Context, node string, q programOrder) (api.Pr
 	return reply.Of, err
 }
 
-// do follows an order on this machine.
+// do executes an order on this machine.
 func (p *Programs) do(ctx context.Context, q programOrder) (api.ProgramOf, error) {
 	of, err := p.here()
 	if err != nil || q.Program == nil {
@@ -186,10 +189,10 @@ func (p *Programs) do(ctx context.Context, q programOrder) (api.ProgramOf, error
 	return p.replace(of, got)
 }
 
-// get brings a program here, unless it is, and tries it.
+// get fetches a binary unless it is already stored locally, and validates it.
 func (p *Programs) get(ctx context.Context, want *api.Program) (api.Program, error) {
 	if sum, err := hex.DecodeString(want.SHA256); err != nil || len(sum) != sha256.Size {
-		return api.Program{}, message.Err("upgrade.gone") // it becomes the name of a file
+		return api.Program{}, message.Err("upgrade.gone") // the checksum is used as a file name
 	}
 	if sum, err := programSum(p.file(want.SHA256)); err == nil && sum == want.SHA256 {
 		return p.try(ctx, p.file(sum), sum)
@@ -208,7 +211,7 @@ func (p *Programs) get(ctx context.Context, want *api.Program) (api.Program, err
 	return p.take(ctx, resp.Body, want.SHA256, true)
 }
 
-// here says what this machine runs.
+// here describes the binary that this machine runs.
 func (p *Programs) here() (api.ProgramOf, error) {
 	sum, err := p.own()
 	if err != nil {
@@ -239,10 +242,11 @@ func (p *Programs) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("POST /program", p.serveProgram)
 }
 
-// serveProgram follows the orders of other nodes. They wait long for the end of the answer, but not for its beginning.
+// serveProgram executes orders from other nodes. They allow a long time for the response body, but
+// not for the headers.
 func (p *Programs) serveProgram(w http.ResponseWriter, r *http.Request) {
 	var q programOrder
-	// Not strict: a newer program may say more of itself.
+	// Unknown fields are allowed, because a newer binary may report more about itself.
 	if err := json.NewDecoder(io.LimitReader(r.Body, 2*fsm.MaxEntry)).Decode(&q); err != nil {
 		http.Error(w, "replace binary: "+err.Error(), http.StatusBadRequest)
 		return
@@ -258,7 +262,7 @@ func (p *Programs) serveProgram(w http.ResponseWriter, r *http.Request) {
 	peer.Respond(w, programReply{Of: of, Refused: message.Of(err)})
 }
 
-// sendProgram gives another node a program that lies here.
+// sendProgram sends a locally stored binary to another node.
 func (p *Programs) sendProgram(w http.ResponseWriter, r *http.Request) {
 	sum := r.URL.Query().Get("sha256")
 	if raw, err := hex.DecodeString(sum); err != nil || len(raw) != sha256.Size {
@@ -275,7 +279,7 @@ func (p *Programs) sendProgram(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
-	_, _ = io.Copy(w, f) // who asked sums what has come
+	_, _ = io.Copy(w, f) // the receiver verifies the checksum
 }
 
 func programSum(file string) (string, error) {

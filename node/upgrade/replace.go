@@ -17,13 +17,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// replacement is DATA/upgrade.json: what the guard of an upgrade is to do, and then what became of it.
+// replacement is the content of DATA/upgrade.json: the instructions for the upgrade guard and,
+// later, the outcome.
 type replacement struct {
 	SHA256  string          `json:"sha256"`
 	Version string          `json:"version"`
-	File    string          `json:"file"` // the program that is replaced
+	File    string          `json:"file"` // the binary to replace
 	Service service         `json:"service"`
-	PID     int             `json:"pid"` // of the node that runs the old program
+	PID     int             `json:"pid"` // the node process that runs the old binary
 	State   string          `json:"state"`
 	Reason  message.Message `json:"reason,omitzero"`
 }
@@ -53,7 +54,8 @@ func readReplacement(dataDir string) (*replacement, error) {
 	return &r, nil
 }
 
-// lockUpgrade gives the lock that the guard of an upgrade holds; nil if one has it.
+// lockUpgrade acquires the lock that the upgrade guard holds. It returns nil if the lock is already
+// held.
 func lockUpgrade(dataDir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dataDir, "upgrade.lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -70,7 +72,7 @@ func lockUpgrade(dataDir string) (*os.File, error) {
 	return nil, fmt.Errorf("lock upgrades: %w", err)
 }
 
-// lastUpgrade says what became of the last upgrade; runs is the checksum of the program that runs now.
+// lastUpgrade returns the outcome of the last upgrade. runs is the checksum of the running binary.
 func lastUpgrade(dataDir, runs string) (*api.Upgraded, error) {
 	r, err := readReplacement(dataDir)
 	if r == nil || err != nil {
@@ -81,9 +83,10 @@ func lastUpgrade(dataDir, runs string) (*api.Upgraded, error) {
 		if err != nil {
 			return nil, err
 		}
-		if free != nil { // its guard is gone, as after a power cut
+		if free != nil { // the guard is gone, e.g. after a power loss
 			free.Close()
-			if r, err = readReplacement(dataDir); r == nil || err != nil { // it may have ended just now
+			// The guard may have just finished.
+			if r, err = readReplacement(dataDir); r == nil || err != nil {
 				return nil, err
 			}
 			if r.State == api.UpgradeBegun {
@@ -99,7 +102,8 @@ func lastUpgrade(dataDir, runs string) (*api.Upgraded, error) {
 	return u, nil
 }
 
-// replace starts the guard that gives this machine the program: a process of its own, since the node ends on the way.
+// replace starts the guard that installs the binary on this machine. The guard is a separate
+// process because the node exits during the upgrade.
 func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,9 +119,9 @@ func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf
 		if now, err := readReplacement(p.dataDir); err != nil || now == nil || now.SHA256 != program.SHA256 {
 			return of, message.Err("upgrade.under_way").Because(err)
 		}
-		return of, nil // asked twice
+		return of, nil // duplicate request
 	}
-	defer held.Close() // the guard has it, too
+	defer held.Close() // the guard holds the lock too
 	r := replacement{SHA256: program.SHA256, Version: program.Version, File: of.File, Service: *keeper, PID: os.Getpid(), State: api.UpgradeBegun}
 	if err := r.write(p.dataDir); err != nil {
 		return of, err
@@ -131,7 +135,8 @@ func (p *Programs) replace(of api.ProgramOf, program api.Program) (api.ProgramOf
 	return of, nil
 }
 
-// startGuard starts the program that runs now, whatever lies in its file by then, as the guard of an upgrade.
+// startGuard starts the currently running binary as the upgrade guard, even if its file has since
+// been replaced.
 func startGuard(dataDir string, held *os.File) error {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
@@ -155,5 +160,5 @@ func startGuard(dataDir string, held *os.File) error {
 	if err != nil {
 		return fmt.Errorf("start the upgrade guard: %w", err)
 	}
-	return guard.Release() // it outlives this process
+	return guard.Release() // the guard outlives this process
 }

@@ -24,7 +24,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// begun is a machine whose program "old" is to be replaced by "new", and whose systemctl is a script.
+// begun sets up a machine whose binary "old" is to be replaced by "new", and whose systemctl is a
+// script.
 func begun(t *testing.T, systemctl string) (dir string, r replacement) {
 	t.Helper()
 	dir = t.TempDir()
@@ -46,7 +47,8 @@ func begun(t *testing.T, systemctl string) (dir string, r replacement) {
 	return dir, r
 }
 
-// Whatever goes wrong before the node has ended, the machine keeps its program, and people are told why.
+// If an upgrade fails before the node has stopped, the machine keeps its binary and reports the
+// reason.
 func TestAnUpgradeThatCannotBeginLeavesTheOldProgram(t *testing.T) {
 	for _, c := range []struct {
 		name, systemctl, want string
@@ -93,7 +95,8 @@ func TestAnUpgradeThatCannotBeginLeavesTheOldProgram(t *testing.T) {
 	}
 }
 
-// A machine that loses its power while its program is replaced tells by what it runs then how that ended.
+// After a power loss during an upgrade, the outcome is determined from the binary that the machine
+// then runs.
 func TestAnUpgradeIsJudgedAfterAPowerCut(t *testing.T) {
 	dir, r := begun(t, "exit 0")
 	state := func(runs string) string {
@@ -120,7 +123,7 @@ func TestAnUpgradeIsJudgedAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// At every moment of an upgrade and its rollback the machine has a complete program.
+// At every point of an upgrade and its rollback, the machine has a complete binary.
 func TestPowerLossWhileTheProgramIsReplaced(t *testing.T) {
 	disk := powerloss.New(t)
 	g := guard{dataDir: disk.Dir, before: filepath.Join(disk.Dir, "running")}

@@ -19,14 +19,14 @@ import (
 // Unit is the name of the systemd unit that keeps a node running.
 const Unit = "cvlab.service"
 
-// service is the unit that keeps this node running: the system's, or a user's own.
+// service is the systemd unit, either a system or a user unit, that keeps this node running.
 type service struct {
 	User bool `json:"user"`
-	// Name is "" for Unit.
+	// Name is the unit's name. "" means Unit.
 	Name string `json:"name,omitempty"`
 }
 
-// systemctlTime bounds one question to systemd.
+// systemctlTime is the timeout for one systemctl call.
 const systemctlTime = 10 * time.Second
 
 func (s service) systemctl(ctx context.Context, args ...string) (string, error) {
@@ -42,14 +42,15 @@ func (s service) systemctl(ctx context.Context, args ...string) (string, error) 
 	return string(out), nil
 }
 
-// restart has systemd end the node and start it again, and does not wait for that.
+// restart asks systemd to restart the node and returns without waiting.
 func (s service) restart(ctx context.Context) error {
 	_, err := s.systemctl(ctx, "restart", "--no-block", cmp.Or(s.Name, Unit))
 	return err
 }
 
-// findService finds the unit whose main process is this one. Without it the message says why this node's program is not replaced by
-// itself. Only systemd can tell: what it sets in the environment is handed on to whatever is started from there.
+// findService finds the unit whose main process is this process. If there is none, the message
+// explains why the node's binary cannot be replaced automatically. It queries systemd, because the
+// environment variables that systemd sets are inherited by all descendants.
 func findService() (*service, message.Message) {
 	byHand := message.New("upgrade.by_hand")
 	if os.Getenv("INVOCATION_ID") == "" {
@@ -80,5 +81,5 @@ func findService() (*service, message.Message) {
 	return nil, byHand
 }
 
-// mayWrite says whether files of a directory can be replaced.
+// mayWrite reports whether files in a directory can be replaced.
 func mayWrite(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }

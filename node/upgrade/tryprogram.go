@@ -22,13 +22,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// What a program that is tried may take.
+// Limits for a binary that is being validated.
 const (
 	tryTime   = 20 * time.Second
 	tryOutput = 64 << 10 // bytes
 )
 
-// tryProgram asks a file what it is, by "version --json". Only a cvlab that runs on this machine can tell.
+// tryProgram identifies a binary by running it with "version --json". This succeeds only for a
+// cvlab binary that runs on this machine.
 func tryProgram(ctx context.Context, file string) (api.Program, error) {
 	if built := builtFor(file); built != "" && built != platform() {
 		return api.Program{}, message.Err("upgrade.other_platform", "platform", built, "here", platform())
@@ -44,7 +45,7 @@ func tryProgram(ctx context.Context, file string) (api.Program, error) {
 	if p.Platform != platform() {
 		return api.Program{}, message.Err("upgrade.other_platform", "platform", p.Platform, "here", platform())
 	}
-	if p.Newest == 0 { // from before there were versions
+	if p.Newest == 0 { // predates state versions
 		p.Oldest, p.Newest = fsm.Oldest, fsm.Oldest
 	}
 	return p, nil
@@ -60,7 +61,8 @@ func askVersion(ctx context.Context, file string) ([]byte, error) {
 		cmd.Dir, cmd.Stdout, cmd.WaitDelay = "/", &out, time.Second
 		err := cmd.Run()
 		if errors.Is(err, unix.ETXTBSY) && ctx.Err() == nil {
-			// Another child of this process has just been forked and holds the file open until it is a program of its own.
+			// Another child of this process was just forked and holds the file open until it calls
+			// exec.
 			_ = backoff.Sleep(ctx, 10*time.Millisecond)
 			continue
 		}
@@ -83,14 +85,14 @@ func (c *capped) Write(b []byte) (int, error) {
 	return c.buf.Write(b)
 }
 
-// builtFor reads from the beginning of the file for which machines it was built; "" if it does not tell.
+// builtFor returns the platform in a file's ELF header, or "" if it cannot be determined.
 func builtFor(file string) string {
 	f, err := os.Open(file)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	var head [20]byte // up to e_machine, which stands at the same place for 32 and 64 bits
+	var head [20]byte // through e_machine; same offset for 32 and 64 bits
 	if _, err := io.ReadFull(f, head[:]); err != nil || string(head[:4]) != elf.ELFMAG || elf.Data(head[elf.EI_DATA]) != elf.ELFDATA2LSB {
 		return ""
 	}

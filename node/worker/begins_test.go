@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A checkpoint comes slowly, and then no more: the machine says how long ago it got on, so that the leader can tell the two apart.
+// A checkpoint arrives slowly and then stalls. The machine reports the time since the last
+// progress, so that the leader can distinguish the two cases.
 func TestAMachineSaysHowWhatItBeginsGetsOn(t *testing.T) {
 	tellResume(t, func(t *testing.T, l *lab, f *fetcher) {
 		l.start()
@@ -41,7 +42,7 @@ func TestAMachineSaysHowWhatItBeginsGetsOn(t *testing.T) {
 		if idle := l.worker.Begins()[token]; idle < time.Minute {
 			t.Errorf("a minute after the last piece it has not got on for %v", idle)
 		}
-		// The leader takes it back, and nothing of it is left in hand.
+		// After the leader withdraws the attempt, the worker no longer tracks it.
 		l.member.must(&fsm.Withdraw{Token: token})
 		l.soon()
 		if got := l.worker.Begins(); got == nil || len(got) != 0 {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A program that keeps checkpoints in its own way finds those of the attempt before where it is told.
+// A program that manages its own checkpoints finds those of the previous attempt at the path it is
+// given.
 func TestAnAttemptFindsTheFilesOfTheOneBefore(t *testing.T) {
 	tell(t, func(t *testing.T, l *lab) {
 		l.start()

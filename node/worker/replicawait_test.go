@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
-// A machine without a vote hears of an assignment by its order first, and its replica follows up to a second later.
+// A non-voter learns of an assignment from its order first, and its replica follows up to a second
+// later.
 func TestAJobThatEndsBeforeTheReplicaKnowsItKeepsItsCheckpoint(t *testing.T) {
 	tell(t, func(t *testing.T, l *lab) {
 		l.start()

@@ -25,7 +25,7 @@ type reporter struct {
 	logger  *slog.Logger
 }
 
-// commitFinish insists on Finish and gives the index of its answer.
+// commitFinish proposes Finish until the cluster responds, and returns the log index of the result.
 func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome.Outcome) (uint64, error) {
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
@@ -43,7 +43,7 @@ func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome
 	return r.Index, err
 }
 
-// results are what the attempt has reached, with the end of its output if it failed.
+// results returns the attempt's results, with the tail of its output if it failed.
 func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outcome) *fsm.Results {
 	var r *fsm.Results
 	if rp.metrics != nil {
@@ -62,7 +62,7 @@ func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outc
 }
 
 // outputTail returns the masked end of an attempt's output. The tail is replicated and shown to
-// every reader, so it is empty for a shell and whenever the run's secrets are not all known.
+// every reader, so it is empty for a shell and whenever any of the run's secrets is unknown.
 func (rp *reporter) outputTail(token fsm.Token) []byte {
 	v := rp.replica.View()
 	a := v.Attempt(token)
@@ -90,14 +90,15 @@ func (rp *reporter) outputTail(token fsm.Token) []byte {
 	text := make([]byte, min(info.Size(), int64(outcome.TailSize+masks.All.Reach())))
 	n, _ := f.ReadAt(text, info.Size()-int64(len(text)))
 	text = text[:n]
-	// Secrets that cross the tail's beginning or the output's end are only found in place.
+	// Only in-place masking finds secrets that cross the start of the tail or the end of the
+	// output.
 	start := max(0, n-outcome.TailSize)
 	starred := bytes.Clone(text)
 	masks.All.InPlace(starred)
 	return shortenStars(text[start:], starred[start:])
 }
 
-// shortenStars returns starred with *** for each masked stretch, which hides its length.
+// shortenStars returns starred with each masked span replaced by ***, which hides its length.
 func shortenStars(original, starred []byte) []byte {
 	out := make([]byte, 0, len(starred))
 	for i := 0; i < len(starred); {
@@ -105,7 +106,7 @@ func shortenStars(original, starred []byte) []byte {
 		switch {
 		case n == 0:
 			out, n = append(out, starred[i]), 1
-		case bytes.Equal(original[i:i+n], starred[i:i+n]): // the program's own stars
+		case bytes.Equal(original[i:i+n], starred[i:i+n]): // asterisks that the program printed
 			out = append(out, starred[i:i+n]...)
 		default:
 			out = append(out, "***"...)

@@ -53,7 +53,7 @@ func TestRejectedStartIsReported(t *testing.T) {
 	})
 }
 
-// The tail is replicated, so it is left out whenever it could not be masked.
+// The output tail is replicated, so it is omitted whenever it could not be masked.
 func TestTailFailsClosed(t *testing.T) {
 	const key = "k3y-0123456789"
 	for _, c := range []struct {

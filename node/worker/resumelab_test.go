@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 )
 
-// fetcher brings checkpoints from this machine's own disk, unless a test wants something else.
+// fetcher fetches checkpoints from the local disk, unless a test overrides that.
 type fetcher struct {
 	*archive.Archive
 
@@ -53,7 +53,7 @@ func (f *fetcher) order() []string {
 	return slices.Clone(f.asked)
 }
 
-// tellResume runs a story in which checkpoints can be fetched.
+// tellResume runs a test scenario in which checkpoints can be fetched.
 func tellResume(t *testing.T, do func(t *testing.T, l *lab, f *fetcher)) {
 	t.Helper()
 	tell(t, func(t *testing.T, l *lab) {
@@ -68,7 +68,7 @@ func tellResume(t *testing.T, do func(t *testing.T, l *lab, f *fetcher)) {
 	})
 }
 
-// failed ends an attempt so that the experiment may be assigned again.
+// failed makes an attempt fail so that the experiment can be assigned again.
 func (l *lab) failed(r *run) {
 	l.t.Helper()
 	l.machine.exit(r.order.Attempt.Token.String(), exited(1))
@@ -76,7 +76,7 @@ func (l *lab) failed(r *run) {
 	l.member.must(&fsm.Retry{Experiments: []uint64{r.order.Experiment.ID}})
 }
 
-// again assigns the run's experiment here a further time.
+// again assigns the run's experiment to this machine again.
 func (l *lab) again(r *run) *run {
 	l.t.Helper()
 	o := l.member.assignAgain(r.order.Experiment.ID)
@@ -84,7 +84,7 @@ func (l *lab) again(r *run) *run {
 	return l.runOf(o)
 }
 
-// resumesFrom is what the attempt's process was told.
+// resumesFrom returns the checkpoint path that was passed to the attempt's process.
 func (l *lab) resumesFrom(o Order) string {
 	l.t.Helper()
 	l.machine.mu.Lock()
@@ -101,7 +101,7 @@ func (l *lab) resumesFrom(o Order) string {
 	return ""
 }
 
-// wantResumed wants the attempt to read this text, from a file of its own.
+// wantResumed checks that the attempt resumes from its own copy of a file with the given text.
 func (l *lab) wantResumed(o Order, from *run, seq uint64, text string) {
 	l.t.Helper()
 	path := l.resumesFrom(o)

@@ -19,36 +19,39 @@ type taskTable struct {
 	mu    sync.Mutex
 	began time.Time           // when Run was called
 	all   map[fsm.Token]*task // one per attempt that has a process or may get one
-	kick  chan struct{}       // closed and made anew when an attempt comes under a lease
+	kick  chan struct{}       // closed and replaced when an attempt gets a lease
 }
 
-// task is one attempt in the worker's hands.
+// task is one attempt that the worker is handling.
 type task struct {
-	// cancel asks for the attempt's end; it is closed once, after cancelWhy was set.
+	// cancel requests that the attempt stop. It is closed once, after cancelWhy is set.
 	cancel     chan struct{}
 	cancelOnce sync.Once
 	cancelWhy  message.Message
-	// preempt asks for its end after a checkpoint; it is closed once, after why was set.
+	// preempt requests that the attempt stop after a checkpoint. It is closed once, after why is
+	// set.
 	preempt     chan struct{}
 	preemptOnce sync.Once
 	why         message.Message
 	lease       lease
-	about       identity // constant
+	about       identity // immutable
 	orphan      orphan
 	frozen      *Frozen // guarded by taskTable.mu, as orphan
 	begins      beginning
-	port        int // at which its processes meet here, 0 if that is elsewhere; guarded by taskTable.mu
+	// At which its processes meet here, 0 if that is elsewhere; guarded by taskTable.mu.
+	port int
 	// Only the task's own goroutine uses the remaining fields.
 	gathers bool             // the launch waits until all parts of the attempt are ready
 	rights  *account.Account // the account of its processes; nil for the node's own
 }
 
-// identity is what a machine knows by itself of an attempt, without the state.
+// identity holds the facts about an attempt that a machine knows locally, without the replicated
+// state.
 type identity struct {
 	experiment uint64
 	number     int
 	gpus       []string
-	code       string // digest of its shipped code; not known of what was found on disk
+	code       string // digest of the shipped code; empty if found on disk
 	lease      time.Duration
 	bootID     string
 	created    time.Time
@@ -78,7 +81,7 @@ func (t *task) requestPreempt(why message.Message) {
 	})
 }
 
-// identityOf is what the record of an order will say.
+// identityOf returns the identity that an order's on-disk record will contain.
 func identityOf(o Order, boot string) identity {
 	return identity{
 		experiment: o.Attempt.Experiment, number: o.Attempt.Number, gpus: o.Attempt.GPUs, code: o.Spec.Code, lease: time.Duration(o.Attempt.Lease),
@@ -86,7 +89,8 @@ func identityOf(o Order, boot string) identity {
 	}
 }
 
-// foundIdentity is what was found on disk. A damaged record says neither when it was made nor which cards it holds.
+// foundIdentity returns the identity of an attempt found on disk. A damaged record has neither the
+// creation time nor the GPUs.
 func foundIdentity(f executor.Found) identity {
 	return identity{
 		experiment: f.Experiment, number: f.Attempt, gpus: f.GPUs, lease: f.Lease, bootID: f.BootID, created: f.CreatedAt,
@@ -94,7 +98,7 @@ func foundIdentity(f executor.Found) identity {
 	}
 }
 
-// task gives the task of an attempt, and whether it was made just now.
+// task returns the task of an attempt, creating it if needed, and reports whether it is new.
 func (ts *taskTable) task(token fsm.Token, who identity) (*task, bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -143,7 +147,7 @@ func (ts *taskTable) leaseKick() <-chan struct{} {
 	return ts.kick
 }
 
-// kickLocked has the loop of renewals look for new attempts.
+// kickLocked wakes the lease renewal loop to check for new attempts.
 func (ts *taskTable) kickLocked() {
 	close(ts.kick)
 	ts.kick = make(chan struct{})
@@ -151,16 +155,17 @@ func (ts *taskTable) kickLocked() {
 
 // beginning is how an attempt gets on that is in hand and not started; guarded by taskTable.mu.
 type beginning struct {
-	gotOn  time.Time // zero before and after; it may lie ahead, when a step was expected to take its time
-	others bool      // it waits for rank 0 of its gang, which is watched by itself
+	gotOn  time.Time // last progress, or zero; in the future for a slow step
+	others bool      // waiting for rank 0, which is monitored separately
 }
 
-// Waits is what Begins says of a part of a gang that waits for rank 0.
+// Waits is the value that Begins returns for a part of a gang that is waiting for rank 0.
 const Waits = -time.Second
 
-// Begins says of each attempt in hand that is not started how long ago it got on: with a step, or with a piece of the code, the files or the
-// checkpoint that are brought here. One that does not get on is better off elsewhere. It is nil while this worker has not run for a minute:
-// what it has not in hand yet may come.
+// Begins returns, for each accepted attempt that has not started, the time since it last made
+// progress: a completed step, or a received chunk of its code, files or checkpoint. A stalled
+// attempt should move to another machine. The result is nil during the worker's first minute, when
+// it may not have picked up all its attempts yet.
 func (w *Worker) Begins() map[fsm.Token]time.Duration {
 	w.tasks.mu.Lock()
 	defer w.tasks.mu.Unlock()
@@ -181,14 +186,14 @@ func (w *Worker) Begins() map[fsm.Token]time.Duration {
 	return idle
 }
 
-// getsOn gives a context in which an attempt that begins is seen to get on.
+// getsOn returns a context that records the progress of a starting attempt.
 func (ts *taskTable) getsOn(ctx context.Context, token fsm.Token) context.Context {
 	return archive.WithProgress(ctx, func(quiet time.Duration) {
 		ts.noteBeginning(token, func(b *beginning) { b.gotOn = time.Now().Add(quiet) })
 	})
 }
 
-// noteBeginning changes how an attempt in hand gets on.
+// noteBeginning updates the start progress of an accepted attempt.
 func (ts *taskTable) noteBeginning(token fsm.Token, change func(*beginning)) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -197,12 +202,12 @@ func (ts *taskTable) noteBeginning(token fsm.Token, change func(*beginning)) {
 	}
 }
 
-// begun ends the watch: the attempt is started.
+// begun stops tracking the start progress of an attempt that has started.
 func (ts *taskTable) begun(token fsm.Token) {
 	ts.noteBeginning(token, func(b *beginning) { *b = beginning{} })
 }
 
-// awaitOthers marks the time in which a part of a gang waits for rank 0.
+// awaitOthers marks a part of a gang as waiting for rank 0 until done is called.
 func (ts *taskTable) awaitOthers(token fsm.Token) (done func()) {
 	ts.noteBeginning(token, func(b *beginning) { b.others = true })
 	return func() { ts.noteBeginning(token, func(b *beginning) { b.others, b.gotOn = false, time.Now() }) }

@@ -23,7 +23,7 @@ type axis struct {
 
 type point map[string]float64
 
-// grid makes a trial of each combination. A result of NaN is one that diverged.
+// grid returns a trial for each combination. A NaN result marks a trial that diverged.
 func grid(result func(point) float64, axes ...axis) []Trial {
 	n := 1
 	for _, a := range axes {
@@ -50,7 +50,7 @@ func number(key string, v float64) fsm.Param {
 
 func analyze(trials []Trial) api.Analysis { return NewTable(trials).Analyze(highest()) }
 
-// peak falls with the distance from the best value, in decades.
+// peak decreases with the distance from the best value, measured in decades.
 func peak(v, best float64) float64 { return 0.95 - 0.1*math.Pow(math.Log10(v/best), 2) }
 
 func rates() axis { return axis{"lr", []float64{0.0003, 0.001, 0.003, 0.01, 0.03}} }
@@ -96,7 +96,7 @@ func TestGridFindsTheLearningRate(t *testing.T) {
 }
 
 func TestMeanAndDeviationOverSeeds(t *testing.T) {
-	// The luckiest single run has lr 2, the best mean lr 1.
+	// The best single run has lr 2, but the best mean has lr 1.
 	values := map[[2]float64]float64{{1, 1}: 0.80, {1, 2}: 0.82, {1, 3}: 0.84, {2, 1}: 0.90, {2, 2}: 0.60, {2, 3}: 0.60}
 	trials := grid(func(p point) float64 { return values[[2]float64{p["lr"], p["seed"]}] }, axis{"lr", []float64{1, 2}}, seeds())
 	g := analyze(trials).Groups[0]
@@ -147,7 +147,7 @@ func TestASecondSettingIsVariedOnlyWhereTheSweepWasLarge(t *testing.T) {
 }
 
 func TestDivergedRunsCountAgainstTheirSettings(t *testing.T) {
-	// The one seed that survives lr 0.03 has the best value of all.
+	// The only seed that does not diverge at lr 0.03 has the best value overall.
 	a := analyze(grid(func(p point) float64 {
 		if p["lr"] == 0.03 && p["seed"] > 1 {
 			return math.NaN()
@@ -171,7 +171,8 @@ func TestUnfinishedRunsAreInNoMean(t *testing.T) {
 	}
 }
 
-// search draws lr from 1e-5 to 1e-1 and dropout from 0 to 0.5, and stops the trials that do badly.
+// search samples lr from 1e-5 to 1e-1 and dropout from 0 to 0.5, and stops the trials that perform
+// badly.
 func search(seed uint64, best float64) []Trial {
 	random := rand.New(rand.NewPCG(seed, 0))
 	trials := make([]Trial, 60)
@@ -202,7 +203,8 @@ func TestSearchWithContinuousValues(t *testing.T) {
 	}
 }
 
-// The verdict promises to be wrong about one time in twenty, and the interval to miss about one time in ten.
+// The verdict should be wrong about one time in twenty, and the interval should miss about one time
+// in ten.
 func TestUncertaintyIsHonest(t *testing.T) {
 	const tries = 200
 	shape := []axis{{"a", []float64{1, 2, 3}}, {"b", []float64{1, 2, 3, 4}}, {"seed", []float64{1, 2}}}
@@ -284,7 +286,8 @@ func TestGuessNeedsACommonMetric(t *testing.T) {
 	}
 }
 
-// Whatever people have swept, the analysis can be sent, and what it suggests is a list of finite, different values.
+// For any sweep, the analysis can be encoded, and its suggestions are lists of finite, distinct
+// values.
 func FuzzAnalyze(f *testing.F) {
 	for seed := range uint64(200) {
 		f.Add(seed, "python train.py --lr=1 a=b")

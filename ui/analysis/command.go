@@ -10,8 +10,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// WithCommand adds the options of a command to the settings of its config: --lr 0.1, --lr=0.1, lr=0.1 and switches such as --amp. What is left of
-// the command is the setting "command". It also gives the keys that it has added. An option whose value is a placeholder is in the config already.
+// WithCommand adds a command's options to the settings of its config: --lr 0.1, --lr=0.1, lr=0.1
+// and flags such as --amp. The rest of the command becomes the setting "command". It also returns
+// the keys that it added. An option whose value is a placeholder is already in the config.
 func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options []string) {
 	all = slices.Clone(settings)
 	add := func(key string, v json.RawMessage) bool {
@@ -54,7 +55,8 @@ func isName(key string) bool {
 	})
 }
 
-// isValue says whether a word belongs to the option before it. A script does not: torchrun --standalone train.py.
+// isValue reports whether an argument is the value of the preceding option. A script is not, as in
+// torchrun --standalone train.py.
 func isValue(word string) bool {
 	if _, err := strconv.ParseFloat(word, 64); err == nil {
 		return true
@@ -63,6 +65,6 @@ func isValue(word string) bool {
 }
 
 func quoted(text string) json.RawMessage {
-	raw, _ := json.Marshal(text) // a string always can be encoded
+	raw, _ := json.Marshal(text) // encoding a string cannot fail
 	return raw
 }

@@ -1,5 +1,6 @@
-// Package analysis says what a set of experiments has found: which is best, the means over seeds, which settings matter, and what to try next.
+// Package analysis summarizes a set of experiments: the best result, the means over seeds, which
+// settings matter, and what to try next.
 //
-// It has no clock and no I/O, and its random numbers have a fixed seed. So every node gives the same answer to the pages, the command line and
-// scripts. DESIGN.md explains the statistics.
+// It uses no clock or I/O, and its random numbers have a fixed seed, so every node returns the same
+// result to the web UI, the command line and scripts. DESIGN.md explains the statistics.
 package analysis

@@ -20,24 +20,27 @@ const (
 const (
 	// maxFactors bounds the work for a project whose configs differ in hundreds of keys.
 	maxFactors = 12
-	// maxLevels is how many numbers count as a grid; more are put into at most maxBins ranges.
+	// maxLevels is the largest number of distinct values that counts as a grid. More values are
+	// grouped into at most maxBins ranges.
 	maxLevels = 12
 	maxBins   = 6
-	// smallShare separates the settings that matter little.
+	// smallShare is the share of variance below which a setting matters little.
 	smallShare = 0.05
 )
 
-// factor is a setting as the model sees it.
+// factor is the model's representation of a setting.
 type factor struct {
 	*column
 	with []string
-	// level is that of each ranked trial, from 0 to levels-1, and ofValue that of each value of the column, shifted by one for absent; -1 for none.
+	// level holds the level of each ranked trial, from 0 to levels-1. ofValue holds the level of
+	// each column value, or -1 for none; its index is shifted by one to include absent.
 	level, ofValue []int
 	levels         int
 	binned         bool
 }
 
-// effects estimates how much each setting matters, and the share that none of them explains.
+// effects estimates how much each setting matters, and the share of variance that none of them
+// explains.
 func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 	var ranked []int
 	for i := range t.trials {
@@ -62,7 +65,8 @@ func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 	return out, new(rounded(unexplained))
 }
 
-// rounded also hides the last bits, in which processors with and without fused multiplication differ.
+// rounded rounds a share to three decimals. This also hides the low bits that differ between
+// processors with and without fused multiply-add.
 func rounded(share float64) float64 { return math.Round(share*1000) / 1000 }
 
 func verdict(s interval) string {
@@ -75,7 +79,8 @@ func verdict(s interval) string {
 	return unclear
 }
 
-// ranks replaces the values by their ranks, so that one loss of 10,000 does not hide all else. Equal ones share their mean rank.
+// ranks replaces the values with their ranks, so that a single loss of 10,000 does not dominate.
+// Ties get their mean rank.
 func (t *Table) ranks(ranked []int, r *api.Ranking) []float64 {
 	compare := func(a, b int) int {
 		x, y := t.trials[ranked[a]].Value, t.trials[ranked[b]].Value
@@ -110,7 +115,8 @@ func (t *Table) ranks(ranked []int, r *api.Ranking) []float64 {
 	return out
 }
 
-// factors gives the settings that differ among the ranked trials. Those that split the trials in the same way are one factor.
+// factors returns the settings that differ among the ranked trials. Settings that partition the
+// trials in the same way form one factor.
 func (t *Table) factors(ranked []int) []*factor {
 	var out []*factor
 	for _, c := range t.withRole(roleSetting) {
@@ -141,7 +147,7 @@ func factorOf(c *column, ranked []int) *factor {
 	}
 	f := &factor{column: c, ofValue: slices.Repeat([]int{-1}, len(counts)), level: make([]int, len(ranked))}
 	present := len(ranked) - counts[0]
-	// Numbers that were drawn at random hardly repeat, and a level with one trial explains that trial only.
+	// Randomly sampled numbers rarely repeat, and a level with one trial explains only that trial.
 	f.binned = c.numbers() != nil && (distinct > maxLevels || distinct > 5 && 2*distinct > present)
 	bins, seen, lastBin := min(max(present/6, 2), maxBins), 0, -1
 	for v, n := range counts {
@@ -187,10 +193,10 @@ func (f *factor) counts() []float64 {
 	return counts
 }
 
-// commonest is how many trials have the most frequent level.
+// commonest returns the number of trials at the most frequent level.
 func (f *factor) commonest() float64 { return slices.Max(f.counts()) }
 
-// levelsOf sums up the trials by their level of a factor.
+// levelsOf summarizes the trials by their level of a factor.
 func (t *Table) levelsOf(f *factor) []api.EffectLevel {
 	members := make([][]int, f.levels)
 	for i := range t.trials {

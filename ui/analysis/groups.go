@@ -8,17 +8,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// maxGroups is the length of api.Analysis.Groups.
+// maxGroups is the maximum length of api.Analysis.Groups.
 const maxGroups = 20
 
-// group is the trials that differ only in seeds and labels.
+// group is a set of trials that differ only in seeds and labels.
 type group struct {
 	api.SeedGroup
 	members []int
 	best    int // the index of SeedGroup.Best
 }
 
-// groups gives those with a completed trial, the best first.
+// groups returns the groups that have a completed trial, best first.
 func (t *Table) groups(r *api.Ranking) []*group {
 	settings := t.withRole(roleSetting)
 	byValues := map[string]*group{}
@@ -57,7 +57,8 @@ func (t *Table) groups(r *api.Ranking) []*group {
 	return all
 }
 
-// doubt puts a group behind the others when its mean flatters it: more than one seed in eleven diverged, or most of them were stopped for falling behind.
+// doubt returns a penalty that sorts a group after the others when its mean is too optimistic: more
+// than one seed in eleven diverged, or most were stopped for falling behind.
 func doubt(o api.Outcomes) int {
 	switch {
 	case 10*o.Diverged > o.Completed:
@@ -68,7 +69,8 @@ func doubt(o api.Outcomes) int {
 	return 0
 }
 
-// tied is Welch's test. It is false when a group has no spread to judge by.
+// tied reports whether Welch's t-test finds no significant difference. It is false if a group has
+// too few results to estimate its variance.
 func tied(a, b api.Spread) bool {
 	na, nb := float64(a.Outcomes.Completed), float64(b.Outcomes.Completed)
 	if na < 2 || nb < 2 || doubt(a.Outcomes) != doubt(b.Outcomes) {
@@ -82,7 +84,8 @@ func tied(a, b api.Spread) bool {
 	return math.Abs(float64(a.Mean-b.Mean)) < studentT(freedom)*math.Sqrt(va+vb)
 }
 
-// studentT is the two-sided 95 % quantile of Student's distribution, a little too large between the degrees of freedom in its table.
+// studentT returns the two-sided 95% quantile of Student's t-distribution. It slightly
+// overestimates between the degrees of freedom in its table.
 func studentT(freedom float64) float64 {
 	table := [...]float64{12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23}
 	if whole := int(freedom + 1e-9); whole <= len(table) {

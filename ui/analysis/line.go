@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// line is the axis of a numeric setting: its scale, and which values make sense on it.
+// line is the axis of a numeric setting: its scale and the values that are valid on it.
 type line struct {
 	tried                   []float64 // ascending, at least two
 	log, integer, powersOf2 bool
@@ -22,7 +22,8 @@ func newLine(tried []float64) line {
 	return l
 }
 
-// logarithmic says whether ascending values lie more evenly on a logarithmic axis. A zero among them means "off", and is not counted.
+// logarithmic reports whether ascending values are spaced more evenly on a logarithmic axis. A zero
+// means "off" and is ignored.
 func logarithmic(values []float64) bool {
 	if len(values) > 0 && values[0] == 0 {
 		values = values[1:]
@@ -36,7 +37,8 @@ func logarithmic(values []float64) bool {
 	return unevenness(values, math.Log) < unevenness(values, func(v float64) float64 { return v })
 }
 
-// unevenness is how far ascending values are from even spacing on a scale, at the worst place, as a share of their range.
+// unevenness returns the largest deviation of ascending values from even spacing on a scale, as a
+// fraction of their range.
 func unevenness(values []float64, scale func(float64) float64) (worst float64) {
 	first, last := scale(values[0]), scale(values[len(values)-1])
 	for i, v := range values {
@@ -45,7 +47,8 @@ func unevenness(values []float64, scale func(float64) float64) (worst float64) {
 	return worst
 }
 
-// regular says whether the values look chosen by a person: none has more than three significant digits, and most have two.
+// regular reports whether the values look hand-picked: none has more than three significant digits,
+// and most have two.
 func (l line) regular() bool {
 	long := 0
 	for _, v := range l.tried {
@@ -59,7 +62,8 @@ func (l line) regular() bool {
 	return 2*long <= len(l.tried)
 }
 
-// between gives the value at a share of the way from a to b. Shares outside 0 to 1 go beyond them.
+// between returns the value at a fraction of the way from a to b. Fractions outside 0 to 1
+// extrapolate.
 func (l line) between(a, b, share float64) float64 {
 	if l.log && a > 0 && b > 0 {
 		return math.Pow(a, 1-share) * math.Pow(b, share)
@@ -67,7 +71,8 @@ func (l line) between(a, b, share float64) float64 {
 	return a + share*(b-a)
 }
 
-// nearGridPoint gives values between the best point of a grid and its neighbours, or beyond it where it has no neighbour.
+// nearGridPoint returns values between the best point of a grid and its neighbors, or beyond it on
+// a side that has no neighbor.
 func (l line) nearGridPoint(at int, alone bool) (values []float64, edge string) {
 	best := l.tried[at]
 	shares := []float64{0.5}
@@ -91,7 +96,8 @@ func (l line) nearGridPoint(at int, alone bool) (values []float64, edge string) 
 	return values, edge
 }
 
-// towards is between, where a zero on a logarithmic axis stands for a hundredth of the other value.
+// towards is like between, but on a logarithmic axis it treats zero as a hundredth of the other
+// value.
 func (l line) towards(a, b, share float64) float64 {
 	switch {
 	case l.log && a == 0:
@@ -102,7 +108,8 @@ func (l line) towards(a, b, share float64) float64 {
 	return l.between(a, b, share)
 }
 
-// inRegion gives evenly spaced values from low to high, and beyond what was tried if the best lies in the outer twentieth of that.
+// inRegion returns evenly spaced values from low to high, and values beyond the tried range if the
+// best is in the outer twentieth of that range.
 func (l line) inRegion(best, low, high float64, alone bool) (values []float64, edge string) {
 	first, last := l.tried[0], l.tried[len(l.tried)-1]
 	var beyond []float64
@@ -125,8 +132,8 @@ func (l line) inRegion(best, low, high float64, alone bool) (values []float64, e
 	return l.tidied(values, l.tidy(best, 2)), edge
 }
 
-// beyond gives up to two steps past the last value, each as large as the step from inner to it. It does not cross zero, nor one where the setting
-// looks like a probability or a momentum.
+// beyond returns up to two steps past the last value, each as large as the step from inner to last.
+// It does not cross 0, or 1 if the setting looks like a probability or a momentum.
 func (l line) beyond(last, inner float64) (values []float64) {
 	fraction := l.tried[0] >= 0 && l.tried[len(l.tried)-1] <= 1 && !l.log
 	if last == 0 && l.tried[0] == 0 || last == 1 && (fraction || l.integer && inner > 1) {
@@ -159,7 +166,8 @@ func edgeName(side int) string {
 	return "high"
 }
 
-// tidied rounds values to as few digits as keep them apart, and gives them in order together with the best one.
+// tidied rounds values to the fewest digits that keep them distinct, and returns them sorted
+// together with the best value.
 func (l line) tidied(values []float64, best float64) (out []float64) {
 	for digits := 2; digits <= 6; digits++ {
 		out = []float64{best}
@@ -188,6 +196,7 @@ func (l line) tidy(v float64, digits int) float64 {
 }
 
 func significant(v float64, digits int) float64 {
-	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', digits-1, 64), 64) // it reads all that FormatFloat writes
+	// Parses any output of FormatFloat.
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', digits-1, 64), 64)
 	return short
 }

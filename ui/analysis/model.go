@@ -7,30 +7,34 @@ import (
 )
 
 const (
-	// minFreedom is how many more results than parameters the model needs to tell an effect from noise.
+	// minFreedom is how many more results than parameters the model needs to distinguish an effect
+	// from noise.
 	minFreedom = 2
-	// rounds of backfitting. One is exact for a full grid; the others are for settings that are correlated.
+	// rounds is the number of backfitting rounds. One is exact for a full grid; the others handle
+	// correlated settings.
 	rounds = 8
-	// The number of resamples falls from most to fewest as a fit gets more expensive, where the intervals are narrow anyway.
+	// The number of resamples drops from mostResamples to fewestResamples as a fit gets more
+	// expensive. The intervals are narrow then anyway.
 	mostResamples, fewestResamples = 400, 40
 	resampleWork                   = 4_000_000
 )
 
-// interval is the share of the variance that a factor explains.
+// interval is the share of the variance that a factor explains, with its confidence interval.
 type interval struct {
 	share, low, high float64
-	// significant says that chance explains so much in fewer than one resample of twenty.
+	// significant reports whether noise alone explains as much in fewer than one resample in
+	// twenty.
 	significant bool
 }
 
-// model explains ranks as a sum of one effect for each factor.
+// model explains ranks as a sum of one effect per factor.
 type model struct {
 	factors []*factor
-	counts  [][]float64 // of trials, by factor and level
-	freedom float64     // of the residuals
+	counts  [][]float64 // number of trials, by factor and level
+	freedom float64     // residual degrees of freedom
 }
 
-// fit gives the sum of squares of each factor's effects, and leaves the residuals in y.
+// fit returns the sum of squares of each factor's effects, and leaves the residuals in y.
 func (m *model) fit(y []float64) (squares []float64, effects [][]float64) {
 	center(y)
 	effects, squares = make([][]float64, len(m.factors)), make([]float64, len(m.factors))
@@ -65,7 +69,8 @@ func (m *model) fit(y []float64) (squares []float64, effects [][]float64) {
 	return squares, effects
 }
 
-// shares subtracts from each factor what it would explain of pure noise, which grows with its levels. The results may be negative.
+// shares returns each factor's share of the variance, minus the share it would explain in pure
+// noise, which grows with its number of levels. The results may be negative.
 func (m *model) shares(squares []float64, residual float64) []float64 {
 	total := residual
 	for _, s := range squares {
@@ -78,7 +83,8 @@ func (m *model) shares(squares []float64, residual float64) []float64 {
 	return out
 }
 
-// estimate gives an interval for each factor and the share that is left; nil when the results are too few or all the same.
+// estimate returns an interval for each factor and the unexplained share. It returns nil if the
+// results are too few or all equal.
 func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	m := &model{factors: factors, freedom: float64(len(ranks) - 1)}
 	for _, f := range factors {
@@ -95,10 +101,12 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	for j := range factors {
 		slices.Sort(again[j])
 		n := len(again[j])
-		// Resamples begin with effects that have noise in them already, so only their spread is taken and not their middle.
+		// Resamples start from effects that already contain noise, so only their spread is used,
+		// not their median.
 		middle := again[j][n/2]
 		s := interval{share: clamp(found[j]), significant: 20*(byChance[j]+1) <= n+1}
-		// The bootstrap is too narrow for ranks: in simulated sweeps its 95 % interval is the one that holds the truth nine times in ten.
+		// The bootstrap is too narrow for ranks: in simulated sweeps, its 95% interval contains the
+		// true value nine times in ten.
 		s.low, s.high = clamp(found[j]+again[j][n/40]-middle), clamp(s.share+again[j][n-1-n/40]-middle)
 		if !s.significant {
 			s.low = 0
@@ -108,13 +116,15 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 	return out, clamp(left)
 }
 
-// resample is a residual bootstrap: the settings stay as they were chosen, and the noise is drawn again. It gives the shares of each resample by
-// factor, and how often noise alone gave a factor as much as was found.
+// resample runs a residual bootstrap: the settings are fixed and the noise is redrawn. It returns
+// the shares of each resample by factor, and how often noise alone produced a share as large as the
+// observed one.
 func (m *model) resample(residuals []float64, effects [][]float64, found []float64) (again [][]float64, byChance []int) {
 	random := rand.New(rand.NewPCG(1, 1))
 	n := len(residuals)
 	residual := sumOfSquares(residuals)
-	widen := math.Sqrt(float64(n) / m.freedom) // residuals are smaller than the noise, since the fit has taken some of it
+	// Residuals understate the noise; the fit absorbs some.
+	widen := math.Sqrt(float64(n) / m.freedom)
 	fitted, total := make([]float64, n), residual
 	for j, f := range m.factors {
 		for i, level := range f.level {
@@ -128,10 +138,11 @@ func (m *model) resample(residuals []float64, effects [][]float64, found []float
 		for i := range noise {
 			noise[i] = widen * residuals[random.IntN(n)]
 		}
-		// The fit is linear, so that of the noise alone also gives that of the noise added to the effects.
+		// The fit is linear, so fitting the noise alone also yields the fit of the effects plus the
+		// noise.
 		squares, ofNoise := m.fit(noise)
 		rest := sumOfSquares(noise)
-		// Few results leave the size of the noise uncertain, too.
+		// With few results, the magnitude of the noise is uncertain too.
 		scale := math.Sqrt(residual / max(rest, residual/100, math.SmallestNonzeroFloat64))
 		sums := make([]float64, len(m.factors))
 		for j, f := range m.factors {

@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// maxSeeds is how many of the seeds the next sweep uses again, and newSeeds how many are added when noise hides the differences.
+	// maxSeeds is the maximum number of seeds that the next sweep reuses. newSeeds is the number
+	// added when noise hides the differences.
 	maxSeeds = 5
 	newSeeds = 5
-	// smallSweep is how many experiments are worth suggesting after a sweep of any size.
+	// smallSweep is the number of experiments that may be suggested after a sweep of any size.
 	smallSweep = 16
-	// minCompared is how many results a suggestion needs at least.
+	// minCompared is the minimum number of results needed for a suggestion.
 	minCompared = 3
 )
 
-// next suggests a sweep around the best group; nil when the trials give no reason for one.
+// next suggests a sweep around the best group. It returns nil if the trials do not justify one.
 func (t *Table) next(groups []*group, effects []api.Effect) *api.NextSweep {
 	ranked := 0
 	for i := range t.trials {
@@ -43,7 +44,7 @@ func (t *Table) next(groups []*group, effects []api.Effect) *api.NextSweep {
 	return next
 }
 
-// refine varies some settings around the best group, with its seeds.
+// refine varies some settings around the best group, reusing its seeds.
 func (t *Table) refine(columns []*column, best *group, groups []*group) *api.NextSweep {
 	next := &api.NextSweep{Kind: "refine", Experiment: best.Best, Count: 1}
 	for _, c := range columns {
@@ -77,13 +78,14 @@ func addList(next *api.NextSweep, key string, values []string) {
 	next.Count *= len(values)
 }
 
-// settable says whether a rerun of the group's best trial can change a setting.
+// settable reports whether a rerun of the group's best trial can change a setting.
 func (t *Table) settable(c *column, g *group) bool {
 	return c.at[g.best] != absent && !slices.Contains(t.trials[g.best].Options, c.key)
 }
 
-// worthVarying gives at most two numeric settings: those that matter, or else those of which too little is known. One of which the results cannot
-// tell is taken only alone, and not where more seeds would tell more.
+// worthVarying returns at most two numeric settings: those that matter, or else those with too
+// little data. A setting with an unclear effect is only returned alone, and only if more seeds
+// would not be more informative.
 func (t *Table) worthVarying(best *group, groups []*group, effects []api.Effect) (columns []*column) {
 	for _, wanted := range []string{matters, unknown, unclear} {
 		for _, e := range effects {
@@ -109,7 +111,7 @@ func (t *Table) repeat(best *group, effects []api.Effect) *api.NextSweep {
 		return nil
 	}
 	for _, c := range t.withRole(roleSeed) {
-		// Folds cannot be invented.
+		// New folds cannot be made up, unlike seeds.
 		if used := c.numbers(); len(used) > 0 && whole(used) && t.settable(c, best) && !strings.Contains(strings.ToLower(c.key), "fold") {
 			next := &api.NextSweep{Kind: "repeat", Experiment: best.Best, Keys: []api.NextKey{}, Count: 1}
 			seeds := make([]string, newSeeds)
@@ -123,7 +125,8 @@ func (t *Table) repeat(best *group, effects []api.Effect) *api.NextSweep {
 	return nil
 }
 
-// around gives the values to try near the best one. A setting that is varied alone gets more of them.
+// around returns the values to try near the best one. A setting that is varied alone gets more
+// values.
 func (t *Table) around(c *column, best *group, groups []*group, alone bool) api.NextKey {
 	tried := c.numbers()
 	at := c.at[best.best]
@@ -133,7 +136,8 @@ func (t *Table) around(c *column, best *group, groups []*group, alone bool) api.
 		key.Values, key.Edge = line.nearGridPoint(at, alone)
 		return key
 	}
-	// Values that were drawn at random have no neighbours that mean anything. The best fifth of the results shows where the good region is.
+	// Randomly sampled values have no meaningful neighbors, so the best fifth of the results
+	// defines the good region.
 	low, high := tried[max(at-1, 0)], tried[min(at+1, len(tried)-1)]
 	for _, g := range groups[:min(len(groups), max(3, len(groups)/5))] {
 		if i := c.at[g.best]; i != absent {
@@ -149,7 +153,8 @@ func whole(numbers []float64) bool {
 	return !slices.ContainsFunc(numbers, func(v float64) bool { return v != math.Trunc(v) })
 }
 
-// written has no exponent, since PyYAML reads 1e-05 as text, and keeps a float a float.
+// written formats a number without an exponent, because PyYAML parses 1e-05 as a string. A float
+// keeps its decimal point.
 func written(v float64, integer bool) string {
 	text := strconv.FormatFloat(v, 'f', -1, 64)
 	if !integer && !strings.Contains(text, ".") {

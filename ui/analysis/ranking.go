@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Reported counts for each metric how many of the experiments have reported it.
+// Reported returns, for each metric, the number of experiments that reported it.
 func Reported(experiments []*fsm.Experiment) map[string]int {
 	counts := map[string]int{}
 	for _, e := range experiments {
@@ -20,7 +20,8 @@ func Reported(experiments []*fsm.Experiment) map[string]int {
 	return counts
 }
 
-// RankingOf gives what people chose for a project, which may be nil, or else a guess from the reported metrics. It is nil when no name tells a goal.
+// RankingOf returns the ranking that users chose for the project p, which may be nil, or else a
+// guess from the reported metrics. It returns nil if no metric name implies a goal.
 func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 	if p != nil && p.Metric != "" {
 		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
@@ -31,7 +32,7 @@ func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 			most = max(most, n)
 		}
 	}
-	// A metric that only a few experiments have would leave all the others without a rank.
+	// A metric that only a few experiments have would leave all the others unranked.
 	var common []string
 	for name, n := range reported {
 		if 4*n >= most {
@@ -45,7 +46,8 @@ func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: true}
 }
 
-// RankingFor gives the ranking for a part of a project: that of the project, unless these experiments report other metrics only.
+// RankingFor returns the ranking for a subset of a project: the project's ranking, unless these
+// experiments report only other metrics.
 func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
 	for _, e := range experiments {
 		if ofProject != nil && len(e.Results.Named(ofProject.Metric)) > 0 {
@@ -58,7 +60,8 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	return ofProject
 }
 
-// ProjectRankings gives a function for the ranking of a project. It walks the experiments once, when it is first asked.
+// ProjectRankings returns a function that returns a project's ranking. The function scans the
+// experiments once, on its first call.
 func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
 	var byProject map[string][]*fsm.Experiment
 	known := map[string]*api.Ranking{}
@@ -80,7 +83,7 @@ func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
 	}
 }
 
-// Members gives the experiments of a submission.
+// Members returns the experiments of a submission.
 func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
 	members := make([]*fsm.Experiment, 0, b.Count)
 	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
@@ -91,7 +94,7 @@ func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
 	return members
 }
 
-// SweepRanking gives the metric of a search, and for a grid what RankingFor gives.
+// SweepRanking returns the ranking by a search's metric or, for a grid, the result of RankingFor.
 func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
 	metric, goal := v.Objective(b)
 	if metric == "" {
@@ -103,19 +106,20 @@ func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject
 	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
 }
 
-// Value is the best value that an experiment has reached; NaN if it has none or has diverged, and without a ranking.
+// Value returns the best value that an experiment reached. It returns NaN if the experiment has no
+// value or diverged, or if r is nil.
 func Value(e *fsm.Experiment, r *api.Ranking) float64 {
 	if r == nil {
 		return math.NaN()
 	}
-	v := e.Results.Figure(r.Goal, r.Metric) // the goals are named as the extremes are
+	v := e.Results.Figure(r.Goal, r.Metric) // goals have the same names as the extremes
 	if math.IsInf(v, 0) {
 		return math.NaN()
 	}
 	return v
 }
 
-// Better says whether a is better than b. Any value is better than NaN.
+// Better reports whether a is better than b. Any value is better than NaN.
 func Better(r *api.Ranking, a, b float64) bool {
 	switch {
 	case math.IsNaN(a):
@@ -128,7 +132,8 @@ func Better(r *api.Ranking, a, b float64) bool {
 	return a > b
 }
 
-// Best gives the experiment with the best value, the first of equals; nil if none has a value.
+// Best returns the experiment with the best value, or nil if none has a value. The first one wins a
+// tie.
 func Best(experiments []*fsm.Experiment, r *api.Ranking) (best *fsm.Experiment, value float64) {
 	value = math.NaN()
 	for _, e := range experiments {

@@ -40,17 +40,17 @@ func roleOf(key string) string {
 	return roleSetting
 }
 
-// value is one value of a setting. Number is NaN for what is none.
+// value is one value of a setting. number is NaN if the value is not numeric.
 type value struct {
 	json   json.RawMessage
 	number float64
 }
 
-// valueOf writes numbers in one way, since 1e-3, "1e-3" and 0.001 are the same learning rate.
+// valueOf normalizes numbers, since 1e-3, "1e-3" and 0.001 are the same learning rate.
 func valueOf(raw json.RawMessage) value {
 	text := strings.Trim(string(raw), `"`)
 	n, err := strconv.ParseFloat(text, 64)
-	// A float cannot hold the last digits of a large seed, and 007 is a name.
+	// A float cannot represent the last digits of a large seed, and 007 is a name, not a number.
 	padded := len(text) > 1 && text[0] == '0' && text[1] != '.' && text[1] != 'e'
 	if err != nil || math.IsNaN(n) || math.Abs(n) >= 1<<53 || padded {
 		return value{json: raw, number: math.NaN()}
@@ -62,20 +62,20 @@ func valueOf(raw json.RawMessage) value {
 	return value{json: strconv.AppendFloat(nil, n, format, -1, 64), number: n}
 }
 
-// absent is the place of a trial that does not have a setting.
+// absent is the value index of a trial that does not have a setting.
 const absent = -1
 
-// column is one key over all trials.
+// column holds the values of one key across all trials.
 type column struct {
 	key, role string
-	values    []value // each once: numbers by size, then texts
-	at        []int   // for each trial its index in values, or absent
+	values    []value // distinct: numbers ascending, then strings
+	at        []int   // per trial: index into values, or absent
 }
 
-// Table holds the settings of some trials by key.
+// Table holds the settings of a set of trials, by key.
 type Table struct {
 	trials  []Trial
-	columns []*column // those that differ
+	columns []*column // only the keys whose values differ
 	same    api.Params
 }
 
@@ -84,7 +84,7 @@ func NewTable(trials []Trial) *Table {
 	type cell struct{ trial, value int }
 	type collected struct {
 		column
-		index map[string]int // by JSON as it came, and as valueOf writes it
+		index map[string]int // by original and by normalized JSON
 		cells []cell
 	}
 	byKey := map[string]*collected{}
@@ -139,7 +139,7 @@ func compareValues(a, b value) int {
 	return cmp.Compare(a.number, b.number)
 }
 
-// Keys gives the settings that differ, in the order in which the trials have them.
+// Keys returns the settings that differ, in the order in which they appear in the trials.
 func (t *Table) Keys() []api.SettingKey {
 	keys := make([]api.SettingKey, len(t.columns))
 	for i, c := range t.columns {
@@ -148,10 +148,10 @@ func (t *Table) Keys() []api.SettingKey {
 	return keys
 }
 
-// Same gives the settings that all trials share.
+// Same returns the settings that all trials share.
 func (t *Table) Same() api.Params { return t.same }
 
-// Settings gives the values of the trial with this index under Keys.
+// Settings returns the values of Keys for the trial with the given index.
 func (t *Table) Settings(trial int) api.Params { return settingsIn(t.columns, trial) }
 
 func settingsIn(columns []*column, trial int) api.Params {
@@ -168,7 +168,7 @@ func (t *Table) withRole(role string) []*column {
 	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return c.role != role })
 }
 
-// numbers gives the values of a column in ascending order; nil if any of them is no number.
+// numbers returns the values of a column in ascending order, or nil if any of them is not a number.
 func (c *column) numbers() []float64 {
 	out := make([]float64, len(c.values))
 	for i, v := range c.values {
@@ -179,7 +179,7 @@ func (c *column) numbers() []float64 {
 	return out
 }
 
-// Analyze says what the trials have found.
+// Analyze summarizes the results of the trials.
 func (t *Table) Analyze(r *api.Ranking) api.Analysis {
 	all := make([]int, len(t.trials))
 	for i := range all {

@@ -8,10 +8,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Outcome is how an experiment counts; see api.Outcomes.
+// Outcome classifies an experiment for the analysis; see api.Outcomes.
 type Outcome string
 
-// The outcomes.
+// The possible outcomes.
 const (
 	Completed Outcome = "completed"
 	Diverged  Outcome = "diverged"
@@ -20,17 +20,18 @@ const (
 	LeftOut   Outcome = "left_out"
 )
 
-// Trial is what an analysis knows of an experiment.
+// Trial holds the data of an experiment that the analysis uses.
 type Trial struct {
 	ID       uint64
 	Settings []fsm.Param
-	// Options are the keys among Settings that stand in its command, where a rerun cannot change them.
+	// Options lists the keys in Settings that come from the command, where a rerun cannot change
+	// them.
 	Options []string
 	Outcome Outcome
 	Value   float64
 }
 
-// OutcomeOf says how an experiment counts, given its Value.
+// OutcomeOf returns the outcome of an experiment, given its Value.
 func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
 	diverged := func(m fsm.Metric) bool { return m.Diverged != nil }
 	switch {
@@ -40,7 +41,8 @@ func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
 		return LeftOut
 	case e.Status == fsm.Completed && !math.IsNaN(value):
 		return Completed
-	// Many programs exit with an error when the loss is NaN. An unrelated metric that is NaN says nothing of one that completed.
+	// Many programs exit with an error when the loss is NaN. For a completed experiment, a NaN in
+	// an unrelated metric does not imply divergence.
 	case slices.ContainsFunc(e.Results.Named(r.Metric), func(m *fsm.Metric) bool { return diverged(*m) }),
 		e.Status != fsm.Completed && slices.ContainsFunc(e.Results.Metrics, func(m fsm.Metric) bool { return diverged(m) && fsm.GuessGoal(m.Name) == fsm.Min }):
 		return Diverged
@@ -50,12 +52,12 @@ func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
 	return LeftOut
 }
 
-// ranked says whether the trial tells anything about its settings.
+// ranked reports whether the trial provides information about its settings.
 func (t *Trial) ranked() bool {
 	return t.Outcome == Completed || t.Outcome == Stopped || t.Outcome == Diverged
 }
 
-// spreadOf sums up the trials with these indexes.
+// spreadOf summarizes the trials with the given indexes.
 func spreadOf(trials []Trial, members []int) api.Spread {
 	s := api.Spread{Mean: api.Number(math.NaN()), Deviation: api.Number(math.NaN())}
 	var sum, squares float64

@@ -6,18 +6,18 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Codes has the code and the arguments of an answer's English texts, by the name of the field, so that programs need not read
-// sentences and pages can say them in another language. A text of a list is named like "problems.0". Texts without a code, such as
-// people's own words, are not in it.
+// Codes maps the field names of a response to the code and arguments of their English texts, so
+// that programs need not parse messages and the web UI can translate them. A list element is named
+// like "problems.0". Texts without a code, such as user input, are omitted.
 type Codes map[string]message.Message
 
-// Say notes what a field says and gives its English text.
+// Say records the message of a field and returns its English text.
 func (c *Codes) Say(field string, m message.Message) string {
 	c.Set(field, m)
 	return m.String()
 }
 
-// Set notes what a field says.
+// Set records the message of a field.
 func (c *Codes) Set(field string, m message.Message) {
 	if m.Code() == "" {
 		return
@@ -28,7 +28,7 @@ func (c *Codes) Set(field string, m message.Message) {
 	(*c)[field] = m
 }
 
-// SayAll is Say for a field that is a list.
+// SayAll is like Say, for a field that is a list.
 func (c *Codes) SayAll(field string, list []message.Message) []string {
 	texts := make([]string, len(list))
 	for i, m := range list {
@@ -37,7 +37,7 @@ func (c *Codes) SayAll(field string, list []message.Message) []string {
 	return texts
 }
 
-// Of gives what a field says; text is what the answer has there.
+// Of returns the message of a field. text is the field's value in the response.
 func (c Codes) Of(field, text string) message.Message {
 	if m, coded := c[field]; coded {
 		return m
@@ -45,7 +45,7 @@ func (c Codes) Of(field, text string) message.Message {
 	return message.Plain(text)
 }
 
-// In gives the text of a field in a language; text is what the answer has there.
+// In returns the text of a field in the given language. text is the field's value in the response.
 func (c Codes) In(l message.Language, field, text string) string {
 	if m, coded := c[field]; coded && l != message.English {
 		return m.In(l)

@@ -1,53 +1,60 @@
 package api
 
-// Draft is an experiment as text for an editor. A CloneRequest with its Config, Name, Code and Env asks for the same again.
+// Draft is an experiment in editable text form. A CloneRequest with its Config, Name, Code and Env
+// submits the same experiment again.
 type Draft struct {
-	// Config has the command and the options too. Secrets are placeholders in it.
+	// Config includes the command and the options. Secrets are replaced by placeholders.
 	Config string `json:"config"`
-	// Name is a name that was given beside the config; "" for none.
+	// Name is the name that was specified outside the config, or "".
 	Name string `json:"name"`
-	// Code is the digest of the shipped code, "" for none. CodeSummary says what it is, and is "" when the code cannot be found just now.
+	// Code is the digest of the shipped code, or "". CodeSummary describes the code, and is "" if
+	// the code is currently unavailable.
 	Code        string `json:"code"`
 	CodeSummary string `json:"code_summary"`
-	// Env names the variables that were given beside the config, Secrets the settings that have placeholders.
+	// Env names the variables that were specified outside the config. Secrets names the settings
+	// that have placeholders.
 	Env     []string `json:"env"`
 	Secrets []string `json:"secrets"`
-	// Own says that the caller may use the values of both. Others have to give their own.
+	// Own reports whether the caller may use the values of Env and Secrets. Other callers must
+	// supply their own.
 	Own  bool   `json:"own"`
 	User string `json:"user"`
-	// Sweep and Count are the number and the size of its sweep; null and 1 when it was submitted alone.
+	// Sweep and Count are the ID and size of the experiment's sweep, or null and 1 if it was
+	// submitted alone.
 	Sweep *uint64 `json:"sweep"`
 	Count int     `json:"count"`
-	// Unknown are the keys of the parameter set that the config did not have.
+	// Unknown lists the keys of the parameter set that the config did not contain.
 	Unknown []string `json:"unknown"`
 	Codes   Codes    `json:"codes,omitzero"`
 }
 
-// CloneRequest is a submission that began as the Draft of an experiment.
+// CloneRequest is a submission that is based on the Draft of an experiment.
 type CloneRequest struct {
 	AddRequest
-	// KeepEnv names the variables that keep the values which that experiment had.
+	// KeepEnv names the variables that retain their values from the original experiment.
 	KeepEnv []string `json:"keep_env,omitempty"`
 }
 
-// Checked is the answer to a submission that is still being written: a Preview, or else only Problem.
+// Checked is the response for a submission that is still being edited: either a Preview or only a
+// Problem.
 type Checked struct {
 	Preview
 	Problem *Error `json:"problem,omitempty"`
 }
 
-// ConfigKeys is what an editor can offer while a config is written.
+// ConfigKeys holds the completions that an editor can offer for a config.
 type ConfigKeys struct {
 	Options []ConfigKey `json:"options"`
-	// Kit has the names that cvlab-kit offers, by their key, such as agent or model; empty when no checkout is known.
+	// Kit maps keys such as agent or model to the names that cvlab-kit offers. It is empty if no
+	// checkout is known.
 	Kit map[string][]string `json:"kit"`
 }
 
-// ConfigKey is an option as a config writes it.
+// ConfigKey describes an option as it is written in a config.
 type ConfigKey struct {
 	Key     string `json:"key"` // dotted, such as cvlab.gpus
 	Meaning string `json:"meaning"`
-	// Values says in a sentence which values it takes.
+	// Values describes the accepted values in one sentence.
 	Values string `json:"values"`
 	Codes  Codes  `json:"codes,omitzero"`
 }

@@ -8,13 +8,15 @@ import (
 	"time"
 )
 
-// Only a client knows its reader's time zone, so texts with a time of day are made there: here for the command line and assistants, in the
-// zone of now, and in ui/src/parts/forecast.tsx for the pages.
+// Only the client knows the user's time zone, so it formats all texts that contain a time of day.
+// This file does so for the command line and assistants, in the time zone of now;
+// ui/src/parts/forecast.tsx does so for the web UI.
 
-// nearTime is within what distance from now a time is written with seconds.
+// nearTime is the distance from now within which a time is formatted with seconds.
 const nearTime = 10 * time.Minute
 
-// ClockText writes a time with its day unless that is today, and with seconds when it is near.
+// ClockText formats a time. It includes the day unless that is today, and the seconds if the time
+// is near.
 func ClockText(at, now time.Time) string { return clockText(at, now, isNear(at, now)) }
 
 func isNear(at, now time.Time) bool { return at.Sub(now).Abs() < nearTime }
@@ -36,7 +38,7 @@ func clockText(at, now time.Time, seconds bool) string {
 	return at.Format(time.DateOnly + " " + layout)
 }
 
-// Text writes an estimate as "about 14:20 (13:50–15:30)".
+// Text formats an estimate as "about 14:20 (13:50–15:30)".
 func (e *Estimate) Text(now time.Time) string {
 	at := e.At
 	if at.IsZero() { // from an older node
@@ -56,7 +58,8 @@ func (e *Estimate) Text(now time.Time) string {
 	return about
 }
 
-// Headline is the first line of an explanation, such as "All 16 GPUs busy · 2nd in line · about 14:20 (13:50–15:30)".
+// Headline returns the first line of an explanation, such as "All 16 GPUs busy · 2nd in line ·
+// about 14:20 (13:50–15:30)".
 func (x *Explanation) Headline(now time.Time) string {
 	parts := []string{x.Sentence}
 	if x.Summary != "" {
@@ -81,7 +84,7 @@ func ordinal(n int) string {
 	return strconv.Itoa(n) + "th"
 }
 
-// Text says for whom a GPU is kept and until when.
+// Text describes for whom a GPU is reserved and until when.
 func (k *Kept) Text(now time.Time) string {
 	if k.Reservation == 0 {
 		until := "it starts"

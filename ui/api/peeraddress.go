@@ -10,11 +10,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// UsualMesh is where machines meet unless --mesh says another port.
+// UsualMesh is the default mesh port, which --mesh overrides.
 const UsualMesh = "8001"
 
-// PeerAddress reads what people write for a member: gpu1, gpu1:8001, 2001:db8::5, or the address of its pages, http://gpu1:8000. It gives
-// host:port, with the usual port of the mesh where none is said.
+// PeerAddress parses a member's address as users write it: gpu1, gpu1:8001, 2001:db8::5, or its web
+// UI address, http://gpu1:8000. It returns host:port, with the default mesh port if none is
+// specified.
 func PeerAddress(text string) (string, error) {
 	host := strings.TrimSpace(text)
 	if _, rest, isURL := strings.Cut(host, "://"); isURL {
@@ -23,7 +24,7 @@ func PeerAddress(text string) (string, error) {
 	if end := strings.IndexAny(host, "/?#"); end >= 0 {
 		host = host[:end]
 	}
-	host = host[strings.LastIndexByte(host, '@')+1:] // as for ssh
+	host = host[strings.LastIndexByte(host, '@')+1:] // drop an ssh-style user@ prefix
 	port := UsualMesh
 	if h, p, err := net.SplitHostPort(host); err == nil {
 		host, port = h, p

@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// MessageAnswer is the answer of actions that have nothing else to tell.
+// MessageAnswer is the response of actions that return only a message.
 type MessageAnswer struct {
 	Message string `json:"message"`
 	Codes   Codes  `json:"codes,omitzero"`
@@ -17,50 +17,56 @@ type MessageAnswer struct {
 	Removal *UserRemoval `json:"removal,omitempty"`
 }
 
-// QueuePath is the path of an experiment, or of what it has.
+// QueuePath returns the path of an experiment or of one of its subresources.
 func QueuePath(id uint64, what string) string {
 	return "/api/queue/" + strconv.FormatUint(id, 10) + what
 }
 
-// Limits of a snapshot.
+// Limits for code snapshots.
 const (
 	CodeTime = 10 * time.Minute
 )
 
-// Where code is sent.
+// Paths for uploading code.
 const (
 	CodePath      = "/api/code"
 	CodeFilesPath = "/api/code/files"
 )
 
-// Stale describes an answer of a machine whose cluster has no leader: the state that it knew last.
+// Stale describes a response from a machine whose cluster has no leader. Such a response reflects
+// the last known state.
 type Stale struct {
-	Node     string // who answered
+	Node     string // the responding node
 	Age      time.Duration
-	WaitsFor string // the machines without which there is no leader, such as "gpu2 or gpu3"
+	WaitsFor string // machines needed to elect a leader, such as "gpu2 or gpu3"
 }
 
-// HeaderFollowed is sent with a submission whose output a person follows: the end of a short one needs no notification.
+// HeaderFollowed is sent with a submission whose output the user follows, so a short run needs no
+// notification when it ends.
 const HeaderFollowed = "X-Cvlab-Followed"
 
-// HeaderAsk is sent by whoever can ask a person. With AskMistakes a submission that cannot start is refused with StatusAsk instead of being
-// queued, with AskAll one of many experiments, too. The same request without the header queues it.
+// HeaderAsk is sent by clients that can prompt the user. With AskMistakes, a submission that cannot
+// start is rejected with StatusAsk instead of being queued. With AskAll, so is a submission of many
+// experiments. The same request without the header queues it.
 const HeaderAsk = "X-Cvlab-Ask"
 
-// AssistantPath is where coding assistants ask.
+// AssistantPath is the endpoint for coding assistants.
 const AssistantPath = "/api/mcp"
 
-// The headers of the API.
+// HTTP headers of the API.
 const (
 	HeaderKey   = "Idempotency-Key"
 	HeaderIndex = "X-Cvlab-Index"
 	HeaderAge   = "X-Cvlab-Age-Ms"
-	// HeaderWaitsFor marks an answer from the last known state of a cluster without a leader, and headerNode says whose answer it is.
+	// HeaderWaitsFor marks a response from the last known state of a cluster without a leader.
+	// HeaderNode names the responding node.
 	HeaderWaitsFor = "X-Cvlab-Waits-For"
 	HeaderNode     = "X-Cvlab-Node"
-	// HeaderIncomplete marks output whose end may be missing, because the machine that has all of it does not answer.
+	// HeaderIncomplete marks output whose end may be missing, because the machine with the complete
+	// output is unreachable.
 	HeaderIncomplete = "X-Cvlab-Incomplete"
-	// HeaderAssistant names, escaped as in a query, the coding assistant through which a person asks.
+	// HeaderAssistant holds the query-escaped name of the coding assistant that makes the request
+	// for a user.
 	HeaderAssistant = "X-Cvlab-Assistant"
 )
 
@@ -68,10 +74,10 @@ const (
 	ProgramPath = "/api/cluster/program"
 )
 
-// Duration is written to JSON as seconds, and read from seconds or from text such as "12h".
+// Duration is encoded in JSON as seconds, and decoded from seconds or from a string such as "12h".
 type Duration = spec.Duration
 
-// DurationText writes a duration without the parts that are zero: 5m, 1h30m.
+// DurationText formats a duration without its zero components: 5m, 1h30m.
 func DurationText(d time.Duration) string {
 	d = d.Round(time.Second)
 	out := ""
@@ -93,10 +99,10 @@ func DurationText(d time.Duration) string {
 // Number is a value that may be missing: NaN and the infinities are null in JSON.
 type Number float64
 
-// MarshalJSON writes a number or null.
+// MarshalJSON encodes a number or null.
 func (n Number) MarshalJSON() ([]byte, error) { return n.Append(nil), nil }
 
-// Append appends the number, or null, to a text.
+// Append appends the number, or null, to b.
 func (n Number) Append(b []byte) []byte {
 	if math.IsNaN(float64(n)) || math.IsInf(float64(n), 0) {
 		return append(b, "null"...)
@@ -104,7 +110,7 @@ func (n Number) Append(b []byte) []byte {
 	return strconv.AppendFloat(b, float64(n), 'g', -1, 64)
 }
 
-// UnmarshalJSON reads a number; null becomes NaN.
+// UnmarshalJSON decodes a number. null becomes NaN.
 func (n *Number) UnmarshalJSON(data []byte) error {
 	if string(data) == "null" {
 		*n = Number(math.NaN())
@@ -118,7 +124,7 @@ func (n *Number) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// TimeOrNull gives a time for JSON, null for none.
+// TimeOrNull returns a pointer to t, or nil (null in JSON) if t is zero.
 func TimeOrNull(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
@@ -126,7 +132,7 @@ func TimeOrNull(t time.Time) *time.Time {
 	return &t
 }
 
-// NonNil gives a slice for JSON that is never null.
+// NonNil returns s, or an empty slice if s is nil, so that it is never null in JSON.
 func NonNil[T any](s []T) []T {
 	if s == nil {
 		return []T{}

@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// Limits of what people may write about an experiment, in bytes.
+// Limits on an experiment's user-supplied text, in bytes.
 const (
 	MaxName = 200
 )
@@ -18,10 +18,11 @@ type ActionBody struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// RerunRequest makes an experiment again, with other options or other keys of its config (Set). Config and Command are those of the experiment.
+// RerunRequest resubmits an experiment with different options or config values (Set). Config and
+// Command come from the original experiment.
 type RerunRequest spec.Request
 
-// SearchHelp is the grammar of a search, as the API description tells it.
+// SearchHelp describes the search syntax for the API description.
 const SearchHelp = `Words separated by spaces; an experiment must match all of them. Case does not matter. "two words" in quotes are one.
 A word alone is looked for in name, project, user, tags, notes, message, number and swept values.
 user:ana, project:vit, status:failed, tag:best, name:x, node:gpu1 look in one place.
@@ -35,15 +36,17 @@ type QueueQuery struct {
 	User    string
 	Node    string // name or ID
 	Sweep   uint64
-	// Text holds words that must all be found, see SearchHelp.
+	// Text holds search terms that must all match; see SearchHelp.
 	Text string
-	// Since and Until are times as in Text. What has ended belongs to its end, everything else to now.
+	// Since and Until are times in the same syntax as in Text. They apply to a finished
+	// experiment's end time, and to the current time for all others.
 	Since, Until string
-	// Zone is the time zone of their dates, such as Asia/Seoul or +09:00; empty is UTC.
+	// Zone is the time zone for dates, such as Asia/Seoul or +09:00. Empty means UTC.
 	Zone string
-	// Sort is one of id, name, project, user, status, priority, created, started, ended, queue (what runs and waits, in the
-	// order of the planner), metrics.NAME (last value), min.NAME, max.NAME, params.KEY; a leading "-" turns it round. What has
-	// no such value comes last either way. Empty is "-id".
+	// Sort is one of id, name, project, user, status, priority, created, started, ended, queue
+	// (running and pending experiments in the planner's order), metrics.NAME (last value),
+	// min.NAME, max.NAME or params.KEY. A leading "-" reverses the order. Experiments without the
+	// value come last in both directions. Empty means "-id".
 	Sort   string
 	Limit  int // 1 to 10,000; 0 means 50
 	Cursor string
@@ -52,137 +55,149 @@ type QueueQuery struct {
 // Queue is one page of experiments.
 type Queue struct {
 	Experiments []Experiment `json:"experiments"`
-	// Next is the cursor of the next page, empty on the last.
+	// Next is the cursor of the next page. It is empty on the last page.
 	Next string `json:"next"`
-	// Counts are the experiments in each status that match everything but the status asked for.
+	// Counts holds the number of experiments in each status that match the query, ignoring its
+	// status filter.
 	Counts map[fsm.Status]int `json:"counts"`
-	// Since and Until are what was asked for by these names, as moments; left out without them.
+	// Since and Until are the query parameters of the same names, resolved to timestamps. They are
+	// omitted if not requested.
 	Since *time.Time `json:"since,omitempty"`
 	Until *time.Time `json:"until,omitempty"`
 }
 
-// Patch changes what people may change; nil means unchanged.
+// Patch changes the editable fields of an experiment. Nil fields are unchanged.
 type Patch struct {
 	Priority *string `json:"priority,omitempty"`
-	// Order comes with a priority that they had before, and puts them back to where they stood in it: the order of each then.
+	// Order accompanies a Priority that the experiments had before, and restores their positions in
+	// it. It holds the previous order of each experiment.
 	Order *[]int64  `json:"order,omitempty"`
 	Name  *string   `json:"name,omitempty"`
 	Tags  *[]string `json:"tags,omitempty"`
 	Notes *string   `json:"notes,omitempty"`
-	// AddTags and RemoveTags change single tags and leave those that others add meanwhile.
+	// AddTags and RemoveTags change individual tags, preserving tags that other users add
+	// concurrently.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
 }
 
-// BulkRequest does one thing to many experiments: those numbered in IDs, or else those that Select finds.
+// BulkRequest applies one action to many experiments: those listed in IDs, or else those that match
+// Select.
 type BulkRequest struct {
 	// Action is cancel, retry, hold, release, patch or move.
 	Action string      `json:"action"`
 	IDs    []uint64    `json:"ids,omitempty"`
 	Select *BulkSelect `json:"select,omitempty"`
 	Patch  *Patch      `json:"patch,omitempty"`
-	// Move says where to; the answer is a Moved then.
+	// Move specifies the destination of a move. The response is then a Moved.
 	Move *MoveRequest `json:"move,omitempty"`
-	// Reason is of a cancel, a hold, or a retry that holds: a person's words, or what an answer had in its codes.
+	// Reason is the reason for a cancel, a hold, or a retry with Hold. It is either user text or a
+	// message from the codes of a response.
 	Reason message.Message `json:"reason,omitzero"`
-	// Hold lets a retry bring experiments back held, as they were before a cancel.
+	// Hold makes a retry restore experiments as held, as they were before a cancel.
 	Hold bool `json:"hold,omitempty"`
 }
 
-// BulkSelect finds experiments; at least one field must be set.
+// BulkSelect selects experiments. At least one field must be set.
 type BulkSelect struct {
 	Project string       `json:"project,omitempty"`
 	Status  []fsm.Status `json:"status,omitempty"`
 	User    string       `json:"user,omitempty"`
 	Sweep   uint64       `json:"sweep,omitempty"`
-	// OlderThan finds those that ended longer ago than this: seconds, or text such as 90d.
+	// OlderThan selects experiments that ended more than this long ago: seconds, or a string such
+	// as 90d.
 	OlderThan spec.Duration `json:"older_than,omitempty"`
 }
 
-// Changed is the answer to an action on experiments.
+// Changed is the response to an action on experiments.
 type Changed struct {
-	// Experiments are the numbers of those that were changed.
+	// Experiments holds the IDs of the changed experiments.
 	Experiments []uint64 `json:"experiments"`
-	// Message names the others and why they were not; empty when all were.
+	// Message names the unchanged experiments and the reasons. It is empty if all were changed.
 	Message string `json:"message"`
-	// Unchanged are the others, one by one.
+	// Unchanged lists the unchanged experiments individually.
 	Unchanged []Unchanged `json:"unchanged"`
-	// Warnings tell of consequences, such as that a run may be preempted now.
+	// Warnings describes consequences, such as that a run may now be preempted.
 	Warnings []Problem `json:"warnings,omitempty"`
 	Index    uint64    `json:"-"`
 	Codes    Codes     `json:"codes,omitzero"`
 }
 
-// Unchanged is an experiment that an action has left as it was.
+// Unchanged is an experiment that an action did not change.
 type Unchanged struct {
 	ID uint64 `json:"id"`
-	// Status is null for one that does not exist.
+	// Status is null if the experiment does not exist.
 	Status *fsm.Status `json:"status"`
 }
 
-// Explanation says why an experiment waits and what would start it.
+// Explanation describes why an experiment is pending and what would let it start.
 type Explanation struct {
 	ID     uint64     `json:"id"`
 	Status fsm.Status `json:"status"`
-	// Sentence is the whole answer in one sentence.
+	// Sentence summarizes the explanation in one sentence.
 	Sentence string `json:"sentence"`
-	// Nodes says for each node why it does not take the experiment now, GPUs the same for each card.
+	// Nodes holds the reason why each node does not accept the experiment now, and GPUs the reason
+	// for each GPU.
 	Nodes []NodeReason `json:"nodes"`
 	GPUs  []GPUReason  `json:"gpus"`
-	// Blocking are the numbers of experiments that it waits for.
+	// Blocking holds the IDs of the experiments that it waits for.
 	Blocking []uint64 `json:"blocking"`
-	// Start says what would start it now; empty when nothing has to happen.
+	// Start describes what would let it start now. It is empty if nothing needs to happen.
 	Start string `json:"start"`
-	// Estimate is about when it starts; null when there is nothing to go by.
+	// Estimate is the expected start time, or null if there is no basis for an estimate.
 	Estimate *Estimate `json:"estimate"`
-	// Summary is the cause in a few words, such as "all 16 GPUs busy"; empty when Sentence is short already.
+	// Summary is the cause in a few words, such as "all 16 GPUs busy". It is empty if Sentence is
+	// already short.
 	Summary string `json:"summary"`
-	// Line is its place, from 1, among those that wait for the same; 0 when it waits for something else than slots or a limit.
+	// Line is the experiment's 1-based position among those that wait for the same resource. It is
+	// 0 if it waits for something other than slots or a limit.
 	Line int `json:"line"`
-	// StartsBy is a promised latest start, null for none.
+	// StartsBy is the promised latest start time, or null.
 	StartsBy *time.Time `json:"starts_by"`
-	// Hints are changes of the submission with which it would start now.
+	// Hints lists changes to the submission that would let it start now.
 	Hints []string `json:"hints"`
-	// Waited says why one that has started waited as long as it did. Left is about when it ends; null when nobody can tell.
+	// Waited explains the queue time of an experiment that has started. Left is its expected end
+	// time, or null if unknown.
 	Waited []string  `json:"waited"`
 	Left   *Estimate `json:"left"`
 	Codes  Codes     `json:"codes,omitzero"`
 }
 
-// PortAnswer says whether a running experiment listens on a port.
+// PortAnswer reports whether a running experiment listens on a port.
 type PortAnswer struct {
 	Port    int  `json:"port"`
 	Listens bool `json:"listens"`
 }
 
-// Estimate is a guess with what it rests on.
+// Estimate is a predicted time and the basis for the prediction.
 type Estimate struct {
 	Seconds float64 `json:"seconds"` // from now
 	Basis   string  `json:"basis"`
-	// At is the expected time. Earliest and Latest are its spread, each null when it is not known.
+	// At is the expected time. Earliest and Latest bound it, and each is null if unknown.
 	At       time.Time  `json:"at"`
 	Earliest *time.Time `json:"earliest"`
 	Latest   *time.Time `json:"latest"`
 	Codes    Codes      `json:"codes,omitzero"`
 }
 
-// GPUReason is why one card does not take an experiment. Code is one word for it: free, held, kept, foreign, memory, state,
-// index, name, or node when the whole machine does not take it.
+// GPUReason is the reason why one GPU does not accept an experiment. Code classifies it: free,
+// held, kept, foreign, memory, state, index, name, or node if the reason applies to the entire
+// machine.
 type GPUReason struct {
 	Node  string `json:"node"` // ID
-	Name  string `json:"name"` // of the node
+	Name  string `json:"name"` // node name
 	GPU   string `json:"gpu"`  // UUID
 	Index int    `json:"index"`
 	Model string `json:"model"`
 	Code  string `json:"code"`
-	// Experiment is the one that holds the card, or for which it is kept; null else.
+	// Experiment is the experiment that holds the GPU or for which it is reserved, or null.
 	Experiment *uint64 `json:"experiment"`
-	Kept       *Kept   `json:"kept"` // with the code kept
+	Kept       *Kept   `json:"kept"` // set if Code is "kept"
 	Sentence   string  `json:"sentence"`
 	Codes      Codes   `json:"codes,omitzero"`
 }
 
-// NodeReason is why one node does not take an experiment.
+// NodeReason is the reason why one node does not accept an experiment.
 type NodeReason struct {
 	Node     string `json:"node"` // ID
 	Name     string `json:"name"`
@@ -190,18 +205,20 @@ type NodeReason struct {
 	Codes    Codes  `json:"codes,omitzero"`
 }
 
-// MoveRequest changes the order of waiting experiments within their priority. Exactly one of To and Before is set.
+// MoveRequest changes the order of pending experiments within their priority. Exactly one of To and
+// Before is set.
 type MoveRequest struct {
 	// To is up, down, top or bottom.
 	To string `json:"to,omitempty"`
-	// Before is the number of the waiting experiment in front of which it goes.
+	// Before is the ID of the pending experiment to move in front of.
 	Before uint64 `json:"before,omitempty"`
 }
 
-// Moved is the answer to a MoveRequest.
+// Moved is the response to a MoveRequest.
 type Moved struct {
 	Changed
-	// Overtaken are the experiments that start later than they would have, at most 100 of them; Count is how many.
+	// Overtaken lists up to 100 experiments that now start later than they would have. Count is
+	// their total number.
 	Overtaken []uint64 `json:"overtaken"`
 	Count     int      `json:"count"`
 }

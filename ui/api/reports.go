@@ -10,14 +10,15 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// ReportSummary is what a list shows of a report.
+// ReportSummary is a report as it appears in a list.
 type ReportSummary struct {
 	ID    uint64 `json:"id"`
 	Title string `json:"title"`
-	// Project is empty for none. While that project is Private, only its readers see the report.
+	// Project is the report's project, or empty. While the project is Private, only its readers see
+	// the report.
 	Project string `json:"project"`
 	Private bool   `json:"private"`
-	// Shared lets every member who reads the report edit it.
+	// Shared lets every member who can read the report edit it.
 	Shared    bool       `json:"shared"`
 	Author    string     `json:"author"`
 	CreatedAt time.Time  `json:"created_at"`
@@ -25,48 +26,51 @@ type ReportSummary struct {
 	EditedBy  string     `json:"edited_by"`
 	EditedAt  time.Time  `json:"edited_at"`
 	DeletedAt *time.Time `json:"deleted_at"`
-	// MayEdit says whether the caller may change title and text; MayManage whether they may change the rest, and delete it.
+	// MayEdit reports whether the caller may change the title and text. MayManage reports whether
+	// they may change the other fields and delete the report.
 	MayEdit   bool `json:"may_edit"`
 	MayManage bool `json:"may_manage"`
 }
 
-// ReportsAnswer lists reports, the last edited first.
+// ReportsAnswer lists reports, most recently edited first.
 type ReportsAnswer struct {
 	Reports []ReportSummary `json:"reports"`
 }
 
-// Report is a report with its Markdown, and with what that shows the caller now.
+// Report is a report with its Markdown source and its current content as rendered for the caller.
 type Report struct {
 	ReportSummary
 	Text    string        `json:"text"`
 	Content ReportContent `json:"content"`
 }
 
-// ReportRequest makes a report or changes one; what is left out stays.
+// ReportRequest creates or updates a report. Omitted fields are unchanged.
 type ReportRequest struct {
 	Title   *string `json:"title,omitempty"`
 	Text    *string `json:"text,omitempty"`
 	Project *string `json:"project,omitempty"`
 	Shared  *bool   `json:"shared,omitempty"`
-	// Revision is the one that the change was made from. Without it, only a save of the caller's own is replaced.
+	// Revision is the revision that the change is based on. If it is omitted, only the caller's own
+	// save can be overwritten.
 	Revision uint64 `json:"revision,omitempty"`
 }
 
-// ReportPreviewRequest asks what a text would show.
+// ReportPreviewRequest requests the rendered content of a text.
 type ReportPreviewRequest struct {
 	Text string `json:"text"`
-	// Author is whom user:me means in its searches; the caller when it is left out.
+	// Author is the user that user:me refers to in the text's searches. It defaults to the caller.
 	Author string `json:"author,omitempty"`
 }
 
-// ReportMergeRequest asks to combine an edited text with the newest revision.
+// ReportMergeRequest requests a merge of an edited text with the newest revision.
 type ReportMergeRequest struct {
-	// Base is the text of the revision that Text was made from.
+	// Base is the text of the revision that Text is based on.
 	Base string `json:"base"`
 	Text string `json:"text"`
 }
 
-// ReportMerged has the changes of both sides. Where both changed the same lines, Text has both versions between marker lines.
+// ReportMerged combines the changes of both sides. Where both changed the same lines, Text contains
+// both versions between conflict markers.
 type ReportMerged struct {
 	Text      string `json:"text"`
 	Conflicts int    `json:"conflicts"`
@@ -74,14 +78,15 @@ type ReportMerged struct {
 	Newest Report `json:"newest"`
 }
 
-// ReportContent is what the text of a report shows one reader.
+// ReportContent is the text of a report as rendered for one reader.
 type ReportContent struct {
-	// Body is a list of texts and of elements such as ["p", {}, "text"]. ["block", {"index": "0"}] stands for one of Blocks.
+	// Body is a list of strings and of elements such as ["p", {}, "text"]. ["block", {"index":
+	// "0"}] refers to an entry of Blocks.
 	Body   json.RawMessage `json:"body"`
 	Blocks []ReportBlock   `json:"blocks"`
-	// Problems are the mistakes in the text, by line. They do not keep a report from being saved.
+	// Problems lists the errors in the text, by line. They do not prevent saving the report.
 	Problems []Problem `json:"problems"`
-	// PrivateProjects are the private projects whose experiments the blocks show.
+	// PrivateProjects lists the private projects whose experiments appear in the blocks.
 	PrivateProjects []string `json:"private_projects"`
 }
 
@@ -92,18 +97,18 @@ const (
 	BlockPictures = "pictures"
 )
 
-// ReportBlock is a chart, a table or the pictures of some experiments.
+// ReportBlock is a chart, a table or the images of a set of experiments.
 type ReportBlock struct {
 	Kind  string `json:"kind"`
 	Line  int    `json:"line"`
 	Title string `json:"title"`
-	// Problems are its mistakes; a block with any shows nothing else.
+	// Problems lists the block's errors. A block with errors shows nothing else.
 	Problems []Problem `json:"problems"`
-	// Runs are the experiments that it shows, the best first, of Total that it selects.
+	// Runs lists the experiments shown, best first, out of the Total that the block selects.
 	Runs    []ReportRun `json:"runs"`
 	Total   int         `json:"total"`
 	Ranking *Ranking    `json:"ranking"`
-	// Notes say how the experiments were chosen, and what is left out.
+	// Notes explains how the experiments were selected and what was omitted.
 	Notes []string `json:"notes"`
 
 	// A chart block has one chart for each of Metrics. X is step, epoch or time.
@@ -113,10 +118,10 @@ type ReportBlock struct {
 	LogY      bool     `json:"log_y,omitempty"`
 	Smoothing float64  `json:"smoothing,omitempty"`
 
-	// Columns are those of a table after the name of the experiment.
+	// Columns lists the columns of a table that follow the experiment name.
 	Columns []ReportColumn `json:"columns,omitempty"`
 
-	// A pictures block shows the newest Count of the pictures that match Files.
+	// A pictures block shows the newest Count images that match Files.
 	Files string `json:"files,omitempty"`
 	Count int    `json:"count,omitempty"`
 
@@ -130,9 +135,10 @@ type ReportRun struct {
 	Status       fsm.Status `json:"status"`
 	StoppedEarly bool       `json:"stopped_early"`
 	StartedAt    *time.Time `json:"started_at"`
-	// Color is its place among the colours of lines, the same in all charts of a report where that is possible.
+	// Color is the run's index in the line color palette. Where possible, it is the same in all
+	// charts of a report.
 	Color int `json:"color"`
-	// Cells belong to the columns of a table.
+	// Cells holds the run's values for the columns of a table.
 	Cells []ReportCell `json:"cells,omitempty"`
 }
 
@@ -151,27 +157,28 @@ type ReportCell struct {
 	Best bool `json:"best,omitempty"`
 }
 
-// ReportPicturesAnswer has the pictures of a pictures block.
+// ReportPicturesAnswer holds the images of a pictures block.
 type ReportPicturesAnswer struct {
 	Runs []ReportPictures `json:"runs"`
 }
 
-// ReportPictures are the chosen pictures of one experiment, the oldest first.
+// ReportPictures holds the selected images of one experiment, oldest first.
 type ReportPictures struct {
 	Experiment uint64      `json:"experiment"`
 	Pictures   []MediaFile `json:"pictures"`
-	// Note says why there are none.
+	// Note explains why there are no images.
 	Note  string `json:"note"`
 	Codes Codes  `json:"codes,omitzero"`
 }
 
-// SavedView is the address of a page under a name that the whole lab sees.
+// SavedView is a named web UI address that is visible to the entire lab.
 type SavedView struct {
 	ID   uint64 `json:"id"`
 	Name string `json:"name"`
 	// Address is a path with its query, such as /queue?state=failed.
 	Address string `json:"address"`
-	// Project is the one that the address is about, empty for none. While that is private, only its readers see the view.
+	// Project is the project that the address refers to, or empty. While the project is private,
+	// only its readers see the view.
 	Project  string    `json:"project"`
 	Author   string    `json:"author"`
 	Revision uint64    `json:"revision"`
@@ -179,21 +186,22 @@ type SavedView struct {
 	MayEdit  bool      `json:"may_edit"`
 }
 
-// SavedViewsAnswer lists the lab's views by name.
+// SavedViewsAnswer lists the lab's saved views, sorted by name.
 type SavedViewsAnswer struct {
 	Views []SavedView `json:"views"`
 }
 
-// SavedViewRequest saves a view, or changes one; in a change, what is left out stays.
+// SavedViewRequest creates or updates a saved view. In an update, omitted fields are unchanged.
 type SavedViewRequest struct {
 	Name string `json:"name,omitempty"`
-	// Address may be copied from a browser, with the machine's name in front.
+	// Address may be copied from a browser, including the host name.
 	Address string `json:"address,omitempty"`
-	// Revision is as in ReportRequest.
+	// Revision has the same meaning as in ReportRequest.
 	Revision uint64 `json:"revision,omitempty"`
 }
 
-// ReportFileName gives the name of an exported report. It keeps only what every file system takes.
+// ReportFileName returns the file name of an exported report. It uses only characters that every
+// file system accepts.
 func ReportFileName(title string) string {
 	words := strings.FieldsFunc(title, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsMark(r) })
 	name := []rune(cmp.Or(strings.Join(words, "-"), "report"))

@@ -2,29 +2,31 @@ package api
 
 import "time"
 
-// Reservation gives machines to one person for some time, or to nobody for maintenance.
+// Reservation reserves machines for a period, for one user or for maintenance.
 type Reservation struct {
 	ID    uint64    `json:"id"`
-	Nodes []string  `json:"nodes"` // names
+	Nodes []string  `json:"nodes"` // node names
 	From  time.Time `json:"from"`
 	To    time.Time `json:"to"`
 	// For is empty for maintenance.
 	For  string `json:"for"`
 	By   string `json:"by"`
 	Note string `json:"note"`
-	// Active says that it has begun.
+	// Active reports whether the reservation has started.
 	Active bool `json:"active"`
-	// Preempts are the running experiments that it stops if they still run when it is due. Overlaps are those of others that go on.
+	// Preempts lists the running experiments that the reservation stops if they are still running
+	// when it is due. Overlaps lists other users' experiments that continue to run.
 	Preempts []uint64 `json:"preempts"`
 	Overlaps []uint64 `json:"overlaps"`
 }
 
-// ReservationsAnswer has the current and coming reservations, the earliest first.
+// ReservationsAnswer lists the current and upcoming reservations, earliest first.
 type ReservationsAnswer struct {
 	Reservations []Reservation `json:"reservations"`
 }
 
-// ReserveRequest makes a reservation. Without For and Maintenance it is for the caller, and without From it begins now.
+// ReserveRequest creates a reservation. Without For or Maintenance it is for the caller, and
+// without From it starts now.
 type ReserveRequest struct {
 	Nodes       []string   `json:"nodes"` // names or IDs
 	From        *time.Time `json:"from,omitempty"`
@@ -34,19 +36,20 @@ type ReserveRequest struct {
 	Note        string     `json:"note,omitempty"`
 }
 
-// Reserved is the answer to a ReserveRequest.
+// Reserved is the response to a ReserveRequest.
 type Reserved struct {
 	Reservation
 	Warnings []Problem `json:"warnings"`
 }
 
-// Kept says for whom a GPU is withheld from ordinary work.
+// Kept describes for whom a GPU is reserved.
 type Kept struct {
-	// One of Experiment and Reservation is there. User is empty for maintenance.
+	// Either Experiment or Reservation is set. User is empty for maintenance.
 	Experiment  uint64 `json:"experiment,omitempty"`
 	Reservation uint64 `json:"reservation,omitempty"`
 	User        string `json:"user"`
-	// From is when a reservation begins. Until is when it ends, or when the experiment is expected to start; null if that is not known.
+	// From is the start of a reservation. Until is its end, or the experiment's expected start
+	// time; it is null if unknown.
 	From  *time.Time `json:"from"`
 	Until *time.Time `json:"until"`
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// SecretRequest gives a secret its value. Without a project it is the caller's own.
+// SecretRequest sets the value of a secret. Without a project, the secret belongs to the caller.
 type SecretRequest struct {
-	Name    string `json:"name"` // that of the variable, such as WANDB_API_KEY
+	Name    string `json:"name"` // variable name, such as WANDB_API_KEY
 	Value   string `json:"value"`
 	Project string `json:"project,omitempty"`
 }
@@ -17,15 +17,17 @@ type SecretsAnswer struct {
 	Secrets []Secret `json:"secrets"`
 }
 
-// Secret is what is told of a secret.
+// Secret is the metadata of a secret.
 type Secret struct {
 	Name string `json:"name"`
-	// User is whose it is, or Project, whose runs get it; the other one is empty.
+	// User is the owner of a personal secret, and Project is the project whose runs receive a
+	// shared one. Only one of them is set.
 	User    string    `json:"user"`
 	Project string    `json:"project"`
-	By      string    `json:"by"` // who has set it
+	By      string    `json:"by"` // who set it
 	SetAt   time.Time `json:"set_at"`
-	// Machines is how many machines can open it. With 0 it must be set again.
+	// Machines is the number of machines that can open the secret. If it is 0, the secret must be
+	// set again.
 	Machines int `json:"machines"`
 }
 

@@ -2,35 +2,38 @@ package api
 
 import "time"
 
-// Timeline says what runs on each GPU, and what is expected there next if nothing more is submitted.
+// Timeline shows the running experiments on each GPU, and those expected next if nothing more is
+// submitted.
 type Timeline struct {
 	Now          time.Time     `json:"now"`
 	GPUs         []GPUTimeline `json:"gpus"`
 	Reservations []Reservation `json:"reservations"`
 }
 
-// GPUTimeline is the line of one GPU.
+// GPUTimeline is the timeline of one GPU.
 type GPUTimeline struct {
 	Node  string `json:"node"` // ID
-	Name  string `json:"name"` // of the node
+	Name  string `json:"name"` // node name
 	GPU   string `json:"gpu"`  // UUID
 	Index int    `json:"index"`
 	Model string `json:"model"`
-	// State and Kept are as in GPU. The state is unavailable while its machine takes no work.
+	// State and Kept are the same as in GPU. State is "unavailable" while the machine accepts no
+	// work.
 	State string `json:"state"`
 	Kept  *Kept  `json:"kept"`
 	Spans []Span `json:"spans"`
 }
 
-// Span is the time of one experiment on a GPU.
+// Span is the period during which one experiment uses a GPU.
 type Span struct {
 	Experiment uint64 `json:"experiment"`
 	Name       string `json:"name"`
 	User       string `json:"user"`
-	// Running says that it holds the GPU now; else it is expected to.
+	// Running reports whether the experiment holds the GPU now. Otherwise the span is a forecast.
 	Running bool      `json:"running"`
 	From    time.Time `json:"from"`
-	// To is null when nobody can tell. Basis is what it rests on: progress, sweep, program, person, project or limit.
+	// To is null if unknown. Basis is the source of the estimate: progress, sweep, program, person,
+	// project or limit.
 	To    *time.Time `json:"to"`
 	Basis string     `json:"basis"`
 }

@@ -2,25 +2,28 @@ package api
 
 import "github.com/deveronica/cvlab/fsm"
 
-// UsageSum is what attempts have used. Times of GPUs count each GPU, and what runs counts until now.
+// UsageSum is the total usage of a set of attempts. GPU times count each GPU, and running attempts
+// count up to now.
 type UsageSum struct {
-	// Runs are experiments that have started for the first time.
+	// Runs counts the experiments that started for the first time.
 	Runs int `json:"runs"`
-	// Starts counts the starts of all attempts, and WaitedSeconds how long they had waited in the queue.
+	// Starts counts the starts of all attempts. WaitedSeconds is their total time in the queue.
 	Starts        int    `json:"starts"`
 	WaitedSeconds Number `json:"waited_seconds"`
 	GPUSeconds    Number `json:"gpu_seconds"`
-	// MeasuredGPUSeconds is the part of GPUSeconds of which drivers have told the load, IdleGPUSeconds that in which the GPUs did nothing;
-	// null while nothing was measured.
+	// MeasuredGPUSeconds is the part of GPUSeconds for which drivers reported the load.
+	// IdleGPUSeconds is the part in which the GPUs were idle, or null if nothing was measured.
 	MeasuredGPUSeconds Number  `json:"measured_gpu_seconds"`
 	IdleGPUSeconds     *Number `json:"idle_gpu_seconds"`
-	// Ended counts the attempts that have ended, by their class.
+	// Ended counts the attempts that have ended, by class.
 	Ended map[fsm.Class]int `json:"ended"`
-	// DiskBytes is how much the files of the attempts that started in this time take now, without copies on other machines.
+	// DiskBytes is the current size of the files of the attempts that started in this period,
+	// excluding copies on other machines.
 	DiskBytes uint64 `json:"disk_bytes"`
 }
 
-// UsageRow is the usage of one month: of a person, of a project, or of a person in a project. What is summed up over is empty.
+// UsageRow is one month's usage by a user, a project, or a user in a project. A field that was
+// aggregated over is empty.
 type UsageRow struct {
 	Month   string `json:"month"` // in UTC, such as 2026-12
 	User    string `json:"user"`
@@ -28,11 +31,11 @@ type UsageRow struct {
 	UsageSum
 }
 
-// UsageAnswer is what people have used.
+// UsageAnswer is the response to a usage query.
 type UsageAnswer struct {
-	// From and Until are the first and the last day, in UTC; From is empty for all there is.
+	// From and Until are the first and last day, in UTC. From is empty if there is no lower bound.
 	From  string     `json:"from"`
 	Until string     `json:"until"`
-	Rows  []UsageRow `json:"rows"` // newest month first, in it the greatest usage of GPUs
+	Rows  []UsageRow `json:"rows"` // newest month first, then by highest GPU usage
 	Total UsageSum   `json:"total"`
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// submission is what an assistant may ask for. Its fields have the names of the API.
+// submission holds the options that an assistant may submit. Its fields are named as in the API.
 type submission struct {
 	Like      uint64   `json:"like,omitempty" jsonschema:"ID of an experiment whose config and code to reuse, with the overrides in set"`
 	Config    string   `json:"config,omitempty" jsonschema:"a YAML config, as for cvlab run; a list value creates a sweep"`
@@ -30,7 +30,7 @@ type submission struct {
 	After     []uint64 `json:"after,omitempty" jsonschema:"start when these experiments have completed"`
 }
 
-// request is what the API is asked for.
+// request converts a submission to an API request.
 func (t tools) request(ctx context.Context, s submission) (api.AddRequest, error) {
 	var r api.AddRequest
 	given := 0
@@ -63,7 +63,8 @@ func (t tools) request(ctx context.Context, s submission) (api.AddRequest, error
 	return r, err
 }
 
-// confirm gives the word that submit wants: whoever has it has seen the preview of the same submission.
+// confirm returns the confirmation that submit requires. It shows that the caller has previewed the
+// same submission.
 func confirm(nonce string, r api.AddRequest) (string, error) {
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -130,7 +131,7 @@ func (t tools) submit(ctx context.Context, in submitInput) (string, error) {
 	if word, err := confirm(nonce, r); err != nil || word != in.Confirmation || len(nonce) < 12 {
 		return "", errors.Join(err, errors.New("the submission does not match its preview: call preview with the same arguments, show the result to the user, and then submit with its confirmation"))
 	}
-	r.Key = "assistant-" + in.Confirmation // the same call again submits nothing twice
+	r.Key = "assistant-" + in.Confirmation // makes a repeated call idempotent
 	added, err := t.client.Add(ctx, r)
 	if err != nil {
 		return "", err
@@ -162,7 +163,8 @@ func (t tools) retry(ctx context.Context, in changeInput) (string, error) {
 	return t.change(ctx, "retry", in)
 }
 
-// change does something to experiments of the assistant's person. An administrator may change others', and an assistant should not.
+// change applies an action to experiments of the assistant's user. An administrator may change
+// other users' experiments, but an assistant should not.
 func (t tools) change(ctx context.Context, action string, in changeInput) (string, error) {
 	if len(in.IDs) == 0 || len(in.IDs) > 100 {
 		return "", errors.New("specify 1 to 100 experiments")

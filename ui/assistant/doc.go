@@ -1,3 +1,4 @@
-// Package assistant lets coding assistants see the lab and work with experiments, by the Model Context Protocol. All it knows it asks of
-// the REST API with a person's token, so the assistant sees and may do what that person may, and no more.
+// Package assistant lets coding assistants inspect the lab and work with experiments through the
+// Model Context Protocol. It gets all its data from the REST API with a user's token, so the
+// assistant has exactly that user's permissions.
 package assistant

@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Handler answers assistants that ask over HTTP. Each request stands for itself, so the next one may go to another machine. rest answers the
-// routes of the API, where the token that came is checked again with each question.
+// Handler serves assistants over HTTP. It is stateless, so the next request may go to another
+// machine. rest serves the API routes, which check the caller's token again on every request.
 func Handler(rest http.Handler, version string) http.Handler {
 	schemas := mcp.NewSchemaCache()
 	serve := func(r *http.Request) *mcp.Server {
@@ -26,17 +26,17 @@ func Handler(rest http.Handler, version string) http.Handler {
 	}
 	return mcp.NewStreamableHTTPHandler(serve, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true,
-		DisableLocalhostProtection: true, // the API knows by which names this machine may be called
+		DisableLocalhostProtection: true, // the API validates the host name
 	})
 }
 
-// inside carries requests to a handler of this process.
+// inside is a transport that passes requests to an in-process handler.
 type inside struct {
 	handler http.Handler
-	from    string // the address of the one who asks
+	from    string // the caller's address
 }
 
-// maxInside bounds an answer that is held in memory.
+// maxInside limits the size of a response buffered in memory.
 const maxInside = 32 << 20
 
 var errLarge = errors.New("the response is too large: request less data")
@@ -60,7 +60,7 @@ func (x inside) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// answer is a response in memory.
+// answer is an in-memory HTTP response.
 type answer struct {
 	header http.Header
 	status int

@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// tools answer an assistant's questions.
+// tools implements the tools that an assistant can call.
 type tools struct{ client *client.Client }
 
 type nothing struct{}
@@ -108,7 +108,7 @@ func (t tools) find(ctx context.Context, in findInput) (string, error) {
 	return l.String(), nil
 }
 
-// summary is one experiment in a line.
+// summary describes an experiment in one line.
 func summary(e api.Experiment) string {
 	parts := []string{fmt.Sprintf("%d %s %s, project %s, user %s", e.ID, e.Status, phrase(e.Name), phrase(e.Project), clean(e.User))}
 	for _, p := range e.Params {
@@ -127,7 +127,7 @@ func summary(e api.Experiment) string {
 	return strings.Join(parts, "; ")
 }
 
-// metricNames are the first few: a run may report twenty.
+// metricNames returns only the first few metric names, since a run may report twenty.
 func metricNames(e api.Experiment) []string {
 	var names []string
 	for name := range e.Metrics {

@@ -20,7 +20,7 @@ type outputInput struct {
 	Find    string `json:"find,omitempty" jsonschema:"return only lines that contain this text, case-insensitive; searches the last 100,000 lines"`
 }
 
-// searched is how many lines are looked through for a text.
+// searched is the number of output lines that a text search covers.
 const searched = 100_000
 
 func (t tools) output(ctx context.Context, in outputInput) (string, error) {
@@ -56,7 +56,7 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 		shown--
 		size += len(kept[shown])
 	}
-	if shown == len(kept) && shown > 0 { // one line that is longer than all there is room for
+	if shown == len(kept) && shown > 0 { // a single line exceeds the size limit
 		last := kept[shown-1]
 		return quoted("end of the last line", strings.ToValidUTF8(last[len(last)-maxText:], "")), nil
 	}
@@ -174,7 +174,8 @@ func (t tools) file(ctx context.Context, in fileInput) (string, error) {
 		return "", fmt.Errorf("read %s: %w", in.Path, err)
 	}
 	end := max(in.From, 0) + int64(len(part))
-	for cut := 0; end < size && cut < utf8.UTFMax && !utf8.Valid(part); cut++ { // in the middle of a character
+	// Cut in the middle of a character.
+	for cut := 0; end < size && cut < utf8.UTFMax && !utf8.Valid(part); cut++ {
 		part, end = part[:len(part)-1], end-1
 	}
 	if !utf8.Valid(part) || strings.ContainsRune(string(part), 0) {

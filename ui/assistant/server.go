@@ -12,11 +12,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Options say what an assistant gets.
+// Options configures the server for an assistant.
 type Options struct {
 	Client  *client.Client
-	Version string // of this program
-	// Write offers the tools that submit, cancel and retry.
+	Version string // of the binary
+	// Write enables the tools that submit, cancel and retry.
 	Write bool
 
 	schemas *mcp.SchemaCache
@@ -29,7 +29,8 @@ Times are in UTC. Experiments are identified by numeric IDs.`
 const writing = `
 To submit, call preview first, show the user what would run, and then call submit with the confirmation that preview returned.`
 
-// Serve answers an assistant that has started this program and speaks with it over in and out, until it ends or ctx does.
+// Serve serves an assistant that started this process and communicates over in and out. It returns
+// when the assistant disconnects or ctx is done.
 func Serve(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
 	if err := newServer(o).Run(ctx, &mcp.IOTransport{Reader: io.NopCloser(in), Writer: unclosed{out}}); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("serve MCP: %w", err)
@@ -67,7 +68,7 @@ func newServer(o Options) *mcp.Server {
 	return s
 }
 
-// tool answers one question in words.
+// tool handles one tool call and returns its result as text.
 type tool[In any] = func(ctx context.Context, in In) (string, error)
 
 func read[In any](s *mcp.Server, name, does string, answer tool[In]) {
@@ -82,13 +83,13 @@ func add[In any](s *mcp.Server, t *mcp.Tool, answer tool[In]) {
 	mcp.AddTool(s, t, func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, any, error) {
 		text, err := answer(client.ForAssistant(ctx, nameOf(r)), in)
 		if err != nil {
-			return nil, nil, err // the assistant reads it as the answer
+			return nil, nil, err // the assistant receives it as the result
 		}
 		return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: text}}}, nil, nil
 	})
 }
 
-// nameOf is how the assistant calls itself, for the record of who did what.
+// nameOf returns the name that the assistant reports for itself, for the audit log.
 func nameOf(r *mcp.CallToolRequest) string {
 	if info := r.ClientInfo(); info != nil {
 		if name := strings.TrimSpace(message.Clip(clean(info.Name), 50)); name != "" {

@@ -25,7 +25,7 @@ func openNode(l *lab, m *nodetest.Node, path string) *tab {
 	x.must(err)
 	token, err := datadir.ReadToken(m.DataDir())
 	x.must(err)
-	x.goToPlain("/healthz") // the pages of the made-up lab must not see the other cookie
+	x.goToPlain("/healthz") // the fake lab's UI must not see the other cookie
 	l.url = running.HTTP
 	cookie := signIn(l.t, l.url, token)
 	x.do(func(ctx context.Context) error {
@@ -36,7 +36,7 @@ func openNode(l *lab, m *nodetest.Node, path string) *tab {
 	return x
 }
 
-// ship sends a directory with one script, as cvlab run --code does.
+// ship uploads a directory with one script, as cvlab run --code does.
 func ship(t *testing.T, m *nodetest.Node, name, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -52,7 +52,8 @@ func ship(t *testing.T, m *nodetest.Node, name, script string) string {
 	return shipped.Digest
 }
 
-// One experiment of a sweep, made by cvlab run --code . --env … -- CMD, is cloned with another value and a longer command. It really runs.
+// One experiment of a sweep submitted with cvlab run --code . --env … -- CMD is cloned with a
+// different value and a longer command. The clone actually runs.
 func TestCloneRunsTheShippedCode(t *testing.T) {
 	l := newLab(t)
 	m := nodetest.Start(t, 1).Nodes[0]

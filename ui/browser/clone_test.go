@@ -10,13 +10,13 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// asked gives what an experiment was submitted with.
+// asked returns the spec with which an experiment was submitted.
 func (l *lab) asked(id uint64) *fsm.Spec {
 	v := l.state.View()
 	return v.Spec(v.Experiment(id))
 }
 
-// add queues what is in the editor, once its plan is there.
+// add submits the editor's content once its plan has loaded.
 func (x *tab) add(told string) {
 	x.t.Helper()
 	x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`)
@@ -41,7 +41,7 @@ func TestClone(t *testing.T) {
 		x.read("python train.py --lr 0.01 --api-key hidden_value", ".plan .command")
 		x.read("1 experiment", ".plan")
 		x.until(`document.querySelector(".submit select").value === "high" && document.querySelector("[name=preemptible]").checked`)
-		x.goTo("/execute") // all of it survives a reload
+		x.goTo("/execute") // everything survives a reload
 		x.read("api-key: hidden here", ".origin")
 		x.read("cats · lr 0.01", ".plan")
 		x.accessible()

@@ -69,10 +69,10 @@ func TestClusterOf100Machines(t *testing.T) {
 	x.press("Enter")
 	x.until(`document.activeElement.dataset.machine === "gpu-2"`)
 	x.click(".gpu-sum button", "하늘")
-	x.until(`document.querySelectorAll(".gpu").length === 36`) // few enough for cards
+	x.until(`document.querySelectorAll(".gpu").length === 36`) // few enough to be shown as tiles
 }
 
-// seedList writes a YAML list of so many numbers.
+// seedList returns a YAML list of n numbers.
 func seedList(n int) string {
 	text := "[0"
 	for i := 1; i < n; i++ {

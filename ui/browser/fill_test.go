@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// What a config lacks for the kit is there after one click, beside what its owner wrote.
+// One click adds the lines that the kit requires to a config and preserves the user's own lines.
 func TestMissingLinesAreOneClickAway(t *testing.T) {
 	l := furnished(t)
 	l.kit.Store(&spec.Inventory{

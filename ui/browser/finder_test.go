@@ -10,7 +10,7 @@ import (
 func TestCtrlKFindsEverything(t *testing.T) {
 	l := night(t)
 	l.apply("jun", &fsm.SaveReport{Title: new("Group meeting, 주간 보고")})
-	x := l.open("/help") // a page that has read no experiments
+	x := l.open("/help") // a page that has loaded no experiments
 	if eval[bool](x, `performance.getEntriesByType("resource").some((e) => e.name.endsWith("/results.js"))`) {
 		t.Error("the search was loaded before anybody asked for it")
 	}
@@ -20,7 +20,7 @@ func TestCtrlKFindsEverything(t *testing.T) {
 		x.see("dialog.finder input:focus")
 		x.write(text)
 	}
-	// Enter follows the last letter at once, before any answer is there.
+	// Enter is pressed immediately after the last letter, before any response arrives.
 	for _, c := range [][2]string{
 		{"#7", "/runs/7"}, {"8", "/runs/8"}, {"ablation", "/runs/9"}, {"#7 log", "/runs/7?tab=log"}, {"gpu-3", "/?machine=gpu-3"}, {"cifar", "/projects/cifar"},
 		{"sweep seeds", fmt.Sprint("/projects/vit-small?sweep=", nightSweep)}, {"meeting", "/reports/1"}, {"timeline", "/timeline"}, {"new exp", "/execute"},

@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// The manual is read in both languages, searched, and its links lead from page to page.
+// The manual can be read in both languages and searched, and its links navigate between pages.
 func TestHelp(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/help")
@@ -40,7 +40,7 @@ func TestHelp(t *testing.T) {
 	x.read("Page not found")
 }
 
-// Who cannot sign in finds out how.
+// A user who cannot sign in can read how to do so.
 func TestHelpWithoutSignIn(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/help")

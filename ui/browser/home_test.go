@@ -12,15 +12,16 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// The experiments of night that tests name.
+// IDs of the experiments in night that tests refer to.
 const (
-	nightBest   = 3  // of the sweep that has ended
+	nightBest   = 3  // in the finished sweep
 	nightFailed = 7  // out of memory
-	nightLong   = 10 // still runs
-	nightSweep  = 12 // still runs
+	nightLong   = 10 // still running
+	nightSweep  = 12 // still running
 )
 
-// night is a lab in the morning. Of minji's experiments a sweep and two single ones ended over night; one and another sweep still run.
+// night returns a lab in the morning. Of minji's experiments, one sweep and two single runs
+// finished overnight; one single run and another sweep are still running.
 func night(t *testing.T) *lab {
 	t.Helper()
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 4, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 2, 24*gib), machine("gpu-3", "NVIDIA RTX A6000", 2, 48*gib))
@@ -85,19 +86,20 @@ func night(t *testing.T) *lab {
 	return l
 }
 
-// speak shows the pages in a language from now on.
+// speak switches the web UI to a language.
 func (x *tab) speak(language string) {
 	x.t.Helper()
 	x.dress(look{language, "light", 1280})
 }
 
-// back is the browser's button.
+// back presses the browser's back button.
 func (x *tab) back() {
 	x.t.Helper()
 	eval[bool](x, `history.back(), true`)
 }
 
-// A morning's look at what happened over night: what has ended and how, why one failed, which was best, what still runs, and whether there is room.
+// The home page summarizes the night: which experiments finished and how, why one failed, which was
+// best, which are still running, and whether GPUs are free.
 func TestMorningLook(t *testing.T) {
 	for _, c := range []struct{ language, counts, best, left, next, free, read, none string }{
 		{"en", "4 completed · 2 failed", "best val_acc", "1h 20m left", "about", "Free 1 RTX A6000", "Mark as read", "None of your experiments have finished"},
@@ -118,7 +120,8 @@ func TestMorningLook(t *testing.T) {
 				x.read(c.best+" 0.942", ".news")
 				x.read(c.counts+" · "+c.best+" 0.913", ".news")
 				x.read("loss is NaN", ".news")
-				x.until(`document.querySelectorAll(".news li").length === 3`) // the sweep is one line, and sua's is not hers
+				// The sweep is one line, and sua's run is omitted.
+				x.until(`document.querySelectorAll(".news li").length === 3`)
 				x.read(c.left, ".running")
 				x.until(`document.querySelectorAll(".running li .spark").length === 2`)
 				x.read(c.next, ".next .when")
@@ -186,7 +189,7 @@ func TestHomeIsLiveAndRemembers(t *testing.T) {
 		x.goTo("/home")
 		x.see(".news")
 		anHourLater()
-		// The curves of the page have timers of ten seconds, too, and either may be set first.
+		// The page's curves also use ten-second timers, and either timer may be set first.
 		eval[bool](x, `window.tenSeconds = [], ((real) => (window.setTimeout = (f, ms) => (ms === 10000 ? (tenSeconds.push(f), 0) : real(f, ms))))(setTimeout), true`)
 		x.press("g", "m")
 		x.read("CUDA out of memory", ".news")
@@ -220,7 +223,7 @@ func TestHomeNotifies(t *testing.T) {
 	x.click(".notify")
 	x.see(".notify[aria-pressed='true']")
 
-	// A sweep tells of its first failure and of its end, and of nothing between.
+	// A sweep reports its first failure and its end, and nothing in between.
 	for failures := 2; len(l.running("vit-small")) > 0; l.plan() {
 		for _, id := range l.running("vit-small") {
 			if failures--; failures >= 0 {

@@ -57,7 +57,7 @@ func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
 	return x, nil
 }
 
-// Fits answers by the planner, as a leader does.
+// Fits uses the planner, as a leader does.
 func (m machinesOf) Fits(_ context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error) {
 	return present.Fits(m.input(), user, spec, count), nil
 }

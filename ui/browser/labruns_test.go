@@ -37,7 +37,8 @@ func (c chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 	return curves.Curves{Series: out}, nil
 }
 
-// History has 240 figures of the hours, the newest of them as the machine feels now.
+// History returns 240 samples over the given hours. The newest matches the machine's current
+// health.
 func (c chartsOf) History(_ context.Context, node string, hours int) (api.History, error) {
 	c.l.mu.Lock()
 	defer c.l.mu.Unlock()
@@ -78,7 +79,7 @@ func (c chartsOf) Progress(_ context.Context, ids []uint64) map[uint64]api.Progr
 	return out
 }
 
-// curve makes a series that falls from one value to another.
+// curve returns a series that decreases from one value to another.
 func curve(key string, points int, from, to float64) api.MetricSeries {
 	s := api.MetricSeries{Key: key, File: "metrics.csv", Count: uint64(points)}
 	for i := range points {
@@ -90,7 +91,7 @@ func curve(key string, points int, from, to float64) api.MetricSeries {
 	return s
 }
 
-// Follow answers from the map and waits by looking again, as a node does.
+// Follow reads from the map and waits by polling, as a node does.
 func (f runsOf) Follow(ctx context.Context, run runs.Ref, _ string, q runs.Part) (runs.Chunk, error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// An administrator sets a limit on a page, and everybody reads it there with what is used of it.
+// An administrator sets a limit in the web UI, and every user sees it there with its usage.
 func TestLimitsOnAPage(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/settings")

@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// sample is a picture of a disc that gets sharper with the epochs.
+// sample returns an image of a disc that gets sharper with each epoch.
 func sample(t *testing.T, epoch, shape int) written {
 	t.Helper()
 	m := image.NewRGBA(image.Rect(0, 0, 96, 72))
@@ -37,7 +37,7 @@ func sample(t *testing.T, epoch, shape int) written {
 	return written{data: b.String(), at: time.Now()}
 }
 
-// samples gives some pictures for each epoch below a directory.
+// samples returns several images per epoch under a directory.
 func samples(t *testing.T, dir string, epochs, each, shape int) map[string]written {
 	files := map[string]written{}
 	for i := range epochs * each {
@@ -58,7 +58,7 @@ func predictions() written {
 	return written{data: text, at: time.Now()}
 }
 
-// silence is a WAV file of one second.
+// silence returns a one-second WAV file.
 func silence() written {
 	b := []byte("RIFF\x64\x1f\x00\x00WAVEfmt ")
 	for _, n := range []uint32{16, 1<<16 | 1, 8000, 8000, 8<<16 | 1} {
@@ -67,13 +67,13 @@ func silence() written {
 	return written{data: string(b) + "data\x40\x1f\x00\x00" + strings.Repeat("\x80", 8000), at: time.Now()}
 }
 
-// loaded waits until the images that a selector names are these files, and have been loaded.
+// loaded waits until the images that match selector show these files and have loaded.
 func (x *tab) loaded(selector string, paths ...string) {
 	x.t.Helper()
 	x.until(fmt.Sprintf(`[...document.querySelectorAll(%s)].map((e) => e.complete && e.naturalWidth > 0 && e.alt).join() === %s`, quoted(selector), quoted(strings.Join(paths, ","))))
 }
 
-// tabUntil presses Tab until what a selector names has the focus.
+// tabUntil presses Tab until an element that matches selector has focus.
 func (x *tab) tabUntil(selector string) {
 	x.t.Helper()
 	x.see(selector)
@@ -102,12 +102,12 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 		for _, mouse := range []bool{true, false} {
 			x.goTo(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
 			x.dress(look{c.language, "light", 1280})
-			x.read(c.epoch, ".side-by-side .warn") // the second has not come further
+			x.read(c.epoch, ".side-by-side .warn") // the second run has no later epoch
 			both(x, 5, 3, 0)
 			next := fmt.Sprintf(".side-by-side button[aria-label=%q]", c.next)
 			if mouse {
 				x.click(next)
-				x.click(".side-by-side input[type=range]") // in its middle
+				x.click(".side-by-side input[type=range]") // clicks the middle
 			} else {
 				x.tabUntil(next)
 				x.press("Enter", "Tab")
@@ -115,7 +115,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			}
 			both(x, 3, 3, 1)
 
-			// Large, the arrows flip between the experiments.
+			// In the enlarged view, the arrows switch between experiments.
 			if mouse {
 				x.click(".side-by-side button.well")
 				x.click("dialog .pager button", "→")
@@ -127,7 +127,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			x.loaded("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
 			x.press("Escape")
 
-			// A colleague who gets the address sees the same.
+			// Another user who opens the URL sees the same view.
 			x.goTo(eval[string](x, "location.pathname + location.search"))
 			x.read(c.epoch, ".side-by-side .stepper")
 			both(x, 3, 3, 1)
@@ -175,7 +175,7 @@ func TestMediaOfARun(t *testing.T) {
 	x.pictures("run-table")
 	x.press("Escape")
 
-	// The browser records the video that it is to play.
+	// The browser records the video that it will play.
 	video, err := base64.StdEncoding.DecodeString(eval[string](x, `new Promise((done) => {
 		const canvas = Object.assign(document.createElement("canvas"), { width: 64, height: 48 }), paint = canvas.getContext("2d");
 		const recorder = new MediaRecorder(canvas.captureStream(), { mimeType: "video/webm" }), parts = [];
@@ -190,7 +190,7 @@ func TestMediaOfARun(t *testing.T) {
 	x.until(`document.querySelector(".tile video").videoWidth === 64`)
 }
 
-// A page that a run wrote works with its scripts and pictures, and can do nothing else.
+// An HTML page written by a run can use its own scripts and images, and can do nothing else.
 func TestHTMLRunsInASandbox(t *testing.T) {
 	var reached atomic.Int64
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
@@ -220,7 +220,7 @@ func TestHTMLRunsInASandbox(t *testing.T) {
 	if got := eval[string](x, "told"); got != want {
 		t.Errorf("the page could do %s", got)
 	}
-	x.until("window.stopped") // from going to the other server
+	x.until("window.stopped") // navigation to the other server was blocked
 	if e := l.state.View().Experiment(id); reached.Load() > 0 || e.Cancelling || e.Status != fsm.Running {
 		t.Errorf("the other server got %d requests, and the experiment is %s", reached.Load(), e.Status)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The pages make Korean of a message as the program does, whatever its arguments are.
+// The web UI renders a message in Korean exactly as the binary does, for any arguments.
 func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
 	templates, err := message.Source(message.Korean)
 	if err != nil {

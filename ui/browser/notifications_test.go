@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// Somebody says on a page where notifications go, and is told by the browser when an own run has failed.
+// A user configures notifications in the web UI and gets a browser notification when one of their
+// runs fails.
 func TestNotificationsOnAPage(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib))
 	x := l.open("/settings/notifications")
@@ -23,7 +24,7 @@ func TestNotificationsOnAPage(t *testing.T) {
 	x.read("experiment failed, GPUs idle, machine offline", "td")
 	x.picture("notifications")
 
-	// The browser's own notifications are played, since a test has no desktop to show them on.
+	// Browser notifications are simulated, since a test has no desktop to show them on.
 	eval[bool](x, `(window.Notification = class {
 		static requestPermission() { return Promise.resolve("granted") }
 		constructor(title, more) { (window.told ??= []).push([title, more.body, more.tag].join("|")) }

@@ -67,7 +67,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 	x.read("Saved", ".words")
 	stored("paper,keep|warm-up")
 
-	// Leaving at once loses nothing, by a link or by a reload.
+	// Leaving immediately, by link or by reload, loses no input.
 	x.write(" is")
 	x.click(".tabs a", "Log")
 	stored("paper,keep|warm-up is")
@@ -78,7 +78,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 	x.goTo(fmt.Sprintf("/runs/%d?tab=config", id))
 	stored("paper,keep|warm-up is short")
 
-	// What somebody else writes meanwhile is not written over.
+	// A concurrent edit by another user is not overwritten.
 	x.allow("422")
 	x.press("1")
 	x.read("Tags and notes", ".words")
@@ -86,7 +86,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 	set := func(text string) {
 		eval[bool](x, `((e) => { e.value = `+text+`; return e.dispatchEvent(new Event("input", { bubbles: true })) })(document.querySelector(".words textarea"))`)
 	}
-	set(`"가".repeat(700)`) // too long to be saved, so the edit stays open
+	set(`"가".repeat(700)`) // too long to save, so the editor stays open
 	x.read("100 bytes over the limit", ".words")
 	l.apply("sua", &fsm.Annotate{Experiments: []uint64{id}, Notes: new("theirs")})
 	set(`"mine"`)

@@ -8,14 +8,16 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Hundreds of experiments that cannot start are queued only after a yes, and the question says why they cannot.
+// Queuing hundreds of experiments that cannot start requires confirmation, and the dialog explains
+// why they cannot.
 func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/execute")
 	x.see(".cm-content")
 	x.click(".cm-content")
 	seeds := strings.TrimSuffix(strings.Repeat("1, ", 20), ", ")
-	x.paste("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n") // nothing says what is to be run
+	// Specifies no command.
+	x.paste("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n")
 	x.read("200 experiments", ".plan")
 	before := l.count()
 	x.press("Ctrl+Enter")
@@ -34,7 +36,8 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	}
 }
 
-// Work that would begin from the start is not stopped without a yes, and whose it is stands in the question.
+// Stopping runs that would restart from scratch requires confirmation, and the dialog names their
+// owners.
 func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 	l := furnished(t)
 	x := l.open("/")

@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// rows waits until the queue has these rows: the numbers of experiments, and "s" with the number of a sweep.
+// rows waits until the queue shows these rows: experiment IDs, and sweep IDs prefixed with "s".
 func (x *tab) rows(want string) {
 	x.t.Helper()
 	x.until(fmt.Sprintf(`[...document.querySelectorAll(".table tbody .named a")].map((a) => (a.search ? "s" + a.search.split("=")[1] : a.pathname.split("/")[2])).join(" ") === %q`, want))
@@ -85,7 +85,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 	})
 }
 
-// A trial that its search has stopped is a normal end, and goes on from its checkpoint.
+// A trial stopped by its search has finished normally and can resume from its checkpoint.
 func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "project: small\ndevice: cpu\nlr: 1\ncvlab: {command: \"true\", search: {trials: 2, seed: 1, stop: halving, ranges: {lr: {min: 0.01, max: 1}}}}\n", spec.Request{Name: "tune"})
@@ -103,7 +103,8 @@ func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	x.read("Requeued 1 experiment", ".toasts")
 }
 
-// Of more experiments than a comparison takes it gets the best, not the first of the list.
+// If there are too many experiments for a comparison, the best are chosen, not the first in the
+// list.
 func TestQueueComparesTheBest(t *testing.T) {
 	l := newLab(t)
 	seeds := make([]string, 105)
@@ -124,7 +125,7 @@ func TestQueueComparesTheBest(t *testing.T) {
 	x.until(`location.pathname === "/compare" && Math.max(...new URLSearchParams(location.search).getAll("id").flatMap((s) => s.split(","))) === 100`)
 }
 
-// What was cut off or pushed aside in narrow windows.
+// Elements are not clipped or displaced in narrow windows.
 func TestQueueAndFrameFitTheWindow(t *testing.T) {
 	l := waiting(t, 12)
 	long := l.submit("minji", cpuConfig, spec.Request{Name: strings.Repeat("resnet152_long_name_", 5)})[0]
@@ -134,7 +135,7 @@ func TestQueueAndFrameFitTheWindow(t *testing.T) {
 	x.until(`[...document.querySelectorAll("td:has(.place), th")].every((e) => e.scrollWidth <= e.clientWidth)`)
 	x.until(`document.querySelector("td:has(.why)").clientWidth > 220`)
 
-	x.press("j", "c") // the toast is there before the bar of the selection
+	x.press("j", "c") // the toast appears before the selection bar
 	x.read("Cancelled 1 experiment", ".toasts")
 	x.press("j", "x")
 	x.until(`document.querySelector(".toast").getBoundingClientRect().bottom <= document.querySelector(".picked").getBoundingClientRect().top`)
@@ -169,10 +170,11 @@ func TestQueueMovesASweep(t *testing.T) {
 
 	x.click(".fold")
 	x.rows("1 2 s3 3 4 5 6")
-	x.drag(1, 4, false, func() { x.read("#1 to position 4, after #2, #3, #4", ".lifted") }) // past the unfolded sweep
+	// Past the expanded sweep.
+	x.drag(1, 4, false, func() { x.read("#1 to position 4, after #2, #3, #4", ".lifted") })
 	x.rows("2 s3 3 4 5 1 6")
 	queued(2, 3, 4, 1, 6, 5)
-	x.drag(5, 3, false, func() {}) // within it
+	x.drag(5, 3, false, func() {}) // within the sweep
 	x.rows("2 s3 5 3 4 1 6")
 	queued(2, 5, 3, 4, 1, 6)
 }

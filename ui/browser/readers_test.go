@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// A member makes a project private on its page; others see that its runs take GPUs, until it is opened again.
+// A member makes a project private on its page. Until it is public again, other users see only that
+// its runs use GPUs.
 func TestPrivateProjectOnPages(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "project: thesis\nrun_name: idea\nlr: [1, 2, 3]\ncvlab: {command: python train.py}\n", spec.Request{})

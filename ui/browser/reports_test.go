@@ -22,7 +22,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// giveSamples lets every started experiment of a project write a picture at each of three epochs.
+// giveSamples adds an image for each of three epochs to every started experiment of a project.
 func (l *lab) giveSamples(project string) {
 	for e := range l.state.View().Experiments() {
 		if e.Project != project || e.Token.IsZero() {
@@ -44,7 +44,7 @@ func (l *lab) giveSamples(project string) {
 	}
 }
 
-// reportPictures keeps pictures of a report's page at the widths that accessible does not look at.
+// reportPictures saves screenshots of a report page at the widths that accessible does not check.
 func (x *tab) reportPictures(name string) {
 	if os.Getenv("CVLAB_PICTURES") == "" {
 		return
@@ -68,11 +68,12 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.read("Top 20 of 24 experiments, by highest val_acc", ".report-text")
 	x.see(".report-samples img")
 
-	// A mistake is named with its line, and its button leads there.
+	// An error is shown with its line number, and its button jumps to that line.
 	x.press("Ctrl+End")
 	x.write("- 학습률 0.0003 <b>채택</b>\r\r```table\rsweep: 13\rcolumn: lr\r```\r")
 	x.read("did you mean columns?", ".report-problems")
-	x.until(`document.querySelector(".report-mistake").getBoundingClientRect().bottom <= innerHeight`) // the preview follows the caret
+	// The preview follows the caret.
+	x.until(`document.querySelector(".report-mistake").getBoundingClientRect().bottom <= innerHeight`)
 	x.click(".report-problems button", "Line 24")
 	x.until(`(a => a === document.activeElement && a.value.slice(a.selectionStart, a.selectionEnd) === "column: lr")(document.querySelector("textarea"))`)
 	x.reportPictures("report-editor")
@@ -82,7 +83,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.write("columns: lr, wd, last.train_loss")
 	x.read("last.train_loss", ".report-text thead")
 
-	// A button inserts a block behind the one that the caret is in.
+	// A button inserts a block after the one that contains the caret.
 	x.click(".report-editor button", "Chart")
 	x.click("dialog label", "train_loss")
 	x.click("dialog [name=top]")
@@ -92,7 +93,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.click("dialog button.main")
 	x.until("document.querySelector('textarea').value.includes('train_loss\\n```\\n\\n```chart\\nproject: vit-small\\ntop: 3\\nmetrics: train_loss\\n```')")
 
-	// The draft outlives the page, and the list leads back to it.
+	// The draft survives leaving the page, and the list links back to it.
 	x.goTo("/reports")
 	x.click(".report-drafts a", "vit-small")
 	x.read("Top 3 of 24", ".report-text")
@@ -111,14 +112,14 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 		t.Errorf("the layout shifts by %.3f on a phone", shift)
 	}
 
-	// The page follows the experiments.
+	// The page updates when the experiments change.
 	running := l.state.View().Experiment(31)
 	l.apply("machinery", &fsm.Measure{Node: l.state.View().Attempt(running.Token).Node, Runs: []fsm.Measured{{
 		Token: running.Token, Results: fsm.Results{Metrics: []fsm.Metric{{Name: "val_acc", Last: 0.9876, Max: 0.9876}}},
 	}}})
 	x.read("0.9876", ".report-text tbody tr:first-child strong")
 
-	// The exported file shows the same from a disk.
+	// The exported file shows the same content when opened from disk.
 	file := filepath.Join(t.TempDir(), "report.html")
 	if err := os.WriteFile(file, l.download(eval[string](x, `document.querySelector(".top a[download]").href`)), 0o600); err != nil {
 		t.Fatal(err)
@@ -151,7 +152,7 @@ func (l *lab) download(address string) []byte {
 	return data
 }
 
-// All by keyboard, in Korean.
+// This test uses only the keyboard, in Korean.
 func TestTwoPeopleEditOneReport(t *testing.T) {
 	l := newLab(t)
 	x := l.openAs("minji", fsm.Member, "/queue")
@@ -192,7 +193,7 @@ func TestTwoPeopleEditOneReport(t *testing.T) {
 	x.press("Ctrl+Enter")
 	x.read("충돌 1곳", ".banner")
 	x.until(`document.querySelector("textarea").value.startsWith("<<<<<<< minji\n민지의 첫째\n=======\n준의 첫째\n>>>>>>> jun\n")`)
-	x.press("Ctrl+Enter") // leads to the conflict instead of saving it
+	x.press("Ctrl+Enter") // jumps to the conflict instead of saving
 	x.until(`(a => a.selectionStart === 0 && a.selectionEnd === 13)(document.activeElement)`)
 	if strings.Contains(text(), "민지") {
 		t.Fatalf("a conflict was saved: %q", text())
@@ -232,7 +233,7 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 		x.picture("view-for-the-lab")
 		x.press("Enter")
 	}
-	// A view that an earlier version has left in the browser.
+	// A saved view that an earlier version stored in the browser.
 	eval[bool](x, `localStorage.setItem("views queue", JSON.stringify([{ name: "old", query: "?find=old" }])), true`)
 	x.goTo("/queue?find=cats")
 	saveForLab("고양이")
@@ -254,7 +255,7 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 	menu("고양이 (shared by minji)")
 	x.until(`location.search.includes("find=cats")`)
 
-	// A view of one's own goes to the lab later; it can be removed there, and brought back.
+	// A personal view can be shared with the lab later, then removed from it and restored.
 	menu("Save view")
 	x.see("dialog input:focus")
 	x.write("mine")

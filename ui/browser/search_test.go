@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Pages search by themselves what they have, and find what the API finds.
+// The web UI's client-side search returns the same results as the API.
 func TestPagesSearchAsTheAPI(t *testing.T) {
 	data, err := os.ReadFile("../present/testdata/search.json")
 	if err != nil {

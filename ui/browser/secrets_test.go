@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// sealer stands for the keys of the lab's machines.
+// sealer is a fake for the keys of the lab's machines.
 type sealer struct{ node string }
 
 func (s sealer) Seal(fsm.SecretName, string, ...string) ([]fsm.SealedCopy, error) {
@@ -20,7 +20,7 @@ func (sealer) Value(fsm.SecretName) (string, error) { return "", nil }
 
 func (sealer) Values(string, string) (map[string]string, error) { return nil, nil }
 
-// A secret is set and removed on a page, which never shows its value again.
+// A secret can be set and removed in the web UI, which never shows its value again.
 func TestSecretsOnAPage(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/settings")

@@ -10,10 +10,11 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// mostShift is the layout shift that a page may have on a phone, summed over its whole loading.
+// mostShift is the maximum cumulative layout shift while a page loads on a phone.
 const mostShift = 0.05
 
-// steadyOnPhone loads a page anew in a phone's window, waits until it shows a text, and fails when what was drawn has moved meanwhile.
+// steadyOnPhone reloads a page in a phone-sized window, waits until it shows text, and fails if the
+// layout shifted in the meantime.
 func (x *tab) steadyOnPhone(path, text string, within ...string) {
 	x.t.Helper()
 	x.size(390, 800)
@@ -27,7 +28,8 @@ func (x *tab) steadyOnPhone(path, text string, within ...string) {
 	}
 }
 
-// layoutShift sums what the browser has recorded since the document was loaded, once no answer has come for twenty frames.
+// layoutShift waits until no response has arrived for twenty frames, then sums the layout shifts
+// recorded since the document loaded.
 func (x *tab) layoutShift() (float64, []string) {
 	x.t.Helper()
 	got := eval[struct {
@@ -48,7 +50,8 @@ func (x *tab) layoutShift() (float64, []string) {
 	return got.Sum, got.Moved
 }
 
-// processorTime gives a function that says how long the page's thread has computed since it was last called. A busy machine hardly changes that.
+// processorTime returns a function that reports the CPU time of the page's thread since the
+// previous call. Machine load has little effect on it.
 func (x *tab) processorTime() func() time.Duration {
 	x.t.Helper()
 	var before time.Duration
@@ -80,7 +83,7 @@ func TestPagesAreSteadyOnAPhone(t *testing.T) {
 	x.steadyOnPhone("/queue?sweep=1", "best val_acc", ".sweephead")
 	x.steadyOnPhone("/home", "best val_acc", ".running")
 
-	// The measure itself must be able to fail.
+	// Check that the measurement can detect a shift.
 	eval[bool](x, `document.querySelector(".totals").style.paddingTop = "200px", true`)
 	if shift, _ := x.layoutShift(); shift <= mostShift {
 		t.Errorf("pushing the page down by 200 pixels was measured as %.3f", shift)

@@ -2,7 +2,8 @@ package browser
 
 import "testing"
 
-// An administrator sees what to register at the identity provider, and anybody makes a token for the command line.
+// An administrator sees the values to register with the identity provider, and any user can create
+// a CLI token.
 func TestSignInSettings(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib))
 	x := l.open("/settings/tokens")

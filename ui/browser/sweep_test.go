@@ -19,8 +19,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// sweepOf300 is a grid whose best learning rate is 0.003, with small batches that diverge at 0.03. Nobody has chosen a goal. Its newest hundred
-// have only the two highest rates; eight of them run, and ten wait.
+// sweepOf300 returns a lab with a grid sweep whose best learning rate is 0.003 and whose small
+// batches diverge at 0.03. No goal is set. The newest hundred experiments use only the two highest
+// rates; eight of them are running and ten are pending.
 func sweepOf300(t *testing.T) *lab {
 	began := time.Now().Add(-7 * time.Hour)
 	l := labSince(t, began, machine("gpu-1", "NVIDIA GeForce RTX 4090", 8, 24*gib))
@@ -59,7 +60,7 @@ func sweepOf300(t *testing.T) *lab {
 	return l
 }
 
-// drawn waits until the first chart has so many lines.
+// drawn waits until the first chart has the given number of lines.
 func (x *tab) drawn(lines int) {
 	x.t.Helper()
 	x.until(fmt.Sprintf(`document.querySelector(".plot .u-over")?.dataset.lines === "%d"`, lines))
@@ -67,7 +68,8 @@ func (x *tab) drawn(lines int) {
 
 const firstRow = `document.querySelector(".table tbody tr:not(.gap)")`
 
-// wantRefinement waits for the editor, and checks that it was given the best run with rates around 0.003.
+// wantRefinement waits for the editor and checks that it contains the best run with rates around
+// 0.003.
 func (x *tab) wantRefinement(l *lab) {
 	x.t.Helper()
 	x.until(`location.pathname === "/execute"`)
@@ -104,7 +106,8 @@ func TestFindTheBestLearningRate(t *testing.T) {
 			x.drawn(8)
 			x.read("val_acc", ".chart h2")
 		}
-		// The table's means are worked out in the browser, and the card's by the node.
+		// The browser computes the means in the table, and the node computes the one in the summary
+		// panel.
 		grouped := func() {
 			t.Helper()
 			x.until(firstRow + `.innerText.includes("±") && ` + firstRow + `.querySelector(".best b").innerText === document.querySelector(".winner .best").innerText`)
@@ -152,7 +155,8 @@ func TestFindTheBestLearningRate(t *testing.T) {
 	}
 }
 
-// timed opens a page and logs how long it took until it was ready. The processor time of the page's own thread also tells on a busy machine.
+// timed opens a page and logs the time until it is ready. It also logs the CPU time of the page's
+// thread, which stays meaningful on a busy machine.
 func (x *tab) timed(path string, ready func()) {
 	x.t.Helper()
 	busy := x.processorTime()
@@ -162,7 +166,7 @@ func (x *tab) timed(path string, ready func()) {
 		eval[float64](x, `performance.getEntriesByType("resource").find((r) => r.name.includes("/api/results")).duration`), busy())
 }
 
-// The first curve of a hundred runs needs one request, and the page asks for nothing run by run.
+// The first chart of a hundred runs takes one request, and the page sends no per-run requests.
 func TestCompareTakesOneRequest(t *testing.T) {
 	x := sweepOf300(t).open("/projects")
 	x.timed("/compare?id="+strings.ReplaceAll(joined(100), " ", ""), func() { x.drawn(100) })
@@ -218,7 +222,8 @@ func TestWorkspaceStandsStillOnAPhone(t *testing.T) {
 	}
 }
 
-// A search has values that never repeat, trials that were stopped, trials without values yet, and a metric of its own.
+// A search has values that never repeat, stopped trials, trials without values yet, and its own
+// metric.
 func TestWhatASearchHasFound(t *testing.T) {
 	l := newLab(t)
 	ids := l.submit("minji", "project: det\nlr: 0.5\ndropout: 0.1\ncvlab:\n  command: train\n  search:\n    trials: 44\n    seed: 1\n    metric: val_loss\n    stop: median\n"+
@@ -247,13 +252,15 @@ func TestWhatASearchHasFound(t *testing.T) {
 	x.picture("search")
 	x.goTo("/projects/det?sweep=1&sort=-id&curves=no")
 	x.read("Stopped early", ".table")
-	x.until(`!/0\.5\b/.test(` + firstRow + `.innerText)`) // a trial that waits has no values, also not those of the config
+	// A pending trial has no values, not even the config's.
+	x.until(`!/0\.5\b/.test(` + firstRow + `.innerText)`)
 	x.picture("search-table")
 	x.click(".nextsweep a")
 	x.until(`(text => text?.includes("lr: [") && !text.includes("search:"))(document.querySelector(".cm-content")?.innerText)`)
 }
 
-// The charts of one run begin with its goal, show training and validation together, and fold the metrics of single classes away.
+// A run's charts start with its goal, combine training and validation, and collapse per-class
+// metrics.
 func TestOrderOfCharts(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "project: seg\ncvlab: {command: train}\n", spec.Request{})

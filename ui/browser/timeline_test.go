@@ -21,7 +21,7 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.click("dialog input[name=maintenance]")
 	x.click("dialog button.main")
 	x.read("reserved: maintenance", ".lanes")
-	x.goTo("/timeline") // the toast would stay in the language in which it was shown
+	x.goTo("/timeline") // the toast would keep its original language
 	x.read("reserved: maintenance", ".lanes")
 	x.picture("timeline")
 	x.accessible()

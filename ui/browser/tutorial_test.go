@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// tutorialConfig is the config of cvlab-kit's tutorial, as people copy it from there. It names no agent.
+// tutorialConfig is the config from cvlab-kit's tutorial, as users copy it. It specifies no agent.
 const tutorialConfig = `project: distributed_experiment
 
 dataset:
@@ -26,7 +26,7 @@ batch_size: 128
 # device: cuda:0
 `
 
-// paste pastes text into what has the focus.
+// paste pastes text into the focused element.
 func (x *tab) paste(text string) {
 	x.t.Helper()
 	eval[bool](x, `{
@@ -37,7 +37,7 @@ func (x *tab) paste(text string) {
 	}`)
 }
 
-// enter presses Tab until an element of the selector has the focus, and then Enter.
+// enter presses Tab until an element that matches selector has focus, then presses Enter.
 func (x *tab) enter(selector string) {
 	x.t.Helper()
 	x.see(selector)
@@ -51,7 +51,8 @@ func (x *tab) enter(selector string) {
 	x.t.Fatalf("Tab never comes to %s", selector)
 }
 
-// Steps 3 and 4 of cvlab-kit's tutorial: paste the config, add it, see which GPU it got, follow it in the queue and in its log.
+// Steps 3 and 4 of cvlab-kit's tutorial: paste the config, add it, see which GPU it got, follow it
+// in the queue and in its log.
 func TestTutorialSteps3And4(t *testing.T) {
 	words := map[string]struct{ refused, one, queued, free, pending, running, completed string }{
 		"en": {"This config will fail to start", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},

@@ -8,46 +8,52 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// Charts reads the metrics of attempts, wherever their files lie.
+// Charts reads the metrics of attempts, regardless of where their files are stored.
 type Charts interface {
-	// Metrics gives the series of one attempt. An attempt without files that can be reached gives an error that wraps
-	// fs.ErrNotExist.
+	// Metrics returns the series of one attempt. If the attempt has no reachable files, the error
+	// wraps fs.ErrNotExist.
 	Metrics(ctx context.Context, q MetricsRequest) (Curves, error)
-	// Progress gives how far these running experiments are; those that say nothing are left out.
+	// Progress returns the progress of the given running experiments, omitting those that report
+	// none.
 	Progress(ctx context.Context, ids []uint64) map[uint64]api.Progress
-	// History gives what a node (by ID) measured of itself in the last hours, 1 to 24; 0 is the last ten minutes, each second.
+	// History returns the system metrics of a node, specified by ID, for the last 1 to 24 hours. If
+	// hours is 0, it returns the last ten minutes at one-second resolution.
 	History(ctx context.Context, node string, hours int) (api.History, error)
-	// Reindex makes everything anew that was derived from the files of a node's runs (by ID); that may take minutes. If the node is
-	// gone, copies of its files are read.
+	// Reindex rebuilds all data derived from the run files of a node, specified by ID. It may take
+	// minutes. If the node is gone, copies of its files are read.
 	Reindex(ctx context.Context, node string) (api.Reindexed, error)
 }
 
-// MetricsRequest asks for the series of one attempt.
+// MetricsRequest requests the series of one attempt.
 type MetricsRequest struct {
 	Attempt *fsm.Attempt
-	// Keys are the series wanted; none means all.
+	// Keys selects the series. Empty means all.
 	Keys []string
-	// From and To are the first and last step wanted; infinities for no bound.
+	// From and To are the first and last step to return. An infinity means no bound.
 	From, To float64
-	// Points is how many a series may have at most; 0 gives only what a list shows of it.
+	// Points is the maximum number of points per series. If it is 0, only the summaries are
+	// returned.
 	Points int
-	// System asks for the figures of the run's machine, from SystemFile, instead of what the run wrote.
+	// System selects the machine's metrics from SystemFile instead of those that the run wrote.
 	System bool
-	// Smoothing is the weight of the moving mean, from 0 (none) to metrics.MaxSmoothing.
+	// Smoothing is the weight of the moving average, from 0 (none) to metrics.MaxSmoothing.
 	Smoothing float64
-	// Before asks only for what was written before a later attempt went on; nil for all.
+	// Before selects only the values written before the point where a later attempt resumed. Nil
+	// selects all.
 	Before *metrics.Cut
 }
 
-// Curves are the series of an attempt, with what people should know of its files.
+// Curves holds the series of an attempt, with notes for users about its files.
 type Curves struct {
 	Series []api.MetricSeries `json:"series"`
 	Notes  []api.MetricNote   `json:"notes,omitempty"`
-	// First are the first values of each series that are finite, by key.
+	// First holds the first finite values of each series, by key.
 	First map[string][]float64 `json:"first,omitempty"`
-	// Shift is by how many steps a later attempt is moved that counts from the beginning again, by key; only with MetricsRequest.Before.
+	// Shift is the step offset, by key, for a later attempt that restarts its step count. It is set
+	// only with MetricsRequest.Before.
 	Shift map[string]float64 `json:"shift,omitempty"`
 }
 
-// SystemFile is where a node notes, in the directory of a run, what the run's GPUs and its machine did meanwhile.
+// SystemFile is the file in the run directory in which a node records the metrics of the run's GPUs
+// and machine.
 const SystemFile = metrics.SystemFile

@@ -13,11 +13,13 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// earlierTime bounds the questions for what came before an attempt: the attempt itself is what people wait for.
+// earlierTime is the timeout for reading earlier attempts. The user is mainly waiting for the
+// requested attempt.
 const earlierTime = 3 * time.Second
 
-// Joined gives the curves of an experiment as one, though it was interrupted: of each attempt before the one that is asked for, what it
-// wrote up to the step at which the next one began. The attempts that are in it are named, the newest first.
+// Joined returns the curves of an interrupted experiment as continuous curves. Each attempt before
+// the requested one contributes its values up to the step at which the next attempt started. Joined
+// also returns the numbers of the included attempts, newest first.
 func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (Curves, []int, error) {
 	got, err := charts.Metrics(ctx, q)
 	if err != nil {
@@ -26,7 +28,7 @@ func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (C
 	from := []int{q.Attempt.Number}
 	if earlier(v, q.Attempt) != nil && !q.System {
 		all := got
-		if len(q.Keys) > 0 { // a series that is missing yet is cut where the others begin
+		if len(q.Keys) > 0 { // a series not yet written is cut where the others start
 			whole := q
 			whole.Keys, whole.Points = nil, 0
 			if more, err := charts.Metrics(ctx, whole); err == nil {
@@ -48,20 +50,21 @@ func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (C
 	return got, from, nil
 }
 
-// Before are the curves of the attempts before one.
+// Before holds the curves of the attempts that precede an attempt.
 type Before struct {
 	Series []api.MetricSeries
-	// From are the numbers of the attempts that are in them.
+	// From holds the numbers of the included attempts.
 	From []int
-	// Complete is false when a machine did not answer.
+	// Complete is false if a machine did not respond.
 	Complete bool
-	// Shift is by how many steps the attempt's own series are moved behind them, by key: its program counts from the beginning again.
+	// Shift is the step offset, by key, that places the attempt's own series after these if its
+	// program restarts the step count.
 	Shift map[string]float64
 
 	pieces []piece
 }
 
-// Earlier gives the curves before an attempt whose own ones are known.
+// Earlier returns the curves that precede an attempt, given the attempt's own curves.
 func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, known Curves) Before {
 	ctx, cancel := context.WithTimeout(ctx, earlierTime)
 	defer cancel()
@@ -95,7 +98,8 @@ func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, k
 	return b
 }
 
-// earlier is the attempt from which another one went on, as far as anybody knows; nil for the first.
+// earlier returns the attempt that the given one continued from, as far as is known, or nil for the
+// first attempt.
 func earlier(v fsm.View, a *fsm.Attempt) *fsm.Attempt {
 	if a.Resumed != nil {
 		return v.Attempt(a.Resumed.Token)
@@ -103,7 +107,7 @@ func earlier(v fsm.View, a *fsm.Attempt) *fsm.Attempt {
 	return v.Attempt(a.Previous)
 }
 
-// cutOf says where series begin.
+// cutOf returns the steps at which the series start.
 func cutOf(resumed bool, lists ...[]api.MetricSeries) metrics.Cut {
 	c := metrics.Cut{Steps: map[string]float64{}, Resumed: resumed}
 	for _, s := range slices.Concat(lists...) {
@@ -115,7 +119,7 @@ func cutOf(resumed bool, lists ...[]api.MetricSeries) metrics.Cut {
 	return c
 }
 
-// Join makes one list of the series before an interruption and those after it.
+// Join merges the series from before and after an interruption into one list.
 func Join(before, after []api.MetricSeries, q MetricsRequest) []api.MetricSeries {
 	if len(before) == 0 {
 		return after
@@ -133,7 +137,7 @@ func Join(before, after []api.MetricSeries, q MetricsRequest) []api.MetricSeries
 	return out
 }
 
-// continued is a series with what came after it.
+// continued returns the series s extended by next.
 func continued(s, next api.MetricSeries, q MetricsRequest) api.MetricSeries {
 	if next.Count == 0 {
 		return s
@@ -155,7 +159,8 @@ func continued(s, next api.MetricSeries, q MetricsRequest) api.MetricSeries {
 	return all
 }
 
-// Settle takes the extremes from series that have diverged: what they were once is not what came of the training.
+// Settle clears the extremes of series that have diverged, because their earlier values do not
+// represent the result of the training.
 func Settle(list []api.MetricSeries) {
 	for i := range list {
 		if list[i].Diverged != nil {

@@ -13,16 +13,18 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// This file joins the curves of programs that go on from a checkpoint but count their steps from the beginning again.
+// This file joins the curves of programs that resume from a checkpoint but restart their step
+// count.
 
-// piece is what one attempt has measured of a joined curve.
+// piece is one attempt's part of a joined curve.
 type piece struct {
 	of     *fsm.Attempt
 	before *metrics.Cut
 	shift  map[string]float64
 }
 
-// laterOf says what is known of an attempt that went on from a checkpoint of the one before; nil if it did not.
+// laterOf describes an attempt that resumed from a checkpoint of the previous one. It returns nil
+// if next did not resume from that attempt.
 func laterOf(v fsm.View, a, next *fsm.Attempt, first map[string][]float64) *metrics.Later {
 	if next.Resumed == nil || next.Resumed.Token != a.Token {
 		return nil
@@ -44,7 +46,8 @@ func laterOf(v fsm.View, a, next *fsm.Attempt, first map[string][]float64) *metr
 	return &metrics.Later{Written: seconds(written), Began: seconds(a.StartedAt), Ended: seconds(ended), First: first}
 }
 
-// completed gives series that only the later attempts have the shift of the one that has come about as far.
+// completed fills in the shifts of series that exist only in later attempts, using the shift of the
+// series with the nearest last step.
 func completed(shift map[string]float64, lists ...[]api.MetricSeries) map[string]float64 {
 	all := slices.Concat(lists...)
 	out := maps.Clone(shift)
@@ -62,7 +65,7 @@ func completed(shift map[string]float64, lists ...[]api.MetricSeries) map[string
 	return out
 }
 
-// move moves everything that was found so far, and what came after it.
+// move shifts all series collected so far, and the later series in own.
 func (b *Before) move(own []api.MetricSeries, shift map[string]float64) []api.MetricSeries {
 	b.Series = moved(b.Series, shift)
 	for i := range b.pieces {
@@ -80,7 +83,7 @@ func added(to, more map[string]float64) map[string]float64 {
 	return sum
 }
 
-// moved gives series with other steps.
+// moved returns a copy of the series with their steps shifted.
 func moved(list []api.MetricSeries, shift map[string]float64) []api.MetricSeries {
 	out := slices.Clone(list)
 	for i := range out {
@@ -99,12 +102,13 @@ func moved(list []api.MetricSeries, shift map[string]float64) []api.MetricSeries
 	return out
 }
 
-// Join puts an attempt's own series behind those before it.
+// Join appends an attempt's own series to the preceding ones.
 func (b *Before) Join(own []api.MetricSeries, q MetricsRequest) []api.MetricSeries {
 	return Join(b.Series, moved(own, b.Shift), q)
 }
 
-// joined is Join for a part of the curves too: when steps were moved, the attempts are asked for other parts of theirs.
+// joined is like Join, but also supports a range of steps. If steps were shifted, it requests the
+// corresponding range from each attempt.
 func (b *Before) joined(ctx context.Context, charts Charts, own []api.MetricSeries, q MetricsRequest) ([]api.MetricSeries, error) {
 	if len(b.Shift) == 0 || math.IsInf(q.From, -1) && math.IsInf(q.To, 1) {
 		return b.Join(own, q), nil
@@ -120,7 +124,7 @@ func (b *Before) joined(ctx context.Context, charts Charts, own []api.MetricSeri
 	return all, nil
 }
 
-// draw asks for the part of the joined curves that is the attempt's.
+// draw requests the attempt's part of the joined curves.
 func (p piece) draw(ctx context.Context, charts Charts, q MetricsRequest) ([]api.MetricSeries, error) {
 	q.Attempt, q.Before = p.of, p.before
 	if len(p.shift) == 0 {

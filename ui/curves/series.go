@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// ReadSeries gives what is asked for of a run whose files are on this machine.
+// ReadSeries returns the requested series of a run whose files are on this machine.
 func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 	all := run.Series()
 	out := Curves{First: map[string][]float64{}}
@@ -31,7 +31,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		if q.Points > 0 {
 			buckets, err := run.Draw(s, metrics.Window{From: q.From, To: q.To, Want: q.Points, Smoothing: q.Smoothing})
 			if errors.Is(err, metrics.ErrNoSeries) {
-				continue // its file was written anew just now
+				continue // its file was just rewritten
 			}
 			if err != nil {
 				return Curves{}, fmt.Errorf("read series: %w", err)
@@ -50,7 +50,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 	return out, nil
 }
 
-// SumSeries gives what a list shows of a series.
+// SumSeries returns the summary of a series, as shown in lists.
 func SumSeries(s *metrics.Series) api.MetricSeries {
 	one := api.MetricSeries{
 		Key: s.Key, File: s.File, Count: uint64(s.All.N), Last: api.Number(s.All.Last), LastStep: api.Number(s.All.To), FirstStep: api.Number(s.All.From),
@@ -63,7 +63,7 @@ func SumSeries(s *metrics.Series) api.MetricSeries {
 	return one
 }
 
-// draw turns buckets into the arrays of a chart.
+// draw converts buckets to the arrays of a chart.
 func draw(s *api.MetricSeries, buckets []metrics.Bucket, smoothed bool) {
 	s.Steps, s.Values, s.Wall, s.Min, s.Max, s.Mean, s.Smooth = nil, nil, nil, nil, nil, nil, nil
 	timed, grouped := false, false
@@ -87,10 +87,10 @@ func draw(s *api.MetricSeries, buckets []metrics.Bucket, smoothed bool) {
 	}
 }
 
-// partOfSeries is draw the other way round, for a series that is joined with another.
+// partOfSeries is the inverse of draw, for a series that is joined with another.
 func partOfSeries(s *api.MetricSeries) metrics.Part {
 	p := metrics.Part{N: int64(s.Count), Buckets: make([]metrics.Bucket, len(s.Steps))}
-	each := uint32(1) // how many values each point stands for
+	each := uint32(1) // number of values per point
 	if s.Min != nil && len(s.Steps) > 0 {
 		each = max(2, uint32(s.Count/uint64(len(s.Steps))))
 	}
@@ -118,7 +118,7 @@ func partOfSeries(s *api.MetricSeries) metrics.Part {
 	return p
 }
 
-// Limits of one question.
+// Limits for a single request.
 const (
 	MaxPoints = 20_000
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/yuin/goldmark/util"
 )
 
-// The budget of a text, in steps: reading one byte is one step.
+// The parsing budget of a text, in steps. Reading one byte costs one step.
 const (
 	baseSteps    = 4 << 20
 	stepsPerByte = 64
@@ -25,12 +25,12 @@ const (
 // search is charged, and the parsers do nothing once the budget is exhausted.
 type budget struct {
 	left   int
-	offset int // in the text, of the charge that exhausted it
+	offset int // text offset of the charge that exhausted it
 
 	// The state of the block whose inline elements are being parsed.
 	block      ast.Node
 	brackets   []int               // offsets of the open brackets
-	delimiters []*parser.Delimiter // those that may still be unmatched
+	delimiters []*parser.Delimiter // possibly still unmatched
 	inert      int                 // delimiters that can neither open nor close
 }
 
@@ -38,7 +38,7 @@ func newBudget(size int) *budget { return &budget{left: baseSteps + stepsPerByte
 
 func (b *budget) exhausted() bool { return b.left < 0 }
 
-// charge takes steps from the budget, and reports whether there were enough.
+// charge deducts steps from the budget and reports whether there were enough.
 func (b *budget) charge(steps, offset int) bool {
 	if !b.exhausted() {
 		b.left, b.offset = b.left-steps, offset
@@ -65,7 +65,8 @@ func (b *budget) Extend(m goldmark.Markdown) {
 		util.Prioritized(extension.NewTaskCheckBoxHTMLRenderer(), 500)))
 }
 
-// meteredBlock charges for each line that a block parser sees: every level of nesting sees it again.
+// meteredBlock charges for each line that a block parser reads. Every nesting level reads the line
+// again.
 type meteredBlock struct {
 	parser.BlockParser
 	budget *budget
@@ -115,7 +116,7 @@ func (p meteredDefinitions) Transform(n *ast.Paragraph, r text.Reader, pc parser
 // attempt is one call of an inline parser.
 type attempt struct {
 	parent        ast.Node
-	line          []byte // from the trigger on
+	line          []byte // starting at the trigger
 	offset        int
 	linesLeft     int
 	lastDelimiter *parser.Delimiter // before the call
@@ -128,7 +129,8 @@ func (a attempt) rest() int {
 	return lines.At(lines.Len()-1).Stop - a.offset + callSteps*a.linesLeft
 }
 
-// meteredInline charges after each call. A single call is linear, so the overdraft is too.
+// meteredInline charges after each call. A single call takes linear time, so the budget is exceeded
+// by at most a linear amount.
 type meteredInline struct {
 	parser.InlineParser
 	budget *budget
@@ -155,7 +157,7 @@ func (p meteredInline) CloseBlock(parent ast.Node, r text.Reader, pc parser.Cont
 	}
 }
 
-// wordCost is the cost of searching a word for a bare link or an e-mail address.
+// wordCost returns the cost of searching a word for a bare link or an email address.
 func wordCost(a attempt) int {
 	n := 1
 	for n < len(a.line) && a.line[n] > ' ' && a.line[n] < 0x80 {
@@ -164,7 +166,7 @@ func wordCost(a attempt) int {
 	return 2 * n
 }
 
-// markupCost returns an upper bound of what a call has read without consuming it.
+// markupCost returns an upper bound on the input that a call read without consuming it.
 func (b *budget) markupCost(a attempt) int {
 	if b.block != a.parent {
 		b.block, b.brackets, b.delimiters, b.inert = a.parent, b.brackets[:0], b.delimiters[:0], 0
@@ -193,8 +195,9 @@ func (b *budget) markupCost(a attempt) int {
 	return 0
 }
 
-// tagCost is the cost of a < that begins neither an autolink nor HTML. A regular expression reads a
-// tag up to the next angle bracket, unless that is quoted; comments and the like run to the end.
+// tagCost returns the cost of a < that starts neither an autolink nor HTML. A regular expression
+// reads a tag up to the next unquoted angle bracket; comments and similar constructs are read to
+// the end.
 func tagCost(a attempt) int {
 	if i := bytes.IndexAny(a.line[1:], `<>"'`); i >= 0 && util.IsAlphaNumeric(a.line[1]) && a.line[1+i] >= '<' {
 		return nodeSteps * i
@@ -202,7 +205,7 @@ func tagCost(a attempt) int {
 	return nodeSteps * a.rest()
 }
 
-// linkCost is the cost of a closing bracket.
+// linkCost returns the cost of a closing bracket.
 func (b *budget) linkCost(a attempt) int {
 	if len(b.brackets) == 0 {
 		return 0
@@ -219,19 +222,21 @@ func (b *budget) linkCost(a attempt) int {
 		title, inline = link.Title, inline && link.Reference == nil
 	}
 	switch {
-	case len(a.line) > 1 && a.line[1] == '(' && (a.result == nil || !inline): // no destination was found
+	case len(a.line) > 1 && a.line[1] == '(' && (a.result == nil || !inline):
+		// No destination was found.
 		steps += a.rest()
 	case !inline || title != nil: // labels and titles are looked up from the block's last line
 		steps += a.linesLeft * (1 + bytes.Count(title, []byte("\n")))
 	}
 	if a.result != nil && a.lastDelimiter != nil && a.lastDelimiter.Segment.Start > opener {
-		steps += nodeSteps * (a.parent.ChildCount() + len(b.delimiters)) // emphasis in a label is resolved now
+		// Emphasis in a label is resolved now.
+		steps += nodeSteps * (a.parent.ChildCount() + len(b.delimiters))
 	}
 	return steps
 }
 
-// delimiterCost is the cost of matching a delimiter of emphasis when its block ends. A closer that
-// does not match the opener just before it may be compared with all earlier ones.
+// delimiterCost returns the cost of matching an emphasis delimiter at the end of its block. A
+// closer that does not match the preceding opener may be compared with all earlier ones.
 func (b *budget) delimiterCost(d *parser.Delimiter) int {
 	n := len(b.delimiters)
 	if n > 0 && d.CanClose {

@@ -54,7 +54,7 @@ func costlyTexts(size int) map[string]string {
 	}
 }
 
-// ordinaryTexts returns long texts that must not be refused.
+// ordinaryTexts returns long texts that must not be rejected.
 func ordinaryTexts(size int) map[string]string {
 	const sentence = "Run *17* of `train_net.py` has **val_acc** 0.9 < 1 ([log](https://lab.example/17), [1]), ~~not~~ www.lab.example. "
 	return map[string]string{
@@ -94,7 +94,7 @@ func TestLongOrdinaryTextsAreRead(t *testing.T) {
 	}
 }
 
-// Within its budget, the metered parser renders exactly what goldmark's own does.
+// Within its budget, the metered parser produces the same output as goldmark's default parser.
 func TestBudgetDoesNotChangeTheResult(t *testing.T) {
 	for _, texts := range []map[string]string{costlyTexts(200), ordinaryTexts(1000)} {
 		for name, source := range texts {
@@ -117,7 +117,7 @@ func BenchmarkReadUserText(b *testing.B) {
 				b.Run(fmt.Sprint(name, "/", size), func(b *testing.B) {
 					b.SetBytes(int64(len(source)))
 					for b.Loop() {
-						_, _ = ReadUserText(source, noBlocks) // a refusal counts too
+						_, _ = ReadUserText(source, noBlocks) // a rejection counts too
 					}
 				})
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The map of the code says why each direct dependency is needed.
+// The code map explains why each direct dependency is needed.
 func TestTheMapOfTheCode(t *testing.T) {
 	page, _, err := Source(message.English, "code")
 	if err != nil {
@@ -31,14 +31,14 @@ func TestTheMapOfTheCode(t *testing.T) {
 	}
 }
 
-// section gives what stands below a heading.
+// section returns the text under a heading.
 func section(page, heading string) string {
 	_, after, _ := strings.Cut(page, "\n## "+heading+"\n")
 	text, _, _ := strings.Cut(after, "\n## ")
 	return text
 }
 
-// packageDirs gives the directories of the repository with Go code.
+// packageDirs returns the directories of the repository that contain Go code.
 func packageDirs(t *testing.T) []string {
 	t.Helper()
 	var dirs []string
@@ -61,7 +61,7 @@ func packageDirs(t *testing.T) []string {
 	return dirs
 }
 
-// What the glossary points to is there.
+// The code that the glossary refers to exists.
 func TestTheGlossaryPointsIntoTheCode(t *testing.T) {
 	page, _, err := Source(message.English, "glossary")
 	if err != nil {

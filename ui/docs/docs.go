@@ -1,4 +1,5 @@
-// Package docs has the manual: a page for each topic, in English and Korean, which every node serves and "cvlab help" prints.
+// Package docs contains the manual: one page per topic, in English and Korean. Every node serves
+// it, and "cvlab help" prints it.
 package docs
 
 import (
@@ -13,14 +14,14 @@ import (
 //go:embed contents.json en ko pictures
 var files embed.FS
 
-// Section is a part of the table of contents: its title in each language, and its pages in their order.
+// Section is a part of the table of contents: its title in each language, and its pages in order.
 type Section struct {
 	English string   `json:"en"`
 	Korean  string   `json:"ko"`
 	Topics  []string `json:"topics"`
 }
 
-// Contents gives the table of contents.
+// Contents returns the table of contents.
 func Contents() ([]Section, error) {
 	data, err := files.ReadFile("contents.json")
 	if err != nil {
@@ -33,7 +34,8 @@ func Contents() ([]Section, error) {
 	return all, nil
 }
 
-// Source gives the Markdown of a topic, in English where there is no other, and the language that it is in.
+// Source returns the Markdown of a topic and its language. It falls back to English if there is no
+// translation.
 func Source(l message.Language, topic string) (string, message.Language, error) {
 	if data, err := files.ReadFile(string(l) + "/" + topic + ".md"); err == nil {
 		return string(data), l, nil
@@ -45,7 +47,7 @@ func Source(l message.Language, topic string) (string, message.Language, error) 
 	return string(data), message.English, nil
 }
 
-// Pictures gives the pictures of all pages by name, such as "pictures/queue.png".
+// Pictures returns the images of all pages by name, such as "pictures/queue.png".
 func Pictures() (map[string][]byte, error) {
 	names, err := fs.Glob(files, "pictures/*")
 	if err != nil {

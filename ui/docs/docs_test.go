@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// pages gives the names of all pages of a language.
+// pages returns the names of all pages in a language.
 func pages(t *testing.T, l message.Language) []string {
 	t.Helper()
 	names, err := fs.Glob(files, string(l)+"/*.md")
@@ -85,7 +85,7 @@ func TestEveryPageHasATitle(t *testing.T) {
 	}
 }
 
-// What a page links to is there, as a file for those who read it on GitHub, and as an address of the node.
+// Every link target exists, both as a file for readers on GitHub and as a URL on a node.
 func TestLinksLeadSomewhere(t *testing.T) {
 	for _, l := range []message.Language{message.English, message.Korean} {
 		for _, topic := range pages(t, l) {
@@ -104,7 +104,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 
 func links(doc ast.Node) []string {
 	var all []string
-	// The function returns no error.
+	// The callback never returns an error.
 	_ = ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		switch n := n.(type) {
 		case *ast.Link:
@@ -171,7 +171,7 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// The words of a page that browsers and GitHub show in the same way.
+// Page content is rendered the same way in the web UI and on GitHub.
 func TestElements(t *testing.T) {
 	source := "Ports <8000> &amp; `a < b` of [gpu](gpus.md#memory-sizes), [its design](../../../fsm/DESIGN.md) and [포트](../ko/network.md#포트).\n\n![A picture](../pictures/queue.png)"
 	body, err := outlines{}.body(message.English, "install", source, parse(source))
@@ -209,7 +209,7 @@ func TestPagesHaveNoHTML(t *testing.T) {
 	}
 }
 
-// Messages and pages lead to places of the manual that are there.
+// Messages and the web UI link only to existing parts of the manual.
 func TestHelpLeadsSomewhere(t *testing.T) {
 	places := map[string]string{}
 	table, err := os.ReadFile("../../fsm/message/help.json")

@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The benchmarks and fault tests that the manual gives figures of are there.
+// The benchmarks and fault tests whose figures the manual quotes exist.
 func TestEveryFigureCanBeMeasured(t *testing.T) {
 	for _, l := range []message.Language{message.English, message.Korean} {
 		source, _, err := Source(l, "figures")

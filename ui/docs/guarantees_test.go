@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Each promise of the manual names a test, and "go test PACKAGE -run TEST" finds it. Both languages name the same ones.
+// Each guarantee in the manual names a test that "go test PACKAGE -run TEST" finds. Both languages
+// name the same tests.
 func TestEveryPromiseHasItsTest(t *testing.T) {
 	row := regexp.MustCompile("(?m)^\\|.*\\| `(Test\\w+)` \\| `\\./([\\w/]+)` \\|$")
 	held := map[message.Language][]string{}
@@ -34,7 +35,7 @@ func TestEveryPromiseHasItsTest(t *testing.T) {
 	}
 }
 
-// written says whether a file of a package of the repository has the text.
+// written reports whether a file in a package of the repository contains text.
 func written(t *testing.T, dir, pattern, text string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", "..", dir, pattern))

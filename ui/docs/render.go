@@ -29,7 +29,7 @@ type Chapter struct {
 	Pages []Page `json:"pages"`
 }
 
-// Page is a topic as browsers show it.
+// Page is a topic prepared for display in a browser.
 type Page struct {
 	Topic    string           `json:"topic"`
 	Title    string           `json:"title"`
@@ -37,16 +37,17 @@ type Page struct {
 	Body     []Node           `json:"body"`
 }
 
-// Node is a text, or an element with what is in it.
+// Node is a text node, or an element with its children.
 type Node struct {
 	Text       string
-	Name       string // of an element, such as "p"
+	Name       string // element name, such as "p"
 	Attributes map[string]string
 	Inside     []Node
 }
 
-// MarshalJSON writes a text as a string, and an element as its name, its attributes and what is in it: ["a", {"href": "/help/gpus"}, "GPUs"].
-// Browsers make elements of these alone, so nothing that a page says can become a script.
+// MarshalJSON encodes text as a string, and an element as its name, attributes and children: ["a",
+// {"href": "/help/gpus"}, "GPUs"]. The web UI builds elements only from this structure, so page
+// content cannot become a script.
 func (n Node) MarshalJSON() ([]byte, error) {
 	if n.Name == "" {
 		return json.Marshal(n.Text)
@@ -58,7 +59,7 @@ func (n Node) MarshalJSON() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// Manual gives all pages in a language.
+// Manual returns all pages in a language.
 func Manual(l message.Language) ([]Chapter, error) {
 	sections, err := Contents()
 	if err != nil {
@@ -82,7 +83,7 @@ func Manual(l message.Language) ([]Chapter, error) {
 	return all, nil
 }
 
-// Read gives one page, or, of "network#firewall", that part of it.
+// Read returns one page, or one section for a place such as "network#firewall".
 func Read(l message.Language, place string) (Page, error) {
 	topic, heading, _ := strings.Cut(place, "#")
 	p, err := outlines{}.page(l, topic)
@@ -101,7 +102,7 @@ func Read(l message.Language, place string) (Page, error) {
 	return p, nil
 }
 
-// outlines has the headings of pages that were read, by file, such as "en/gpus.md".
+// outlines caches the headings of pages by file name, such as "en/gpus.md".
 type outlines map[string][]heading
 
 func (o outlines) page(l message.Language, topic string) (Page, error) {
@@ -127,7 +128,7 @@ func (o outlines) page(l message.Language, topic string) (Page, error) {
 	return p, nil
 }
 
-// body turns a document into elements by way of its HTML, which goldmark writes as XML.
+// body converts a document to elements via its HTML, which goldmark writes as XML.
 func (o outlines) body(l message.Language, topic, source string, doc ast.Node) ([]Node, error) {
 	var out bytes.Buffer
 	if err := markdown().Renderer().Render(&out, []byte(source), doc); err != nil {
@@ -140,7 +141,7 @@ func (o outlines) body(l message.Language, topic, source string, doc ast.Node) (
 	return elements(d, func(address string) string { return o.served(l, topic, address) })
 }
 
-// elements gives everything up to the end of the element that the decoder is in.
+// elements returns all nodes up to the end of the decoder's current element.
 func elements(d *xml.Decoder, served func(address string) string) ([]Node, error) {
 	all := []Node{}
 	for {
@@ -174,8 +175,8 @@ func elements(d *xml.Decoder, served func(address string) string) ([]Node, error
 	}
 }
 
-// served gives the address on a node of what a page links to: another page, a picture, or another site. It is "" for files of the
-// repository, which nodes do not have.
+// served returns the URL under which a node links to a target: another page, an image or an
+// external site. It returns "" for repository files, which nodes do not have.
 func (o outlines) served(l message.Language, topic, address string) string {
 	if strings.HasPrefix(address, "https://") {
 		return address
@@ -201,7 +202,7 @@ func (o outlines) served(l message.Language, topic, address string) string {
 	return to
 }
 
-// common gives the ID that a heading of a page has in all languages.
+// common returns the language-independent ID of a heading.
 func (o outlines) common(l message.Language, topic, id string) string {
 	english := o.of(message.English, topic)
 	for i, h := range o.of(l, topic) {
@@ -228,7 +229,7 @@ func (o outlines) of(l message.Language, topic string) []heading {
 	return o[file]
 }
 
-// headingsOf gives the headings with the IDs that GitHub makes of them.
+// headingsOf returns the headings with the IDs that GitHub generates for them.
 func headingsOf(doc ast.Node, source string) []heading {
 	var all []heading
 	seen := map[string]int{}
@@ -257,7 +258,7 @@ func headingsOf(doc ast.Node, source string) []heading {
 
 func plain(n ast.Node, source string) string {
 	var b strings.Builder
-	// The function returns no error.
+	// The callback never returns an error.
 	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if t, is := n.(*ast.Text); is && entering {
 			b.Write(util.UnescapePunctuations([]byte(source[t.Segment.Start:t.Segment.Stop])))
@@ -276,7 +277,7 @@ func markdown(more ...goldmark.Extender) goldmark.Markdown {
 	)
 }
 
-// rawHTML shows HTML in Markdown as the text that it is.
+// rawHTML renders HTML in Markdown as literal text.
 type rawHTML struct{}
 
 // RegisterFuncs implements renderer.NodeRenderer.

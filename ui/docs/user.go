@@ -14,23 +14,24 @@ import (
 	"github.com/yuin/goldmark/util"
 )
 
-// Document is Markdown that a user has written. Its links and pictures have the addresses that the user gave, so the caller must check them.
+// Document is user-written Markdown. Its links and images have user-supplied URLs, so the caller
+// must validate them.
 type Document struct {
-	// Body has the element ["block", {"index": "0"}] in place of each of Blocks. Pictures and the outermost elements
-	// have the attribute data-line.
+	// Body has the element ["block", {"index": "0"}] in place of each of Blocks. Images and
+	// top-level elements have the attribute data-line.
 	Body   []Node
 	Blocks []Block
 }
 
-// Block is fenced code that the caller shows in its own way.
+// Block is a fenced code block that the caller renders itself.
 type Block struct {
 	Language string
-	// Line is that of the opening fence, from 1.
+	// Line is the 1-based line number of the opening fence.
 	Line int
 	Text string
 }
 
-// TooComplexError is the line at which a text goes past the limits of ReadUserText.
+// TooComplexError reports the line at which a text exceeds the limits of ReadUserText.
 type TooComplexError struct{ Line int }
 
 func (e *TooComplexError) Error() string { return fmt.Sprintf("line %d is too complex", e.Line) }
@@ -39,13 +40,16 @@ func (e *TooComplexError) Error() string { return fmt.Sprintf("line %d is too co
 const (
 	maxDepth = 40
 	maxCells = 100_000
-	// maxEscapedPipes limits \| in table cells with code: the parser compares each with all others.
+	// maxEscapedPipes limits \| in table cells with code, because the parser compares each with all
+	// others.
 	maxEscapedPipes = 2000
-	// maxLinkBytes is for all links together: each reference repeats the address that it refers to.
+	// maxLinkBytes limits the total size of all links, because each reference repeats its target
+	// URL.
 	maxLinkBytes = 4 << 20
 )
 
-// ReadUserText reads Markdown as GitHub does, but HTML stays text. Fenced code in a language for which isBlock is true becomes a Block.
+// ReadUserText parses Markdown as GitHub does, but treats HTML as text. Fenced code in a language
+// for which isBlock returns true becomes a Block.
 func ReadUserText(source string, isBlock func(language string) bool) (Document, error) {
 	if line := costlyLine(source); line > 0 {
 		return Document{}, &TooComplexError{Line: line}
@@ -80,7 +84,8 @@ func ReadUserText(source string, isBlock func(language string) bool) (Document, 
 	return Document{Body: body, Blocks: u.blocks}, nil
 }
 
-// HeadingPrefix begins the IDs of a user's headings, so that none equals an ID of the page around them.
+// HeadingPrefix prefixes the IDs of a user's headings, so that they cannot collide with IDs of the
+// surrounding page.
 const HeadingPrefix = "section-"
 
 // xmlRune replaces the characters that XML does not allow.
@@ -91,7 +96,7 @@ func xmlRune(r rune) rune {
 	return r
 }
 
-// costlyLine returns the line at which tables become too large, or 0. The table parser fills short
+// costlyLine returns the line at which tables become too large, or 0. The table parser pads short
 // rows with cells, and a budget cannot interrupt it.
 func costlyLine(source string) int {
 	number, columns, cells := 0, 0, 0
@@ -129,7 +134,8 @@ type userText struct {
 	offset, line int
 }
 
-// lineOf gives the line of a node. The walk goes forward through the text, so it counts on from the node before.
+// lineOf returns the line number of a node. The walk moves forward through the text, so counting
+// resumes from the previous node.
 func (u *userText) lineOf(n ast.Node) int {
 	if at := min(n.Pos(), len(u.source)); at > u.offset {
 		u.line += bytes.Count(u.source[u.offset:at], []byte("\n"))
@@ -138,7 +144,7 @@ func (u *userText) lineOf(n ast.Node) int {
 	return u.line
 }
 
-// prepare checks the limits, takes the blocks out, and notes the lines of elements.
+// prepare checks the limits, extracts the blocks, and records the line numbers of elements.
 func (u *userText) prepare(parent ast.Node, depth int) error {
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
 		line := u.lineOf(n)
@@ -167,13 +173,14 @@ func (u *userText) prepare(parent ast.Node, depth int) error {
 	return nil
 }
 
-// blockNode stands in the place of a Block. It is of the kind of a thematic break, because a new kind would need a package variable.
+// blockNode is the placeholder for a Block. It reuses the thematic break kind, because a new kind
+// would need a package variable.
 type blockNode struct {
 	ast.ThematicBreak
 	index int
 }
 
-// userNodes renders what differs from the manual.
+// userNodes renders the nodes that are handled differently than in the manual.
 type userNodes struct{}
 
 // RegisterFuncs implements renderer.NodeRenderer.

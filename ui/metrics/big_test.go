@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// bigFiles writes files of ten times the size that people usually bring, scaled.
+// bigFiles returns writers for files of ten times the typical size, multiplied by scale.
 func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 	return map[string]func(w *bufio.Writer, scale float64){
 		"metrics.csv": func(w *bufio.Writer, scale float64) { // a million rows
@@ -26,7 +26,8 @@ func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 				fmt.Fprintf(w, "%d,%d,%.6f,,0.001,2026-01-02 10:%02d\n", i/2, i/1000, 1/float64(i+1), i%60)
 			}
 		},
-		"wide.csv": func(w *bufio.Writer, scale float64) { // a thousand columns, of which most end early
+		// A thousand columns, most of which end early.
+		"wide.csv": func(w *bufio.Writer, scale float64) {
 			const columns = 1000
 			fmt.Fprint(w, "step")
 			for i := range columns {
@@ -46,7 +47,8 @@ func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 				fmt.Fprintf(w, `{"step": %d, "time": %d.5, "loss": %.6f, "val": {"acc": %.4f}}`+"\n", i, 1700000000+i, 1/float64(i+1), 1-1/float64(i+1))
 			}
 		},
-		"wide.jsonl": func(w *bufio.Writer, scale float64) { // a thousand values a line and no step
+		// A thousand values per line and no step.
+		"wide.jsonl": func(w *bufio.Writer, scale float64) {
 			for i := range int(3e3 * scale) {
 				fmt.Fprint(w, `{"loss": `, i)
 				for j := range 999 {
@@ -55,7 +57,8 @@ func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 				fmt.Fprintln(w, "}")
 			}
 		},
-		"trainer_state.json": func(w *bufio.Writer, scale float64) { // Hugging Face's, which is one value over many lines
+		// Hugging Face: one multi-line value.
+		"trainer_state.json": func(w *bufio.Writer, scale float64) {
 			fmt.Fprint(w, "{\n  \"log_history\": [")
 			for i := range int(1e5 * scale) {
 				fmt.Fprintf(w, "%s\n    {\n      \"epoch\": %d,\n      \"loss\": 0.%d,\n      \"step\": %d\n    }", strings.Repeat(",", min(i, 1)), i/100, i+1, i*10)
@@ -86,7 +89,8 @@ func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 	}
 }
 
-// BenchmarkBig reads files that are as large as the largest that people have, and a tenth of that: the time of a megabyte must stay the same.
+// BenchmarkBig reads files as large as the largest seen in practice, and a tenth of that size. The
+// time per megabyte must be the same.
 func BenchmarkBig(b *testing.B) {
 	for name, write := range bigFiles() {
 		for _, scale := range []float64{0.1, 1} {
@@ -120,7 +124,7 @@ func writeBig(tb testing.TB, path string, scale float64, write func(*bufio.Write
 	return info.Size()
 }
 
-// readBig reads a run and gives the most memory that was held meanwhile, in MB.
+// readBig reads a run and returns the peak memory use in MB.
 func readBig(tb testing.TB, dir, name string) float64 {
 	tb.Helper()
 	r, err := Open(Dir(dir), tb.TempDir())

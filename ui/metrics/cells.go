@@ -5,8 +5,9 @@ import (
 	"math"
 )
 
-// splitRow cuts a row at its separators. A quoted cell may hold them, and doubled quotes; so may parentheses, as in
-// tensor(0.9, device='cuda:0'). A cell that spans lines is not known here.
+// splitRow splits a row at its separators. A quoted cell may contain separators and doubled quotes.
+// Parentheses may also contain separators, as in tensor(0.9, device='cuda:0'). Multi-line cells are
+// not supported.
 func splitRow(cells [][]byte, line []byte, sep byte) [][]byte {
 	if sep == ' ' {
 		return append(cells, bytes.Fields(line)...)
@@ -38,7 +39,8 @@ func splitRow(cells [][]byte, line []byte, sep byte) [][]byte {
 	}
 }
 
-// quotedCell gives the cell after its opening quote, and the rest from the separator on.
+// quotedCell parses a cell after its opening quote. It returns the cell and the rest of the line,
+// starting at the separator.
 func quotedCell(s []byte, sep byte) (cell, rest []byte) {
 	var out []byte
 	for i := 0; i < len(s); i++ {
@@ -59,13 +61,15 @@ func quotedCell(s []byte, sep byte) (cell, rest []byte) {
 	return out, nil
 }
 
-// gap finds the end of a column that had a value in each row and has none any more, while the others go on: pandas, and with it
-// cvlab-kit, writes NaN as an empty cell. One empty cell says nothing yet, since cells are filled in later; a column with holes, or with a
-// single value, was not measured in each row; and when another column begins where this one ends, the run has gone on to something else.
+// gap detects a column that had a value in every row and then stays empty while the others
+// continue: pandas, and therefore cvlab-kit, writes NaN as an empty cell. One empty cell is
+// inconclusive, since cells are filled in later. A column with holes or with a single value was not
+// measured in every row. If another column starts where this one ends, the run has moved to another
+// phase.
 type gap struct {
 	first, last int // rows with a value; 0 for none
 	holes       bool
-	missed      Point // the first row without one
+	missed      Point // the first row without a value
 }
 
 func (g *gap) meet(row int) {
@@ -77,9 +81,10 @@ func (g *gap) meet(row int) {
 	g.last = row
 }
 
-// miss is told of a row without a value, and gives the points that are NaN. begun is the newest row in which a column began.
+// miss records a row without a value and passes any resulting NaN points to give. begun is the
+// latest row in which a column started.
 func (g *gap) miss(p Point, row, begun int, give func(Point)) {
-	if g.last < g.first+1 || g.holes { // also when there was none yet
+	if g.last < g.first+1 || g.holes { // also true before the first value
 		return
 	}
 	p.Value = math.NaN()

@@ -13,20 +13,21 @@ import (
 // ErrNoSeries is returned by Chart for a key that the run does not have.
 var ErrNoSeries = errors.New("the run has no such metric")
 
-// MaxBuckets is the most that one chart may ask for.
+// MaxBuckets is the maximum number of buckets that one chart may request.
 const MaxBuckets = 20_000
 
-// Window is the part of a series that a chart wants.
+// Window is the part of a series that a chart requests.
 type Window struct {
 	// From and To are the first and last step.
 	From, To float64
-	// Want is how many buckets there may be, 1 to MaxBuckets.
+	// Want is the maximum number of buckets, from 1 to MaxBuckets.
 	Want int
-	// Smoothing is how much of the moving mean each value leaves as it was, 0 (no mean is wanted) to MaxSmoothing.
+	// Smoothing is the weight that the moving average retains at each value, from 0 (disabled) to
+	// MaxSmoothing.
 	Smoothing float64
 }
 
-// Chart gives a window of a series in buckets, in the order in which the run wrote them.
+// Chart returns a window of a series as buckets, in the order in which the run wrote them.
 func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
 	list := r.Series()
 	i := slices.IndexFunc(list, func(s Series) bool { return s.Key == key })
@@ -37,7 +38,8 @@ func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
 	return r.Draw(list[i], w)
 }
 
-// Draw is Chart for a series of the list. It gives ErrNoSeries if its file was written anew since.
+// Draw is like Chart for an already listed series. It returns ErrNoSeries if the file has been
+// rewritten since.
 func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	if w.Want < 1 || w.Want > MaxBuckets || !(w.Smoothing >= 0 && w.Smoothing <= MaxSmoothing) {
 		return nil, fmt.Errorf("chart of %q: %d points with smoothing %v; use 1 to %d points and smoothing from 0 to %v", s.Key, w.Want, w.Smoothing, MaxBuckets, MaxSmoothing)
@@ -71,19 +73,21 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	return Join(parts, w.Want, w.Smoothing), nil
 }
 
-// Part is the chart of one of several pieces of a series that follow each other. N is how many points the whole piece has.
+// Part is the chart of one of several consecutive pieces of a series. N is the total number of
+// points in the piece.
 type Part struct {
 	Buckets []Bucket
 	N       int64
 }
 
-// Join makes one chart of the pieces of a series, with at most want buckets. The moving mean goes on from one piece to the next.
+// Join merges the pieces of a series into one chart with at most want buckets. The moving average
+// carries over from one piece to the next.
 func Join(parts []Part, want int, smoothing float64) []Bucket {
 	if len(parts) == 1 {
 		return parts[0].Buckets
 	}
 	var all []Bucket
-	before, mean := int64(0), math.NaN() // of the pieces before
+	before, mean := int64(0), math.NaN() // of the preceding pieces
 	for _, p := range parts {
 		last := mean
 		for _, b := range p.Buckets {
@@ -102,7 +106,8 @@ func Join(parts []Part, want int, smoothing float64) []Bucket {
 	return shrink(all, want)
 }
 
-// carried gives the moving mean of before+n values from the means of the first ones and of the n newest.
+// carried returns the moving average of before+n values, given the averages of the first before
+// values and of the n newest.
 func carried(first float64, before int64, newest float64, n int64, weight float64) float64 {
 	if before == 0 || math.IsNaN(first) {
 		return newest
@@ -115,17 +120,18 @@ func carried(first float64, before int64, newest float64, n int64, weight float6
 	return (first*old + newest*total(n)) / (old + total(n))
 }
 
-// MaxSmoothing is the greatest weight of the moving mean; with 1 nothing would ever move.
+// MaxSmoothing is the maximum weight of the moving average. At 1 the average would never change.
 const MaxSmoothing = 0.999
 
-// forgotten is the weight from which on a value no longer counts in a moving mean.
+// forgotten is the weight below which a value is ignored in a moving average.
 const forgotten = 1e-12
 
-// smoothPiece is how many points are read at once.
+// smoothPiece is the number of points per read.
 const smoothPiece = 8192
 
-// smooth fills in the moving mean at the end of each bucket: of all finite values before, the one k places back weighs
-// weight^k. It goes over the points themselves, so it does not depend on how many buckets there are or where the window begins.
+// smooth sets the moving average at the end of each bucket. Among the preceding finite values, the
+// one k places back has weight weight^k. It iterates over the raw points, so the result does not
+// depend on the number of buckets or the start of the window.
 func (c *column) smooth(buckets []Bucket, weight float64) error {
 	if len(buckets) == 0 {
 		return nil

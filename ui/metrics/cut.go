@@ -6,20 +6,24 @@ import (
 	"sort"
 )
 
-// Cut says where a later attempt took up the curves of an earlier one: what the earlier one wrote from there on was done again.
+// Cut specifies where a later attempt took over the curves of an earlier one. The earlier attempt's
+// points from there on are superseded.
 type Cut struct {
-	// Steps are the first steps of the later one's series, by key.
+	// Steps maps each series key to the later attempt's first step.
 	Steps map[string]float64 `json:"steps"`
-	// Resumed says that it is known to have gone on from a checkpoint of the earlier one. Else its steps must show it.
+	// Resumed is set if the later attempt is known to have resumed from a checkpoint of the earlier
+	// one. Otherwise this is inferred from its steps.
 	Resumed bool `json:"resumed,omitempty"`
-	// Later is set when it went on from a checkpoint of the very attempt that is cut.
+	// Later is set if the later attempt resumed from a checkpoint of the very attempt being cut.
 	Later *Later `json:"later,omitempty"`
 }
 
-// least is how many points must lie before a cut that only the steps show: one may be there since a run logs by the clock.
+// least is the minimum number of points before a cut that is inferred from steps alone. A single
+// point may just result from time-based logging.
 const least = 2
 
-// at gives the step at which a series is cut: its own, or else that of the series beside it.
+// at returns the step at which a series is cut: its own entry in Steps, or else the earliest one
+// among the series of the same file.
 func (c Cut) at(s *Series, all []Series) float64 {
 	if step, known := c.Steps[s.Key]; known {
 		return step
@@ -36,8 +40,8 @@ func (c Cut) at(s *Series, all []Series) float64 {
 	return first
 }
 
-// Before lists the series as they were before a cut. What nothing is left of is not in it. Shift says, by key, how many steps there are before
-// those of a later attempt that counts from the beginning again.
+// Before lists the series as they were before a cut, omitting empty ones. shift maps a key to the
+// number of steps that precede those of a later attempt that restarted its step count.
 func (r *Run) Before(cut Cut) (left []Series, shift map[string]float64, err error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -70,7 +74,7 @@ func (r *Run) Before(cut Cut) (left []Series, shift map[string]float64, err erro
 	return left, shift, nil
 }
 
-// cut leaves of a series what was written before a step, and says whether that is anything.
+// cut truncates a series to the points before step and reports whether any remain.
 func (r *Run) cut(s *Series, step float64) (bool, error) {
 	if s.All.To < step && s.All.From < step {
 		return true, nil
@@ -103,39 +107,43 @@ func (r *Run) cut(s *Series, step float64) (bool, error) {
 	return true, nil
 }
 
-// Later is what is known of an attempt that went on from a checkpoint of the one that is cut. Its program may count its steps from the
-// beginning again, and then only the time tells where its curves belong.
+// Later describes an attempt that resumed from a checkpoint of the attempt being cut. Its program
+// may restart its step count, in which case only timestamps show where its curves belong.
 type Later struct {
-	// Written is when the checkpoint was written, Began and Ended are when the earlier attempt ran; in seconds since 1970.
+	// Written is when the checkpoint was written. Began and Ended are when the earlier attempt ran.
+	// All are Unix times in seconds.
 	Written float64 `json:"written"`
 	Began   float64 `json:"began"`
 	Ended   float64 `json:"ended"`
-	// First has the first values of the later attempt's series, by key. They tell whether it learned from the start after all.
+	// First holds the first values of the later attempt's series, by key. They show whether it
+	// trained from scratch after all.
 	First map[string][]float64 `json:"first"`
 }
 
-// clockNoise is how far the times of two files may be apart that were written one after the other, in seconds: a file system's clock ticks.
+// clockNoise is the tolerance, in seconds, between the timestamps of two files written
+// consecutively. File system clocks have limited resolution.
 const clockNoise = 0.01
 
-// nearby is how many values on each side of the checkpoint are looked at.
+// nearby is the number of values examined on each side of the checkpoint.
 const nearby = 4
 
-// reached is a series at the moment of the checkpoint.
+// reached is the state of a series at the time of the checkpoint.
 type reached struct {
 	*Series
-	again bool    // the later attempt counts from the beginning
+	again bool    // the later attempt restarts its step count
 	n     int64   // points up to the checkpoint
-	last  float64 // step of the last one
-	gap   float64 // between its steps
+	last  float64 // step of the last such point
+	gap   float64 // distance between steps
 }
 
-// recounted is how a series goes on that is counted from the beginning again.
+// recounted describes how to continue a series whose step count restarted.
 type recounted struct {
-	end   float64 // what has this step or a later one was done again
-	shift float64 // what the later attempt calls step 1 is step shift+1
+	end   float64 // points at or after this step are superseded
+	shift float64 // the later attempt's step 1 is step shift+1
 }
 
-// recount finds the series that the later attempt counts from the beginning again although it went on from a checkpoint.
+// recount finds the series whose step count the later attempt restarted although it resumed from a
+// checkpoint.
 func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 	if cut.Later == nil || len(cut.Later.First) == 0 {
 		return nil, nil
@@ -168,7 +176,7 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 		if !c.again {
 			continue
 		}
-		// What is measured every fifth epoch is moved like that which is measured in each.
+		// Shift a series measured every fifth epoch by the same amount as one measured every epoch.
 		lead := c
 		for _, o := range list {
 			if o.again && o.n > lead.n && math.Abs(o.last-c.last) < c.gap {
@@ -180,7 +188,7 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 	return found, nil
 }
 
-// countTo finds how far a series was when the checkpoint was written.
+// countTo determines how far a series had advanced when the checkpoint was written.
 func (r *Run) countTo(s *Series, l *Later) (reached, error) {
 	c := reached{Series: s, gap: 1}
 	for _, p := range s.parts {
@@ -201,7 +209,7 @@ func (r *Run) countTo(s *Series, l *Later) (reached, error) {
 	at := int(min(c.n, 2)) - 1
 	c.last = near[at].To
 	if at == 0 && len(near) > 1 {
-		at = 1 // the first one; the next tells how they are reached
+		at = 1 // first point: take the step size from the next
 	}
 	if at > 0 && near[at].To > near[at-1].To {
 		c.gap = near[at].To - near[at-1].To
@@ -209,7 +217,7 @@ func (r *Run) countTo(s *Series, l *Later) (reached, error) {
 	return c, nil
 }
 
-// until gives how many points of a column were written before the checkpoint.
+// until returns the number of points of a column that were written before the checkpoint.
 func (p part) until(c column, l *Later) (int64, error) {
 	var s scratch
 	var err error
@@ -223,7 +231,7 @@ func (p part) until(c column, l *Later) (int64, error) {
 	if c.n == 0 {
 		return 0, nil
 	}
-	if len(p.clock) < 2 && math.IsNaN(at(0).Wall) { // nobody knows better than that steps came evenly
+	if len(p.clock) < 2 && math.IsNaN(at(0).Wall) { // no timestamps: assume evenly spaced steps
 		share := min(max((l.Written-l.Began)/(l.Ended-l.Began), 0), 1)
 		if math.IsNaN(share) {
 			share = 1
@@ -239,7 +247,7 @@ func (p part) until(c column, l *Later) (int64, error) {
 	if err1 != nil {
 		return 0, err1
 	}
-	if n > 0 && n < c.n { // times between two looks are a guess, and checkpoints are written behind a step
+	if n > 0 && n < c.n { // times between polls are estimates; checkpoints follow a step
 		if before, after := at(n-1).To, at(n).To; after-step < (after-before)/4 {
 			n++
 		}
@@ -247,7 +255,7 @@ func (p part) until(c column, l *Later) (int64, error) {
 	return n, err
 }
 
-// points reads some points of a series, by their numbers.
+// points reads a range of points of a series by index.
 func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 	var list []Bucket
 	var read scratch
@@ -264,8 +272,8 @@ func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 	return list, nil
 }
 
-// learnedAnew says whether the later attempt's first values are like those with which the earlier one began, and not like those that it had at
-// its checkpoint: its program has not read it.
+// learnedAnew reports whether the later attempt's first values resemble the earlier attempt's first
+// values rather than those at its checkpoint. If so, the program did not load the checkpoint.
 func (r *Run) learnedAnew(list []reached, l *Later) (bool, error) {
 	anew, on := 0, 0
 	for _, c := range list {
@@ -285,7 +293,7 @@ func (r *Run) learnedAnew(list []reached, l *Later) (bool, error) {
 		began, _ := level(start)
 		was, noise := level(near)
 		if !(math.Abs(began-was) > 3*noise) {
-			continue // a flat curve says nothing
+			continue // a flat curve is inconclusive
 		}
 		is := 0.0
 		for _, v := range first {
@@ -300,7 +308,7 @@ func (r *Run) learnedAnew(list []reached, l *Later) (bool, error) {
 	return anew > 0 && anew >= on, nil
 }
 
-// level gives the mean of some values, and how much they jump about beside their trend.
+// level returns the mean of the values and their noise around the trend.
 func level(list []Bucket) (mean, noise float64) {
 	values := make([]float64, 0, len(list))
 	for i := range list {

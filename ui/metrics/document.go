@@ -7,10 +7,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// maxDocument is the size up to which JSON over several lines is read, in bytes.
+// maxDocument is the maximum size of a multi-line JSON value, in bytes.
 const maxDocument = 32 << 20
 
-// depth follows the brackets of JSON.
+// depth tracks the nesting depth of JSON.
 type depth struct {
 	n               int
 	quoted, escaped bool
@@ -33,7 +33,7 @@ func (d *depth) read(text []byte) {
 	}
 }
 
-// more takes a line of a value that goes on, and reads the value when it is whole.
+// more appends a line to a multi-line value and parses the value once it is complete.
 func (r *jsonReader) more(line []byte, sink Sink) {
 	if !r.open {
 		r.open, r.document, r.depth = true, nil, depth{}
@@ -46,7 +46,7 @@ func (r *jsonReader) more(line []byte, sink Sink) {
 	text := r.document
 	r.document, r.open = nil, false
 	if len(text) >= maxDocument {
-		r.kind = things // what follows are its pieces
+		r.kind = things // the remaining lines are fragments of it
 		r.notes.add(r.text.n, message.New("metrics.long_document", "file", r.notes.file, "limit", maxDocument>>20))
 		return
 	}
@@ -58,8 +58,8 @@ func (r *jsonReader) more(line []byte, sink Sink) {
 	r.whole(value, sink)
 }
 
-// whole reads a document: a list of rows; Hugging Face's trainer_state.json, which has such a list; lists of values side by side, as
-// Keras' history; or one row.
+// whole reads a complete document: a list of rows; Hugging Face's trainer_state.json, which
+// contains such a list; parallel lists of values, as in a Keras history; or a single row.
 func (r *jsonReader) whole(value any, sink Sink) {
 	object, is := value.(map[string]any)
 	if !is {
@@ -77,7 +77,7 @@ func (r *jsonReader) whole(value any, sink Sink) {
 	}
 	longest := 0
 	for _, v := range object {
-		if _, number := v.(float64); number { // a row with lists in it
+		if _, number := v.(float64); number { // a row that contains lists
 			longest = 0
 			break
 		}

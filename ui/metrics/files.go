@@ -12,24 +12,24 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// Files are those of one run, wherever they lie.
+// Files provides the files of one run, wherever they are stored.
 type Files interface {
-	// Find gives the files that may hold metrics.
+	// Find returns the files that may contain metrics.
 	Find(ctx context.Context) ([]runs.File, error)
-	// Open opens one of them, or runs.Output. It follows no link and waits for no pipe.
+	// Open opens one of those files, or runs.Output. It does not follow symlinks or block on pipes.
 	Open(ctx context.Context, path string) (*runs.Reader, error)
 }
 
-// Dir has the files of a directory of this machine.
+// Dir provides the files of a local directory.
 type Dir string
 
-// Limits of the search in a directory.
+// Limits of a directory search.
 const (
-	maxEntries = 20_000 // that are looked at
-	maxDirs    = 8      // how deep
+	maxEntries = 20_000 // entries examined
+	maxDirs    = 8      // directory depth
 )
 
-// Find implements Files. Links are not followed.
+// Find implements Files. It does not follow symlinks.
 func (d Dir) Find(context.Context) (found []runs.File, err error) {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {
@@ -42,7 +42,7 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			if name == "." {
 				return err
 			}
-			return fs.SkipDir // gone, or not for us to read
+			return fs.SkipDir // removed or unreadable
 		}
 		if seen++; seen > maxEntries {
 			return fs.SkipAll

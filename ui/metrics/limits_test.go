@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// What goes beyond a limit is left out, and people are told.
+// Data beyond a limit is dropped, and the user is notified.
 func TestWhatIsLeftOutIsSaid(t *testing.T) {
 	names, row := []string{"step"}, []string{"1"}
 	for i := range MaxKeys + 1 {

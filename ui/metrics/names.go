@@ -13,21 +13,24 @@ import (
 	"unicode"
 )
 
-// Series is one series of a run as a list shows it.
+// Series is the summary of one series of a run, for listings.
 type Series struct {
-	// Key is its name. Where other files have the same name with other values, a word of the path stands in front: "val/loss".
+	// Key is the series name. If other files use the same name for different values, it is prefixed
+	// with a path element: "val/loss".
 	Key  string
 	File string
-	// All is the whole series: All.Last, All.To (its step), All.Min, All.Max and where they are.
+	// All summarizes the entire series: All.Last, All.To (its step), All.Min, All.Max and their
+	// steps.
 	All Bucket
-	// Since is the step from which on no value was finite: it has diverged. NaN while it has not.
+	// Since is the step at which the series diverged: no value from there on is finite. It is NaN
+	// if the series has not diverged.
 	Since float64
-	// First are its first values, those that are finite.
+	// First holds the finite ones among the first values.
 	First []float64
 	parts []part
 }
 
-// part is a column, or the beginning of it, from which a series is read.
+// part is a column, or a prefix of one, from which a series is read.
 type part struct {
 	column int
 	n      int64
@@ -41,8 +44,9 @@ type entry struct {
 	head head
 }
 
-// Series lists all series in the order of their keys. One metric has one name, over files, runs and attempts: a name never has a
-// time, a host or a process in it, and what two loggers have written is there once.
+// Series lists all series, sorted by key. A metric has the same name across files, runs and
+// attempts: a name never includes a time, host or process, and a metric written by two loggers is
+// listed once.
 func (r *Run) Series() []Series {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -60,7 +64,8 @@ func (r *Run) seriesLocked() []Series {
 		}
 		metric := canonical(e.Key)
 		if i := slices.IndexFunc(byMetric[metric], func(o *entry) bool { return o.of != e.of && o.same(e) }); i >= 0 {
-			if o := byMetric[metric][i]; path.Base(o.File) == path.Base(e.File) && e.All.N > o.All.N { // a newer copy
+			// A newer copy.
+			if o := byMetric[metric][i]; path.Base(o.File) == path.Base(e.File) && e.All.N > o.All.N {
 				e.Key = o.Key
 				*o = *e
 			}
@@ -83,7 +88,8 @@ func (r *Run) seriesLocked() []Series {
 	return series
 }
 
-// entries lists what the files have: first the run's own metrics.jsonl, then from the top of the directory down.
+// entries lists the metrics in the files: first the run's own metrics.jsonl, then from the top of
+// the directory down.
 func (r *Run) entries() []*entry {
 	var files []*source
 	events := map[string]bool{} // directories with event files
@@ -116,7 +122,8 @@ func (r *Run) entries() []*entry {
 		}
 		for i := range s.Keys {
 			k := &s.Keys[i]
-			if e := known[[2]string{of, k.Name}]; e != nil { // TensorBoard's rule: all event files of a directory are one run
+			// As in TensorBoard, a directory's event files are one run.
+			if e := known[[2]string{of, k.Name}]; e != nil {
 				e.follow(k, s)
 				continue
 			}
@@ -131,10 +138,11 @@ func (r *Run) entries() []*entry {
 	return all
 }
 
-// SystemFile is where a node notes, in the directory of a run, what the run's GPUs and its machine did meanwhile. Its names are its own.
+// SystemFile is the file in a run directory where the node records GPU and machine usage during the
+// run. Its metric names are a separate namespace.
 const SystemFile = "system.jsonl"
 
-// ownFile is where the helper for training scripts writes what a script logs.
+// ownFile is the file to which the logging library for training scripts writes metrics.
 const ownFile = "metrics.jsonl"
 
 func since(k *key) float64 {
@@ -144,7 +152,7 @@ func since(k *key) float64 {
 	return *k.Since
 }
 
-// follow adds what a later event file says of a series.
+// follow appends the points that a later event file has for the series.
 func (e *entry) follow(k *key, s *source) {
 	if k.Since == nil || k.All.Finite > 0 || math.IsNaN(e.Since) {
 		e.Since = since(k)
@@ -155,8 +163,9 @@ func (e *entry) follow(k *key, s *source) {
 
 func isEvents(file string) bool { return strings.Contains(file, ".tfevents.") }
 
-// eventPrefix is what stands before the names of a directory of event files: the way to it from another one above it, as torch's
-// add_scalars makes them, or the part of the data it is about, as with Keras.
+// eventPrefix returns the name prefix for a directory of event files: its path relative to an
+// ancestor with event files, as created by torch's add_scalars, or its dataset split, as with
+// Keras.
 func eventPrefix(dir string, events map[string]bool) string {
 	for above := path.Dir(dir); above != dir && dir != "."; above = path.Dir(above) {
 		if events[above] {
@@ -180,7 +189,8 @@ func joined(words []string) string {
 	return strings.Join(words, "/") + "/"
 }
 
-// passing says whether a word of a path is of one run only: it has a time, a process or the like in it.
+// passing reports whether a path element is specific to one run, such as one that contains a time
+// or a process ID.
 func passing(word string) bool {
 	digits := 0
 	for _, r := range word {
@@ -191,13 +201,14 @@ func passing(word string) bool {
 	return digits >= 6
 }
 
-// canonical is the same for the names that loggers give one metric: Hugging Face's eval_loss is eval/loss in its event files, and its
-// loss is train/loss.
+// canonical normalizes the names that different loggers use for one metric. Hugging Face's
+// eval_loss is eval/loss in its event files, and its loss is train/loss.
 func canonical(name string) string {
 	return strings.TrimPrefix(strings.ReplaceAll(strings.ToLower(name), "/", "_"), "train_")
 }
 
-// distinguish puts a word of the path before the names of series that are not the same. The run's own file keeps its names.
+// distinguish prefixes a path element to the names of different series that share a name. Series
+// from the run's own file keep their names.
 func distinguish(list []*entry) {
 	words := make([][]string, len(list))
 	for i, e := range list {
@@ -222,7 +233,7 @@ func distinguish(list []*entry) {
 	}
 }
 
-// head is how a series begins, with the exactness that all loggers have.
+// head holds the first values of a series, at the precision common to all loggers.
 type head []float32
 
 const headSize = 8
@@ -243,7 +254,7 @@ func (h head) finite() []float64 {
 	return list
 }
 
-// same says whether two series are one metric that was written twice; one may be behind the other.
+// same reports whether two series are the same metric written twice. One may lag behind the other.
 func (e *entry) same(o *entry) bool {
 	n := min(len(e.head), len(o.head))
 	equal := func(a, b float32) bool { return a == b || a != a && b != b }
@@ -253,7 +264,7 @@ func (e *entry) same(o *entry) bool {
 	return slices.EqualFunc(e.head[:n], o.head[:n], equal)
 }
 
-// MarshalText gives the values in base64: JSON has no words for NaN and the infinities.
+// MarshalText encodes the values in base64, because JSON cannot represent NaN or infinities.
 func (h head) MarshalText() ([]byte, error) {
 	var b []byte
 	for _, v := range h {
@@ -262,7 +273,7 @@ func (h head) MarshalText() ([]byte, error) {
 	return base64.StdEncoding.AppendEncode(nil, b), nil
 }
 
-// UnmarshalText reads what MarshalText gives.
+// UnmarshalText decodes the output of MarshalText.
 func (h *head) UnmarshalText(text []byte) error {
 	b, err := base64.StdEncoding.DecodeString(string(text))
 	if err != nil || len(b)%4 != 0 {

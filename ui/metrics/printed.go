@@ -8,27 +8,27 @@ import (
 	"sync"
 )
 
-// outputFile stands for a run's output among its files.
+// outputFile is the file name that represents a run's output.
 const outputFile = "output"
 
 const (
-	// maxPrinted is how much of the output is read for numbers.
+	// maxPrinted is the number of output bytes scanned for metrics.
 	maxPrinted = 512 << 20
-	// maxPrintedKeys is how many series may come of it.
+	// maxPrintedKeys is the maximum number of series taken from the output.
 	maxPrintedKeys = 50
 )
 
-// printedReader finds numbers with names in the lines of output that name an epoch or a step:
+// printedReader extracts named numbers from output lines that mention an epoch or a step:
 //
 //	Epoch 3/10 - loss: 0.41 - acc: 0.9
 //	step 250: train loss 2.11, val loss 2.24
 //
-// It is for runs that write no file of metrics.
+// It is used for runs that write no metrics file.
 type printedReader struct {
-	rest    []byte // of the state of the line
-	drawn   []byte // the state before, if a bar draws the line again and again
-	skips   bool   // until the next end: the state is too long
-	epoch   int    // that a line by itself has named, as Keras writes it; -1 for none
+	rest    []byte // current version of the line
+	drawn   []byte // previous version, if a progress bar redraws it
+	skips   bool   // too long: skip until the next CR or LF
+	epoch   int    // from a Keras-style epoch line; -1 for none
 	known   map[string]bool
 	rows    int
 	dropped int
@@ -36,7 +36,7 @@ type printedReader struct {
 
 func newPrintedReader() *printedReader { return &printedReader{epoch: -1, known: map[string]bool{}} }
 
-// Feed takes the next bytes of the output.
+// Feed consumes the next bytes of the output.
 func (r *printedReader) Feed(data []byte, sink Sink) {
 	for len(data) > 0 {
 		end := bytes.IndexAny(data, "\r\n")
@@ -63,7 +63,7 @@ func (r *printedReader) keep(data []byte) {
 	r.rest = append(r.rest, data...)
 }
 
-// end reads a line as it stands at last.
+// end parses the final version of a line.
 func (r *printedReader) end(sink Sink) {
 	line := r.rest
 	if len(bytes.TrimSpace(line)) == 0 {
@@ -73,18 +73,18 @@ func (r *printedReader) end(sink Sink) {
 	r.drawn = r.drawn[:0]
 }
 
-// Flush reads what stands behind the last line's end; the output is complete.
+// Flush parses any data after the last newline. The output must be complete.
 func (r *printedReader) Flush(sink Sink) { r.end(sink) }
 
 // Told implements reader.
 func (r *printedReader) Told() told { return told{Rows: r.rows, Dropped: r.dropped} }
 
-// The forms of numbers with names, and of steps.
+// Patterns for named numbers and for steps.
 var (
 	named = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\b(train|training|val|valid|validation|test|eval|best)[ _-]+)?([\p{L}_][\p{L}\d_./@-]*)['"]?\s*[=:]\s*(?:tensor\()?([-+]?(?:\d+\.?\d*(?:e[-+]?\d+)?|nan\b|inf\b))(.?)`)
 	})
-	// Words that need no sign before the number: loss 0.41, Acc@1 57.1
+	// Names that need no = or : before the number: loss 0.41, Acc@1 57.1
 	worded = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\b(train|training|val|valid|validation|test|eval|best)[ _-]+)?\b([a-z_]*(?:loss|acc|accuracy|acc@\d|f1|auc|iou|map|psnr|mse|mae|lr))\s+([-+]?(?:\d+\.?\d*(?:e[-+]?\d+)?|nan\b|inf\b))(.?)`)
 	})
@@ -106,7 +106,8 @@ func (r *printedReader) line(line []byte, sink Sink) {
 	for _, form := range []*regexp.Regexp{named(), worded()} {
 		for _, m := range form.FindAllSubmatch(line, -1) {
 			name, number := string(m[2]), m[3]
-			if next := string(m[4]); strings.ContainsAny(next, ":/_") || next != "" && next != "e" && letter(next[0]) { // 10:00:00, 3/10, 5s
+			// 10:00:00, 3/10, 5s.
+			if next := string(m[4]); strings.ContainsAny(next, ":/_") || next != "" && next != "e" && letter(next[0]) {
 				continue
 			}
 			if part := strings.ToLower(string(m[1])); part == "best" {
@@ -134,7 +135,7 @@ func (r *printedReader) line(line []byte, sink Sink) {
 
 func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
 
-// place says to which epoch or step a line belongs. Within an epoch it is a part of one.
+// place returns the epoch or step of a line. Within an epoch, the result is fractional.
 func (r *printedReader) place(line []byte) (Point, bool) {
 	p := Point{Wall: noTime()}
 	s, is := readSign(line)
@@ -164,7 +165,8 @@ func (r *printedReader) place(line []byte) (Point, bool) {
 	return p, false
 }
 
-// lead is how a line of Keras begins that belongs to the epoch named before: 50/50 [===], 50/50 - 1s - loss: 0.4
+// lead matches the start of a Keras line that belongs to the preceding epoch line: 50/50 [===],
+// 50/50 - 1s - loss: 0.4
 var lead = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
 })

@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// A run that writes no metrics has the curves that it prints with its epochs.
+// A run that writes no metrics file gets curves from the values that it prints with its epochs.
 func TestPrintedMetrics(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"Keras by hand", "Epoch 1/3 - loss: 0.5 - acc: 0.25\nEpoch 2/3 - loss: 0.25 - acc: 0.5\n", "acc: 1=0.25 2=0.5\nloss: 1=0.5 2=0.25\n"},
@@ -31,7 +31,7 @@ func TestPrintedMetrics(t *testing.T) {
 			if diff := cmp.Diff(c.want, p.brief()); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
-			// What it writes counts, and not what it prints.
+			// A metrics file takes precedence over printed values.
 			p.write("a.csv", "step,f1\n1,0.5\n")
 			p.end()
 			if got := p.brief(); got != "f1: 1=0.5\n" {

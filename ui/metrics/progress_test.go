@@ -33,7 +33,7 @@ func TestProgress(t *testing.T) {
 		{tail: "Epoch:  30%|███       | 3/10 [00:04<00:09,  1.3s/it]", epochs: 10, want: Progress{Epoch: 4, Epochs: 10, Fraction: 0.3}},
 		{tail: "Training epochs: 100%|██████████| 10/10 [00:12<00:00,  1.3s/it]\n", want: Progress{Epoch: 10, Epochs: 10, Fraction: 1}},
 		{tail: " 30%|███       | 3/10 [00:01<00:02]", epochs: 10, want: Progress{Epoch: 4, Epochs: 10, Fraction: 0.3}},
-		// Lightning, from 0
+		// Lightning, which counts from 0
 		{tail: "\rEpoch 9: 100%|██████████| 5/5 [00:00<00:00, 38.2it/s, v_num=0]", epochs: 10, want: Progress{Epoch: 10, Epochs: 10, Fraction: 1}},
 		{tail: "\rEpoch 0:  40%|████      | 2/5 [00:00<00:00, 38.2it/s, v_num=0]", epochs: 10, want: Progress{Epoch: 1, Epochs: 10, Fraction: 0.04}},
 		{tail: "Epoch 4/9 ━━━━━━━━━━━━━━━━ 2/5 0:00:01 • 0:00:02 51.2it/s v_num: 0", epochs: 10, want: Progress{Epoch: 4, Epochs: 9, Fraction: 3.4 / 9}},
@@ -55,7 +55,7 @@ func TestProgress(t *testing.T) {
 		// Hugging Face
 		{tail: "{'loss': 0.5, 'learning_rate': 5e-05, 'epoch': 1.5}\n 50%|█████     | 240/300 [00:10<00:10, 15it/s]", epochs: 3, want: Progress{Epoch: 2, Epochs: 3, Fraction: 0.5}},
 		{tail: "{'train_runtime': 12.5, 'train_loss': 0.5, 'epoch': 3.0}\n", epochs: 3, want: Progress{Epoch: 3, Epochs: 3, Fraction: 1}},
-		// What has nothing to do with it
+		// Unrelated output
 		{tail: "100%|██████████| 170498071/170498071 [00:02<00:00, 63213123.12it/s]\n", none: true},
 		{tail: "Map:  50%|█████     | 5000/10000 [00:02<00:00, 2000 examples/s]", none: true},
 		{tail: "Namespace(batch=32, epoch=100, lr=0.1)\n", epochs: 100, none: true},
@@ -70,7 +70,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// A run is followed to its end in pieces of any size: the fraction only grows, and says what is done.
+// A run's output is fed in chunks of any size. The fraction never decreases and matches the
+// completed work.
 func TestProgressOfWholeRuns(t *testing.T) {
 	const epochs, steps = 5, 20
 	for name, line := range map[string]func(epoch, step int) string{
@@ -115,7 +116,7 @@ func TestProgressOfWholeRuns(t *testing.T) {
 	}
 }
 
-// Bars that begin anew in each epoch say nothing of the whole run when nobody tells how many there are.
+// Bars that restart in each epoch yield no overall progress if the number of epochs is unknown.
 func TestBarsWithoutEpochs(t *testing.T) {
 	var tr Tracker
 	for e := range 3 {

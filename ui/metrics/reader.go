@@ -7,42 +7,42 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// reader takes a file's bytes in order.
+// reader consumes a file's bytes in order.
 type reader interface {
 	Feed(data []byte, sink Sink)
-	// Flush reads what stands behind the last line's end; the file is complete.
+	// Flush parses any data after the last newline. The file must be complete.
 	Flush(sink Sink)
-	// Told says what the reader thinks of the file so far.
+	// Told returns the reader's findings about the file so far.
 	Told() told
 }
 
-// told is what a reader thinks of a file.
+// told holds a reader's findings about a file.
 type told struct {
 	Kind  kind
 	Rows  int
 	Notes []Note
-	// Dropped is how many values were left out because the file has too many series.
+	// Dropped is the number of values dropped because the file has too many series.
 	Dropped int
-	// Long is how many lines were left out because they are too long.
+	// Long is the number of lines dropped because they are too long.
 	Long int
 }
 
-// lineReader is what the readers of files made of lines have in common.
+// lineReader is the common part of the readers for line-based files.
 type lineReader struct {
 	text  textLines
 	notes notes
 	kind  kind
 	rows  int
 	keys  keySet
-	line  func(line []byte, sink Sink) // reads one
+	line  func(line []byte, sink Sink) // parses one line
 }
 
-// Feed takes the next bytes of the file.
+// Feed consumes the next bytes of the file.
 func (r *lineReader) Feed(data []byte, sink Sink) {
 	r.text.feed(data, func(line []byte) { r.line(line, sink) })
 }
 
-// Flush reads what stands behind the last line's end; the file is complete.
+// Flush parses any data after the last newline. The file must be complete.
 func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(line, sink) }) }
 
 // Told implements reader.
@@ -50,46 +50,48 @@ func (r *lineReader) Told() told {
 	return told{Kind: r.kind, Rows: r.rows, Notes: r.notes.list, Dropped: r.keys.dropped, Long: r.text.lines.dropped}
 }
 
-// kind is what a file with numbers is.
+// kind classifies a file that contains numbers.
 type kind int
 
 const (
-	// curves have a step, or only columns that are known as results of a training.
+	// curves is a file with a step column, or with only known training metrics as columns.
 	curves kind = iota
-	// maybe is a table without a step: a curve if it grows row by row, a file if it was written at once.
+	// maybe is a table without a step. It is a curve if it grows row by row, and a plain file if it
+	// was written in one go.
 	maybe
 	// things is a table about images, samples or files.
 	things
 )
 
-// Note tells people why something in a file is not what they may expect.
+// Note explains to the user why part of a file was not read as expected.
 type Note struct {
 	Line int             `json:"line"`
 	Text message.Message `json:"text"` // with the arguments file and line
 }
 
-// maxNotes is how many notes one file may have: the first ones say enough.
+// maxNotes is the maximum number of notes per file. The first few are enough.
 const maxNotes = 3
 
-// notes are those of one file.
+// notes collects the notes of one file.
 type notes struct {
 	file string
 	list []Note
 }
 
-// has says whether a kind of note needs no second one, which is cheaper than to make it: a column may have a million dates.
+// has reports whether another note with this code would be dropped. Checking is cheaper than
+// building the note, and a column may have a million dates.
 func (n *notes) has(code string) bool {
 	return len(n.list) >= maxNotes || slices.ContainsFunc(n.list, func(x Note) bool { return x.Text.Code() == code })
 }
 
-// add notes something that is wrong in a line, once for each kind.
+// add records a problem in a line, once per message code.
 func (n *notes) add(line int, text message.Message) {
 	if !n.has(text.Code()) {
 		n.list = append(n.list, Note{line, text})
 	}
 }
 
-// kindOf judges a table without a step by the names of its columns with numbers.
+// kindOf classifies a table without a step by the names of its numeric columns.
 func kindOf(names []string) kind {
 	for _, name := range names {
 		if identifies(name) {
@@ -104,7 +106,7 @@ func kindOf(names []string) kind {
 	return curves
 }
 
-// identifies says whether a column names what a row is about, such as an image.
+// identifies reports whether a column identifies the subject of a row, such as an image.
 func identifies(name string) bool {
 	name = plainName(name)
 	return slices.Contains([]string{"id", "index", "idx", "image", "img", "file", "filename", "path", "sample", "uid", "uuid", "name"}, name) ||

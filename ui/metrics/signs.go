@@ -7,21 +7,21 @@ import (
 	"sync"
 )
 
-// sign is what a line says of a run's progress.
+// sign is the progress information in one line of output.
 type sign struct {
-	epoch  int // as it is written; -1 for none
-	epochs int // 0 if the line does not say
-	// fromZero says that programs which write this form count from 0.
+	epoch  int // as printed; -1 for none
+	epochs int // 0 if not specified
+	// fromZero is set if programs that print this format count from 0.
 	fromZero bool
-	exact    bool // it names a part of an epoch
+	exact    bool // the epoch is fractional
 	bar      counted
-	whole    bool // the bar is of the whole run
+	whole    bool // the bar covers the entire run
 }
 
-// counted is a bar: so many of so many.
+// counted is the state of a progress bar: done out of all.
 type counted struct {
 	done, all float64
-	epochs    bool // are counted
+	epochs    bool // the bar counts epochs
 }
 
 func (c counted) part() float64 {
@@ -31,51 +31,53 @@ func (c counted) part() float64 {
 	return min(1, c.done/c.all)
 }
 
-// The forms in which programs say how far they are.
+// Patterns in which programs print their progress.
 var (
 	// Epoch [3/10], Starting epoch 3/10..., Epoch: 3/10, Epoch 3 of 10
 	epochOf = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\bepochs?|에폭|에포크)\s*:?\s*\[?\s*(\d{1,9})\s*(?:/|of)\s*(\d{1,9})\b`)
 	})
-	// Epoch: [3][  50/5005] of PyTorch's examples; Epoch(train)  [3][ 50/126] of mmengine
+	// Epoch: [3][ 50/5005] from PyTorch's examples; Epoch(train) [3][ 50/126] from mmengine
 	epochBracket = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\bepoch(\(\w+\))?\s*:?\s*\[\s*(\d{1,9})\s*\]`) })
-	// Epoch 3, Epoch 3 Training:, epoch=3; what follows tells percents and parts of epochs from it
+	// Epoch 3, Epoch 3 Training:, epoch=3; the suffix distinguishes percentages and fractional
+	// epochs
 	epochAlone = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\bepoch|에폭|에포크)['"]?\s*[:=#]?\s*(\d{1,9})(%|\.\d+|:\s*\d{1,3}%|\b)`)
 	})
-	// 3/10      2.63G      1.234 of Ultralytics
+	// 3/10 2.63G 1.234 from Ultralytics
 	epochFirst = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\d{1,6})/(\d{1,6})\s+[\d.]+[GMK]B?\s`) })
-	// Epoch:  30%|███       | 3/10 [, epochs: 30%
+	// Epoch: 30%|███ | 3/10 [, epochs: 30%
 	overEpochs = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)(?:epochs?|에폭|에포크)[^\d%|]*\d{1,3}%`) })
-	// Iter(train) [  50/90000]
+	// Iter(train) [ 50/90000]
 	overSteps = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\biter(?:\(train\))?\s*\[\s*(\d{1,12})\s*/\s*(\d{1,12})\s*\]`)
 	})
 
-	// 20%|██        | 1/5 [ of tqdm; 40% ━━━╸── 50/126 of Ultralytics and rich
+	// 20%|██ | 1/5 [ from tqdm; 40% ━━━╸── 50/126 from Ultralytics and rich
 	bar = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`\d{1,3}%?\s*(?:\|[^|]*\||[━╸╺─]+)\s*(\d{1,12})/(\d{1,12})\b`)
 	})
-	// 50/126 [====>....] and 50/126 ━━━━ of Keras
+	// 50/126 [====>....] and 50/126 ━━━━ from Keras
 	barAfter = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[[=>.]|[━╸╺─])`)
 	})
-	// Step [100/600], batch 3/20, [640/60000 (1%)], the second bracket of [3][  50/5005]
+	// Step [100/600], batch 3/20, [640/60000 (1%)], the second bracket of [3][ 50/5005]
 	inEpoch = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\b(?:step|batch|iter|iteration)s?\s*:?\s*\[?|\[)\s*(\d{1,12})\s*/\s*(\d{1,12})\b`)
 	})
 
 	escapes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]|\x08") })
-	// Bars of downloads and of preparing data: their units, their names, and rates that no training has.
+	// Download and data preparation bars, recognized by their units, their labels, or rates too
+	// high for training.
 	preparing = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\d[kMG]?i?B/s|examples/s|files/s|\d{6,}(?:\.\d+)?it/s|\b(?:download|extract|tokeniz|map|filter|load|scan|cach|generat|valid|eval|test|predict|infer|sanity)`)
 	})
 )
 
-// maxSign is how much of a line is looked at, in bytes.
+// maxSign is the number of bytes examined per line.
 const maxSign = 1000
 
-// readSign reads a line of output; ok is false if it says nothing of the progress.
+// readSign parses a line of output. ok is false if the line has no progress information.
 func readSign(line []byte) (s sign, ok bool) {
 	line = line[:min(len(line), maxSign)]
 	if !bytes.ContainsAny(line, "/%") && !containsEpoch(line) {
@@ -101,7 +103,7 @@ func readSign(line []byte) (s sign, ok bool) {
 		s.epoch, s.fromZero = number(m[2]), len(m[1]) == 0
 	} else if m := epochAlone().FindSubmatch(line); m != nil && string(m[2]) != "%" {
 		s.epoch, s.fromZero = number(m[1]), bytes.HasPrefix(m[2], []byte(":"))
-		if len(m[2]) > 0 && m[2][0] == '.' { // so many epochs are done
+		if len(m[2]) > 0 && m[2][0] == '.' { // the number of completed epochs
 			part, _ := strconv.ParseFloat(string(m[2]), 64)
 			if part == 0 && s.epoch > 0 {
 				part = 1
@@ -122,7 +124,7 @@ func readSign(line []byte) (s sign, ok bool) {
 		s.bar, _ = pair(inEpoch(), behind)
 	}
 	if s.epoch >= 0 {
-		if bytes.Contains(line, []byte("(val)")) { // after the training of this epoch
+		if bytes.Contains(line, []byte("(val)")) { // this epoch's training is finished
 			s.bar = counted{done: 1, all: 1}
 		}
 		return s, true
@@ -142,7 +144,7 @@ func number(text []byte) int {
 	return n
 }
 
-// pair reads a form of two numbers, of which the first is not the greater one.
+// pair parses a pattern with two numbers. The first must not exceed the second.
 func pair(re *regexp.Regexp, line []byte) (counted, bool) {
 	m := re.FindSubmatch(line)
 	if m == nil {

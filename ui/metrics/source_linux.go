@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// openPlain opens no link and waits for no pipe.
+// openPlain holds the open flags that avoid following symlinks and blocking on pipes.
 const openPlain = syscall.O_NONBLOCK | syscall.O_NOFOLLOW
 
 func inode(info os.FileInfo) uint64 {

@@ -4,7 +4,8 @@ package metrics
 
 import "os"
 
-// Metrics are read where runs write them, on Linux. Elsewhere the command line has this package for its types.
+// Metrics are only read on Linux, where runs write them. On other systems the CLI imports this
+// package for its types.
 
 const openPlain = 0
 

@@ -12,25 +12,26 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// tableReader reads a table with a header: one row a step, an empty cell where nothing was measured. The columns that count are
-// found by name; every other one with numbers is a series.
+// tableReader reads a table with a header. Each row is a step, and an empty cell means no
+// measurement. Step columns are recognized by name; every other numeric column is a series.
 type tableReader struct {
 	lineReader
-	// strict is for files that are mostly text for people: they are a table only if the header has a step.
+	// strict is set for files that usually contain free text. They count as a table only if the
+	// header has a step column.
 	strict bool
 
-	held  []heldLine // lines before the header is known
-	known bool       // the header is
-	sep   byte       // between cells; ' ' for any number of blanks
-	comma bool       // the decimal sign may be a comma
+	held  []heldLine // lines buffered until the header is known
+	known bool       // the header is known
+	sep   byte       // cell separator; ' ' for any run of whitespace
+	comma bool       // the decimal separator may be a comma
 
-	names []string // of the columns; "" for those that are no series
-	step  int      // column of the step, -1: the row's number counts
-	wall  int      // column of the time, -1: none
-	last  float64  // step
-	gaps  []gap    // of the columns
-	begun int      // the newest row in which a column began
-	about bool     // a column names what a row is about
+	names []string // column names; "" if not a series
+	step  int      // step column; -1 to use the row number
+	wall  int      // time column; -1 for none
+	last  float64  // the previous step
+	gaps  []gap    // by column
+	begun int      // the latest row in which a column started
+	about bool     // a column identifies the subject of a row
 	cells [][]byte
 }
 
@@ -41,7 +42,7 @@ type heldLine struct {
 	comment bool
 }
 
-// names is how many cells of the line have a word.
+// names returns the number of cells in the line that contain a letter.
 func (h *heldLine) names(sep byte) (n int) {
 	for _, c := range splitRow(nil, legible(h.text), sep) {
 		if bytes.ContainsFunc(c, unicode.IsLetter) {
@@ -51,10 +52,10 @@ func (h *heldLine) names(sep byte) (n int) {
 	return n
 }
 
-// separators are what may stand between cells; blanks come last, since names may have them.
+// separators lists the possible cell separators. Space comes last, since names may contain it.
 const separators = ",;\t| "
 
-// maxHeld is how many lines may stand above a table.
+// maxHeld is the maximum number of lines that may precede a table.
 const maxHeld = 30
 
 func newTableReader(file string, strict bool) *tableReader {
@@ -65,7 +66,7 @@ func newTableReader(file string, strict bool) *tableReader {
 
 func (r *tableReader) read(line []byte, sink Sink) {
 	if r.kind == things || len(bytes.Trim(line, " \t,;|")) == 0 || bytes.IndexByte(line, 0) >= 0 {
-		return // a spreadsheet keeps the separators of an empty row
+		return // spreadsheets write separators for empty rows
 	}
 	if !r.known && !r.begin(line) {
 		return
@@ -77,7 +78,7 @@ func (r *tableReader) read(line []byte, sink Sink) {
 	r.row(sink)
 }
 
-// row reads the cells of a row.
+// row parses the cells of a row.
 func (r *tableReader) row(sink Sink) {
 	p := Point{Step: float64(r.rows + 1), Wall: noTime()}
 	if r.step >= 0 && r.step < len(r.cells) {
@@ -87,7 +88,7 @@ func (r *tableReader) row(sink Sink) {
 			return
 		}
 		if r.kind == curves && r.rows > 0 && step == r.last && r.about {
-			r.kind = things // many images of one epoch
+			r.kind = things // many images in one epoch
 			return
 		}
 		p.Step, r.last = step, step
@@ -95,7 +96,7 @@ func (r *tableReader) row(sink Sink) {
 	r.rows++
 	if r.wall >= 0 && r.wall < len(r.cells) && len(bytes.TrimSpace(r.cells[r.wall])) > 0 {
 		if p.Wall = wallTime(r.cells[r.wall]); math.IsNaN(p.Wall) {
-			r.wall = -1 // it says how long something took, and is a series like others
+			r.wall = -1 // a duration, so treat it as a regular series
 		} else {
 			r.names[r.wall] = ""
 		}
@@ -130,7 +131,7 @@ func (r *tableReader) give(name string, p Point, sink Sink) {
 	}
 }
 
-// noStep deals with a row that does not say where it belongs: the header of a program that was started again, or a damaged line.
+// noStep handles a row without a valid step: the header of a restarted program, or a corrupt line.
 func (r *tableReader) noStep() {
 	for _, c := range r.cells {
 		if _, is := value(c, r.comma); is {
@@ -145,7 +146,8 @@ func (r *tableReader) noStep() {
 	}
 }
 
-// begin takes lines until the first row with numbers, and says whether this is one: what stands above it is the header.
+// begin buffers lines until the first numeric row and reports whether line is that row. The header
+// is among the preceding lines.
 func (r *tableReader) begin(line []byte) bool {
 	comment := bytes.HasPrefix(line, []byte("#")) || bytes.HasPrefix(line, []byte("%")) || bytes.HasPrefix(line, []byte("//"))
 	if comment {
@@ -177,7 +179,7 @@ func (r *tableReader) begin(line []byte) bool {
 	names := namesOf(splitRow(nil, legible(header.text), sep))
 	cells := splitRow(nil, line, sep)
 	r.held = nil
-	if len(names) == 1 && len(cells) == 2 && sep == ',' { // the only column, with decimal commas
+	if len(names) == 1 && len(cells) == 2 && sep == ',' { // a single column with decimal commas
 		r.sep, r.comma = ';', true
 	} else if sep == ',' && len(bytes.Join(cells[min(len(names), len(cells)):], nil)) > 0 {
 		r.kind = things
@@ -189,7 +191,7 @@ func (r *tableReader) begin(line []byte) bool {
 		r.kind = kindOf(r.names)
 		for i, c := range splitRow(nil, line, r.sep) {
 			if _, is := value(c, r.comma); !is && len(bytes.TrimSpace(c)) > 0 && i < len(names) && names[i] != "" && r.kind == curves {
-				r.kind = maybe // a row is about something that has a name
+				r.kind = maybe // each row describes a named item
 			}
 		}
 		if r.strict {
@@ -199,7 +201,8 @@ func (r *tableReader) begin(line []byte) bool {
 	return r.kind != things
 }
 
-// headerOf finds the header above a first row of numbers, with what separates the cells of both; nil if this is no such row.
+// headerOf returns the header above a first numeric row, and the separator of both. It returns nil
+// if line is not such a row.
 func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep byte) {
 	if comment || len(r.held) == 0 {
 		return nil, ','
@@ -217,11 +220,11 @@ func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep
 			continue
 		}
 		var best *heldLine
-		most := 0 // names: a spreadsheet fills up the row of a title, and units may be signs
+		most := 0 // names; title rows are padded, and units may be symbols
 		for _, comments := range []bool{false, true} {
 			for i := range r.held {
 				h := &r.held[i]
-				if comments { // the last one, which stands next to the numbers
+				if comments { // the last one, closest to the numbers
 					h = &r.held[len(r.held)-1-i]
 				}
 				if h.comment != comments || h.cells[s] != len(cells) {
@@ -236,7 +239,7 @@ func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep
 			return best, sep
 		}
 	}
-	// Rows may be shorter than the header, or longer.
+	// Rows may be shorter or longer than the header.
 	h := &r.held[len(r.held)-1]
 	best := byte(',')
 	for _, sep := range []byte{';', '\t'} {
@@ -252,7 +255,7 @@ func (r *tableReader) headerOf(line []byte, comment bool) (header *heldLine, sep
 	return nil, ','
 }
 
-// numbersOnly says whether a line has nothing but numbers, so that it is no header.
+// numbersOnly reports whether a line contains only numbers and so cannot be a header.
 func numbersOnly(line []byte) bool {
 	words := bytes.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(",;\t| \"", r) })
 	return !slices.ContainsFunc(words, func(w []byte) bool {
@@ -277,7 +280,7 @@ func namesOf(cells [][]byte) []string {
 	return names
 }
 
-// head takes the names of the columns.
+// head sets the column names.
 func (r *tableReader) head(names []string) {
 	r.names, r.gaps, r.begun = names, make([]gap, len(names)), 0
 	r.step, r.wall = findColumn(names, countNames()), findColumn(names, wallNames())
@@ -306,7 +309,7 @@ func findColumn(names, wanted []string) int {
 	return -1
 }
 
-// clipped shortens what a note quotes.
+// clipped truncates text for quoting in a note.
 func clipped(text string) string {
 	const most = 40
 	text = strings.ToValidUTF8(strings.TrimSpace(text), "\ufffd")

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// brief lists every series with its points, and what people are told of the files.
+// brief lists every series with its points, and the notes about the files.
 func (p *place) brief() string {
 	p.Helper()
 	var b strings.Builder
@@ -33,7 +33,7 @@ func (p *place) brief() string {
 	return b.String()
 }
 
-// Each tool writes in its own way; the curves are the same.
+// The file formats of different tools produce the same curves.
 func TestFilesOfTools(t *testing.T) {
 	scalars := func(first int, tag string, values ...float64) string {
 		var bodies [][]byte
@@ -125,7 +125,7 @@ func TestFilesOfTools(t *testing.T) {
 	}
 }
 
-// end reads the files of a run that is over.
+// end reads the files of a finished run.
 func (p *place) end() {
 	p.Helper()
 	if _, err := p.run.Update(p.Context(), p.now, true); err != nil {
@@ -133,7 +133,8 @@ func (p *place) end() {
 	}
 }
 
-// Text is saved in many ways. The curve is that of the clean file, or people are told what is wrong and where.
+// Text files come in many encodings and formats. Each yields the same curve as the clean file, or a
+// note with the problem and its location.
 func TestTextAsPeopleSaveIt(t *testing.T) {
 	const clean = "acc: 100=0.5 200=0.75\nloss: 100=2.5 200=1.25\n"
 	wide := func(text string, high, low int) string {
@@ -196,7 +197,7 @@ func TestTextAsPeopleSaveIt(t *testing.T) {
 	}
 }
 
-// A training that has diverged says so, in each spelling of NaN, and has no good past.
+// A diverged run is detected for every spelling of NaN, and its earlier good values do not count.
 func TestDiverged(t *testing.T) {
 	for file, text := range map[string]string{
 		"a.csv": "step,loss\n1,0.5\n2,nan\n3,nan\n", "b.csv": "step,loss\n1,0.5\n2,NaN\n3,-nan(ind)\n", "c.csv": "step,loss\n1,0.5\n2,tensor(nan)\n3,inf\n",
@@ -212,7 +213,8 @@ func TestDiverged(t *testing.T) {
 			t.Errorf("%s: %+v", file, s)
 		}
 	}
-	// One bad step that the training got over is a gap. A value that is missing in some rows is not NaN.
+	// A single bad step from which training recovered is a gap. A value that is missing in some
+	// rows is not NaN.
 	p := newPlace(t)
 	p.write("a.csv", "step,loss\n1,0.5\n2,nan\n3,0.25\n")
 	p.write("b.jsonl", "{\"step\":1,\"acc\":0.5}\n{\"step\":2,\"acc\":null}\n{\"step\":3,\"acc\":0.25}\n{\"step\":4,\"acc\":null}\n")
@@ -222,7 +224,8 @@ func TestDiverged(t *testing.T) {
 	}
 }
 
-// A table about images is a file; one without a step is a curve if it says results, or if it grows row by row.
+// A table about images is a plain file. A table without a step is a curve if it has training
+// metrics or grows row by row.
 func TestTablesThatAreFiles(t *testing.T) {
 	for text, want := range map[string]bool{
 		"image_id,class,cross_entropy_loss,correct\n0,1,0.5,1\n1,2,0.25,0\n": false,

@@ -11,19 +11,20 @@ import (
 	wide "golang.org/x/text/width"
 )
 
-// value reads one number as programs write it: nan and inf in their spellings, True, tensor(0.9), 0,9. comma says that a comma can only
-// be the decimal sign; else 1,234 may be either, and is none.
+// value parses a number as programs write it: any spelling of nan and inf, True, tensor(0.9), 0,9.
+// If comma is set, a comma is always the decimal separator. Otherwise 1,234 is ambiguous and is
+// rejected.
 func value(cell []byte, comma bool) (float64, bool) {
 	text := bytes.TrimSpace(cell)
 	if len(text) == 0 {
 		return 0, false
 	}
-	if c := text[0]; c >= '0' && c <= '9' || c == '-' || c == '.' { // nearly all
+	if c := text[0]; c >= '0' && c <= '9' || c == '-' || c == '.' { // the common case
 		if v, ok := plainNumber(text); ok {
 			return v, true
 		}
 	}
-	if bytes.ContainsAny(text, "\u2212０１２３４５６７８９") { // a typographic minus, digits of an East Asian keyboard
+	if bytes.ContainsAny(text, "\u2212０１２３４５６７８９") { // a typographic minus or full-width digits
 		text = bytes.ReplaceAll(wide.Narrow.Bytes(text), []byte("\u2212"), []byte("-"))
 	}
 	text = bytes.Trim(text, " \u00a0\"'")
@@ -43,7 +44,7 @@ func value(cell []byte, comma bool) (float64, bool) {
 	return plainNumber(text)
 }
 
-// wordNumber knows the words that programs write for numbers.
+// wordNumber parses the words that programs write in place of numbers.
 func wordNumber(text []byte) (float64, bool) {
 	switch strings.ToLower(string(text)) {
 	case "true":
@@ -60,7 +61,7 @@ func wordNumber(text []byte) (float64, bool) {
 	return 0, false
 }
 
-// unwrapped takes the number out of tensor(0.9, device='cuda:0'), np.float64(0.9) and [0.9].
+// unwrapped extracts the number from tensor(0.9, device='cuda:0'), np.float64(0.9) and [0.9].
 func unwrapped(text []byte) []byte {
 	if open := bytes.IndexByte(text, '('); open > 0 && text[len(text)-1] == ')' && !bytes.ContainsAny(text[:open], "0123456789 ") ||
 		open > 0 && bytes.HasPrefix(text, []byte("np.float")) && text[len(text)-1] == ')' {
@@ -91,7 +92,7 @@ func plainNumber(text []byte) (float64, bool) {
 	return v, true
 }
 
-// pointed writes 1.234,5 and 1,234.5 as 1234.5: the last sign is the decimal one.
+// pointed converts 1.234,5 and 1,234.5 to 1234.5. The last separator is the decimal one.
 func pointed(text []byte) []byte {
 	comma, point := bytes.LastIndexByte(text, ','), bytes.LastIndexByte(text, '.')
 	thousands := []byte(".")
@@ -101,10 +102,11 @@ func pointed(text []byte) []byte {
 	return bytes.ReplaceAll(bytes.ReplaceAll(text, thousands, nil), []byte(","), []byte("."))
 }
 
-// floatNoise is the length from which on a number may be one of 32 bits that was written with the digits of 64.
+// floatNoise is the minimum length of a number that may be a float32 printed with float64
+// precision.
 const floatNoise = 16
 
-// tidy gives 0.1 for 0.10000000149011612, which a number of 32 bits becomes in Python.
+// tidy returns 0.1 for 0.10000000149011612, which is how Python prints that float32.
 func tidy(v float64) float64 {
 	if float64(float32(v)) != v || v == math.Trunc(v) {
 		return v
@@ -116,7 +118,7 @@ func tidy(v float64) float64 {
 	return short
 }
 
-// stepOf reads a cell that counts: also 3/10, Epoch 3 and [3/10].
+// stepOf parses a step cell, including forms such as 3/10, Epoch 3 and [3/10].
 func stepOf(cell []byte, comma bool) (float64, bool) {
 	if v, ok := value(cell, comma); ok {
 		return v, !math.IsNaN(v) && !math.IsInf(v, 0)
@@ -132,20 +134,20 @@ func stepOf(cell []byte, comma bool) (float64, bool) {
 	}
 	rest := bytes.TrimSpace(cell[to:])
 	if i := slices.IndexFunc(rest, digit); i >= 0 && !bytes.HasPrefix(rest, []byte("/")) && !bytes.HasPrefix(rest, []byte("of ")) {
-		return 0, false // 3 things of 5 kinds
+		return 0, false // as in "3 things of 5 kinds"
 	}
 	v, err := strconv.ParseFloat(string(cell[from:to]), 64)
 	return v, err == nil
 }
 
-// firstDate is the least number of seconds since 1970 that is taken for a time of day. Below, a column called "time" says how long
-// something took.
+// firstDate is the smallest value treated as a Unix time in seconds. With smaller values, a column
+// named "time" holds durations.
 const firstDate = 1e9
 
-// dateOf takes seconds since 1970, or milliseconds since then.
+// dateOf converts a Unix time in seconds or milliseconds to seconds.
 func dateOf(v float64) float64 {
 	switch {
-	case v > 1e11: // seconds would be the year 5138
+	case v > 1e11: // as seconds, this would be after the year 5138
 		return v / 1000
 	case v < firstDate:
 		return noTime()
@@ -153,7 +155,7 @@ func dateOf(v float64) float64 {
 	return v
 }
 
-// wallTime reads seconds since 1970, milliseconds since then, or a time in words.
+// wallTime parses a Unix time in seconds or milliseconds, or a formatted time.
 func wallTime(cell []byte) float64 {
 	if v, ok := value(cell, false); ok {
 		return dateOf(v)
@@ -167,12 +169,13 @@ func wallTime(cell []byte) float64 {
 	return noTime()
 }
 
-// countNames are columns that count the rows, in the order in which they are believed; in small letters, with _ for a space.
+// countNames returns the names of step columns in order of preference, in lowercase with _ for
+// spaces.
 func countNames() []string {
 	return []string{"_step", "step", "global_step", "trainer/global_step", "steps", "iteration", "iter", "epoch", "스텝", "에폭", "에포크"}
 }
 
-// wallNames are columns that tell the time.
+// wallNames returns the names of timestamp columns.
 func wallNames() []string {
 	return []string{"wall_time", "_timestamp", "timestamp", "time", "datetime", "date", "ts"}
 }
@@ -181,7 +184,8 @@ func plainName(name string) string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), " ", "_"))
 }
 
-// isCount says whether a column only counts what another one counts already. Epochs are kept: charts can be drawn over them.
+// isCount reports whether a column only duplicates the step column. Epochs are retained, because
+// charts can use them as the x-axis.
 func isCount(name string) bool {
 	return slices.Contains([]string{"step", "_step", "global_step", "trainer/global_step", "iteration", "iter"}, name)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Checkpoints gives what the state remembers, newest first.
+// Checkpoints returns an experiment's checkpoints that are recorded in the state, newest first.
 func (s *Presenter) Checkpoints(experiment uint64) []api.Checkpoint {
 	shown := []api.Checkpoint{}
 	for _, k := range s.View.Checkpoints(experiment) {
@@ -32,7 +32,8 @@ func (s *Presenter) resumed(r *fsm.Resumed) *api.CheckpointRef {
 	return ref
 }
 
-// Unheard says what is known of an attempt, one of whose machines is silent; nothing when all are heard.
+// Unheard describes an attempt that has an unreachable machine. It returns zero if all its machines
+// are reachable.
 func Unheard(a *fsm.Attempt, silent map[string]string) message.Message {
 	for _, p := range a.Parts() {
 		name := silent[p.Node]
@@ -47,7 +48,8 @@ func Unheard(a *fsm.Attempt, silent map[string]string) message.Message {
 	return message.Message{}
 }
 
-// FrozenMessage says since when and why; it goes on by itself.
+// FrozenMessage explains since when and why an attempt is frozen. The attempt resumes
+// automatically.
 func FrozenMessage(f api.Frozen, zone *time.Location) message.Message {
 	format := "15:04"
 	if time.Since(f.Since) > 20*time.Hour {
@@ -60,7 +62,8 @@ func FrozenMessage(f api.Frozen, zone *time.Location) message.Message {
 	return message.New("api.frozen_since", "since", at, "lease", lease)
 }
 
-// Standing says of a running attempt that it stands still, or that nobody hears whether it does.
+// Standing describes a running attempt that is frozen, or whose state is unknown because its
+// machine is unreachable.
 func Standing(attempt, why message.Message, frozen bool) message.Message {
 	if frozen {
 		return message.New("api.attempt_frozen", "attempt", attempt, "reason", why)
@@ -68,7 +71,7 @@ func Standing(attempt, why message.Message, frozen bool) message.Message {
 	return message.All([]message.Message{attempt, why})
 }
 
-// nodesOf names the machines of an attempt, in the order of ranks.
+// nodesOf returns the names of an attempt's machines, in rank order.
 func (s *Presenter) nodesOf(a *fsm.Attempt) []string {
 	var names []string
 	for _, p := range a.Parts() {
@@ -77,7 +80,7 @@ func (s *Presenter) nodesOf(a *fsm.Attempt) []string {
 	return names
 }
 
-// gpusOf gives the cards of all machines of an attempt.
+// gpusOf returns the GPUs of an attempt on all its machines.
 func gpusOf(a *fsm.Attempt) []string {
 	gpus := []string{}
 	for _, p := range a.Parts() {
@@ -86,7 +89,8 @@ func gpusOf(a *fsm.Attempt) []string {
 	return gpus
 }
 
-// place says where an attempt ran, or for one that failed, where it did.
+// place returns the machines on which an attempt ran or, if it failed, the machine on which it
+// failed.
 func (s *Presenter) place(a *fsm.Attempt) []string {
 	if a.Open() || a.Class == fsm.ClassCompleted || a.Class == fsm.ClassCancelled {
 		return s.nodesOf(a)
@@ -95,7 +99,7 @@ func (s *Presenter) place(a *fsm.Attempt) []string {
 	return []string{cmp.Or(s.NodeName(node), node)}
 }
 
-// parts shows what each machine does of a gang; empty for an attempt on one machine.
+// parts returns each machine's part of a gang. It is empty for a single-machine attempt.
 func (s *Presenter) parts(a *fsm.Attempt) []api.Part {
 	parts := []api.Part{}
 	for rank := range a.Gang {
@@ -108,7 +112,7 @@ func (s *Presenter) parts(a *fsm.Attempt) []api.Part {
 	return parts
 }
 
-// gangMessage says what several machines are asked for, each with what one would be.
+// gangMessage describes a multi-machine request: the number of machines and the devices on each.
 func gangMessage(d fsm.Device) message.Message {
 	each := message.New("api.device_gpus", "gpus", max(1, d.Count))
 	if d.Kind == fsm.DeviceCPU {
@@ -128,7 +132,8 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	return x
 }
 
-// Ends gives what has ended of an experiment after a log index, in that order. Before state version 6 nobody knows.
+// Ends returns an experiment's end events after a log index, in log order. They are not recorded
+// before state version 6.
 func (s *Presenter) Ends(e *fsm.Experiment, after uint64) []api.EndedEvent {
 	var ends []api.EndedEvent
 	told := after
@@ -154,7 +159,7 @@ func (s *Presenter) Ends(e *fsm.Experiment, after uint64) []api.EndedEvent {
 	return ends
 }
 
-// Outcome says how an attempt ended, or that it has not.
+// Outcome describes how an attempt ended, or that it has not ended.
 func (s *Presenter) Outcome(a *fsm.Attempt) message.Message {
 	nodes := s.place(a)
 	switch a.State {
@@ -179,12 +184,12 @@ func (s *Presenter) Outcome(a *fsm.Attempt) message.Message {
 	return m
 }
 
-// Because says how something ended, and why.
+// Because combines an outcome with its reason.
 func Because(outcome, reason message.Message) message.Message {
 	return message.New("api.ended_because", "outcome", outcome, "reason", reason)
 }
 
-// ending says in plain words what each class means.
+// ending describes an attempt's end class in plain language.
 func ending(a *fsm.Attempt, nodes []string) message.Message {
 	code := map[fsm.Class]string{
 		fsm.ClassUserError: "api.failed", fsm.ClassHostOOM: "api.host_out_of_memory", fsm.ClassGPUOOM: "api.gpu_out_of_memory",

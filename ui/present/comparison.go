@@ -16,22 +16,22 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// DiffRow is a row of a comparison whose key is a name.
+// DiffRow returns a comparison row whose key is a literal name.
 func DiffRow(key, a, b string) api.DiffValue { return api.DiffValue{Key: key, A: a, B: b} }
 
-// diffOf is a row whose key, and often its values, are words of ours.
+// diffOf returns a comparison row whose key, and often its values, are catalog messages.
 func diffOf(key, a, b message.Message) api.DiffValue {
 	var v api.DiffValue
 	v.Key, v.A, v.B = v.Codes.Say("key", key), v.Codes.Say("a", a), v.Codes.Say("b", b)
 	return v
 }
 
-// Differing keeps the rows whose two sides are not the same.
+// Differing returns the rows whose two sides differ.
 func Differing(rows ...api.DiffValue) []api.DiffValue {
 	return api.NonNil(slices.DeleteFunc(rows, func(v api.DiffValue) bool { return v.A == v.B }))
 }
 
-// ConfigDiff says in what two experiments were asked for differently.
+// ConfigDiff returns the differences between the submissions of two experiments.
 func (s *Presenter) ConfigDiff(a, b *fsm.Experiment) ([]api.DiffValue, error) {
 	specA, specB := s.Spec(a), s.Spec(b)
 	flatA, err := spec.Flat(specA, a.Ordinal)
@@ -54,7 +54,7 @@ func (s *Presenter) ConfigDiff(a, b *fsm.Experiment) ([]api.DiffValue, error) {
 	return rows, nil
 }
 
-// valueOf gives a value as JSON; empty if there is none of that key.
+// valueOf returns the value of a key as JSON, or "" if the key is missing.
 func valueOf(values api.Params, key string) string {
 	for _, v := range values {
 		if v.Key == key {
@@ -72,14 +72,14 @@ func commandOf(s *fsm.Spec, ordinal int) string {
 	return strings.Join(argv, " ")
 }
 
-// MachineDiff says on which different machines and GPUs two experiments ran.
+// MachineDiff returns the differences between the machines and GPUs on which two experiments ran.
 func (s *Presenter) MachineDiff(a, b *fsm.Experiment) []api.DiffValue {
 	nodeA, cardsA := s.ranOn(a)
 	nodeB, cardsB := s.ranOn(b)
 	return Differing(diffOf(message.New("api.diff_node"), message.Plain(nodeA), message.Plain(nodeB)), diffOf(message.New("api.diff_gpus"), message.Plain(cardsA), message.Plain(cardsB)))
 }
 
-// ranOn gives the node and the GPUs of the newest attempt, by name.
+// ranOn returns the names of the node and the GPUs of the newest attempt.
 func (s *Presenter) ranOn(e *fsm.Experiment) (node, cards string) {
 	a := s.View.Attempt(e.Token)
 	if a == nil {
@@ -109,7 +109,7 @@ func (s *Presenter) cardName(node, uuid string) string {
 	return uuid
 }
 
-// ResultDiff says how two experiments ended differently.
+// ResultDiff returns the differences between the outcomes of two experiments.
 func (s *Presenter) ResultDiff(a, b *fsm.Experiment) []api.DiffValue {
 	one, two := s.Experiment(a), s.Experiment(b)
 	return Differing(
@@ -135,7 +135,7 @@ func tookText(e api.Experiment) string {
 	return e.EndedAt.Sub(*e.StartedAt).Round(time.Second).String()
 }
 
-// Settings gives what an experiment was submitted with, its command included.
+// Settings returns the settings that an experiment was submitted with, including its command.
 func Settings(sp *fsm.Spec, ordinal int) ([]fsm.Param, error) {
 	list, err := spec.Flat(sp, ordinal)
 	if err != nil {
@@ -155,7 +155,8 @@ func Settings(sp *fsm.Spec, ordinal int) ([]fsm.Param, error) {
 	return append(list, fsm.Param{Key: "command", Value: text}), nil
 }
 
-// Differences parts the keys of some experiments into those in which all are the same and the others.
+// Differences separates the keys that have the same value in all the experiments from those that
+// differ.
 func Differences(ids []uint64, flat [][]fsm.Param) api.Differences {
 	type key struct {
 		value json.RawMessage

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Configs are compared key by key: maps inside, and a number is not the text of it.
+// Configs are compared key by key, including nested maps. A number differs from the same number as
+// a string.
 func TestConfigsAreCompared(t *testing.T) {
 	v := searched(t)
 	p := New(v)

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// A cursor that was read is the one that was given out; everything else is refused.
+// A cursor that decodes is identical to one that encode produces. Everything else is rejected.
 func FuzzCursor(f *testing.F) {
 	f.Add(cursor{Sort: "-id", ID: 7}.encode())
 	f.Add(cursor{Sort: "name", Key: "\xff\"x", ID: 1 << 63}.encode())

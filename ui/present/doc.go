@@ -1,5 +1,6 @@
-// Package present turns the replicated state into the answers of the API: an experiment with its attempts as people read them, lists that
-// are searched and sorted, and comparisons. It reads nothing but one view of the state and the time, so that an answer is consistent in itself.
+// Package present converts the replicated state into API responses: experiments with their attempts
+// in user-readable form, searched and sorted lists, and comparisons. It reads only one view of the
+// state and the current time, so each response is internally consistent.
 //
 //	p := present.New(state.View())
 //	shown := p.Experiment(e)

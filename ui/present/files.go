@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// files says how much the files of an experiment take, and until when they are kept.
+// files fills in the size of an experiment's files and their expiry time.
 func (s *Presenter) files(e *fsm.Experiment, x *api.Experiment) {
 	x.DiskBytes = e.DiskBytes
 	if d := e.FilesDeleted; d != nil {
@@ -25,7 +25,8 @@ func (s *Presenter) files(e *fsm.Experiment, x *api.Experiment) {
 	x.FilesExpireAt, x.FilesKeptFor = api.TimeOrNull(at), why
 }
 
-// FilesDeleted says that the files of an experiment, or of one of its earlier attempts, were deleted.
+// FilesDeleted returns a message that the files of an experiment, or of one of its earlier
+// attempts, were deleted.
 func FilesDeleted(e *fsm.Experiment) message.Message {
 	switch d := e.FilesDeleted; {
 	case d == nil:
@@ -39,7 +40,7 @@ func FilesDeleted(e *fsm.Experiment) message.Message {
 
 const day = 24 * time.Hour
 
-// KeepWords gives a keep time as people write it: 90d.
+// KeepWords formats a keep time for users, such as 90d.
 func KeepWords(k fsm.Keep) string {
 	d := k.Time()
 	if d == 0 || d%day != 0 {
@@ -48,7 +49,7 @@ func KeepWords(k fsm.Keep) string {
 	return strconv.Itoa(int(d/day)) + "d"
 }
 
-// ParseKeep reads a keep time: 90d, 12w, 2y, forever, or default.
+// ParseKeep parses a keep time: 90d, 12w, 2y, forever, or default.
 func ParseKeep(text string) (fsm.Keep, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	switch text {
@@ -69,10 +70,10 @@ func ParseKeep(text string) (fsm.Keep, error) {
 	return fsm.Keep(time.Duration(d).String()), nil
 }
 
-// maxKeepDays is a hundred years; what is meant to stay longer is kept forever.
+// maxKeepDays is a hundred years. Use "forever" to retain files longer.
 const maxKeepDays = 36_500
 
-// SizeWords gives a number of bytes as people read it: 1.5 GiB.
+// SizeWords formats a number of bytes for users, such as 1.5 GiB.
 func SizeWords(n uint64) string {
 	if n < 1<<10 {
 		return strconv.FormatUint(n, 10) + " B"

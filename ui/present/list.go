@@ -18,13 +18,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Limits of a list.
+// Page size limits for a list.
 const (
 	DefaultLimit = 50
 	MaxLimit     = 10_000
 )
 
-// Query is a QueueQuery whose search was read.
+// Query is a QueueQuery with its search parsed.
 type Query struct {
 	api.QueueQuery
 	terms        []term
@@ -32,7 +32,8 @@ type Query struct {
 	since, until *time.Time
 }
 
-// ParseQuery reads what a list is asked for. "me" in a search is the caller, and -7d is seven days before now.
+// ParseQuery parses the query parameters of a list. "me" in a search means the caller, and -7d
+// means seven days before now.
 func ParseQuery(v url.Values, caller string, now time.Time) (Query, error) {
 	q := Query{clock: clock{now: now}, QueueQuery: api.QueueQuery{
 		Project: v.Get("project"), User: v.Get("user"), Node: v.Get("node"), Text: v.Get("text"),
@@ -87,7 +88,7 @@ func parseStatuses(words []string) ([]fsm.Status, error) {
 	return out, nil
 }
 
-// Queue gives one page of the experiments that a query selects.
+// Queue returns one page of the experiments that a query selects.
 func (s *Presenter) Queue(q Query) (api.Queue, error) {
 	after, err := decodeCursor(q.Cursor, q.Sort)
 	if err != nil {
@@ -103,14 +104,14 @@ func (s *Presenter) Queue(q Query) (api.Queue, error) {
 	return out, nil
 }
 
-// row is an experiment with the key it is sorted by. Keys are compared as bytes; the number decides between equal ones.
+// row is an experiment with its sort key. Keys are compared bytewise, and the ID breaks ties.
 type row struct {
 	e   *fsm.Experiment
 	key string
 }
 
-// find walks all experiments once: it gives those that match, and the counts of each status of what matches everything
-// but the status.
+// find scans all experiments once. It returns the matching ones, and the count per status of those
+// that match if the status filter is ignored.
 func (s *Presenter) find(q Query) ([]row, map[fsm.Status]int) {
 	counts := map[fsm.Status]int{}
 	for _, st := range fsm.Statuses() {
@@ -134,7 +135,8 @@ func (s *Presenter) find(q Query) ([]row, map[fsm.Status]int) {
 	return rows, counts
 }
 
-// Matches says whether a query selects an experiment, whatever its status; node is the ID of the machine it asks for.
+// Matches reports whether a query selects an experiment, ignoring the status. node is the ID of the
+// machine that the query filters by.
 func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
 	if q.Project != "" && e.Project != q.Project || q.User != "" && e.User != q.User || q.Sweep != 0 && e.Batch != q.Sweep || !q.during(e) {
 		return false
@@ -147,7 +149,7 @@ func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
 	return s.found(e, q.terms)
 }
 
-// page sorts, leaves out what the cursor has seen, and cuts at the limit.
+// page sorts the rows, drops those up to the cursor, and truncates the rest at the limit.
 func page(rows []row, q Query, after *cursor) ([]row, string) {
 	turn := 1
 	if strings.HasPrefix(q.Sort, "-") {
@@ -160,7 +162,7 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 		rows = slices.DeleteFunc(rows, func(b row) bool { return order(after.Key, after.ID, b) >= 0 })
 	}
 	if turn < 0 {
-		slices.Reverse(rows) // most keys grow with the number
+		slices.Reverse(rows) // most keys increase with the ID
 	}
 	rows = smallest(rows, q.Limit+1, func(a, b row) int { return order(a.key, a.e.ID, b) })
 	if len(rows) <= q.Limit {
@@ -171,7 +173,8 @@ func page(rows []row, q Query, after *cursor) ([]row, string) {
 	return rows, cursor{Sort: q.Sort, Key: last.key, ID: last.e.ID}.encode()
 }
 
-// smallest gives the first n rows in sorted order, and overwrites the others. For a page of a long list, most rows are compared only once.
+// smallest returns the first n rows in sorted order, overwriting rows. For a page of a long list,
+// most rows are compared only once.
 func smallest(rows []row, n int, order func(a, b row) int) []row {
 	kept, cut := rows[:0], false
 	for _, r := range rows {
@@ -187,7 +190,7 @@ func smallest(rows []row, n int, order func(a, b row) int) []row {
 	return kept[:min(n, len(kept))]
 }
 
-// cursor is where the next page begins: after the row with this key and number, in this order.
+// cursor marks the start of the next page: after the row with this key and ID, in this sort order.
 type cursor struct {
 	Sort string `json:"s"`
 	Key  string `json:"k,omitempty"`
@@ -199,12 +202,13 @@ const maxCursor = 2048
 func (c cursor) encode() string {
 	data, err := json.Marshal(c)
 	if err != nil {
-		return "" // a struct of texts and a number always encodes
+		return "" // encoding strings and a number cannot fail
 	}
 	return base64.RawURLEncoding.EncodeToString(data)
 }
 
-// decodeCursor reads a cursor that was given out for the same order. nil means the first page.
+// decodeCursor decodes a cursor that was issued for the same sort order. A nil result means the
+// first page.
 func decodeCursor(text, sort string) (*cursor, error) {
 	if text == "" {
 		return nil, nil
@@ -219,7 +223,7 @@ func decodeCursor(text, sort string) (*cursor, error) {
 	return c, nil
 }
 
-// BadCursor is the answer to a cursor that no list has given.
+// BadCursor returns the error for a cursor that no list has issued.
 func BadCursor() *api.Error {
 	return api.NewError(http.StatusBadRequest, message.New("api.cursor_unknown"), message.New("api.next_cursor"))
 }

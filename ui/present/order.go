@@ -14,12 +14,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// SortWords are the orders that a list can have.
+// SortWords returns the sort orders that a list supports.
 func SortWords() []string {
 	return []string{"id", "name", "project", "user", "status", "priority", "created", "started", "ended", "queue", "metrics.NAME", "min.NAME", "max.NAME", "params.KEY"}
 }
 
-// sortKey gives what an order compares before the number.
+// sortKey returns the key function of a sort order. Keys are compared before IDs.
 func (s *Presenter) sortKey(order string) (func(*fsm.Experiment) string, bool) {
 	word, turned := strings.CutPrefix(order, "-")
 	if of, name, is := strings.Cut(word, "."); is {
@@ -51,7 +51,8 @@ func (s *Presenter) sortKey(order string) (func(*fsm.Experiment) string, bool) {
 	return nil, false
 }
 
-// queueKey sorts what runs before what waits, in the order in which it starts, then what is held, and what has ended.
+// queueKey sorts running experiments first, then pending ones in start order, then held ones, and
+// finished ones last.
 func (s *Presenter) queueKey(e *fsm.Experiment) string {
 	switch e.Status {
 	case fsm.Running:
@@ -64,11 +65,12 @@ func (s *Presenter) queueKey(e *fsm.Experiment) string {
 	return "3"
 }
 
-// waitingKey begins the keys of the experiments that wait.
+// waitingKey is the key prefix of pending experiments.
 const waitingKey = "1"
 
-// follow moves a cursor in the queue along with its experiment, since positions change whenever one starts. If it has started itself, all
-// that wait stood behind it.
+// follow moves a queue cursor along with its experiment, since positions change whenever an
+// experiment starts. If the cursor's own experiment has started, all pending experiments were
+// behind it.
 func (s *Presenter) follow(c *cursor) {
 	if c == nil || strings.TrimPrefix(c.Sort, "-") != "queue" || !strings.HasPrefix(c.Key, waitingKey) {
 		return
@@ -78,13 +80,13 @@ func (s *Presenter) follow(c *cursor) {
 		c.Key = s.queueKey(e)
 	case e != nil && e.Attempts > 0:
 		c.Key = waitingKey
-	default: // held or cancelled: the next one has taken its position
+	default: // held or cancelled: the next one took its position
 		c.ID = 0
 	}
 }
 
-// Lines gives the numbers of the waiting experiments in the order in which they start, such as "7,1-3,9". Only those of one text can be
-// moved past each other.
+// Lines returns the IDs of the pending experiments in start order, as strings such as "7,1-3,9".
+// Only experiments in the same string can be moved past each other.
 func Lines(v fsm.View) []string {
 	lines := []string{}
 	var b strings.Builder
@@ -114,18 +116,20 @@ func timeKey(t time.Time) string {
 	return numberKey(t.UnixNano())
 }
 
-// numberKey is text that sorts as the number does, and survives JSON.
+// numberKey returns a JSON-safe string that sorts in the same order as the number.
 func numberKey(n int64) string {
 	return hexKey(uint64(n) ^ 1<<63)
 }
 
-// hexKey is 16 hexadecimal digits: every row of a list has such a key, and fmt takes five times as long.
+// hexKey formats n as 16 hexadecimal digits. Every row of a list needs such a key, and fmt takes
+// five times as long.
 func hexKey(n uint64) string {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 24), n)
 	return string(hex.AppendEncode(b[8:], b))
 }
 
-// valueKey orders by a metric or a swept value. What has none comes last, whichever way the order is turned.
+// valueKey orders by a metric or a swept value. Experiments without the value come last in both
+// directions.
 func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment) string {
 	last := "~"
 	if turned {
@@ -139,7 +143,7 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 			text := plainValue(raw)
 			n, err := strconv.ParseFloat(text, 64)
 			if err != nil {
-				return "t" + message.Clip(text, 256) // behind all numbers
+				return "t" + message.Clip(text, 256) // sorts after all numbers
 			}
 			v = n
 		}
@@ -150,7 +154,7 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 	}
 }
 
-// floatKey is text that sorts as the number does.
+// floatKey returns a string that sorts in the same order as the number.
 func floatKey(v float64) string {
 	bits := math.Float64bits(v)
 	if bits>>63 == 1 {

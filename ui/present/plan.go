@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Explanation asks the planner why an experiment waits or has waited. Its own answer comes along for callers that know more.
+// Explanation asks the planner why an experiment is or was pending. It also returns the planner's
+// raw result, for callers that add more information.
 func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation) {
 	w := sched.Why(in, id)
 	x := api.Explanation{ID: id, Status: w.Status, Blocking: w.Blocking, Line: w.Line, StartsBy: api.TimeOrNull(w.StartsBy)}
@@ -67,7 +68,7 @@ func kept(k sched.Kept) *api.Kept {
 	return &api.Kept{Experiment: k.Experiment, Reservation: k.Reservation, User: k.User, From: api.TimeOrNull(k.From), Until: api.TimeOrNull(k.Until)}
 }
 
-// AnyPending says whether an experiment waits, for which GPUs could be kept.
+// AnyPending reports whether there is a pending experiment, for which GPUs could be reserved.
 func AnyPending(v fsm.View) bool {
 	for range v.ByStatus(fsm.Pending) {
 		return true
@@ -75,7 +76,8 @@ func AnyPending(v fsm.View) bool {
 	return false
 }
 
-// MarkKept says of the machines' GPUs for whom they are kept. An idle one gets the state kept, so that scripts do not count it as free.
+// MarkKept records for whom each reserved GPU is reserved. An idle one gets the state "kept", so
+// that scripts do not count it as free.
 func MarkKept(devices []api.Device, byUUID map[string]sched.Kept) {
 	for i := range devices {
 		gpus := slices.Clone(devices[i].GPUs)
@@ -91,7 +93,7 @@ func MarkKept(devices []api.Device, byUUID map[string]sched.Kept) {
 	}
 }
 
-// Fits asks the planner what would become of a submission.
+// Fits asks the planner how a submission would be scheduled.
 func Fits(in sched.Input, user string, s *fsm.Spec, count int) api.Fits {
 	got := sched.Preview(in, user, s, count)
 	f := api.Fits{Now: got.Now, On: []api.FitOn{}, Backfilled: got.Backfilled}
@@ -102,7 +104,8 @@ func Fits(in sched.Input, user string, s *fsm.Spec, count int) api.Fits {
 	return f
 }
 
-// Spans asks the planner for the time line of each GPU, by UUID. Names are left out, since they depend on who reads them.
+// Spans returns the planner's timeline for each GPU, by UUID. Names are omitted, since they depend
+// on the reader.
 func Spans(in sched.Input) map[string][]api.Span {
 	lines := map[string][]api.Span{}
 	for uuid, spans := range sched.Timeline(in) {

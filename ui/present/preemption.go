@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// WarnPreemption tells whoever submits that the run may be stopped for others. Backfilled is as in api.Fits.
+// WarnPreemption warns the submitter if the run may be preempted. backfilled is the same as in
+// api.Fits.
 func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfilled bool) []api.Problem {
 	b := v.NextBatch(user, s, 1)
 	e := &fsm.Experiment{ID: b.ID, Priority: s.Priority}
@@ -27,14 +28,15 @@ func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfil
 			return mayBePreempted(message.New("api.preempt_reservation", "reservation", r.Name(), "nodes", nodeNames(v, r.Nodes), "duration", api.DurationText(r.From.Sub(now).Round(time.Second))))
 		}
 	}
-	// A plan for each submission would cost too much. While GPUs are kept, whatever has a forecast may be backfilled, now or later.
+	// Planning every submission would be too expensive. While GPUs are reserved, any experiment
+	// with a forecast may be backfilled, now or later.
 	if backfilled || v.Promise() != nil && s.Device.Kind != fsm.DeviceCPU && s.Priority < fsm.Urgent && v.Forecaster().Waiting(e, b).Basis != fsm.BasisNone {
 		return mayBePreempted(message.New("api.preempt_backfill"))
 	}
 	return nil
 }
 
-// WarnLowered tells whoever has given experiments the priority low that they may be preempted now.
+// WarnLowered warns a user who lowered experiments to priority low that they may now be preempted.
 func WarnLowered(v fsm.View, ids []uint64) []api.Problem {
 	for _, id := range ids {
 		if e := v.Experiment(id); e != nil && !e.Status.Ended() && v.Stoppable(e, v.Spec(e)) {
@@ -48,7 +50,7 @@ func mayBePreempted(why message.Message) []api.Problem {
 	return []api.Problem{api.NewProblem("", why, message.New("api.preempt_checkpoints"))}
 }
 
-// mayRunOn says whether a spec allows any of some machines.
+// mayRunOn reports whether a spec can run on any of the given machines.
 func mayRunOn(v fsm.View, s *fsm.Spec, ids []string) bool {
 	return slices.ContainsFunc(ids, func(id string) bool {
 		n := v.Node(id)

@@ -12,18 +12,19 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Presenter turns the replicated state into what people see; it holds one view, so that an answer is consistent in itself.
+// Presenter converts the replicated state for display to users. It holds a single view, so each
+// response is internally consistent.
 type Presenter struct {
 	View     fsm.View
 	until    time.Time             // see used
-	names    map[string]string     // of nodes, by ID
-	batches  map[uint64]*fsm.Batch // of 10,000 experiments, most share one; their swept values are as everybody may see them
+	names    map[string]string     // node names, by ID
+	batches  map[uint64]*fsm.Batch // cache; swept values have secrets hidden
 	specs    map[uint64]*fsm.Spec  // by batch, without secrets
 	texts    map[message.Message]string
-	expiries *fsm.Expiries // made when it is asked for
+	expiries *fsm.Expiries // built on first use
 }
 
-// progressOf is how far an attempt has said to be, null when it said nothing.
+// progressOf returns the progress that an attempt reported, or nil if it reported none.
 func progressOf(r *fsm.Results) *api.Progress {
 	if r.Epoch == 0 && r.Epochs == 0 && r.Fraction == 0 {
 		return nil
@@ -31,12 +32,13 @@ func progressOf(r *fsm.Results) *api.Progress {
 	return &api.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: r.Fraction}
 }
 
-// New makes a Presenter of one view of the state.
+// New returns a Presenter for one view of the state.
 func New(v fsm.View) *Presenter {
 	return &Presenter{View: v, names: map[string]string{}, batches: map[uint64]*fsm.Batch{}, specs: map[uint64]*fsm.Spec{}, texts: map[message.Message]string{}}
 }
 
-// text gives the English of what the state says; many experiments say the same.
+// text returns the English text of a message. It is cached because many experiments share the same
+// message.
 func (s *Presenter) text(m message.Message) string {
 	if m.Code() == "" {
 		return m.String()
@@ -49,7 +51,7 @@ func (s *Presenter) text(m message.Message) string {
 	return text
 }
 
-// NodeName gives the name of a node by its ID; empty if there is none.
+// NodeName returns the name of the node with the given ID, or "" if there is none.
 func (s *Presenter) NodeName(id string) string {
 	name, known := s.names[id]
 	if !known {
@@ -61,7 +63,8 @@ func (s *Presenter) NodeName(id string) string {
 	return name
 }
 
-// batch gives a submission by its ID, an empty one if there is none. Lists need no more of its spec than the swept values.
+// batch returns a submission by ID, or an empty one if there is none. Lists need only the swept
+// values of its spec.
 func (s *Presenter) batch(id uint64) *fsm.Batch {
 	b, known := s.batches[id]
 	if !known {
@@ -75,8 +78,8 @@ func (s *Presenter) batch(id uint64) *fsm.Batch {
 	return b
 }
 
-// Spec gives what an experiment was asked for, as everybody may see it: with placeholders for secrets. The real one, for what is not shown, is that
-// of the View.
+// Spec returns an experiment's spec as all users may see it, with placeholders for secrets. For
+// uses other than display, get the real spec from the View.
 func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 	shown, known := s.specs[e.Batch]
 	if !known {
@@ -86,8 +89,9 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 	return shown
 }
 
-// Name gives the name of an experiment; that of a sweep has its own values in it, so that people can tell the experiments of one apart:
-// run_{{lr}} becomes run_0.1, and run_? for a trial that has no values yet.
+// Name returns the name of an experiment. In a sweep, it substitutes the experiment's values so
+// that users can distinguish the experiments: run_{{lr}} becomes run_0.1, or run_? for a trial that
+// has no values yet.
 func (s *Presenter) Name(e *fsm.Experiment) string {
 	name := e.Name
 	if !strings.Contains(name, "{{") {
@@ -105,7 +109,8 @@ func (s *Presenter) Name(e *fsm.Experiment) string {
 	return name
 }
 
-// Experiment shows one experiment; its reason and progress are filled in by live.
+// Experiment converts one experiment to its API form. The caller fills in its live wait reason and
+// progress.
 func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	b := s.batch(e.Batch)
 	x := api.Experiment{
@@ -147,7 +152,8 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	return x
 }
 
-// ranIn gives the attempt whose machines an experiment is shown with: the newest, unless it waits for another one.
+// ranIn returns the attempt whose machines are shown for an experiment: the newest, or nil while
+// the experiment waits for another attempt.
 func (s *Presenter) ranIn(e *fsm.Experiment) *fsm.Attempt {
 	if e.Status == fsm.Pending || e.Status == fsm.Held {
 		return nil
@@ -155,10 +161,11 @@ func (s *Presenter) ranIn(e *fsm.Experiment) *fsm.Attempt {
 	return s.View.Attempt(e.Token)
 }
 
-// NotPlanned is the reason of what is too new for the planner to have looked at it, or when the leader does not answer.
+// NotPlanned returns the wait reason for an experiment that the planner has not seen yet. It is
+// also used when the leader does not respond.
 func NotPlanned() message.Message { return message.New("api.not_planned") }
 
-// Detail shows one experiment with everything that is known of it.
+// Detail returns an experiment with all its details.
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
@@ -189,7 +196,8 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	return d
 }
 
-// happened adds a line to the timeline; what has no time has not happened.
+// happened adds an event to the timeline. It skips a zero time, which means that the event has not
+// occurred.
 func happened(d *api.Detail, at time.Time, what message.Message) {
 	if at.IsZero() {
 		return
@@ -199,7 +207,7 @@ func happened(d *api.Detail, at time.Time, what message.Message) {
 	d.Timeline = append(d.Timeline, x)
 }
 
-// StatusMessage gives a status in the words of people.
+// StatusMessage returns the user-facing message for a status.
 func StatusMessage(s fsm.Status) message.Message {
 	return message.New("api.status", "status", message.Word(s))
 }
@@ -213,7 +221,7 @@ func tailOf(e *fsm.Experiment, s *fsm.Spec) string {
 	return e.Results.Tail
 }
 
-// textOf is what a search for text looks through.
+// textOf returns the text that a free-text search scans.
 func (s *Presenter) textOf(e *fsm.Experiment) string {
 	parts := []string{fmt.Sprint(e.ID), s.Name(e), e.Project, e.User, e.Notes, s.text(e.Message), strings.Join(e.Tags, "\n")}
 	for _, p := range s.batch(e.Batch).Spec.Params(e.Ordinal) {
@@ -222,7 +230,7 @@ func (s *Presenter) textOf(e *fsm.Experiment) string {
 	return strings.ToLower(strings.Join(parts, "\n"))
 }
 
-// plainValue gives text without its quotes, other JSON as it is.
+// plainValue returns a JSON string without its quotes, and any other JSON value unchanged.
 func plainValue(v json.RawMessage) string {
 	var text string
 	if json.Unmarshal(v, &text) == nil {

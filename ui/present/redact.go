@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// RedactText applies View.Redact to a text of an answer. The codes are copied, since other callers may share them.
+// RedactText applies View.Redact to a text field of a response. The codes are copied, since other
+// callers may share them.
 func RedactText(v fsm.View, codes *api.Codes, field string, text *string) {
 	was := codes.Of(field, *text)
 	if now := v.Redact(was); now != was {
@@ -29,7 +30,8 @@ func RedactExplanation(v fsm.View, x *api.Explanation) {
 	}
 }
 
-// RedactDevice gives a machine as a caller may see it. Its health is read once for all callers, so the original stays as it is.
+// RedactDevice returns a machine as the caller may see it. It does not modify the original, whose
+// health data is shared by all callers.
 func RedactDevice(v fsm.View, d api.Device) api.Device {
 	if !v.Restricted() {
 		return d

@@ -9,14 +9,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// OpenReservations gives those that have not ended, the earliest first.
+// OpenReservations returns the reservations that have not ended, earliest first.
 func OpenReservations(v fsm.View, now time.Time) []*fsm.Reservation {
 	open := slices.DeleteFunc(slices.Collect(v.Reservations()), func(r *fsm.Reservation) bool { return !r.To.After(now) })
 	slices.SortStableFunc(open, func(a, b *fsm.Reservation) int { return a.From.Compare(b.From) })
 	return open
 }
 
-// Reservation shows one with the runs that are in its way. It needs the whole state, and tells nothing of a run but its number.
+// Reservation converts a reservation to its API form, with the runs that conflict with it. It needs
+// the unfiltered state, and reveals only the IDs of those runs.
 func Reservation(v fsm.View, r *fsm.Reservation, now time.Time) api.Reservation {
 	x := api.Reservation{
 		ID: r.ID, Nodes: nodeNames(v, r.Nodes), From: r.From, To: r.To, For: r.For, By: r.By, Note: r.Note, Active: !r.From.After(now),
@@ -36,7 +37,7 @@ func Reservation(v fsm.View, r *fsm.Reservation, now time.Time) api.Reservation 
 	}
 	for _, ids := range []*[]uint64{&x.Preempts, &x.Overlaps} {
 		slices.Sort(*ids)
-		*ids = api.NonNil(slices.Compact(*ids)) // a gang is on several machines
+		*ids = api.NonNil(slices.Compact(*ids)) // a gang appears once per machine
 	}
 	return x
 }

@@ -15,24 +15,26 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// term is one word of a search.
+// term is one condition in a search.
 type term struct {
-	field string // before the sign; empty for a word alone
-	sign  string // ":" or a comparison
-	text  string // what is looked for, in small letters
-	// number is text as a number, NaN if it is none.
+	field string // before the operator; empty for a bare word
+	sign  string // ":" or a comparison operator
+	text  string // the value to match, in lowercase
+	// number is text parsed as a number, or NaN.
 	number float64
-	// when is text as a time, where the field is one of an experiment's times; nil else.
+	// when is text parsed as a time if the field is one of an experiment's times, and nil
+	// otherwise.
 	when *period
 }
 
-// Limits of a search.
+// Limits for a search.
 const (
 	maxSearch = 1000 // bytes
 	maxTerms  = 20
 )
 
-// signs of a term; the longer ones first, since a shorter one may begin them.
+// signs returns the operators of a term, longest first, since a shorter one may be a prefix of a
+// longer one.
 func signs() []string { return []string{"<=", ">=", "!=", "<", ">", "=", ":"} }
 
 func parseSearch(text, caller string, now clock) ([]term, error) {
@@ -60,7 +62,7 @@ func parseSearch(text, caller string, now clock) ([]term, error) {
 	return terms, nil
 }
 
-// searchWords splits at spaces outside quotes. A quote that is not closed goes to the end.
+// searchWords splits at spaces outside quotes. An unclosed quote extends to the end.
 func searchWords(text string) []string {
 	var words []string
 	word, quoted, some := strings.Builder{}, false, false
@@ -106,21 +108,22 @@ func parseTerm(word string) term {
 	return t
 }
 
-// number reads a decimal number; everything else is NaN.
+// number parses a decimal number. It returns NaN for anything else.
 func number(text string) float64 {
 	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || strings.ContainsAny(text, "_nNpPxX") { // neither hexadecimal digits nor words such as inf
+	// Reject hexadecimal and words such as inf.
+	if err != nil || strings.ContainsAny(text, "_nNpPxX") {
 		return math.NaN()
 	}
 	return v
 }
 
-// searchFields are what may stand before a colon.
+// searchFields returns the field names that may precede a colon.
 func searchFields() []string {
 	return []string{"user", "owner", "project", "status", "tag", "name", "node"}
 }
 
-// found says whether an experiment matches all words.
+// found reports whether an experiment matches all terms.
 func (s *Presenter) found(e *fsm.Experiment, terms []term) bool {
 	text := ""
 	for _, t := range terms {
@@ -163,7 +166,8 @@ func (s *Presenter) fieldHas(e *fsm.Experiment, t term) bool {
 	return a != nil && slices.ContainsFunc(s.nodesOf(a), in)
 }
 
-// compares looks at a time, at a swept value, or else at a metric. What has neither matches nothing, not even "!=".
+// compares evaluates a comparison against a time, a swept value, or else a metric. An experiment
+// without the field never matches, not even with "!=".
 func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 	if t.when != nil {
 		at, _ := timeOf(e, t.field)
@@ -202,7 +206,8 @@ func holds(sign string, order int) bool {
 	return order == 0
 }
 
-// param gives a swept value by its key, or by the last part of it; nil if the experiment has none.
+// param returns a swept value by its key or the key's last component, or nil if the experiment has
+// none.
 func (s *Presenter) param(e *fsm.Experiment, key string) json.RawMessage {
 	named := func(swept string) bool {
 		return strings.EqualFold(swept, key) || strings.EqualFold(swept[strings.LastIndexByte(swept, '.')+1:], key)

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// golden has searches with what each finds. The tests of the pages read it, too (ui/browser), since pages search by themselves.
+// golden is a file of searches and their expected results. The web UI tests (ui/browser) also read
+// it, since the web UI has its own search implementation.
 const golden = "testdata/search.json"
 
 type searches struct {
@@ -27,11 +28,11 @@ type searches struct {
 		Text  string   `json:"text"`
 		Finds []uint64 `json:"finds"`
 	} `json:"cases"`
-	// Experiments are what the searches look through, as the API shows it; -update writes them.
+	// Experiments holds the experiments to search, in their API form. -update writes them.
 	Experiments []api.Experiment `json:"experiments"`
 }
 
-// searched has eight experiments that differ in everything that can be searched.
+// searched returns a view with eight experiments that differ in every searchable field.
 func searched(t *testing.T) fsm.View {
 	t.Helper()
 	state, index := fsm.New(), uint64(0)
@@ -140,7 +141,8 @@ func plainJSON(t *testing.T, v any) string {
 	return b.String()
 }
 
-// The experiments of a sweep can be told apart by their names. What is not of the sweep is left as it is.
+// The experiments of a sweep have distinct names. Placeholders for keys that are not swept are left
+// unchanged.
 func TestNamesHaveTheValuesOfTheirSweep(t *testing.T) {
 	v := searched(t)
 	p := New(v)

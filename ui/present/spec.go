@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Config gives the config that one experiment of a spec is handed.
+// Config returns the config that one experiment of a spec receives.
 func Config(sp *fsm.Spec, ordinal int, cpu bool) (string, error) {
 	text, err := spec.Render(sp, ordinal, spec.Handed{CPU: cpu})
 	if err != nil {
@@ -23,7 +23,8 @@ func Config(sp *fsm.Spec, ordinal int, cpu bool) (string, error) {
 	return text, nil
 }
 
-// withoutAddresses is a spec whose notifications go to addresses without their secrets: everybody may read it.
+// withoutAddresses returns a spec without the secrets in its notification addresses, so that all
+// users may read it.
 func withoutAddresses(s *fsm.Spec) *fsm.Spec {
 	if len(s.Notify) == 0 {
 		return s
@@ -36,7 +37,7 @@ func withoutAddresses(s *fsm.Spec) *fsm.Spec {
 	return &shown
 }
 
-// Spec shows what an experiment asks for.
+// Spec converts an experiment's spec to its API form.
 func Spec(s *fsm.Spec) api.Spec {
 	where := s.Where
 	if where == nil {
@@ -52,7 +53,7 @@ func Spec(s *fsm.Spec) api.Spec {
 	return x
 }
 
-// deviceMessage says what an experiment asks for: "2 GPUs on gpu1 [0, 1]".
+// deviceMessage describes the devices that an experiment requests, such as "2 GPUs on gpu1 [0, 1]".
 func deviceMessage(d fsm.Device) message.Message {
 	if d.Nodes > 1 {
 		return gangMessage(d)

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// SearchPlan shows what a spec without secrets asks of its search; nil for a grid.
+// SearchPlan returns the search settings of a spec whose secrets are hidden, or nil for a grid.
 func SearchPlan(sp *fsm.Spec) *api.Search {
 	s := sp.Search
 	if s == nil {
@@ -36,7 +36,7 @@ func SearchPlan(sp *fsm.Spec) *api.Search {
 	return x
 }
 
-// SearchOf shows the search that an experiment is a trial of; nil if it is none.
+// SearchOf returns the search that an experiment is a trial of, or nil if it is not a trial.
 func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	b := s.batch(trial.Batch)
 	x := SearchPlan(&b.Spec)
@@ -80,7 +80,8 @@ func countTrial(x *api.Search, s *fsm.Search, e *fsm.Experiment) {
 	x.Checks[e.Trial.StoppedAt-1].Stopped++
 }
 
-// noScores says why no trial has a score though one has completed with these results, which may be nil. It is empty when the metric has diverged.
+// noScores explains why no trial has a score although one completed with the results r, which may
+// be nil. It returns zero if the metric diverged.
 func noScores(metric string, r *fsm.Results) message.Message {
 	if metric == "" || r == nil || len(r.Metrics) == 0 {
 		return message.New("search.metric_unknown")

@@ -15,17 +15,18 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// UsageQuery says whose usage is asked for, and of which days.
+// UsageQuery specifies the days and the grouping of a usage request.
 type UsageQuery struct {
 	from, until fsm.Day
-	// perUser and perProject say what rows tell apart besides months.
+	// perUser and perProject specify how rows are grouped, in addition to by month.
 	perUser, perProject bool
 }
 
-// monthLayout is how a month is written, for package time.
+// monthLayout is the time layout of a month.
 const monthLayout = "2006-01"
 
-// ParseUsageQuery reads month=2026-12, since= and until=, which are days, months, or 30d for 30 days ago, and by=user or by=project.
+// ParseUsageQuery parses month=2026-12, by=user or by=project, and since= and until=, which take a
+// day, a month, or a value such as 30d for 30 days ago.
 func ParseUsageQuery(v url.Values, now time.Time) (UsageQuery, error) {
 	q := UsageQuery{until: fsm.DayOf(now), perUser: true, perProject: true}
 	switch by := v.Get("by"); by {
@@ -59,7 +60,8 @@ func ParseUsageQuery(v url.Values, now time.Time) (UsageQuery, error) {
 	return q, nil
 }
 
-// daysOf gives the first and the last day of a month, one day, or the day so many days ago.
+// daysOf returns the first and last day of a month, a single day, or a day specified as a number of
+// days ago.
 func daysOf(text string, now time.Time) (first, last fsm.Day, good bool) {
 	if at, err := time.Parse(monthLayout, text); err == nil {
 		return fsm.DayOf(at), fsm.DayOf(at.AddDate(0, 1, 0)) - 1, true
@@ -74,7 +76,7 @@ func daysOf(text string, now time.Time) (first, last fsm.Day, good bool) {
 	return 0, 0, false
 }
 
-// Usage sums up what people have used.
+// Usage aggregates the usage of users and projects.
 func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 	type key struct{ month, user, project string }
 	months := map[fsm.Day]string{}
@@ -111,7 +113,7 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 		}
 		of := rowOf(k)
 		disk[of] += bytes
-		if _, has := sums[of]; !has { // imported runs have files and no other usage
+		if _, has := sums[of]; !has { // imported runs have files but no other usage
 			sums[of] = fsm.Used{}
 		}
 	})
@@ -131,7 +133,7 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 	return out
 }
 
-// UsageSum shows what was used.
+// UsageSum converts usage to its API form.
 func UsageSum(u fsm.Used) api.UsageSum {
 	s := api.UsageSum{
 		Runs: u.Runs, Starts: u.Starts, WaitedSeconds: seconds(u.Waited), GPUSeconds: seconds(u.GPUTime), MeasuredGPUSeconds: seconds(u.Measured),
@@ -143,7 +145,8 @@ func UsageSum(u fsm.Used) api.UsageSum {
 	return s
 }
 
-// used gives what an experiment has used until now, the same now for all of an answer.
+// used returns an experiment's usage up to now. All calls for one response use the same current
+// time.
 func (s *Presenter) used(e *fsm.Experiment) (gpus api.Number, idleGPUs *api.Number, waited api.Number) {
 	if s.until.IsZero() {
 		if s.until = time.Now(); s.View.Time().After(s.until) { // this machine's clock is behind
@@ -156,7 +159,7 @@ func (s *Presenter) used(e *fsm.Experiment) (gpus api.Number, idleGPUs *api.Numb
 
 func seconds(m fsm.Millis) api.Number { return api.Number(m.Seconds()) }
 
-// idle gives how long GPUs did nothing; null where nobody has measured that.
+// idle returns the GPU idle time, or nil if it was not measured.
 func idle(u fsm.Used) *api.Number {
 	if u.Measured == 0 {
 		return nil

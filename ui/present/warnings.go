@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// WarnParents tells whoever submits what can never start, since what it is to start after has ended already, and not as it was to.
+// WarnParents warns the submitter if the experiment can never start, because an experiment that it
+// depends on has already ended with the wrong outcome.
 func WarnParents(v fsm.View, s *fsm.Spec) []api.Problem {
 	_, lost := v.Waits(s)
 	e := v.Experiment(lost)
@@ -22,8 +23,8 @@ func WarnParents(v fsm.View, s *fsm.Spec) []api.Problem {
 	return []api.Problem{api.NewProblem("after", message.New("api.parent_ended", "experiment", lost, "status", message.Word(e.Status)), hint)}
 }
 
-// UsualKit gives the code of cvlab-kit that most nodes have; of several, the one that comes first as text. It is empty
-// when no node has told any.
+// UsualKit returns the cvlab-kit code version that most nodes have, breaking ties in lexical order.
+// It returns "" if no node has reported one.
 func UsualKit(v fsm.View) string {
 	count, usual := map[string]int{}, ""
 	for n := range v.Nodes() {
@@ -38,7 +39,7 @@ func UsualKit(v fsm.View) string {
 	return usual
 }
 
-// WarnKits tells whoever submits a config that its result may depend on where it runs.
+// WarnKits warns the submitter of a config if its result may depend on the machine that runs it.
 func WarnKits(v fsm.View, s *fsm.Spec) []api.Problem {
 	if !s.NeedsKit() || s.Code != "" {
 		return nil
@@ -58,7 +59,8 @@ func WarnKits(v fsm.View, s *fsm.Spec) []api.Problem {
 	return []api.Problem{api.NewProblem("", message.New("api.kits_differ", "versions", message.Clip(strings.Join(told, ", "), 300)), message.New("api.same_kit"))}
 }
 
-// WarnNever tells whoever asks for what no machine has: most often a name was mistyped. A machine that has it may still join.
+// WarnNever warns the submitter if no machine has the requested device, which usually means a
+// mistyped name. A matching machine may still join later.
 func WarnNever(v fsm.View, d fsm.Device) []api.Problem {
 	hint := message.New("api.waits_for_machine")
 	if d.Node != "" {

@@ -13,18 +13,21 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// period is a time as people write it: a date is a whole day, and a time of day a minute, a second or a moment.
+// period is the interval that a user-written time denotes: a full day for a date, and a minute, a
+// second or an instant for a time of day.
 type period struct{ from, to time.Time }
 
-// clock says what "now" is for a question, and in which time zone it names days.
+// clock holds the current time of a request and the time zone for its dates.
 type clock struct {
 	now  time.Time
 	zone *time.Location
 }
 
-// zoneOf reads a time zone: a name such as Asia/Seoul, or what it is ahead of UTC, such as +09:00. Nothing is UTC.
+// zoneOf parses a time zone: a name such as Asia/Seoul, or a UTC offset such as +09:00. An empty
+// string means UTC.
 func zoneOf(text string) (*time.Location, error) {
-	if at, err := time.Parse("-07:00", strings.Replace(text, " ", "+", 1)); err == nil { // a + that was not encoded arrives as a space
+	// An unescaped + arrives as a space.
+	if at, err := time.Parse("-07:00", strings.Replace(text, " ", "+", 1)); err == nil {
 		_, ahead := at.Zone()
 		return time.FixedZone(text, ahead), nil
 	}
@@ -35,15 +38,15 @@ func zoneOf(text string) (*time.Location, error) {
 	return zone, nil
 }
 
-// ago finds a time before now, such as -7d.
+// ago matches a relative time in the past, such as -7d.
 var ago = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-(\d{1,5})([mhdw])$`) })
 
-// written finds a date, with a time of day and a zone if there are some.
+// written matches a date with an optional time of day and zone.
 var written = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[t ](\d\d:\d\d)(:\d\d)?(\.\d{1,9})?(z|[-+ ]\d\d:\d\d)?)?$`)
 })
 
-// period reads what people write for a time; false for everything else.
+// period parses a user-written time. It returns false if the text is not a time.
 func (c clock) period(text string) (period, bool) {
 	text = strings.ToLower(text)
 	if m := ago().FindStringSubmatch(text); m != nil {
@@ -59,7 +62,7 @@ func (c clock) period(text string) (period, bool) {
 	case "today":
 		text = today
 	case "yesterday":
-		day, _ := time.Parse(time.DateOnly, today) // which was made so
+		day, _ := time.Parse(time.DateOnly, today) // today was formatted with this layout
 		text = day.AddDate(0, 0, -1).Format(time.DateOnly)
 	}
 	m := written().FindStringSubmatch(text)
@@ -91,7 +94,8 @@ func (c clock) period(text string) (period, bool) {
 	return period{from, from.Add(1)}, true
 }
 
-// holds compares a time with a period. What is "after a day" may also be on it: people who ask for ended>2026-12-19 want to see that day.
+// holds compares a time with a period. ">" includes the period itself, because users who search for
+// ended>2026-12-19 expect to see that day.
 func (p *period) holds(sign string, at time.Time) bool {
 	began, over := !at.Before(p.from), !at.Before(p.to)
 	switch sign {
@@ -107,7 +111,8 @@ func (p *period) holds(sign string, at time.Time) bool {
 	return began && !over
 }
 
-// timeOf gives the time of an experiment that a search names; false for other fields.
+// timeOf returns the experiment's time that a search field names. It returns false for other
+// fields.
 func timeOf(e *fsm.Experiment, field string) (time.Time, bool) {
 	switch field {
 	case "created":
@@ -120,7 +125,8 @@ func timeOf(e *fsm.Experiment, field string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// moment reads where a span of time begins or ends; nil for no text. A date is its first moment.
+// moment parses the start or end of a time range. It returns nil for an empty string. A date means
+// the start of that day.
 func (c clock) moment(name, text string) (*time.Time, error) {
 	if text == "" {
 		return nil, nil
@@ -136,8 +142,9 @@ func notTime(field, text string) error {
 	return api.NewError(http.StatusBadRequest, message.New("api.time_unknown", "field", field, "time", message.Clip(text, 50)), message.New("api.times"))
 }
 
-// during says whether an experiment belongs to the span of time that a query asks for: by its end, or by now while it has none. So each belongs
-// to one of several spans that follow each other.
+// during reports whether an experiment is in the query's time range, based on its end time, or on
+// the current time if it has not ended. Each experiment therefore falls in only one of a series of
+// consecutive ranges.
 func (q *Query) during(e *fsm.Experiment) bool {
 	at := e.EndedAt
 	if at.IsZero() {

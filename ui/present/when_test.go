@@ -13,7 +13,8 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := clock{now: time.Date(2026, 12, 19, 20, 30, 0, 0, time.UTC), zone: seoul} // the 20th there
+	// The 20th in Seoul.
+	c := clock{now: time.Date(2026, 12, 19, 20, 30, 0, 0, time.UTC), zone: seoul}
 	for text, want := range map[string]string{
 		"2026-12-19":                   "2026-12-18T15:00:00Z 24h0m0s",
 		"today":                        "2026-12-19T15:00:00Z 24h0m0s",
@@ -25,7 +26,7 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 		"2026-12-19 14:30:05":          "2026-12-19T05:30:05Z 1s",
 		"2026-12-19T14:30Z":            "2026-12-19T14:30:00Z 1m0s",
 		"2026-12-19T14:30:05.25+01:00": "2026-12-19T13:30:05.25Z 1ns",
-		"2026-12-19T14:30:05 01:00":    "2026-12-19T13:30:05Z 1s", // + in an address
+		"2026-12-19T14:30:05 01:00":    "2026-12-19T13:30:05Z 1s", // an unescaped + in a URL
 		"2026-12-19T14:30:05.25":       "2026-12-19T05:30:05.25Z 1ns",
 		"19.12.2026":                   "",
 		"2026-13-01":                   "",
@@ -61,7 +62,7 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// Reports of one day after the other count each run once.
+// Reports for consecutive days count each run once.
 func TestSpansCountEachRunOnce(t *testing.T) {
 	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 	at := func(text string) time.Time {

@@ -1,5 +1,5 @@
-// Package runaccess decides who may read what a run has written, and masks the run's secrets in it.
-// The REST API, the metrics reader and the worker read run files only through a Gate.
+// Package runaccess controls read access to a run's files and output, and masks the run's secrets
+// in them. The REST API, the metrics reader and the worker read run files only through a Gate.
 //
 //	                  owner                 administrator          others
 //	output            credentials masked    all secrets masked     all secrets masked
@@ -8,6 +8,6 @@
 //	binary file       exact                 exact                  credentials masked
 //	credentials file  exact                 exact                  denied
 //
-// Masks describes the difference between credentials and all secrets. Masking keeps every offset,
-// so sizes, ranges and checksums agree with each other.
+// Masks describes the difference between credentials and all secrets. Masking preserves offsets, so
+// sizes, ranges and checksums stay consistent.
 package runaccess

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
-// List implements Source. It leaves out the files that are denied by their names.
+// List implements Source. It omits files that are denied by name.
 func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
 	g, err := f.grant(run.Experiment)
 	if err != nil {
@@ -34,8 +34,8 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 				hidden = true
 			}
 		}
-		// A cursor is the last name, so a page must not end at a secret one. Nor may its length
-		// tell where such a name sorts.
+		// The cursor is the last name, so a page must not end at a secret name. Nor may the page
+		// length reveal where such a name sorts.
 		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
 		if page.Next == "" || !g.names.Contains(last) && (!hidden || len(page.Files) >= limit) {
 			return page, nil
@@ -43,7 +43,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	}
 }
 
-// Copies counts the machines besides the run's own that have a copy of all its files.
+// Copies returns the number of machines, besides the run's own, that have a copy of all its files.
 func (f Files) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	if _, err := f.grant(run.Experiment); err != nil {
 		return 0, err
@@ -75,10 +75,11 @@ func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reade
 	return &runs.Reader{File: file.File, Version: file.Version, Content: masked}, nil
 }
 
-// binaryProbe is how much of a file is searched for a NUL byte to tell binary data from text.
+// binaryProbe is the number of bytes searched for a NUL byte to distinguish binary data from text.
 const binaryProbe = 8000
 
-// inspect denies a file that holds credentials, and chooses the mask for any other.
+// inspect denies access to a file that contains credentials, and selects the mask for any other
+// file.
 func (g *grant) inspect(run runs.Ref, name string, file *runs.Reader) (*maskedFile, error) {
 	if name == runs.Output { // a killed job may have printed half a secret
 		return &maskedFile{mask: g.output, growing: true}, nil
@@ -137,7 +138,7 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	if err != nil {
 		return runs.Chunk{}, err
 	}
-	g, err := f.grant(run.Experiment) // again: rights and secrets may have changed during the wait
+	g, err := f.grant(run.Experiment) // rights and secrets may have changed while waiting
 	if err != nil {
 		return runs.Chunk{}, err
 	}
@@ -145,7 +146,7 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	if len(c.Data) == 0 || reach == 0 {
 		return c, nil
 	}
-	// A secret may begin before this part, or end after it.
+	// A secret may start before this part or end after it.
 	before, err := f.outputRange(ctx, run, max(0, c.From-reach), c.From)
 	if err != nil {
 		return runs.Chunk{}, err

@@ -17,15 +17,15 @@ import (
 )
 
 var (
-	// ErrDenied is the cause of a *message.Error that says why a reader may not have a file.
+	// ErrDenied is the cause of a *message.Error that explains why a reader may not access a file.
 	ErrDenied = errors.New("access denied")
 	// ErrSealed means that this node cannot decrypt, and so cannot mask, a secret of the run.
 	ErrSealed = errors.New("a secret of the run cannot be masked on this node")
 )
 
-// Source lists and opens the files of runs. Paths are below the run directory and valid for
-// fs.ValidPath; runs.Output is what the run has printed. Only regular files are opened. Errors wrap
-// fs.ErrNotExist, runs.ErrNotRegular or runs.ErrChanged, or come from the network.
+// Source lists and opens the files of runs. Paths are relative to the run directory and satisfy
+// fs.ValidPath; runs.Output is the run's output. Only regular files are opened. Errors wrap
+// fs.ErrNotExist, runs.ErrNotRegular or runs.ErrChanged, or are network errors.
 type Source interface {
 	// List returns up to limit files, after the previous page's Next; "" starts the listing.
 	List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
@@ -33,18 +33,20 @@ type Source interface {
 	Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error)
 }
 
-// Store has the unmasked files of all runs, on whichever machine they are.
+// Store provides the unmasked files of all runs, on any machine.
 type Store interface {
 	Source
 	// Follow returns a part of a file that may still grow.
 	Follow(ctx context.Context, run runs.Ref, path string, part runs.Part) (runs.Chunk, error)
-	// Sum returns the SHA-256 of a part of a file, or runs.ErrChanged if the file ends before.
+	// Sum returns the SHA-256 of a part of a file, or runs.ErrChanged if the file is too short.
 	Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error)
-	// Copies counts the machines besides the run's own that have a copy of all its files.
+	// Copies returns the number of machines, besides the run's own, that have a copy of all its
+	// files.
 	Copies(ctx context.Context, run runs.Ref) (int, error)
 }
 
-// Gate hands out a Store's files as each reader may see them. It is safe for concurrent use.
+// Gate provides a Store's files, filtered and masked for each reader. It is safe for concurrent
+// use.
 type Gate struct {
 	store Store
 	view  func() fsm.View
@@ -56,7 +58,7 @@ func New(store Store, view func() fsm.View, secrets Secrets) *Gate {
 	return &Gate{store: store, view: view, masks: NewMaskCache(secrets)}
 }
 
-// Masks returns the masks of an experiment, for its text that is not in the store.
+// Masks returns the masks of an experiment, for masking text that is not in the store.
 func (g *Gate) Masks(e *fsm.Experiment) (Masks, error) { return g.masks.Of(g.view(), e) }
 
 type readerKind int
@@ -67,7 +69,8 @@ const (
 	sharedReader
 )
 
-// Files is the store as one reader sees it. It implements Source. Rights are checked on every call.
+// Files is one reader's view of the store. It implements Source. Permissions are checked on every
+// call.
 type Files struct {
 	gate  *Gate
 	kind  readerKind
@@ -80,15 +83,16 @@ func (g *Gate) ForUser(user string, admin bool) Files {
 	return Files{gate: g, kind: userReader, user: user, admin: admin}
 }
 
-// ForJob returns the files that may be copied into a user's run. The user's own are exact. Those of
-// others are masked even for an administrator, because everybody reads the run that receives them.
+// ForJob returns the files that may be copied into a user's run. The user's own files are unmasked.
+// Other users' files are masked even for an administrator, because all users can read the receiving
+// run.
 func (g *Gate) ForJob(user string) Files { return Files{gate: g, kind: jobReader, user: user} }
 
-// Shared returns the files from which data for all readers of a run is derived, such as metrics and
-// media listings. Whoever serves that data must check that the caller reads the run's project.
+// Shared returns the files used to derive data for all readers of a run, such as metrics and media
+// listings. Code that serves this data must check that the caller may read the run's project.
 func (g *Gate) Shared() Files { return Files{gate: g, kind: sharedReader} }
 
-// grant is what a reader may have of one experiment.
+// grant describes a reader's access to one experiment.
 type grant struct {
 	view       fsm.View
 	experiment *fsm.Experiment
@@ -119,7 +123,7 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 		g.output = m.Credentials
 	case f.admin:
 		g.output = m.All
-	case f.kind == sharedReader: // a secret that a restore has lost must not cost a run its curves
+	case f.kind == sharedReader: // a secret lost in a restore must not hide the curves
 		g.names, g.output, g.text, g.binary = m.Credentials, m.Credentials, m.Credentials, m.Credentials
 	case err != nil:
 		return nil, err
@@ -133,7 +137,7 @@ func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
 	if f.kind == sharedReader || !v.For(f.user).Hides(e.ID) {
 		return true
 	}
-	if f.kind == jobReader { // roles belong to tokens, and a submission does not record its token
+	if f.kind == jobReader { // roles belong to tokens, which a submission does not record
 		for a := range v.AllAccess() {
 			if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && a.User == f.user && a.Role == fsm.Admin && !a.Expired(time.Now()) {
 				return true
@@ -143,7 +147,7 @@ func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
 	return false
 }
 
-// Check returns the error with which a file would be denied by its name. The file need not exist.
+// Check returns an error if a file would be denied by name. The file need not exist.
 func (f Files) Check(experiment uint64, name string) error {
 	g, err := f.grant(experiment)
 	if err != nil {
@@ -163,7 +167,8 @@ func (g *grant) check(name string) error {
 		if o.name == runs.Output && g.view.Spec(o.experiment).Interactive {
 			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
 		}
-		// While a run is open, its copy of the code has what git and the file list know of such files.
+		// While a run is open, its copy of the code includes git data and the file list, which may
+		// reveal such files.
 		if credential.IsFile(o.name) || strings.HasPrefix(o.name, codeDir+".git/") || strings.HasPrefix(o.name, codeDir+api.CodeOwnFiles) {
 			return g.holdsCredentials(name)
 		}
@@ -178,7 +183,7 @@ func (g *grant) holdsCredentials(name string) error {
 	return message.Err("api.file_private", "file", message.Clip(g.names.Text(name), 100), "user", g.experiment.User).Because(ErrDenied)
 }
 
-// codeDir is where a run has its shipped code, and starts.
+// codeDir is the directory that contains a run's shipped code. The run starts in it.
 const codeDir = "code/"
 
 // origin is a name that a file has, or had before --file copied it.
@@ -190,7 +195,8 @@ type origin struct {
 // maxOrigins bounds the search through copies of copies.
 const maxOrigins = 64
 
-// origins returns a file's own name and its names in earlier runs: a copy is as private as its source.
+// origins returns a file's own name and its names in earlier runs, because a copy is as private as
+// its source.
 func (g *grant) origins(name string) []origin {
 	all := []origin{{g.experiment, name}}
 	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {

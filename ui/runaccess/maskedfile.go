@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
-// maskedFile is the content of a file with stars in place of secrets.
+// maskedFile is the content of a file with secrets replaced by asterisks.
 type maskedFile struct {
 	from    runs.Content
 	size    int64
@@ -17,10 +17,11 @@ type maskedFile struct {
 	growing bool // the file may end in the middle of a secret
 
 	offset int64  // of the next Read
-	ahead  []byte // masked bytes from offset on
+	ahead  []byte // masked bytes starting at offset
 }
 
-// readAhead is how much Read fetches at once, since the file may be on another machine.
+// readAhead is the number of bytes that Read fetches at a time, since the file may be on another
+// machine.
 const readAhead = 1 << 20
 
 var errOffset = errors.New("invalid offset")
@@ -87,7 +88,7 @@ func (m *maskedFile) read(at, n int64) ([]byte, error) {
 	return text[at-from : end-from], nil
 }
 
-// readAt fills p. A file that ends before has shrunk since it was opened.
+// readAt fills p. An early EOF means that the file has shrunk since it was opened.
 func readAt(r io.ReaderAt, p []byte, at int64) error {
 	if len(p) == 0 {
 		return nil

@@ -18,14 +18,14 @@ type Secrets func(user, project string) (map[string]string, error)
 
 // Masks hide the secrets of one submission.
 type Masks struct {
-	// Credentials hides stored secrets, and the keys and passwords recognised in the submission.
+	// Credentials hides stored secrets, and the keys and passwords recognized in the submission.
 	Credentials credential.Mask
-	// All also hides every other --env value. Those are mostly ordinary words, such as a model's
-	// name, so they are left alone in file names, metric names and binary files.
+	// All also hides every other --env value. Those are mostly ordinary words, such as a model
+	// name, so they are not masked in file names, metric names and binary files.
 	All credential.Mask
 }
 
-// Limits of a MaskCache. It is emptied when it exceeds one.
+// Limits of a MaskCache. The cache is cleared when it exceeds either.
 const (
 	maxCachedBytes       = 64 << 20
 	maxCachedSubmissions = 10_000
@@ -46,7 +46,7 @@ type MaskCache struct {
 // secretsVersion changes whenever a secret is set or removed, because log indexes only grow.
 type secretsVersion struct{ count, indexes uint64 }
 
-// NewMaskCache returns an empty cache. secrets may be nil where none are stored.
+// NewMaskCache returns an empty cache. secrets may be nil if no secrets are stored.
 func NewMaskCache(secrets Secrets) *MaskCache { return &MaskCache{secrets: secrets} }
 
 // Of returns the masks of an experiment; v must be unrestricted. If a stored secret cannot be
@@ -74,8 +74,8 @@ func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 	return m, nil
 }
 
-// values collects the secrets of an experiment and of the owner's earlier runs that it takes files
-// from, directly or not: those files arrive unmasked.
+// values collects the secrets of an experiment and of the owner's earlier runs that it copies files
+// from, directly or indirectly, because those files arrive unmasked.
 func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others []string, err error) {
 	seen, projects := map[uint64]bool{e.Batch: true}, map[string]bool{}
 	for queue := []*fsm.Experiment{e}; len(queue) > 0; queue = queue[1:] {

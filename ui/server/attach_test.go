@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// attachmentsOf note where they were to lead to.
+// attachmentsOf records the requested connections.
 type attachmentsOf struct{ led *[]string }
 
 func (a attachmentsOf) Terminal(w http.ResponseWriter, _ *http.Request, node string, attempt fsm.Token, visitor string) error {
@@ -22,7 +22,8 @@ func (a attachmentsOf) Port(w http.ResponseWriter, _ *http.Request, node string,
 	return nil
 }
 
-// Only the owner and administrators are led to what runs, by a token: any website can open a WebSocket with a browser's cookie.
+// Only the owner and administrators may attach, and only with a token, because any website can open
+// a WebSocket with a browser's cookie.
 func TestWhoIsLedToTerminals(t *testing.T) {
 	l := newLab(t)
 	var led []string

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// signingNode makes a machine of the lab that can vouch for what it runs.
+// signingNode adds a machine that can sign tokens for its attempts.
 func signingNode(t *testing.T, l *lab, name string) *mesh.Identity {
 	t.Helper()
 	key, _, err := mesh.LoadOrCreateIdentity(filepath.Join(t.TempDir(), "key"))
@@ -36,7 +36,7 @@ func attemptToken(t *testing.T, node *mesh.Identity, attempt fsm.Token) string {
 	return token
 }
 
-// The program of an experiment submits, reads and cancels as the person who submitted it, until it ends.
+// Until it exits, an experiment's program can submit, read and cancel as the user who submitted it.
 func TestExperimentsActForTheirPerson(t *testing.T) {
 	l := newLab(t)
 	gpu3, gpu4 := signingNode(t, l, "gpu3"), signingNode(t, l, "gpu4")
@@ -85,14 +85,14 @@ func TestExperimentsActForTheirPerson(t *testing.T) {
 	}
 
 	l.apply(&fsm.Finish{Token: attempt, Node: gpu3.ID(), Class: fsm.ClassCompleted, ExitCode: new(int)})
-	for range 20 { // what is left of it in the background goes on asking, and locks nobody out
+	for range 20 { // retries by leftover processes cause no lockout
 		if w := l.ask("GET", "/api/me", token, ""); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "this token expired when attempt") {
 			t.Fatalf("after the end: %d %s", w.Code, w.Body)
 		}
 	}
 }
 
-// An experiment may do what its person may do at that moment, and never more than a member.
+// An experiment has its owner's current permissions, but never more than a member's.
 func TestExperimentsMayDoNoMoreThanTheirPerson(t *testing.T) {
 	l := newLab(t)
 	gpu3 := signingNode(t, l, "gpu3")
@@ -123,7 +123,8 @@ func TestExperimentsMayDoNoMoreThanTheirPerson(t *testing.T) {
 	l.apply(&fsm.SetRole{User: "ana"})
 	want("ana", "")
 
-	// Not even an administrator's experiment manages tokens, people, machines or browsers.
+	// Not even an administrator's experiment may manage tokens, users, machines or browser
+	// sessions.
 	digest := l.state.View().Digest()
 	for _, d := range doors(t, l) {
 		if d.row == nil || !d.row.personal && d.row.role != fsm.Admin {
@@ -138,7 +139,8 @@ func TestExperimentsMayDoNoMoreThanTheirPerson(t *testing.T) {
 	}
 }
 
-// A program may be quicker than the news of its own attempt, and a node without a leader does not know the newest ones.
+// A program's request may arrive before its attempt is replicated, and a node without a leader does
+// not know the newest attempts.
 func TestAttemptThatThisNodeDoesNotKnowYet(t *testing.T) {
 	l := newLab(t)
 	gpu3 := signingNode(t, l, "gpu3")

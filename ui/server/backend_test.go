@@ -25,7 +25,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// lab is a cluster of one process: a real state, whose log is a counter, and machines and output made of maps.
+// lab is a single-process cluster: a real state machine with a counter as its log, and map-based
+// fakes for machines and output.
 type lab struct {
 	leaveErr error
 	t        testing.TB
@@ -36,12 +37,13 @@ type lab struct {
 	mu       sync.Mutex
 	index    uint64
 	proposed int
-	// fail is asked before and after each proposal; an error before means that nothing was applied.
+	// before and after are called around each proposal. An error from before means that nothing was
+	// applied.
 	before, after func(n int) error
 	barriers      int
-	// arrives commits what the replica gets only with the next Barrier.
+	// arrives commits entries that the replica receives only at the next Barrier.
 	arrives   atomic.Pointer[func()]
-	ahead     time.Duration // of the cluster's time
+	ahead     time.Duration // offset of the cluster's clock
 	leader    string
 	fresh     cluster.Freshness
 	freshened chan struct{}
@@ -52,9 +54,9 @@ type lab struct {
 	devices   []api.Device
 	series    map[fsm.Token][]api.MetricSeries
 	files     map[fsm.Token]fstest.MapFS // run directories
-	uploads   map[string][]byte          // by SHA-256; what is not whole yet too
+	uploads   map[string][]byte          // by SHA-256, including partial uploads
 	snapshots map[string]api.CodeSnapshot
-	asked     int // reads of output
+	asked     int // number of output reads
 	killed    []string
 }
 
@@ -64,7 +66,7 @@ const (
 	gpuA  = "GPU-aaaa-0"
 )
 
-// tokens of the lab's people; ana and bob are members.
+// Tokens of the lab's users. ana and bob are members.
 const (
 	tokenViewer = "cvu_viewer-viewer-viewer-viewer"
 	tokenAna    = "cvu_ana-ana-ana-ana-ana-ana-ana"
@@ -122,7 +124,7 @@ func (l *lab) logged() string {
 	return l.log.String()
 }
 
-// apply commits a command as the machinery would.
+// apply commits a command as an internal component would.
 func (l *lab) apply(c fsm.Command) fsm.Result {
 	l.t.Helper()
 	r, err := l.commit(fsm.Entry{By: "machinery", At: time.Now(), Command: c})
@@ -194,7 +196,7 @@ func (l *lab) WaitsFor() message.Message {
 	return message.New("start.either", "node", "gpu2", "other", "gpu3")
 }
 
-// setFresh says how far the replica can be believed from now on.
+// setFresh sets the freshness that the replica reports.
 func (l *lab) setFresh(f cluster.Freshness) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -225,7 +227,7 @@ func (l *lab) setLeader(id string) {
 	l.leader = id
 }
 
-// submit stores an experiment of a person's, without the API.
+// submit stores an experiment for a user, bypassing the API.
 func (l *lab) submit(user string, s fsm.Spec) uint64 {
 	l.t.Helper()
 	if s.Device.Kind == "" {
@@ -238,7 +240,7 @@ func (l *lab) submit(user string, s fsm.Spec) uint64 {
 	return r.Experiments[0]
 }
 
-// start runs an experiment on gpu1 and gives its attempt.
+// start runs an experiment on gpu1 and returns its attempt.
 func (l *lab) start(id uint64) fsm.Token {
 	l.t.Helper()
 	token := l.apply(&fsm.Assign{Experiment: id, Node: nodeA}).Token

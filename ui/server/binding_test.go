@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// withUniversity configures a new identity provider with admission rules and further JSON fields.
+// withUniversity configures a new identity provider with admission rules and additional JSON
+// fields.
 func (l *lab) withUniversity(rules, fields string) *university {
 	l.t.Helper()
 	l.restart(func(o *Options) { o.Secrets = sealer{} })
@@ -58,7 +59,8 @@ func sessionCookie(w *httptest.ResponseRecorder) string {
 	return ""
 }
 
-// admits checks who an account signs in as, and returns the header for its session.
+// admits checks the user and role that an account signs in as, and returns the header for its
+// session.
 func (u *university) admits(l *lab, claims map[string]any, user string, role fsm.Role) string {
 	u.t.Helper()
 	u.claims = claims
@@ -88,7 +90,8 @@ func TestOnlyVerifiedAddressesMatchAdmissionRules(t *testing.T) {
 	u.admits(l, verified("1", "eve", "\u212aate@uni.example"), "eve", fsm.Member)
 	u.admits(l, verified("2", "k", "Kate@Uni.example"), "k", fsm.Admin)
 
-	// A rule with a name is for the user of that name. Claiming it gains neither the role nor the name.
+	// A rule with a name applies to the user of that name. Claiming the name grants neither the
+	// role nor the name.
 	u.refuses(l, verified("3", "dean", "tim@other.example"), "cvlab user sign-in dean tim@other.example")
 	u.refuses(l, verified("3", "dean", "tim@uni.example"), "already taken")
 	u.admits(l, verified("1", "dean", "eve@uni.example"), "eve", fsm.Member)
@@ -118,7 +121,7 @@ func TestALoginTakesOverNobody(t *testing.T) {
 		u.refuses(l, unverified("auth0|1", "ana", "ana@uni.example"), "cvlab user bind ana &#39;auth0|1&#39;")
 		u.refuses(l, verified("", "tim", "tim@uni.example"), "no subject")
 
-		// An announcement is met by the verified address only, and names are not accepted any more.
+		// Only a verified address matches signs_in_as. Plain names are not accepted.
 		l.patchUser("kim", `{"signs_in_as": "kim2031"}`, http.StatusUnprocessableEntity)
 		l.apply(&fsm.SetPerson{Name: "old", SignsInAs: new("old2031")})
 		u.refuses(l, verified("1", "old2031", "eve@other.example"), "does not identify")
@@ -127,7 +130,7 @@ func TestALoginTakesOverNobody(t *testing.T) {
 		u.refuses(l, unverified("1", "kim", "kim2031@uni.example"), "already taken")
 		u.admits(l, verified("2", "k", "kim2031@uni.example"), "kim", fsm.Member)
 
-		// From then on only issuer and subject count.
+		// From then on only the issuer and subject matter.
 		u.admits(l, verified("2", "ana", "married@uni.example"), "kim", fsm.Member)
 		u.refuses(l, verified("3", "kim", "kim2031@uni.example"), "already taken")
 		l.patchUser("new", `{"signs_in_as": "new@uni.example"}`, http.StatusOK)
@@ -143,7 +146,8 @@ func TestARegisteredUserGetsNoUnixAccountByName(t *testing.T) {
 	l := labAtVersion(t, fsm.VersionOfIdentity-1)
 	l.apply(&fsm.SetAccounts{Rule: fsm.AccountOfPerson})
 	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
-	l.apply(&fsm.SignIn{Name: "old", Subject: u.URL + " 1", As: []string{"old"}}) // by an older release
+	// By an older release.
+	l.apply(&fsm.SignIn{Name: "old", Subject: u.URL + " 1", As: []string{"old"}})
 	lee := verified("2", "lee@other.example", "lee@other.example")
 	u.refuses(l, lee, "until the cluster upgrade")
 	l.apply(&fsm.Raise{Version: fsm.VersionOfIdentity})
@@ -191,7 +195,7 @@ func TestAdministratorsBindListAndRemoveUsers(t *testing.T) {
 	}
 	u.refuses(l, verified("1", "ana", "ana@uni.example"), "already taken")
 
-	// A user with nothing but an account at the provider is listed, also when signed out.
+	// A user who has only an account at the provider is listed, even when signed out.
 	chris := verified("2", "chris", "chris@uni.example")
 	session = u.admits(l, chris, "chris", fsm.Member)
 	if got := l.listedUser(tokenViewer, "chris"); got.Role != fsm.Member {

@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Files with credentials in shipped code stay with who has shipped them: in lists, patches, and in other people's runs of the same code.
+// Credential files in shipped code are available only to the user who shipped them. This applies to
+// listings, patches, and other users' runs of the same code.
 func TestCredentialsInCodeStayWithTheirOwner(t *testing.T) {
 	l := newLab(t)
 	c := l.client(l.serve(), tokenAna)
@@ -25,7 +26,7 @@ func TestCredentialsInCodeStayWithTheirOwner(t *testing.T) {
 		return sent.Digest
 	}
 	first, second := ship("KEY=canary-1\n"), ship("KEY=canary-2\n")
-	// An earlier version noted no owner: then it is who has used the code.
+	// Earlier versions recorded no owner. The code then belongs to its first user.
 	old := l.snapshots[second]
 	old.Owner = ""
 	l.snapshots[second] = old

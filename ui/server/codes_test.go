@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// agree checks that each text with a code says in English what its message does, and counts them.
+// agree checks that each string with a message code matches that message in English, and returns
+// their number.
 func agree(t *testing.T, at string, v any) (coded int) {
 	t.Helper()
 	switch v := v.(type) {
@@ -57,7 +58,8 @@ func TestCodesSayWhatTheTextsSay(t *testing.T) {
 	for _, c := range []struct {
 		method, path, token, body string
 	}{
-		{"POST", "/api/queue/bulk", tokenAdmin, `{"action":"hold","ids":[4,99]}`}, // says why not all were
+		// Explains why some were not held.
+		{"POST", "/api/queue/bulk", tokenAdmin, `{"action":"hold","ids":[4,99]}`},
 		{"GET", "/api/queue", tokenViewer, ""},
 		{"GET", "/api/queue/2", tokenViewer, ""},
 		{"GET", "/api/queue/3/why", tokenViewer, ""},

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/submit"
 )
 
-// TestWhatCannotStartIsAskedAbout says: a client that can ask a person is told of mistakes before anything is queued; others are served as ever.
+// TestWhatCannotStartIsAskedAbout checks that an interactive client is warned of mistakes before
+// anything is queued. Other clients are served as usual.
 func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 	l := newLab(t)
 	add := func(config, ask string) (int, api.Error) {
@@ -49,7 +50,8 @@ func TestWhatCannotStartIsAskedAbout(t *testing.T) {
 	}
 }
 
-// TestSubmittedAfterAFailure says: what can never start is told of with the submission, and a retry names what it brings back.
+// TestSubmittedAfterAFailure checks that a submission warns of experiments that can never start,
+// and that a retry lists the experiments it requeues.
 func TestSubmittedAfterAFailure(t *testing.T) {
 	l := newLab(t)
 	first := l.submit("ana", fsm.Spec{Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}})

@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// writtenRuns answers for attempts from files that a test writes.
+// writtenRuns serves the metrics of attempts from files that a test writes.
 type writtenRuns struct {
 	curves.Charts
 	t    *testing.T
@@ -50,7 +50,8 @@ func (w writtenRuns) Metrics(ctx context.Context, q curves.MetricsRequest) (curv
 	return curves.ReadSeries(run, q)
 }
 
-// table writes rows of a loss that falls and an accuracy that is good at one step only; steps are from and to, both included.
+// table returns rows for the steps from..to, inclusive, with a decreasing loss and an accuracy that
+// is good at only one step.
 func table(from, to int, good float64) string {
 	text := strings.Builder{}
 	text.WriteString("step,loss,val_acc\n")
@@ -67,7 +68,7 @@ func table(from, to int, good float64) string {
 	return text.String()
 }
 
-// A run that was interrupted has the curve of one that was not, whatever was done twice.
+// An interrupted run has the same curve as an uninterrupted one, regardless of repeated steps.
 func TestInterruptedRunsHaveOneCurve(t *testing.T) {
 	l := newLab(t)
 	runs := writtenRuns{t: t, dirs: map[fsm.Token]string{}}
@@ -129,13 +130,14 @@ func TestInterruptedRunsHaveOneCurve(t *testing.T) {
 	want("the second", second, "loss: 40 values from 1 to 40, least 60 at 40, most 99 at 1, last 60; 40 points\nval_acc: 21 values from 2 to 40, least 0.5 at 2, most 0.9 at 5, last 0.5; 21 points\n", 2, 1)
 	lost(second)
 
-	// The third could read only the first one's checkpoint.
+	// The third attempt could read only the first attempt's checkpoint.
 	third := attempt(&fsm.Resumed{Token: first.Token, Seq: 1})
 	runs.write(third.Token, "a.csv", table(21, 22, 0))
 	want("the third", third, "loss: 22 values from 1 to 22, least 78 at 22, most 99 at 1, last 78; 22 points\nval_acc: 12 values from 2 to 22, least 0.5 at 2, most 0.9 at 5, last 0.5; 12 points\n", 3, 1)
 	lost(third)
 
-	// The fourth began from the start, the fifth with checkpoints of its own that cvlab does not know.
+	// The fourth attempt started from scratch. The fifth used its own checkpoints, unknown to
+	// cvlab.
 	fourth := attempt(nil)
 	runs.write(fourth.Token, "a.csv", table(1, 10, 0))
 	want("a new beginning", fourth, "loss: 10 values from 1 to 10, least 90 at 10, most 99 at 1, last 90; 10 points\nval_acc: 5 values from 2 to 10, least 0.5 at 2, most 0.5 at 2, last 0.5; 5 points\n", 4)
@@ -145,8 +147,8 @@ func TestInterruptedRunsHaveOneCurve(t *testing.T) {
 	want("its own checkpoints", fifth, "loss: 12 values from 1 to 12, least 88 at 12, most 99 at 1, last 88; 12 points\nval_acc: 6 values from 2 to 12, least 0.5 at 2, most 0.5 at 2, last 0.5; 6 points\n", 5, 4)
 }
 
-// However many values there are and wherever they were interrupted, a chart has as many points as were asked for, every peak, and the
-// moving mean of the whole.
+// For any number of values and any interruption point, a chart has the requested number of points,
+// every peak, and the moving average of the entire series.
 func TestJoinedChartsAreLikeWholeOnes(t *testing.T) {
 	const n, cut = 5000, 3210
 	rows := func(from, to int) string {

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Who names a file of a run that has not ended waits for it; what can never be there is refused at submission.
+// An experiment that names a file of an unfinished run waits for it. A file that can never exist is
+// rejected at submission.
 func TestFilesOfEarlierRuns(t *testing.T) {
 	l := newLab(t)
 	first := l.submit("ana", fsm.Spec{Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}})

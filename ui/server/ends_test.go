@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// ends are what the "ended" events have said, in order.
+// ends returns the content of the "ended" events, in order.
 func (e *ear) ends(t *testing.T) (said []string) {
 	for _, x := range e.events() {
 		if x.Type != api.TopicEnded {
@@ -27,7 +27,8 @@ func (e *ear) ends(t *testing.T) (said []string) {
 	return said
 }
 
-// A reader that was away is told each attempt's end, once, and a note on an ended run is no other end.
+// A client that reconnects receives each attempt's end exactly once. A note on a finished run does
+// not cause another end event.
 func TestEventsTellWhatHappenedMeanwhile(t *testing.T) {
 	l := newLab(t)
 	url := l.serve()
@@ -59,7 +60,8 @@ func TestEventsTellWhatHappenedMeanwhile(t *testing.T) {
 	}
 }
 
-// After a restore the log is shorter than what a reader remembers: it begins anew, and hears what happens from then on.
+// After a restore, the log is shorter than the client's last index. The client starts over and
+// receives all later events.
 func TestEventsBeginAnewBehindTheEndOfTheLog(t *testing.T) {
 	l := newLab(t)
 	e := listen(t, l.client(l.serve(), tokenViewer), 99_999)

@@ -10,13 +10,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// sized gives the newest attempt of an experiment files of that size.
+// sized reports a file size for the newest attempt of an experiment.
 func (l *lab) sized(id, bytes uint64) {
 	a := l.state.View().Attempt(l.state.View().Experiment(id).Token)
 	l.apply(&fsm.ReportSizes{Node: a.Node, Runs: []fsm.RunSize{{Token: a.Token, Bytes: bytes}}})
 }
 
-// People delete what is theirs and has ended; a dry run says what would go, and the answer why the others stay.
+// Users can delete the files of their own finished runs. A dry run lists what would be deleted, and
+// the response explains why other files remain.
 func TestDeletingFiles(t *testing.T) {
 	l := story(t)
 	l.sized(1, 3<<30)
@@ -50,7 +51,8 @@ func TestDeletingFiles(t *testing.T) {
 	}
 }
 
-// Who is above the limit of disk space submits nothing, and reads what to delete. Others go on, and so does a repeated request.
+// A user above the disk limit cannot submit and is told which runs to delete. Other users and
+// repeated requests are unaffected.
 func TestDiskLimit(t *testing.T) {
 	l := story(t)
 	l.sized(1, 3<<30)
@@ -87,7 +89,8 @@ func TestDiskLimit(t *testing.T) {
 	}
 }
 
-// A project's keep time is an administrator's where others have runs. The project and its runs say when files go.
+// Only an administrator may set the retention time of a project in which other users have runs. The
+// project and its runs report when files expire.
 func TestKeepTimeOfAProject(t *testing.T) {
 	l := story(t)
 	l.sized(2, 100)

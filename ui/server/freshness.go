@@ -14,11 +14,12 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// experimentWait bounds the wait for the replica to catch up when it lacks an experiment.
+// experimentWait limits the wait for the replica to catch up when it lacks an experiment.
 const experimentWait = time.Second
 
-// awaitExperiment keeps a node from saying that an experiment does not exist when it has only not heard of it yet: the experiment may have been
-// submitted through another node a moment ago, or just before a power cut.
+// awaitExperiment prevents a node from reporting an experiment as missing when it just has not been
+// replicated yet. It may have been submitted through another node a moment ago, or just before a
+// power cut.
 func (s *Server) awaitExperiment(w http.ResponseWriter, r *http.Request, row route) error {
 	if !strings.HasPrefix(row.path, "/api/queue/{id:") && !strings.HasPrefix(row.path, "/api/sweeps/{id:") {
 		return nil
@@ -40,7 +41,8 @@ func (s *Server) awaitExperiment(w http.ResponseWriter, r *http.Request, row rou
 	return nil
 }
 
-// stampStale says in an answer's header whom this node waits for when there is no leader.
+// stampStale sets the headers that name the machines this node is waiting for when there is no
+// leader.
 func (s *Server) stampStale(w http.ResponseWriter) {
 	if now, _ := s.Cluster.Freshness(); now == cluster.Stale {
 		w.Header().Set(api.HeaderNode, s.nodeName)

@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// A node that starts has not heard of tokens and experiments that everybody else knows. It must not say that they do not exist.
+// A starting node does not yet have the tokens and experiments that the other nodes know. It must
+// not report that they do not exist.
 func TestAStartingNodeAsksToComeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
@@ -43,7 +44,8 @@ func TestARequestWaitsWhileItsNodeCatchesUp(t *testing.T) {
 	})
 }
 
-// The machine's own programs may ask at any time how its cluster is, but not what is in a queue that it does not have.
+// Local programs can query the cluster status at any time, but not a queue that the node does not
+// have yet.
 func TestAStartingNodeTellsHowItIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)

@@ -13,10 +13,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// canary gives a value that looks like a key and is found wherever it turns up.
+// canary returns a value that looks like a key and is easy to search for.
 func canary(n int) string { return fmt.Sprintf("c4n4ry%02dA1b2C3d4E5f6G7", n) }
 
-// secretive submits experiments with a canary at each place where people write keys, and gives the first two and how many canaries there are.
+// secretive submits experiments with a canary in every place where users put keys. It returns the
+// first two IDs and the number of canaries.
 func secretive(t *testing.T, l *lab) (ids []uint64, canaries int) {
 	t.Helper()
 	next := func() string { canaries++; return canary(canaries) }
@@ -63,8 +64,8 @@ cvlab:
 	return ids, canaries
 }
 
-// No answer has the keys that somebody has written into a submission, whoever asks. The routes are those of the router, so one that is added
-// later and forgets this fails here.
+// No response contains the keys from a submission, for any caller. The routes come from the router,
+// so a new route that leaks them fails this test.
 func TestNoAnswerHasASecret(t *testing.T) {
 	synctest.Test(t, noAnswerHasASecret) // each event stream is read until its deadline
 }
@@ -111,7 +112,7 @@ func noAnswerHasASecret(t *testing.T) {
 	answered := 0
 	for path := range paths {
 		for who, token := range map[string]string{"a viewer": tokenViewer, "another member": tokenBob, "the owner": tokenAna, "an administrator": tokenAdmin} {
-			// What a run has written is its owner's, who may read it whole.
+			// The owner may read a run's files unmasked.
 			if strings.HasPrefix(path, "/api/cluster/backup") || (token == tokenAna || token == tokenAdmin) && (strings.Contains(path, "/files/") || strings.Contains(path, "/zip")) || path == "/api/events" && token != tokenViewer {
 				continue
 			}
@@ -131,13 +132,15 @@ func noAnswerHasASecret(t *testing.T) {
 		t.Error("a search finds a secret")
 	}
 	for line := range strings.Lines(l.logged()) {
-		if strings.Contains(line, "c4n4ry") && !strings.Contains(line, "text=c4n4ry") { // which somebody has searched for
+		// The caller's own search text.
+		if strings.Contains(line, "c4n4ry") && !strings.Contains(line, "text=c4n4ry") {
 			t.Errorf("the log of the node has a secret: %s", line)
 		}
 	}
 }
 
-// The owner's copy of a config runs with the real values, also when it was edited; somebody else's is told which ones to give.
+// The owner's copy of a config runs with the real values, even after editing. Another user is told
+// which values to supply.
 func TestCopiesUseTheRealValues(t *testing.T) {
 	l := newLab(t)
 	ids, _ := secretive(t, l)

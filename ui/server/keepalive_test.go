@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// A request that outlasts the time for its body, for example while the disk hangs, must not cancel
-// itself or the later requests on its connection.
+// A request that outlasts its body timeout, for example while the disk hangs, must not cancel
+// itself or later requests on its connection.
 func TestASlowRequestLeavesItsConnectionUsable(t *testing.T) {
 	l := newLab(t)
 	l.srv.bodyTime = 100 * time.Millisecond

@@ -27,7 +27,7 @@ func (f chartsOf) History(_ context.Context, node string, hours int) (api.Histor
 	return api.History{Times: []api.Number{api.Number(hours)}, GPUs: []api.GPUHistory{{UUID: gpuA, Utilization: []api.Number{50}}}}, nil
 }
 
-// Metrics answers from the map; an attempt of nodeB does not answer.
+// Metrics reads from the map. Attempts on nodeB are unreachable.
 func (f chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Curves, error) {
 	f.l.mu.Lock()
 	defer f.l.mu.Unlock()
@@ -48,7 +48,7 @@ func (f chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 	return curves.Curves{Series: list}, nil
 }
 
-// Progress says that experiment 1 is half way.
+// Progress reports that experiment 1 is half done.
 func (f chartsOf) Progress(_ context.Context, ids []uint64) map[uint64]api.Progress {
 	if slices.Contains(ids, 1) {
 		return map[uint64]api.Progress{1: {Epoch: 5, Epochs: 10, Fraction: 0.5}}

@@ -13,14 +13,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// serve opens a real server on a port of its own.
+// serve starts a real server on its own port.
 func (l *lab) serve() string {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	s := httptest.NewUnstartedServer(l.srv.Handler())
 	s.Config.BaseContext = func(net.Listener) context.Context { return ctx }
 	s.Config.MaxHeaderBytes = 16 << 10
-	s.Config.WriteTimeout = 2 * time.Second // streams must live longer
+	s.Config.WriteTimeout = 2 * time.Second // streams must outlive this
 	s.Start()
 	l.t.Cleanup(func() {
 		cancel()
@@ -47,10 +47,12 @@ func (l *lab) clientWith(o client.Options) *client.Client {
 	return c
 }
 
-// ask sends one request through every layer. Header lines are "Name: value"; a body makes it JSON.
+// ask sends one request through all middleware. Header lines are "Name: value". A body is sent as
+// JSON.
 func (l *lab) ask(method, path, token, body string, header ...string) *httptest.ResponseRecorder {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), 5*time.Second) // a stream that should have been refused must not hang the test
+	// A wrongly accepted stream must not hang the test.
+	ctx, cancel := context.WithTimeout(l.t.Context(), 5*time.Second)
 	defer cancel()
 	r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	if body != "" {
@@ -81,7 +83,7 @@ func decoded[T any](t testing.TB, w *httptest.ResponseRecorder) T {
 	return v
 }
 
-// within waits for a condition with a deadline.
+// within polls a condition until it holds or a deadline passes.
 func within(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	deadline, tick := time.After(30*time.Second), time.NewTicker(time.Millisecond)

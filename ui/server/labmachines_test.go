@@ -44,7 +44,7 @@ func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
 	return present.Spans(sched.Input{View: m.l.state.View(), Now: m.l.Now()})
 }
 
-// Fits says that one of them starts on gpu1.
+// Fits reports that one of the experiments starts on gpu1.
 func (m machinesOf) Fits(_ context.Context, _ string, s *fsm.Spec, count int) (api.Fits, error) {
 	if s.Name == "nobody knows" {
 		return api.Fits{}, cluster.ErrNoLeader
@@ -52,7 +52,7 @@ func (m machinesOf) Fits(_ context.Context, _ string, s *fsm.Spec, count int) (a
 	return api.Fits{Now: 1, On: []api.FitOn{{Node: nodeA, Name: "gpu1", Count: 1, GPUs: []int{0}}}, Waiting: fmt.Sprintf("the other %d wait", count-1)}, nil
 }
 
-// KillOrphan takes the orphan out of the list, as a node does.
+// KillOrphan removes the orphan from the list, as a node does.
 func (m machinesOf) KillOrphan(_ context.Context, node string, token fsm.Token, by string) error {
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()

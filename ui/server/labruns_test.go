@@ -32,7 +32,7 @@ func (f runsOf) dir(run runs.Ref) (fstest.MapFS, error) {
 	return dir, nil
 }
 
-// List answers in the order of the names.
+// List returns the files sorted by name.
 func (f runsOf) List(_ context.Context, run runs.Ref, cursor string, limit int) (runs.Page, error) {
 	dir, err := f.dir(run)
 	page := runs.Page{Omitted: 2}
@@ -88,7 +88,7 @@ func (f runsOf) Sum(ctx context.Context, run runs.Ref, path string, part runs.Pa
 
 func (runsOf) Copies(context.Context, runs.Ref) (int, error) { return 0, nil }
 
-// Follow answers from the map and waits by looking again, as a node does.
+// Follow reads from the map and waits by polling, as a node does.
 func (f runsOf) Follow(ctx context.Context, run runs.Ref, _ string, q runs.Part) (runs.Chunk, error) {
 	for {
 		changed := f.l.state.Changed()
@@ -128,7 +128,7 @@ func (f runsOf) try(run runs.Ref, q runs.Part) (runs.Chunk, bool, error) {
 	return runs.Chunk{Data: slices.Clone(data), From: from, Next: from + int64(len(data)), Size: int64(len(out)), Ended: !a.Open()}, found, nil
 }
 
-// write makes an attempt print something.
+// write appends text to an attempt's output.
 func (l *lab) write(t fsm.Token, text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,10 +9,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// command begins a submission.
+// command is the start of a submission's JSON body.
 const command = `{"command": ["true"]`
 
-// Everybody reads the limits; administrators change them, and must say whose.
+// All users can read the limits. Administrators can change them and must specify the subject.
 func TestLimitsForAllToRead(t *testing.T) {
 	l := newLab(t)
 	for _, c := range []struct {
@@ -20,7 +20,7 @@ func TestLimitsForAllToRead(t *testing.T) {
 		code                      int
 	}{
 		{"PATCH", "/api/limits", tokenAna, `{"everyone": true, "gpus": 4}`, 403},
-		{"PATCH", "/api/limits", tokenAdmin, `{"gpus": 4}`, 400}, // whose?
+		{"PATCH", "/api/limits", tokenAdmin, `{"gpus": 4}`, 400}, // no subject
 		{"PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "project": "cats", "gpus": 4}`, 400},
 		{"PATCH", "/api/limits", tokenAdmin, `{"user": "ana"}`, 400},
 		{"PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "gpus": -2}`, 422},
@@ -53,7 +53,7 @@ func TestLimitsForAllToRead(t *testing.T) {
 	}
 }
 
-// A submission above a limit is refused with what to do, and the preview says so before.
+// A submission above a limit is rejected with a hint, and the preview warns of it.
 func TestSubmissionAboveALimit(t *testing.T) {
 	l := newLab(t)
 	l.ask("PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "waiting": 0}`)
@@ -68,7 +68,8 @@ func TestSubmissionAboveALimit(t *testing.T) {
 	}
 }
 
-// Without the right, urgent is high, and people order their own experiments only.
+// Without the permission, urgent is lowered to high, and users can reorder only their own
+// experiments.
 func TestUrgentAndPassingOthers(t *testing.T) {
 	l := newLab(t)
 	l.ask("PATCH", "/api/limits", tokenAdmin, `{"everyone": true, "urgent": false}`)
@@ -106,7 +107,8 @@ func TestUrgentAndPassingOthers(t *testing.T) {
 		{"POST", path(bobs, "/move"), tokenBob, `{"to": "top"}`, 403, []uint64{last, bobs, first}},
 		{"POST", path(bobs, "/move"), tokenAdmin, `{"to": "top"}`, 200, []uint64{bobs, last, first}},
 		{"PATCH", path(first, ""), tokenAna, `{"priority": "normal"}`, 200, []uint64{bobs, last}},
-		{"PATCH", path(first, ""), tokenAna, `{"priority": "low", "order": [-99]}`, 200, []uint64{bobs, first, last}}, // back to where it was submitted, and no further
+		// Back to its original position, and no further.
+		{"PATCH", path(first, ""), tokenAna, `{"priority": "low", "order": [-99]}`, 200, []uint64{bobs, first, last}},
 	} {
 		w := l.ask(c.method, c.path, c.token, c.body)
 		if got := order(); w.Code != c.code || fmt.Sprint(got) != fmt.Sprint(c.want) {

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// labAtVersion returns a lab of a state version in which only root has a token.
+// labAtVersion returns a lab at the given state version, in which only root has a token.
 func labAtVersion(t *testing.T, version int) *lab {
 	t.Helper()
 	l := newLab(t)
@@ -89,7 +89,8 @@ func TestNothingOutlivesTheTokenThatCreatedIt(t *testing.T) {
 				t.Errorf("%s after the revocation: status %d", name, w.Code)
 			}
 		}
-		for a := range l.state.View().AllAccess() { // nodes of older releases accept whatever is left
+		// Nodes of older releases accept any leftover token.
+		for a := range l.state.View().AllAccess() {
 			if a.User == "kim" {
 				t.Errorf("the state still has the %s %s", a.Kind, a.ID)
 			}

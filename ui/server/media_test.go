@@ -22,7 +22,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// labWithMedia has experiment 1 of ana, which has a secret in its config and has written these files.
+// labWithMedia returns a lab with ana's experiment 1, which has a secret in its config and has
+// written the given files.
 func labWithMedia(t *testing.T, files map[string]string) *lab {
 	l := newLab(t)
 	l.want(201, "POST", "/api/queue/add", tokenAna, `{"project": "cats", "config": "api_key: `+canary(1)+`\ncvlab: {command: python train.py}\n"}`)
@@ -40,7 +41,7 @@ func TestMediaOfARun(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := map[string]string{"결과 #1%/a.png": picture.String(), "clip.mp4": "0123456789", "plot.svg": "<svg/>", "best.pt": "x", "p.csv": "label,pred\na,a\nb,a\n"}
-	for i := range 12_000 { // more than one page of the list of files
+	for i := range 12_000 { // more than one page of the file listing
 		files[fmt.Sprintf("vis/epoch%d/img_%d.jpg", i/400, i%400)] = "x"
 	}
 	l := labWithMedia(t, files)
@@ -108,7 +109,7 @@ func TestViewsHideWhatDownloadsHide(t *testing.T) {
 	l.want(403, "GET", "/api/media?id=1", tokenBob, "")
 }
 
-// losingRuns loses its machine when the file b is opened.
+// losingRuns simulates a machine that goes offline when the file b is opened.
 type losingRuns struct{ runsOf }
 
 func (f losingRuns) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {

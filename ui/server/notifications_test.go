@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Addresses and the password of the mail server are secrets.
+// Notification addresses and the mail server's password are secret.
 func TestAddressesOfNotificationsAreSecret(t *testing.T) {
 	l := newLab(t)
 	l.restart(func(o *Options) { o.Secrets = sealer{} })

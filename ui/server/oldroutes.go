@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// oldRoutes are those of cvlab-kit's server that scripts ask for and that are called otherwise here.
+// oldRoutes maps routes of cvlab-kit's server that scripts use to their differently named
+// equivalents.
 var oldRoutes = sync.OnceValue(func() (list []struct {
 	was *regexp.Regexp
 	now string
@@ -38,7 +39,8 @@ var oldRoutes = sync.OnceValue(func() (list []struct {
 	return list
 })
 
-// nowCalled gives the route that does today what an old one did; "" for a path that was none. Upstream's pages also write a slash at the end.
+// nowCalled returns the current equivalent of an old route, or "" if there is none. It also handles
+// the trailing slash that cvlab-kit's web UI sends.
 func (s *Server) nowCalled(path string) string {
 	for _, x := range oldRoutes() {
 		if m := x.was.FindStringSubmatchIndex(path); m != nil {

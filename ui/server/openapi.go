@@ -16,7 +16,8 @@ func (s *Server) description(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, json.RawMessage(text))
 }
 
-// OpenAPI gives the description of the API as OpenAPI 3.1 JSON, made from the table of routes and the Go types.
+// OpenAPI returns the API description as OpenAPI 3.1 JSON, generated from the route table and the
+// Go types.
 func OpenAPI(version string) ([]byte, error) { return describe((&Server{}).routes(), version) }
 
 func describe(table []route, version string) ([]byte, error) {

@@ -17,16 +17,18 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// parameter is what may be said of a word in a query: its type, for the check of requests and the description of the API, and what it does.
+// parameter describes a query parameter: its type, used for request validation and the API
+// description, and its purpose.
 type parameter struct {
-	kind  string // of JSON Schema
+	kind  string // JSON Schema type
 	about string
 	enum  []string
-	// many marks what can be given several times; everything else would be read once, and the rest ignored.
+	// many marks a repeatable parameter. For any other, only the first value would be read.
 	many bool
 }
 
-// parameters has those of all routes by name. Where a route means something else by a name, its path stands in front.
+// parameters holds the parameters of all routes by name. If a route uses a name with a different
+// meaning, the key is prefixed with its path.
 var parameters = sync.OnceValue(func() map[string]parameter {
 	var statuses []string
 	for _, s := range fsm.Statuses() {
@@ -102,7 +104,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 	}
 })
 
-// parameterOf gives what a route means by a name.
+// parameterOf returns the definition of a route's parameter.
 func parameterOf(row route, name string) parameter {
 	all := parameters()
 	if p, own := all[openapi.PlainPath(row.path)+" "+name]; own {
@@ -111,7 +113,7 @@ func parameterOf(row route, name string) parameter {
 	return all[name]
 }
 
-// taken gives the parameters of a route, with those that all reads have.
+// taken returns the parameters that a route accepts, including those common to all reads.
 func (row route) taken() []string {
 	if row.method != http.MethodGet {
 		return row.query
@@ -123,8 +125,9 @@ func (row route) taken() []string {
 	return taken
 }
 
-// checkQuery refuses what nobody would read. A filter with a slip in its name would find everything, and a script that relies on it would be
-// wrong without an error. What browsers open may have words of others in its address, such as those that chat programs add.
+// checkQuery rejects parameters that would be ignored. A misspelled filter would match everything,
+// and a script that relies on it would be wrong without any error. URLs that browsers open are
+// exempt, since they may carry foreign parameters, such as those that chat programs add.
 func checkQuery(row route, r *http.Request) error {
 	if row.path == "" || row.role == signin.Anyone || r.URL.RawQuery == "" {
 		return nil
@@ -149,7 +152,7 @@ func checkQuery(row route, r *http.Request) error {
 	return nil
 }
 
-// meant says which parameter somebody was probably looking for, or else which ones there are.
+// meant returns a hint with the parameter that was probably intended, or else with all valid ones.
 func meant(name string, taken []string) message.Message {
 	near := elsewhere(strings.ToLower(name))
 	if !slices.Contains(taken, near) {
@@ -164,7 +167,7 @@ func meant(name string, taken []string) message.Message {
 	return message.New("api.no_parameters")
 }
 
-// elsewhere gives our word for what other APIs, and our own pages, call a parameter.
+// elsewhere maps a parameter name used by other APIs or by the web UI to this API's name.
 func elsewhere(name string) string {
 	switch name {
 	case "state", "states", "statuses":

@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// A parameter that nobody reads is refused on every route, whatever the method: a filter that is ignored finds everything.
+// An unknown parameter is rejected on every route and method, because an ignored filter matches
+// everything.
 func TestUnknownParametersAreRefused(t *testing.T) {
 	l := story(t)
 	asked := 0
@@ -57,7 +58,7 @@ func TestRefusedParametersSayWhatWasMeant(t *testing.T) {
 	}
 }
 
-// What released programs send is taken, and each parameter says what it does.
+// The parameters that released clients send are accepted, and each parameter has a description.
 func TestReleasedParametersAreTaken(t *testing.T) {
 	released, err := os.ReadFile("testdata/released.txt")
 	if err != nil {

@@ -20,12 +20,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// university is an identity provider on loopback. Whoever comes there is signed in as the one it is told.
+// university is an identity provider on loopback. It signs in every visitor with the configured
+// claims.
 type university struct {
 	*httptest.Server
 	t      testing.TB
 	key    *rsa.PrivateKey
-	claims map[string]any // of the person at the browser
+	claims map[string]any // of the user at the browser
 	info   map[string]any // the response of the user info endpoint
 	asked  map[string]url.Values
 }
@@ -87,7 +88,8 @@ func (u *university) sign(claims map[string]any) string {
 	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
 }
 
-// visit goes the way of a browser: to the provider and back. It gives the answer at the end.
+// visit follows the redirects to the provider and back, as a browser would, and returns the final
+// response.
 func (u *university) visit(l *lab, change func(back url.Values)) *httptest.ResponseRecorder {
 	u.t.Helper()
 	w := l.ask("GET", "/login/provider?next=/queue", "", "")
@@ -110,7 +112,7 @@ func (u *university) visit(l *lab, change func(back url.Values)) *httptest.Respo
 	return l.ask("GET", "/login/callback?"+back.Encode(), "", "", "Cookie: "+cookie)
 }
 
-// signedIn gives who a browser is after a visit.
+// signedIn returns the user that a browser is signed in as after a visit.
 func signedIn(t testing.TB, l *lab, w *httptest.ResponseRecorder) api.Me {
 	t.Helper()
 	for _, c := range w.Result().Cookies() {
@@ -152,7 +154,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 		t.Error("the sign-in page does not offer the provider")
 	}
 
-	// A new person comes in, and is the same one with another name at the provider.
+	// A new user signs in, and stays the same user after a name change at the provider.
 	u.claims = map[string]any{"sub": "17", "preferred_username": "Chris@uni.example", "email": "chris@uni.example", "email_verified": true}
 	w := u.visit(l, nil)
 	if me := signedIn(t, l, w); me.User != "chris" || me.Role != fsm.Member || !strings.Contains(w.Body.String(), "/queue") {
@@ -163,7 +165,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 		t.Errorf("after a new name and group: %+v", me)
 	}
 
-	// For the command line they make a token of their own, which allows no more than they may do.
+	// The user creates a CLI token, which grants no more than their own permissions.
 	cookie, _, _ := strings.Cut(w.Header().Get("Set-Cookie"), ";")
 	for _, c := range w.Result().Cookies() {
 		if c.Name == "cvlab_session" {
@@ -190,7 +192,8 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 	refused("another browser's sign-in", "sign in again", func(back url.Values) { back.Set("state", "x") })
 	refused("a code that is not known", "invalid_grant", func(back url.Values) { back.Set("code", "x") })
 
-	// ana has a token here already, so the university's ana is her only when an administrator says so.
+	// ana already has a token here, so the provider's ana maps to her only after an administrator
+	// allows it.
 	u.claims = map[string]any{"sub": "18", "preferred_username": "ana", "email": "ana@uni.example", "email_verified": true}
 	refused("somebody else's name", "cvlab user sign-in ana ana@uni.example", nil)
 	if w := l.ask("PATCH", "/api/users/ana", tokenAdmin, `{"signs_in_as": "ana@uni.example"}`); w.Code != 200 {
@@ -200,7 +203,8 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 		t.Errorf("announced: %+v", me)
 	}
 
-	// An address that nobody has verified says nothing, root is nobody's name, and who was removed stays out.
+	// An unverified address is ignored, root is not a valid user name, and a removed user cannot
+	// sign in.
 	u.claims = map[string]any{"sub": "19", "preferred_username": "eve", "email": "eve@uni.example"}
 	refused("an address that is not verified", "not allowed to sign in", nil)
 	u.claims = map[string]any{"sub": "20", "preferred_username": "root", "email": "root@uni.example", "email_verified": true}
@@ -221,7 +225,7 @@ func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 		t.Errorf("unblocked: %+v", me)
 	}
 
-	// The provider is down: tokens go on working, and the page says what is wrong.
+	// When the provider is down, tokens still work and the sign-in page shows the error.
 	u.Close()
 	if w := l.ask("GET", "/login/provider", "", ""); w.Code != 502 || !strings.Contains(w.Body.String(), `name="token"`) {
 		t.Errorf("without the provider: %d %s", w.Code, w.Body)

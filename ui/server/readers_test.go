@@ -21,14 +21,16 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 )
 
-// privateProject is a canary of its own, since answers may repeat it to whoever has named it. All others begin with "canary".
+// privateProject is a distinct canary, since responses may echo it to a caller who has named it.
+// All other canaries start with "canary".
 const privateProject = "skunkworks"
 
 func quotedFault() message.Message {
 	return message.New("plan.fault_saying", "experiments", 3, "message", message.Plain("canary-fault"))
 }
 
-// faultyMachines quote the output of a failed run in every reason, as the planner does of a faulty machine.
+// faultyMachines quotes the output of a failed run in every reason, as the planner does for a
+// faulty machine.
 type faultyMachines struct{ machinesOf }
 
 func (faultyMachines) Reasons(_ context.Context, ids []uint64) map[uint64]message.Message {
@@ -50,7 +52,8 @@ func (faultyMachines) Fits(context.Context, string, *fsm.Spec, int) (fits api.Fi
 	return fits, nil
 }
 
-// privateLab has a private project of ana's in which experiment 1 runs, 2 has failed and 3 waits. Experiment 4 is bob's, and public.
+// privateLab returns a lab with ana's private project, in which experiment 1 is running, 2 has
+// failed and 3 is pending. Experiment 4 is bob's and is public.
 func privateLab(t *testing.T) *lab {
 	l := newLab(t)
 	l.restart(func(o *Options) { o.Secrets, o.Machines = sealer{}, faultyMachines{machinesOf{l}} })
@@ -96,7 +99,7 @@ func (l *lab) want(status int, method, path, token, body string) *httptest.Respo
 	return w
 }
 
-// privatePaths gives the ways to ask a route for the private project.
+// privatePaths returns the paths by which a route could reach the private project.
 func privatePaths(t testing.TB, row route) []string {
 	runs := []string{"1", "2", "3", "4"}
 	paths := []string{openapi.PlainPath(row.path)}
@@ -129,7 +132,7 @@ func privatePaths(t testing.TB, row route) []string {
 	return paths
 }
 
-// privateBodies gives the requests by which a route could reach the private project.
+// privateBodies returns the request bodies by which a route could reach the private project.
 func privateBodies(t testing.TB, row route) (bodies []string) {
 	if row.path == api.AssistantPath {
 		for tool, arguments := range map[string]string{
@@ -178,7 +181,8 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 	return nil
 }
 
-// askEveryRoute asks all that members may, reads first. Streams last until their deadline, which takes no time under synctest.
+// askEveryRoute calls every route open to members, reads first. Streams run until their deadline,
+// which takes no time under synctest.
 func askEveryRoute(l *lab, token string, heard func(request, answer string)) {
 	for _, reads := range []bool{true, false} {
 		for _, row := range l.srv.routes() {
@@ -204,11 +208,12 @@ func askEveryRoute(l *lab, token string, heard func(request, answer string)) {
 	}
 }
 
-// The routes are those of the table, so one that is added later and does not read the caller's view fails here.
+// The routes come from the route table, so a new route that bypasses the caller's view fails this
+// test.
 func TestNoRouteShowsAPrivateProject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := privateLab(t)
-		// A reader is shown every canary, or their absence would prove nothing.
+		// Check that a reader sees every canary. Otherwise their absence would prove nothing.
 		var shown, assistant strings.Builder
 		askEveryRoute(l, tokenViewer, func(request, answer string) {
 			shown.WriteString(answer)
@@ -292,7 +297,7 @@ func TestOnlyReadersUseAPrivateProject(t *testing.T) {
 	}
 	l.want(403, "POST", "/api/queue/4/rerun", tokenBob, `{"files": {"x": "2/.env"}}`)
 
-	// A former reader keeps their own run, number 5, and nothing else.
+	// A former reader retains access to their own run, number 5, and nothing else.
 	l.want(200, "PATCH", "/api/readers", tokenAdmin, `{"project": "skunkworks", "remove": ["bob"]}`)
 	l.want(200, "GET", "/api/queue/5", tokenBob, "")
 	l.want(200, "POST", "/api/queue/5/cancel", tokenBob, "")
@@ -311,14 +316,14 @@ func TestChangesOfReadersAreChecked(t *testing.T) {
 	} {
 		l.want(status, "PATCH", "/api/readers", tokenAna, body)
 	}
-	// macOS takes Hangul apart, and it is still the same project.
+	// A name with decomposed Hangul, as macOS sends it, is still the same project.
 	l.want(200, "PATCH", "/api/readers", tokenAna, `{"project": "\u1100\u1161", "private": true}`)
 	for _, name := range []string{`\u1100\u1161`, "가"} {
 		l.want(403, "POST", "/api/queue/add", tokenBob, `{"command": ["true"], "project": "`+name+`"}`)
 	}
 }
 
-// sameCode gives each tree without an owner the digest of the private one.
+// sameCode returns the private tree's digest for every tree without an owner.
 type sameCode struct{ codeOf }
 
 func (c sameCode) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {

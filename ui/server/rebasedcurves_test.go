@@ -12,13 +12,14 @@ import (
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
-// training plays a program whose loss depends on what it has learned, whatever it calls its steps.
+// training simulates a program whose loss depends on the epochs trained, regardless of its step
+// numbers.
 type training struct {
 	learned int     // epochs before the first row
-	epochs  int     // that it trains
+	epochs  int     // epochs to train
 	base    int     // the number of its first step
-	stride  int     // how many steps an epoch has; 0 is 1
-	began   float64 // seconds since 1970; 0 for a file without times
+	stride  int     // steps per epoch; 0 means 1
+	began   float64 // Unix time; 0 for a file without timestamps
 	noise   float64
 }
 
@@ -40,7 +41,8 @@ func (r training) file() string {
 	return b.String()
 }
 
-// A program that goes on from a checkpoint may count from the beginning again; one that has not read its checkpoint does so rightly.
+// A program that resumes from a checkpoint may restart its step count. If it did not load the
+// checkpoint, the restart is genuine.
 func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
 	began := float64(time.Now().Unix())
 	whole := func(base, last int) string {
@@ -48,7 +50,7 @@ func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		first, second, third training
-		two, three           string // how the curve begins with the second and the third attempt
+		two, three           string // start of the curve after attempts two and three
 	}{
 		"from 1": {
 			training{epochs: 26, base: 1, began: began}, training{learned: 20, epochs: 20, base: 1, began: began + 500}, training{learned: 40, epochs: 10, base: 1, began: began + 900},
@@ -107,9 +109,10 @@ func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
 				runs.write(token, "a.csv", r.file())
 				at(209, &fsm.Publish{
 					Token: token, Node: nodeA, Seq: 1, Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("a", 64),
-					Written: time.Unix(int64(from)+204, 0).UTC(), // behind the 20th row
+					Written: time.Unix(int64(from)+204, 0).UTC(), // after the 20th row
 				})
-				for seq := range 2 * fsm.KeptCheckpoints * i { // which makes the state forget the first one's
+				// Evicts this attempt's first checkpoint.
+				for seq := range 2 * fsm.KeptCheckpoints * i {
 					at(220, &fsm.Publish{Token: token, Node: nodeA, Seq: uint64(seq + 2), Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("b", 64)})
 				}
 				at(300, &fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassPreempted})
@@ -144,7 +147,7 @@ func checkCurve(t *testing.T, l *lab, runs writtenRuns, a *fsm.Attempt, want str
 	if !strings.HasPrefix(text, want) {
 		t.Errorf("attempt %d: got %s; want %s", a.Number, text, want)
 	}
-	// A part of the curve is that part, wherever an attempt has begun.
+	// A window of the curve matches the full curve, wherever an attempt started.
 	whole := got.Series[0]
 	for _, keys := range [][]string{nil, {"loss"}} {
 		q.Keys, q.From, q.To = keys, float64(whole.Steps[len(whole.Steps)/3]), float64(whole.Steps[len(whole.Steps)*9/10])

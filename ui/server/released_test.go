@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// TestReleasedRoutesStay holds what programs that others have written rely on: testdata/released.txt names the routes of released versions,
-// with the types of their bodies and their parameters, and the fields of each type. More may come; nothing of it may go.
+// TestReleasedRoutesStay protects third-party clients. testdata/released.txt lists the routes of
+// released versions with their body types and parameters, and the fields of each type. Entries may
+// be added but never removed.
 func TestReleasedRoutesStay(t *testing.T) {
 	data, err := OpenAPI("test")
 	if err != nil {
@@ -61,7 +62,7 @@ func TestReleasedRoutesStay(t *testing.T) {
 	for line := range strings.Lines(string(released)) {
 		words := strings.Fields(line)
 		name := words[0]
-		if strings.HasPrefix(words[1], "/") { // a route: its method and its path
+		if strings.HasPrefix(words[1], "/") { // a route: method and path
 			name = strings.Join(words[:2], " ")
 			words = words[1:]
 		}

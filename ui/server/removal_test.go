@@ -51,7 +51,8 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 			t.Errorf("kim's token: status %d", w.Code)
 		}
 
-		// Before the upgrade a retry is not held: the response warns of it, and removing again helps.
+		// Before the upgrade a retry is not held. The response warns of this, and removing the user
+		// again holds it.
 		l.finish(retried, fsm.ClassUserError, 1)
 		early := v.Version() < fsm.VersionOfIdentity
 		if strings.Contains(got.Message, "until the cluster upgrade") != early {
@@ -64,7 +65,7 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 			t.Errorf("the retried experiment is %s", e.Status)
 		}
 
-		// bob has no token, and can be removed all the same.
+		// bob has no token, but can still be removed.
 		if w := l.ask("DELETE", "/api/users/bob", tokenAdmin, ""); w.Code != http.StatusOK || l.state.View().Subscription("bob") != nil {
 			t.Errorf("removing bob: %d %s", w.Code, w.Body)
 		}
@@ -74,7 +75,7 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 	})
 }
 
-// openTerminal keeps a terminal open until the server ends its request.
+// openTerminal keeps a terminal open until the server cancels its request.
 type openTerminal struct {
 	Attachments
 	open *atomic.Bool

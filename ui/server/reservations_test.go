@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// reserving is a request for the hour that begins in so many hours.
+// reserving returns a request for a one-hour reservation that starts the given number of hours from
+// now.
 func reserving(hours time.Duration, more string) string {
 	from := time.Now().Add(hours * time.Hour)
 	return fmt.Sprintf(`{"nodes": ["gpu1"], "from": %q, "to": %q%s}`, from.Format(time.RFC3339), from.Add(time.Hour).Format(time.RFC3339), more)

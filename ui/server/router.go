@@ -28,7 +28,7 @@ func (s *Server) newRouter(table []route) *mux.Router {
 		if row.method == http.MethodGet && !row.stream {
 			methods = append(methods, http.MethodHead)
 		}
-		// The router tries the pattern of one route after the other, which is slow without this first look.
+		// The router tries each route's pattern in turn, which is slow without this quick check.
 		mayMatch := func(r *http.Request, _ *mux.RouteMatch) bool { return r.URL.Path == row.path }
 		route := router.NewRoute()
 		if !strings.Contains(row.path, "{") {
@@ -48,7 +48,7 @@ func isPage(r *http.Request, _ *mux.RouteMatch) bool {
 	return r.URL.Path != "/api" && !strings.HasPrefix(r.URL.Path, "/api/")
 }
 
-// serve is the only way from the router to a handler: no route can be without the check of its role.
+// serve is the only path from the router to a handler, so no route can skip its role check.
 func (s *Server) serve(row route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := s.signin.Allowed(row.role, r); err != nil {
@@ -98,7 +98,8 @@ func (s *Server) serve(row route) http.Handler {
 	})
 }
 
-// stampRead says how old the answer is, and makes it new when the caller asks for that.
+// stampRead sets the response's age. If the caller requests it, it first brings the replica up to
+// date.
 func (s *Server) stampRead(ctx context.Context, w http.ResponseWriter, r *http.Request, always bool) error {
 	age := s.Cluster.Age()
 	if handler.Flag(r, "consistent") {
@@ -117,7 +118,8 @@ func (s *Server) stampRead(ctx context.Context, w http.ResponseWriter, r *http.R
 		}
 	}
 	handler.SetAge(w, age)
-	// Taken before the answer is made: whoever waits for news from here on may get the same answer once more, and misses nothing.
+	// Read the index before building the response. A client that long-polls from it may get the
+	// same response again, but misses nothing.
 	w.Header().Set(api.HeaderIndex, strconv.FormatUint(s.Cluster.State().Index(), 10))
 	if !always {
 		s.stampStale(w)
@@ -132,7 +134,7 @@ func (s *Server) notFound(_ http.ResponseWriter, r *http.Request) error {
 	return api.NewError(http.StatusNotFound, message.New("api.route_not_found", "path", message.Clip(r.URL.Path, 100)), message.New("api.list_routes"))
 }
 
-// hasPath says whether a path can be read.
+// hasPath reports whether a GET route matches path.
 func (s *Server) hasPath(path string) bool {
 	var match mux.RouteMatch
 	return s.router.Match(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}, &match) && match.MatchErr == nil

@@ -11,27 +11,31 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// route is one line of the table that the router, the description and the security tests are made from.
+// route is one row of the table from which the router, the API description and the security tests
+// are generated.
 type route struct {
 	method string
 	path   string
-	// role is what the caller's token must allow; anyone marks a route that is open to all.
+	// role is the role that the caller's token must allow. signin.Anyone marks an open route.
 	role   fsm.Role
 	handle func(http.ResponseWriter, *http.Request) error
-	// personal marks what only people do themselves, not the programs of their experiments.
+	// personal marks routes that only users may call, not the programs of their experiments.
 	personal bool
-	// always marks what a node can tell of itself before it knows the state of its cluster.
+	// always marks routes that a node can serve before it has its cluster's state.
 	always bool
-	// stream marks answers that may take longer than handlerTime; they watch their own deadlines.
+	// stream marks responses that may take longer than handler.Timeout. They manage their own
+	// deadlines.
 	stream bool
-	// waits says of a read that can wait for another answer when there is one; nil for all others.
+	// waits is set for reads that support long polling. It returns the check for whether the
+	// response may have changed.
 	waits   func(*http.Request) (handler.News, error)
 	summary string
-	in, out any      // examples of the bodies' types, for the description; nil for none
-	query   []string // names of the query's parameters
+	in, out any      // body types for the API description, or nil
+	query   []string // names of the query parameters
 }
 
-// routes is the table. Of a Server without anything it gives what the description needs.
+// routes returns the route table. On a zero Server, the result is still sufficient for the API
+// description.
 func (s *Server) routes() []route {
 	list := []string{"status", "project", "user", "node", "sweep", "text", "since", "until", "zone", "sort", "limit", "cursor"}
 	return []route{

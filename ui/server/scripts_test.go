@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// A read that waits comes back as soon as its answer may be another one, and at the end of the time in any case.
+// A long poll returns as soon as its response may have changed, and at the latest when it times
+// out.
 func TestReadsWaitForNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := story(t)
@@ -49,7 +50,7 @@ func TestReadsWaitForNews(t *testing.T) {
 			index = w.Header().Get(api.HeaderIndex)
 		}
 		began := time.Now()
-		l.ask("GET", "/api/queue/4?wait=4s&index=1", tokenViewer, "") // there is news already
+		l.ask("GET", "/api/queue/4?wait=4s&index=1", tokenViewer, "") // there is already a change
 		w := l.ask("GET", "/api/queue/4?wait=4s&index=999999", tokenViewer, "")
 		if took := time.Since(began); took != 0 || w.Header().Get(api.HeaderIndex) != fmt.Sprint(l.state.Index()) {
 			t.Errorf("a place that this log has not reached: %s, index %s", took, w.Header().Get(api.HeaderIndex))
@@ -65,7 +66,8 @@ func TestReadsWaitForNews(t *testing.T) {
 	})
 }
 
-// Whoever has not seen the newest notes does not write over them, and single tags are never lost; also in a cluster that cannot decide it yet.
+// A user who has not seen the newest notes cannot overwrite them, and individual tags are never
+// lost. This also holds at an older state version.
 func TestEditsDependOnWhatWasRead(t *testing.T) {
 	for _, version := range []int{fsm.Newest, fsm.VersionOfEdits - 1} {
 		l := story(t)
@@ -103,7 +105,8 @@ func TestEditsDependOnWhatWasRead(t *testing.T) {
 	}
 }
 
-// What scripts for cvlab-kit's server read after a submission, and where its other routes have gone.
+// Scripts for cvlab-kit's server find the fields that they expect after a submission, and its other
+// routes point to their replacements.
 func TestScriptsOfUpstreamFindTheirWay(t *testing.T) {
 	l := newLab(t)
 	w := l.ask("POST", "/api/queue/add", tokenAna, `{"config":"project: cats\nlr: [0.1]\ncvlab: {command: train}\n","priority":"high","device":"any"}`)
@@ -134,7 +137,7 @@ func TestScriptsOfUpstreamFindTheirWay(t *testing.T) {
 	}
 }
 
-// An action on many names those that it has left as they were.
+// A bulk action lists the experiments that it left unchanged.
 func TestActionsNameTheUnchanged(t *testing.T) {
 	l := story(t)
 	changed := decoded[api.Changed](t, l.ask("POST", "/api/queue/bulk", tokenAdmin, `{"action":"cancel","ids":[4,1,400]}`))
@@ -143,7 +146,7 @@ func TestActionsNameTheUnchanged(t *testing.T) {
 	}
 }
 
-// A read may wait for longer than a request may take to arrive, or an answer to be written.
+// A long poll may outlast the server's read and write timeouts.
 func TestWaitingReadsOutliveDeadlines(t *testing.T) {
 	l := story(t)
 	l.srv.bodyTime = 50 * time.Millisecond

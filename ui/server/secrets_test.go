@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// sealer stands for the keys of the lab's machines.
+// sealer is a fake for the keys of the lab's machines.
 type sealer struct{}
 
 func (sealer) Seal(fsm.SecretName, string, ...string) ([]fsm.SealedCopy, error) {
@@ -19,7 +19,8 @@ func (sealer) Value(fsm.SecretName) (string, error) { return "client-secret", ni
 
 func (sealer) Values(string, string) (map[string]string, error) { return nil, nil }
 
-// People see and change their own secrets and those of projects, and nobody can make other people's runs start a program of his.
+// Users can list and change their own secrets and those of projects, but cannot make other users'
+// runs execute their code.
 func TestWhoMaySetSecrets(t *testing.T) {
 	l := newLab(t)
 	l.restart(func(o *Options) { o.Secrets = sealer{} })
@@ -28,12 +29,14 @@ func TestWhoMaySetSecrets(t *testing.T) {
 		code        int
 	}{
 		{tokenAna, `{"name": "WANDB_API_KEY", "value": "canary-1234"}`, 200},
-		{tokenAna, `{"name": "PATH", "value": "/home/ana/bin"}`, 200}, // of her own runs
+		{tokenAna, `{"name": "PATH", "value": "/home/ana/bin"}`, 200}, // affects only her own runs
 		{tokenAna, `{"name": "DB_PASSWORD", "value": "canary-5678", "project": "cats"}`, 200},
-		{tokenBob, `{"name": "DB_PASSWORD", "value": "canary-9", "project": "cats"}`, 403}, // it is ana's
+		// Set by ana.
+		{tokenBob, `{"name": "DB_PASSWORD", "value": "canary-9", "project": "cats"}`, 403},
 		{tokenBob, `{"name": "LD_PRELOAD", "value": "/tmp/x.so", "project": "cats"}`, 403},
 		{tokenAdmin, `{"name": "PIP_INDEX_URL", "value": "https://pypi.lab/simple", "project": "cats"}`, 200},
-		{tokenBob, `{"name": "HF_TOKEN", "value": "canary-10", "project": "default"}`, 403}, // everybody's runs would get it
+		// All users' runs would get it.
+		{tokenBob, `{"name": "HF_TOKEN", "value": "canary-10", "project": "default"}`, 403},
 		{tokenViewer, `{"name": "A_KEY", "value": "canary"}`, 403},
 		{tokenAna, `{"name": "CVLAB_X", "value": "canary"}`, 422},
 		{tokenAna, `{"name": "EMPTY_KEY", "value": ""}`, 422},

@@ -38,43 +38,46 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// Options are what a Server is made of.
+// Options configures a Server.
 type Options struct {
 	Cluster  handler.Cluster
 	Machines Machines
 	// Runs stores the unmasked files of runs. Handlers read them only through a runaccess.Gate.
 	Runs runaccess.Store
-	// Secrets seals and opens the values that runs get as variables; nil for a server that keeps none.
+	// Secrets encrypts and decrypts the values that runs receive as environment variables. It is
+	// nil if the server stores none.
 	Secrets Secrets
 	Charts  curves.Charts
 	Code    Code
 	Joins   Joins
 	Imports Imports
-	// Programs gives machines another cvlab; nil for a server that cannot.
+	// Programs upgrades the cvlab binary on machines. It is nil if unsupported.
 	Programs Programs
-	// Attachments lead to terminals and ports; nil for a server that cannot.
+	// Attachments connects to terminals and ports. It is nil if unsupported.
 	Attachments Attachments
-	// Notifier sends notifications to try an address; nil for a server that cannot.
+	// Notifier sends test notifications to an address. It is nil if unsupported.
 	Notifier Notifier
-	// Kit gives what the cvlab-kit offers that will read a config; nil, also as its answer, when nobody knows.
+	// Kit returns the inventory of the cvlab-kit that will read a config. Kit, or its result, is
+	// nil if that is unknown.
 	Kit      func(ctx context.Context) *spec.Inventory
-	Version  string // of this program
+	Version  string // of the binary
 	NodeName string
 	NodeID   string
 	Logger   *slog.Logger
-	// Local is the token of this machine's own programs. It is good on this node before it was granted by a commit, so that
-	// they can ask a node that has no leader yet; nil for none.
+	// Local is the token of local programs, or nil. It is valid on this node before a commit has
+	// granted it, so that they can query a node that has no leader yet.
 	Local *fsm.Access
-	// AllowedHosts gives the names this node may be called by in a Host header, without port. localhost, IP addresses
-	// and NodeName are always allowed. Nil adds none.
+	// AllowedHosts returns the names accepted in a Host header, without port. localhost, IP
+	// addresses and NodeName are always allowed. It may be nil.
 	AllowedHosts func() []string
-	// NoUI serves no pages, only the API and the sign-in.
+	// NoUI disables the web UI, leaving only the API and the sign-in page.
 	NoUI bool
-	// Pages serves everything that is not under /api/; nil is the same as NoUI.
+	// Pages serves everything that is not under /api/. Nil is equivalent to NoUI.
 	Pages http.Handler
 }
 
-// Server answers the REST API. It starts nothing by itself; its streams end with the context of their requests.
+// Server serves the REST API. It starts no background work, and its streams stop when their
+// request's context is done.
 type Server struct {
 	*handler.Base
 	nodeName     string
@@ -106,13 +109,15 @@ type Server struct {
 	users         *signin.Users
 
 	openapi func() ([]byte, error)
-	// assistants answers over the handler of all routes, with the token that came.
+	// assistants serves coding assistants through the main handler, using the caller's token.
 	assistants http.Handler
-	// bodyTime is how long a request's body may take to arrive: less than handlerTime, so that a refusal can be told.
+	// bodyTime is the timeout for reading a request body. It is shorter than handler.Timeout, so
+	// that an error response can still be sent.
 	bodyTime time.Duration
 }
 
-// New makes a Server. All of Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required.
+// New returns a Server. Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are
+// required.
 func New(o Options) (*Server, error) {
 	if o.Cluster == nil || o.Machines == nil || o.Runs == nil || o.Charts == nil || o.Code == nil || o.Joins == nil || o.Imports == nil || o.Logger == nil {
 		return nil, errors.New("create API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
@@ -167,8 +172,8 @@ func (s *Server) wire(o Options) {
 	s.users = &signin.Users{Base: base, Joins: o.Joins}
 }
 
-// Handler gives the whole door: every layer and the router. The caller's http.Server sets the header limit and timeouts,
-// and a BaseContext that ends the streams at shutdown.
+// Handler returns the router wrapped in all middleware. The caller's http.Server must set the
+// header limit, the timeouts, and a BaseContext that stops the streams at shutdown.
 func (s *Server) Handler() http.Handler {
 	var h http.Handler = s.router
 	h = s.straight(h)
@@ -179,46 +184,51 @@ func (s *Server) Handler() http.Handler {
 	return s.limited(h)
 }
 
-// LoginLink makes a path that signs a browser in as the administrator, once and within 15 minutes, on this node only.
+// LoginLink returns a path that signs a browser in as the administrator. It works once, within 15
+// minutes, and only on this node.
 func (s *Server) LoginLink() string { return s.signin.NewLink() }
 
-// Machines knows how the machines feel and why experiments wait; a node that does not lead asks the leader.
+// Machines provides machine health and wait reasons. A node that is not the leader queries the
+// leader.
 type Machines interface {
-	// Devices gives what is known of every node's health, and how old that is.
+	// Devices returns the last known health of every node, and the age of that data.
 	Devices(ctx context.Context) ([]api.Device, time.Duration)
-	// Reasons gives for each of these waiting experiments why it waits; unknown ones are left out.
+	// Reasons returns the wait reason of each given pending experiment. Unknown ones are omitted.
 	Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
-	// Why explains at length why an experiment waits, or has waited.
+	// Why explains in detail why an experiment is waiting, or has waited.
 	Why(ctx context.Context, id uint64) (api.Explanation, error)
-	// Timeline gives, by UUID, what runs on each GPU and what is expected next. Callers share it, and must not change it.
+	// Timeline returns the current and expected runs of each GPU, by UUID. The result is shared and
+	// must not be modified.
 	Timeline(ctx context.Context) map[string][]api.Span
-	// Fits says what would become of so many experiments of a spec if they were submitted now.
+	// Fits predicts what would happen to count experiments of a spec if they were submitted now.
 	Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
-	// KillOrphan ends an orphaned attempt of a node in somebody's name. One that is not there gives an error that wraps
-	// fs.ErrNotExist.
+	// KillOrphan kills an orphaned attempt on a node on behalf of a user. If there is no such
+	// attempt, the error wraps fs.ErrNotExist.
 	KillOrphan(ctx context.Context, node string, token fsm.Token, by string) error
 }
 
-// Joins lets machines in, and this machine into another cluster.
+// Joins admits machines to this cluster, and joins this machine to another cluster.
 type Joins interface {
-	// CreateJoinToken makes and commits a token. Its text is returned this once and stored nowhere.
+	// CreateJoinToken creates and commits a token. Its text is returned only once and is never
+	// stored.
 	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
-	// JoinOther makes this node leave its own cluster for the one of a peer. It refuses when somebody would miss the own
-	// one, and returns before the node has changed over.
-	// Without a token the peer is another member of the own cluster, which has moved.
+	// JoinOther makes this node leave its own cluster and join a peer's. It fails if the current
+	// cluster has experiments or other members, and returns before the node has switched. Without a
+	// token, peer is a member of the current cluster whose address has changed.
 	JoinOther(ctx context.Context, peer, token string) error
-	// Leave gets this node out of its cluster, for a person, and returns before the node has ended. An error that wraps
-	// ErrConflict says why it stays; those of package cluster mean that a repeat may succeed.
+	// Leave removes this node from its cluster on behalf of a user, and returns before the node has
+	// stopped. An error that wraps ErrConflict explains why it cannot leave; errors of package
+	// cluster mean that a retry may succeed.
 	Leave(ctx context.Context, by string) error
 }
 
-// Secrets seals values for the machines of the cluster, and opens them here.
+// Secrets encrypts values for the machines of the cluster, and decrypts them on this node.
 type Secrets interface {
 	// Values returns the secrets that a user's runs in a project receive; see runaccess.Secrets.
 	Values(user, project string) (map[string]string, error)
-	// Seal encrypts a value for every machine, or for those that are named.
+	// Seal encrypts a value for every machine, or only for the named ones.
 	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
-	// Value opens one, "" if there is none.
+	// Value decrypts a secret. It returns "" if the secret does not exist.
 	Value(name fsm.SecretName) (string, error)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// A browser is signed out with the token that it was signed in with, on every node; others of the same person stay.
+// Revoking a token signs out its browser sessions on every node. The user's other sessions remain.
 func TestRevokedTokenSignsItsBrowsersOut(t *testing.T) {
 	l := newLab(t)
 	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-ana-2", Kind: fsm.AccessUser, User: "ana", Role: fsm.Member, Secret: signin.SecretOf("cvu_second")}})
@@ -39,7 +39,7 @@ func TestRevokedTokenSignsItsBrowsersOut(t *testing.T) {
 	}
 }
 
-// A session does not outlive the token that it was made with.
+// A session does not outlive the token that created it.
 func TestSessionsEndWithTheirTokensTime(t *testing.T) {
 	l := newLab(t)
 	ends := time.Now().Add(time.Hour).UTC()

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/live"
 )
 
-// later commits a command as if it were so much later than now.
+// later commits a command with a timestamp in the future.
 func (l *lab) later(by string, after time.Duration, c fsm.Command) fsm.Result {
 	l.t.Helper()
 	r, err := l.commit(fsm.Entry{By: by, At: time.Now().Add(after), Command: c})
@@ -27,7 +27,8 @@ func (l *lab) later(by string, after time.Duration, c fsm.Command) fsm.Result {
 	return r
 }
 
-// drained has an experiment with an attempt of an hour, two hours of nothing, and an attempt of two hours.
+// drained returns a lab with an experiment that has a one-hour attempt, a two-hour gap, and a
+// two-hour attempt.
 func drained(t *testing.T) *lab {
 	l := newLab(t)
 	l.later("ana", 0, &fsm.Submit{Spec: fsm.Spec{Project: "=cats", Retries: 1, Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}})
@@ -72,7 +73,7 @@ func TestUsageOfRetriedRuns(t *testing.T) {
 	}
 }
 
-// scraped sums up a series over all its labels.
+// scraped sums a series over all its labels.
 func scraped(t *testing.T, srv *Server, series string) (sum float64) {
 	t.Helper()
 	r := httptest.NewRequest("GET", "http://gpu1/metrics", http.NoBody)
@@ -92,7 +93,8 @@ func scraped(t *testing.T, srv *Server, series string) (sum float64) {
 	return sum
 }
 
-// Who scrapes all nodes may add up what people use: it is counted once, on the machine where it was, also after a restart.
+// Usage can be summed across all scraped nodes. It is counted once, on the machine where it
+// occurred, even after a restart.
 func TestPrometheusUsageAddsUp(t *testing.T) {
 	l := drained(t)
 	o := l.options()
@@ -117,7 +119,8 @@ func TestPrometheusUsageAddsUp(t *testing.T) {
 	}
 }
 
-// A counter that goes back would count twice: the end of an attempt may be dated before what was told while it ran.
+// A counter that decreased would be counted twice. An attempt's end may be dated earlier than the
+// usage exported while it ran.
 func TestUsageNeverGoesBack(t *testing.T) {
 	l := newLab(t)
 	l.later("ana", 0, &fsm.Submit{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}})
@@ -131,11 +134,11 @@ func TestUsageNeverGoesBack(t *testing.T) {
 	}
 }
 
-// What grows with the time alone is no news for those who follow the events.
+// Values that grow only with time do not cause events.
 func TestUsageIsNoEvent(t *testing.T) {
 	l := story(t)
 	one := l.srv.experiments.Live.Active(t.Context())
-	l.later("machinery", time.Hour, &fsm.LeaderEpoch{Node: nodeA}) // the state's time goes on
+	l.later("machinery", time.Hour, &fsm.LeaderEpoch{Node: nodeA}) // advances the state's time
 	two := l.srv.experiments.Live.Active(t.Context())
 	if len(one) == 0 || len(one) != len(two) {
 		t.Fatalf("%d and %d experiments", len(one), len(two))

@@ -11,10 +11,11 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// maxWait is how long an answer may wait for news.
+// maxWait is the maximum duration of a long poll.
 const maxWait = 10 * time.Minute
 
-// waitForNews lets a read wait until it has another answer than at ?index=N, or until ?wait=60s is over. Either way the answer is that of then.
+// waitForNews blocks a read until its response may have changed since ?index=N, or until ?wait=60s
+// has elapsed. Either way the response reflects the state at that time.
 func (s *Server) waitForNews(w http.ResponseWriter, r *http.Request, of func(*http.Request) (handler.News, error)) error {
 	q := r.URL.Query()
 	if !q.Has("wait") {
@@ -46,7 +47,7 @@ func (s *Server) waitForNews(w http.ResponseWriter, r *http.Request, of func(*ht
 		return err
 	}
 	control := http.NewResponseController(w)
-	// A connection that cannot do this (a test's recorder) has no deadlines either.
+	// Ignore the error from writers that do not support deadlines, such as a test recorder.
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.SetWriteDeadline(time.Now().Add(time.Duration(wait) + 2*handler.Timeout))
 	over := time.NewTimer(time.Duration(wait))
@@ -54,7 +55,7 @@ func (s *Server) waitForNews(w http.ResponseWriter, r *http.Request, of func(*ht
 	tick := time.NewTicker(handler.RecheckTime)
 	defer tick.Stop()
 	for {
-		more := state.Changed() // taken before the view, or a change between the two is missed
+		more := state.Changed() // before the view, so that no change is missed
 		if changed(s.View(r), after) {
 			return nil
 		}

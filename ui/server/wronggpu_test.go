@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// The owner of a program that chooses its GPU by itself is told, and so is whose GPU it is.
+// If a program picks a GPU on its own, both its owner and the user assigned to that GPU are warned.
 func TestAstrayIsTold(t *testing.T) {
 	l := story(t)
 	l.devices = []api.Device{{ID: nodeA, State: "active", Astray: []api.Astray{{Experiment: 9, GPU: 1, Holder: 3}}}}

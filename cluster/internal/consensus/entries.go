@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// enqueueLimit bounds the hand-over to raft.
+// enqueueLimit is the timeout for enqueuing an operation in raft.
 const enqueueLimit = 2 * time.Second
 
 // Append submits an entry to the leader's log. The returned function waits until the entry is
@@ -34,7 +34,8 @@ func (c *Node) Append(ctx context.Context, data []byte) (wait func(context.Conte
 	}
 }
 
-// untilDeadline gives a limit that does not reach beyond ctx's; raft knows no context, and takes 0 for no limit.
+// untilDeadline caps limit at ctx's deadline. The result is always positive: raft takes no context,
+// and treats 0 as no timeout.
 func untilDeadline(ctx context.Context, limit time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline))
@@ -74,7 +75,7 @@ func (c *Node) LastIndex() uint64 { return c.raft.LastIndex() }
 // LastTerm returns the term of the latest entry.
 func (c *Node) LastTerm() (term uint64) {
 	if _, err := fmt.Sscan(c.raft.Stats()["last_log_term"], &term); err != nil {
-		return c.CurrentTerm() // never less than the entry's
+		return c.CurrentTerm() // never less than the entry's term
 	}
 	return term
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ProtocolLiveness is a connection on which nothing is said. It closes when the process on the other end ends.
+// ProtocolLiveness is a connection that carries no data. It closes when the peer's process exits.
 const ProtocolLiveness = "pulse"
 
 // ServeLiveness holds the connection open; the peer never writes.
@@ -23,7 +23,8 @@ func ServeLiveness(_ context.Context, conn net.Conn) {
 	}
 }
 
-// FailureDetector finds out at once that the leader's process is gone, and then has the voters stand for election in turn.
+// FailureDetector detects immediately that the leader's process has exited, and then makes the
+// voters start elections one after another.
 type FailureDetector struct {
 	Node   *Node
 	Leader *Leadership
@@ -32,9 +33,9 @@ type FailureDetector struct {
 	Lost func(id string, now time.Time)
 }
 
-// Run keeps an idle connection to the leader. When it closes and a new dial is refused, the machine is there and
-// its process is gone: then the voters need not wait for a timer. Only liveness depends on this; if it misjudges, a
-// healthy leader is replaced by an ordinary election.
+// Run holds an idle connection to the leader. If it closes and a new dial is refused, the machine
+// is up but the process has exited, so the voters need not wait for a timeout. Only liveness
+// depends on this: after a false positive, an ordinary election replaces a healthy leader.
 func (d *FailureDetector) Run(ctx context.Context) error {
 	for {
 		news := d.Leader.Changed()
@@ -55,7 +56,7 @@ func (d *FailureDetector) Run(ctx context.Context) error {
 	}
 }
 
-// hold returns when the connection has ended or the leader may have changed.
+// hold returns when the connection has closed or the leader may have changed.
 func (d *FailureDetector) hold(ctx context.Context, leader string, news <-chan struct{}) {
 	term := d.Node.CurrentTerm()
 	conn, err := d.dialLeader(ctx, leader)
@@ -70,8 +71,9 @@ func (d *FailureDetector) hold(ctx context.Context, leader string, news <-chan s
 	}
 }
 
-// redial asks for proof. A dying process closes its sockets one by one: for a moment a dial may still be accepted and
-// then be reset, so anything but an answer or a refusal is asked again, soon.
+// redial confirms whether the leader's process has exited. An exiting process closes its sockets
+// one by one, so a dial may briefly be accepted and then reset. Any result other than success or a
+// refused connection is therefore retried shortly.
 func (d *FailureDetector) redial(ctx context.Context, leader string, news <-chan struct{}) (net.Conn, error) {
 	for wait := 5 * time.Millisecond; ; wait *= 2 {
 		conn, err := d.dialLeader(ctx, leader)
@@ -81,7 +83,7 @@ func (d *FailureDetector) redial(ctx context.Context, leader string, news <-chan
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-news: // another voter may have had its proof first, and this one may lead next
+		case <-news: // another voter may have noticed first and now lead
 			return d.dialLeader(ctx, leader)
 		case <-time.After(wait):
 		}
@@ -94,7 +96,7 @@ func (d *FailureDetector) dialLeader(ctx context.Context, leader string) (net.Co
 	return d.Dial(ctx, leader, ProtocolLiveness)
 }
 
-// waitClosed says whether the other end closed the connection, and not this one.
+// waitClosed reports whether the connection was closed by the peer rather than by this node.
 func (d *FailureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -104,7 +106,7 @@ func (d *FailureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(closed)
-		_, _ = io.Copy(io.Discard, conn) // any end is the end
+		_, _ = io.Copy(io.Discard, conn) // any error counts as closed
 	})
 	defer reader.Wait()
 	defer conn.Close()
@@ -116,10 +118,11 @@ func (d *FailureDetector) waitClosed(ctx context.Context, conn net.Conn, news <-
 	}
 }
 
-// succeed stands for election in this voter's turn, unless it knows a new leader by then or has
-// voted for one. An earlier candidate whose log was too short for its vote does not stop it.
+// succeed starts an election in this voter's turn, unless it knows a new leader by then or has
+// voted for one. An earlier candidate whose log was too short to get this vote does not prevent
+// that.
 func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64) {
-	d.Lost(gone, time.Now()) // or the next leader would still give it work for three seconds
+	d.Lost(gone, time.Now()) // or the next leader assigns it work for 3 s more
 	turn, ok := turnOf(d.Node.id, gone, d.Node.Voters())
 	if !ok {
 		return
@@ -143,15 +146,16 @@ func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64)
 	}
 }
 
-// turnOf is a voter's place in the line of successors: by ID, the one that is gone left out. Who does not vote has none.
+// turnOf returns a voter's position in the order of succession: sorted by ID, without the failed
+// leader. A non-voter has no position.
 func turnOf(id, gone string, all []string) (turn int, ok bool) {
 	line := slices.DeleteFunc(slices.Sorted(slices.Values(all)), func(v string) bool { return v == gone })
 	turn = slices.Index(line, id)
 	return turn, turn >= 0
 }
 
-// StandAlone makes the only voter of a cluster lead at once, instead of after its heartbeat timeout: there is nobody
-// to wait for.
+// StandAlone makes the only voter of a cluster become leader immediately instead of after its
+// heartbeat timeout, since there is no other voter to wait for.
 func (d *FailureDetector) StandAlone(ctx context.Context) error {
 	if all := d.Node.Voters(); len(all) != 1 || all[0] != d.Node.id || d.Node.raft.State() != raft.Follower {
 		return nil

@@ -7,43 +7,47 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// followers is what a leader knows of the others from raft's own messages to them. Gossip cannot replace it: a machine whose firewall lets
-// nothing in still sends, and its replies are let through, so it seems alive and will never take an entry.
+// followers tracks what a leader knows about the other servers from raft's messages to them. Gossip
+// cannot replace it: a machine whose firewall blocks incoming connections can still send and
+// receive replies, so it seems alive but never accepts an entry.
 type followers struct {
-	// silence is how long one may leave messages unanswered, standstill how long it may answer and confirm no entry.
+	// silence is how long a follower may fail to respond. standstill is how long it may respond
+	// without confirming an entry.
 	silence, standstill time.Duration
 
 	mu  sync.Mutex
 	all map[string]*follower
 }
 
-// follower is one server in the term of the newest message to it.
+// follower is the state of one server in the term of the latest message sent to it.
 type follower struct {
 	term     uint64
-	since    time.Time // when it was first spoken to, or answered again after a silence
-	answered time.Time // when it last answered, also to a heartbeat; zero if never
-	agreed   time.Time // when it last confirmed that its log is the leader's
-	match    uint64    // the newest entry that it is known to have
+	since    time.Time // first message, or first response after a silence
+	answered time.Time // last response, heartbeats included; zero if none
+	agreed   time.Time // last confirmation that its log matches
+	match    uint64    // newest entry that it is known to have
 	took     bool      // it has an entry of this term
-	failed   bool      // the last message had no answer
+	failed   bool      // the last message got no response
 }
 
-// newFollowers gives a lost connection the time of one message, and raft's longest pause after failures, which is 10 s, that of another.
+// newFollowers sets the timeouts. silence allows one RPC timeout for a lost connection, and
+// standstill allows another on top of raft's longest backoff after failures, which is 10 s.
 func newFollowers(t Timing) *followers {
 	return &followers{silence: t.RPC + time.Second, standstill: max(12*time.Second+t.RPC, 3*t.Commit), all: map[string]*follower{}}
 }
 
-// Contact is how a follower stands at a moment.
+// Contact is a follower's status at one point in time.
 type Contact struct {
-	Reached bool // it answers
-	Follows bool // it answers and takes entries, so it may vote and work
-	Took    bool // it has an entry of this leader
-	Failed  bool // the last message to it had no answer
-	Late    bool // it had the time to answer
+	Reached bool // it responds
+	Follows bool // it also accepts entries, so may vote and work
+	Took    bool // it has an entry from this leader
+	Failed  bool // the last message got no response
+	Late    bool // it has had enough time to respond
 	Match   uint64
 }
 
-// sending notes that raft speaks to a server, and gives what must be called with the end of that.
+// sending records that raft is sending a message to a server, and returns the function to call when
+// the RPC completes.
 func (f *followers) sending(id raft.ServerID, m *raft.AppendEntriesRequest, now time.Time) (ended func(*raft.AppendEntriesResponse, error, time.Time)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,7 +72,7 @@ func (f *followers) sending(id raft.ServerID, m *raft.AppendEntriesRequest, now 
 	}
 }
 
-// confirm notes that the log up to the end of a message is the leader's.
+// confirm records that the follower's log matches the leader's up to the end of m.
 func (f *follower) confirm(m *raft.AppendEntriesRequest, now time.Time) {
 	has, term := m.PrevLogEntry, m.PrevLogTerm
 	if n := len(m.Entries); n > 0 {
@@ -77,8 +81,9 @@ func (f *follower) confirm(m *raft.AppendEntriesRequest, now time.Time) {
 	f.agreed, f.match, f.took = now, max(f.match, has), f.took || term == f.term
 }
 
-// look says how a server stands in the leader's term. had says that it has entries of earlier leaders: then it is believed to follow until
-// it had the time to answer this one, so that an election takes no machine out of work.
+// look returns a server's status in the leader's term. had indicates that the server has entries
+// from earlier leaders. It is then assumed to follow until it has had time to respond to this
+// leader, so that an election takes no machine out of service.
 func (f *followers) look(id string, term uint64, had bool, now time.Time) Contact {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,17 +105,18 @@ func (f *followers) look(id string, term uint64, had bool, now time.Time) Contac
 	return c
 }
 
-// caughtUp is how many entries a node may be behind and still become a voter.
+// caughtUp is the number of entries by which a node may lag and still become a voter.
 const caughtUp = 500
 
-// Counts says whether a server counts as alive, and whether it is ready for a vote: gossip believes it alive or it was heard lately, and it
-// takes this leader's entries. last is the newest of those.
+// Counts reports whether a server counts as alive, and whether it is ready to become a voter. It is
+// alive if gossip considers it alive or it was heard from recently, and it accepts this leader's
+// entries. last is the newest of those entries.
 func (c Contact) Counts(believed, heard bool, last uint64) (alive, ready bool) {
 	return (believed || heard) && c.Follows, believed && heard && c.Follows && c.Took && c.Match+caughtUp >= last
 }
 
-// Follower returns the state of replication to a server in the current term. had specifies that
-// the server has entries of earlier leaders, and so counts as following until it had time to respond.
+// Follower returns the state of replication to a server in the current term. had specifies that the
+// server has entries of earlier leaders, and so counts as following until it had time to respond.
 func (c *Node) Follower(id string, had bool, now time.Time) Contact {
 	return c.trans.followers.look(id, c.CurrentTerm(), had, now)
 }

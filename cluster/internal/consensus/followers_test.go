@@ -12,8 +12,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestWhoFollows reads stories of one follower: a title, and what happens at which time of the leader's term. "heartbeat" and "entry" were
-// answered, "confirms" is an answer that brings no new entry, "refuses" one that takes none, "nothing" no answer at all. "?" asks how it stands.
+// TestWhoFollows reads scenarios for one follower, each with a title and timed events in the
+// leader's term. "heartbeat" and "entry" are acknowledged messages, "confirms" is a response that
+// adds no new entry, "refuses" is one that rejects the entries, and "nothing" is no response. "?"
+// queries the status.
 func TestWhoFollows(t *testing.T) {
 	f, err := os.Open("testdata/followers.txt")
 	if err != nil {

@@ -9,14 +9,15 @@ import (
 
 // heartbeatGate decides when raft's heartbeat fast path is safe.
 //
-// The fast path runs on a network goroutine and changes the term and state behind the main loop.
-// A deposed leader can then append an entry in its successor's term, which nothing ever detects
-// (hashicorp/raft#695). Checking the term first is not enough, since the main loop may start an
-// election right after the check. Without any fast path, followers with slow disks would miss
-// heartbeats and the leader would step down.
+// The fast path runs on a network goroutine and changes the term and state concurrently with the
+// main loop. A deposed leader can then append an entry in its successor's term, which is never
+// detected (hashicorp/raft#695). Checking the term first is not enough, since the main loop may
+// start an election right after the check. Without any fast path, followers with slow disks would
+// miss heartbeats and the leader would step down.
 //
-// So the gate is open only while the main loop waits for I/O inside our code, where it cannot change
-// the term or state, and the loop does not resume until the heartbeats in progress are done.
+// The gate is therefore open only while the main loop waits for I/O inside our code, where it
+// cannot change the term or state. The loop does not resume until the heartbeats in progress are
+// done.
 type heartbeatGate struct {
 	mu     sync.Mutex
 	open   bool
@@ -38,8 +39,8 @@ func (g *heartbeatGate) openUntil() (shut func()) {
 	}
 }
 
-// try calls handle if the gate is open, and keeps it open meanwhile. Unless handle has dealt with
-// the heartbeat, retry is closed when it is worth trying again.
+// try calls handle if the gate is open, and holds it open during the call. If the heartbeat was not
+// handled, retry is closed when it is worth trying again.
 func (g *heartbeatGate) try(handle func() bool) (handled bool, retry <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -31,8 +31,9 @@ func (p Probe) GateOpen() bool {
 
 // Crash stops raft without handing over leadership.
 func (p Probe) Crash() {
-	p.node.waits.settle(settleLimit) // raft forgets what is on its way to the replica, and who waits for it would wait for ever
-	_ = p.Shutdown()                 // so that the dying leader does not go on in its own world
+	// raft drops in-flight entries, whose waiters would block forever.
+	p.node.waits.settle(settleLimit)
+	_ = p.Shutdown() // keep the crashed leader from running on in isolation
 }
 
 // BreakConnections closes raft's connections without notifying the transport.

@@ -7,18 +7,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// How much recentLogs keeps. Entries may have 4 MiB each, so raft's own cache, which only counts them, would have to be tiny.
+// Limits of recentLogs. An entry can be 4 MiB, so raft's own cache, which limits only the number of
+// entries, would have to be tiny.
 const (
 	recentEntries = 512
 	recentBytes   = 4 << 20
 )
 
-// recentLogs keeps the newest entries in memory. The leader sends each of them to every follower, and would else read and check it each time.
+// recentLogs caches the newest entries in memory. The leader sends each entry to every follower,
+// and would otherwise read and verify it each time.
 type recentLogs struct {
 	raft.LogStore
 
 	mu      sync.Mutex
-	entries []*raft.Log // without a gap
+	entries []*raft.Log // contiguous
 	bytes   int
 }
 
@@ -45,7 +47,8 @@ func (r *recentLogs) StoreLogs(logs []*raft.Log) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs {
-		if n := len(r.entries); n > 0 && l.Index != r.entries[n-1].Index+1 { // as after a snapshot
+		// For example after a snapshot.
+		if n := len(r.entries); n > 0 && l.Index != r.entries[n-1].Index+1 {
 			r.entries, r.bytes = nil, 0
 		}
 		r.entries, r.bytes = append(r.entries, new(*l)), r.bytes+len(l.Data)

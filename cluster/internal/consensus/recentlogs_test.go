@@ -27,7 +27,8 @@ func TestRecentLogsFollowTheLog(t *testing.T) {
 	if len(r.entries) != recentEntries || termAt(1) != 1 || termAt(recentEntries+10) != 1 || termAt(recentEntries+11) != 0 {
 		t.Errorf("%d entries are kept, or one is wrong", len(r.entries))
 	}
-	if err := r.DeleteRange(500, recentEntries+10); err != nil { // another leader has other entries there
+	// A new leader overwrites these entries.
+	if err := r.DeleteRange(500, recentEntries+10); err != nil {
 		t.Fatal(err)
 	}
 	if store(500, 2, 10); termAt(500) != 2 || termAt(501) != 0 {

@@ -14,13 +14,15 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Replica lets raft drive the state. After an entry it does not understand it is broken for good: it applies nothing
-// further and gives no snapshot, so that what is on disk stays what everybody else will agree on.
+// Replica applies raft's entries to the state. After an entry that it does not understand, it fails
+// permanently: it applies nothing further and takes no snapshot, so that the data on disk stays
+// consistent with the other replicas.
 type Replica struct {
 	State *fsm.State
 
-	// applying is held while the state changes. ahead is up to which entry the state has what raft will still hand over: it was replayed
-	// after the start. passed is the newest entry that raft itself has come to.
+	// applying is held while the state changes. ahead is the last entry that was replayed at
+	// startup, and which raft will deliver again. passed is the newest entry that raft itself has
+	// delivered.
 	applying sync.Mutex
 	ahead    uint64
 	passed   uint64
@@ -28,7 +30,8 @@ type Replica struct {
 	replayWork atomic.Int64
 
 	Marks Marks
-	// Suspect is set from when a majority has another state until the repair is complete.
+	// Suspect is set from the time a quorum is found to have a different state until the repair is
+	// complete.
 	Suspect atomic.Bool
 
 	mu     sync.Mutex
@@ -36,7 +39,7 @@ type Replica struct {
 	broken chan struct{} // closed once err is set
 }
 
-// Applied is what one entry gave here.
+// Applied is the result of applying one entry on this node.
 type Applied struct {
 	Result fsm.Result
 	Err    error
@@ -56,7 +59,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	defer r.applying.Unlock()
 	r.passed = l.Index
 	if l.Index <= r.ahead {
-		return Applied{} // nobody waits for its result
+		return Applied{} // no caller waits for its result
 	}
 	result, err := r.apply(l)
 	if err != nil {
@@ -65,7 +68,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	return Applied{Result: result, Err: err}
 }
 
-// apply changes the state by one entry, and keeps the result if the entry is a mark.
+// apply applies one entry to the state, and retains the resulting view if the entry is a mark.
 func (r *Replica) apply(l *raft.Log) (fsm.Result, error) {
 	before := r.State.View()
 	result, err := r.State.Apply(l.Index, l.Data)
@@ -83,8 +86,8 @@ func (r *Replica) MarkAt(index uint64) *Mark {
 	return r.Marks.at(index)
 }
 
-// replace rebuilds the state from good, which is the majority's state at the mark m, and the log
-// entries since. Readers see one change, and the state's index does not go back.
+// replace rebuilds the state from good, the quorum's state at mark m, and the log entries after it.
+// Readers see a single change, and the state's index does not decrease.
 func (r *Replica) replace(m *Mark, good *fsm.State, read func(index uint64, l *raft.Log) error) error {
 	r.applying.Lock()
 	defer r.applying.Unlock()
@@ -121,14 +124,14 @@ func (c *Node) ReplaceState(m *Mark, good *fsm.State) error {
 	return c.replica.replace(m, good, c.Log.Entries.Peek)
 }
 
-// HandedOver is the newest entry that raft itself has come to.
+// HandedOver returns the newest entry that raft itself has delivered.
 func (r *Replica) HandedOver() uint64 {
 	r.applying.Lock()
 	defer r.applying.Unlock()
 	return r.passed
 }
 
-// Snapshot implements raft.FSM: a view is immutable, so this takes no time.
+// Snapshot implements raft.FSM. It returns immediately, because a view is immutable.
 func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	if err := r.Failure(); err != nil {
 		return nil, err
@@ -142,7 +145,7 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{r.State.View()}, nil
 }
 
-// Restore implements raft.FSM. The state changes only when the whole snapshot was read.
+// Restore implements raft.FSM. The state changes only after the entire snapshot has been read.
 func (r *Replica) Restore(in io.ReadCloser) error {
 	defer in.Close()
 	if err := r.Failure(); err != nil {
@@ -162,7 +165,7 @@ func (r *Replica) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-// onAllCores runs tasks, the first ones first, and waits for them.
+// onAllCores runs tasks in parallel, starting them in order, and waits for them.
 func onAllCores(tasks []func()) {
 	var next atomic.Int64
 	var workers sync.WaitGroup
@@ -176,13 +179,13 @@ func onAllCores(tasks []func()) {
 	workers.Wait()
 }
 
-// errAhead refuses a snapshot for which raft would write down an older index than the state has: the entries between the two would be
-// applied to it once more.
+// errAhead rejects a snapshot that raft would record under an older index than the state's. The
+// entries in between would be applied to it twice.
 var errAhead = errors.New("raft has not reached the replayed entries yet")
 
-// replay applies the entries behind a snapshot up to one that is known to be committed. Raft itself would do so only once a leader
-// says what is committed, and until then the node would know nothing. It stops at an entry that cannot be read or understood: raft
-// will meet it, too.
+// replay applies the entries after a snapshot, up to one that is known to be committed. Raft would
+// do so only once a leader reports the commit index, and until then the node would have no current
+// state. replay stops at an entry that cannot be read or understood, which raft will encounter too.
 func (r *Replica) replay(read func(index uint64, l *raft.Log) error, snapshot, committed uint64) {
 	for next := snapshot + 1; next <= committed; next++ {
 		var l raft.Log
@@ -202,7 +205,7 @@ func (r *Replica) replayed(l *raft.Log) error {
 	r.applying.Lock()
 	defer r.applying.Unlock()
 	if l.Index <= r.State.Index() {
-		return nil // raft was faster
+		return nil // raft has already applied it
 	}
 	_, err := r.apply(l)
 	if err == nil {
@@ -231,7 +234,7 @@ func (r *Replica) Fail(err error) {
 	}
 }
 
-// WaitIndex blocks until this node's replica has applied the entry with that log index, or ctx ends.
+// WaitIndex blocks until this node's replica has applied the entry at index, or ctx is done.
 func (r *Replica) WaitIndex(ctx context.Context, index uint64) error {
 	state := r.State
 	for {
@@ -254,7 +257,7 @@ type snapshot struct{ view fsm.View }
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.view.Write(sink); err != nil {
-		_ = sink.Cancel() // the write's error says more
+		_ = sink.Cancel() // the write error is more useful
 		return err
 	}
 	return sink.Close()

@@ -13,7 +13,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Raft comes to the replayed entries later, and must neither apply them twice nor write them down under an older index.
+// Raft reaches the replayed entries later, and must neither apply them twice nor snapshot them
+// under an older index.
 func TestReplayedEntriesAreAppliedOnce(t *testing.T) {
 	submit := &fsm.Submit{Spec: fsm.Spec{Project: "p", Priority: fsm.Normal, Command: []string{"true"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}}
 	entries := map[uint64]*raft.Log{1: {Index: 1, Type: raft.LogConfiguration}}

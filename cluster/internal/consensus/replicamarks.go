@@ -11,8 +11,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A replica keeps its latest marks for peers that compare later, or repair themselves. A mark
-// retains the records that have changed since, so they are few and they expire.
+// A replica retains its latest marks for peers that compare later or repair themselves. A mark pins
+// the old versions of records that have changed since, so marks are few and expire.
 const (
 	keptMarks = 4
 	markLife  = 15 * time.Minute

@@ -8,13 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft 1.7.3 does not reconcile a follower's log with a snapshot that it installs. It keeps entries
-// that the snapshot contradicts (hashicorp/raft#697), and it looks for the entry preceding a request
-// in the log only. Either way the follower can reject every request, and is sent the same snapshot
-// forever. raft.MonotonicLogStore does not help: raft still remembers the last deleted entry.
+// Raft 1.7.3 does not reconcile a follower's log with a snapshot that it installs. It retains
+// entries that the snapshot contradicts (hashicorp/raft#697), and it looks for the entry preceding
+// a request only in the log. Either way the follower can reject every request, and is sent the same
+// snapshot forever. raft.MonotonicLogStore does not help, because raft still remembers the last
+// deleted entry.
 
-// skipApplied lets a request that starts among the applied entries start after them, unchecked.
-// Applied entries are committed, so they match the log of every current leader.
+// skipApplied rewrites a request that starts among the applied entries to start after them, without
+// a consistency check. Applied entries are committed, so they match the log of every current
+// leader.
 func skipApplied(req *raft.AppendEntriesRequest, applied uint64) {
 	// Raft commits up to the end of its own log, which may still have a stale suffix.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
@@ -25,11 +27,12 @@ func skipApplied(req *raft.AppendEntriesRequest, applied uint64) {
 	req.Entries = slices.DeleteFunc(req.Entries, func(l *raft.Log) bool { return l.Index <= applied })
 }
 
-// snapshotLog deletes the entries up to the newest snapshot unless they lead to it. They may never
+// snapshotLog deletes the entries up to the newest snapshot unless they match it. They may never
 // have been committed, so this server must not send them to others when it leads.
 //
-// The check runs on raft's main loop before each write of entries or of a term, which precedes any
-// leadership. A stale suffix stays until the leader overwrites it, because raft expects it there.
+// The check runs on raft's main loop before each write of entries or of a term, and so before this
+// server can lead. A stale suffix stays until the leader overwrites it, because raft expects it
+// there.
 type snapshotLog struct {
 	raft.LogStore
 	raft.StableStore
@@ -51,7 +54,7 @@ func (l *snapshotLog) StoreLogs(entries []*raft.Log) error {
 
 // SetUint64 implements raft.StableStore.
 func (l *snapshotLog) SetUint64(key []byte, n uint64) error {
-	// Raft panics on an error here. After a failed write the store stops the node by itself.
+	// Raft panics on an error here. After a failed write, the store stops the node itself.
 	_ = l.dropSuperseded()
 	return l.StableStore.SetUint64(key, n)
 }
@@ -88,7 +91,8 @@ func lastSnapshot(server *raft.Raft) (index, term uint64) {
 		return 0, 0
 	}
 	stats := server.Stats()
-	index, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64) // raft has formatted them
+	// Formatted by raft, so always valid.
+	index, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	term, _ = strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
 	return index, term
 }

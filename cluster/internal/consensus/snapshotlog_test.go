@@ -35,7 +35,7 @@ func TestEntriesThatDoNotLeadToTheSnapshotAreDeleted(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		index, term uint64
-		wantFirst   uint64 // of entries 1 to 10 of term 1; 0 if none is left
+		wantFirst   uint64 // first of entries 1 to 10 (term 1) left; 0 if none
 	}{
 		{"the log leads to it", 5, 1, 1},
 		{"the log contradicts it", 5, 2, 6},
@@ -47,7 +47,7 @@ func TestEntriesThatDoNotLeadToTheSnapshotAreDeleted(t *testing.T) {
 			noError(t, store.StoreLog(&raft.Log{Index: i + 1, Term: 1}))
 		}
 		l := &snapshotLog{LogStore: store, StableStore: store, snapshot: func() (uint64, uint64) { return c.index, c.term }}
-		noError(t, l.SetUint64([]byte("CurrentTerm"), 3)) // as a candidate does first
+		noError(t, l.SetUint64([]byte("CurrentTerm"), 3)) // a candidate's first write
 		if first, _ := store.FirstIndex(); first != c.wantFirst {
 			t.Errorf("%s: the log starts at %d, want %d", c.name, first, c.wantFirst)
 		}

@@ -12,25 +12,27 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Raft makes a snapshot after a number of entries, but one entry may hold a sweep of 10,000. What counts is how long a start would take to
-// apply them again.
+// Raft takes a snapshot after a fixed number of entries, but one entry may hold a sweep of 10,000
+// experiments. The relevant measure is how long replaying the entries would take at startup.
 const (
-	// mostReplay is after how much replayWork a snapshot is made: a quarter of a second on a slow core.
+	// mostReplay is the amount of replayWork that triggers a snapshot: a quarter of a second on a
+	// slow core.
 	mostReplay = 1500
-	// snapshotLook is how often that is looked at.
+	// snapshotLook is how often the amount is checked.
 	snapshotLook = 20 * time.Second
-	// After a snapshot there is none for snapshotShare times as long as it took.
+	// After a snapshot, the next one waits snapshotShare times as long as that snapshot took.
 	snapshotShare = 30
-	// A burst is more than burstWork in burstLook, about 1,500 submissions a second. A snapshot waits for its end, for burstLooks at most.
+	// A burst is more than burstWork within burstLook, about 1,500 submissions a second. A snapshot
+	// waits for the burst to end, for at most burstLooks checks.
 	burstWork, burstLook, burstLooks = 375, 500 * time.Millisecond, 10
 )
 
-// replayWork says how long an entry takes to apply, counted in small entries.
+// replayWork estimates the cost of applying an entry, in units of one small entry.
 func replayWork(entry []byte, r fsm.Result) int64 {
 	return int64(1 + len(entry)>>11 + len(r.Experiments)/16 + len(r.Group)/2)
 }
 
-// KeepReplayShort makes snapshots until ctx ends.
+// KeepReplayShort takes snapshots until ctx is done.
 func (c *Node) KeepReplayShort(ctx context.Context) error {
 	snapshotWhenDue(ctx, c.replica.replayWork.Load, func() {
 		if err := c.await(ctx, c.raft.Snapshot()); err != nil {
@@ -51,7 +53,8 @@ func snapshotWhenDue(ctx context.Context, work func() int64, snapshot func()) {
 	}
 }
 
-// waitForBurst waits for the end of a burst of entries. A snapshot would slow them down, and be out of date at once.
+// waitForBurst waits for a burst of entries to end. A snapshot would slow the burst down and be
+// outdated immediately.
 func waitForBurst(ctx context.Context, work func() int64) error {
 	for range burstLooks {
 		before := work()
@@ -62,7 +65,7 @@ func waitForBurst(ctx context.Context, work func() int64) error {
 	return nil
 }
 
-// SnapshotKeeping takes a snapshot, after which raft discards the log entries before an index.
+// SnapshotKeeping takes a snapshot, after which raft discards the log entries before index.
 func (c *Node) SnapshotKeeping(ctx context.Context, index uint64) error {
 	config := c.raft.ReloadableConfig()
 	usual := config.TrailingLogs
@@ -76,11 +79,11 @@ func (c *Node) SnapshotKeeping(ctx context.Context, index uint64) error {
 	return errors.Join(err, c.raft.ReloadConfig(config))
 }
 
-// ErrSuspect is why a leader with a suspect replica sends no snapshot.
+// ErrSuspect is returned when a leader with a suspect replica declines to send a snapshot.
 var ErrSuspect = errors.New("this node's replica differs from the majority's")
 
-// guardedSnapshots keeps a leader from sending its snapshots while its replica is suspect. A
-// follower must still open the ones that it receives.
+// guardedSnapshots prevents a leader from sending its snapshots while its replica is suspect. A
+// follower must still be able to open the ones that it receives.
 type guardedSnapshots struct {
 	raft.SnapshotStore
 	node *Node

@@ -23,7 +23,8 @@ type transferLimit struct {
 	tried map[string]uint64 // the term of the last transfer to each voter
 }
 
-// HandOver transfers leadership to the most up-to-date voter, if this server leads and there is one.
+// HandOver transfers leadership to the most up-to-date voter, if this server leads and there is
+// one.
 func (c *Node) HandOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverLimit)
 	defer cancel()
@@ -55,12 +56,12 @@ func (c *Node) TransferTo(ctx context.Context, id string) error {
 		return c.retryTransfer(servers[i])
 	}
 	err := c.await(ctx, c.raft.LeadershipTransferToServer(servers[i].ID, servers[i].Address))
-	c.transfers.tried[id] = c.CurrentTerm() // read last: raft may have started it in a later term
+	c.transfers.tried[id] = c.CurrentTerm() // read last: the transfer may be in a later term
 	return err
 }
 
-// retryTransfer asks a voter to stand for election if it has the whole log.
-// Unlike raft's transfer it does not pause writes, so a stuck voter holds nobody up.
+// retryTransfer requests that a voter start an election, if it has the complete log. Unlike raft's
+// transfer it does not pause writes, so a stuck voter blocks nothing.
 func (c *Node) retryTransfer(to raft.Server) error {
 	if c.raft.State() != raft.Leader {
 		return raft.ErrNotLeader
@@ -71,8 +72,8 @@ func (c *Node) retryTransfer(to raft.Server) error {
 	return c.trans.askToStand(c.id, to)
 }
 
-// AskToStand asks the voter at hostport to stand for election. It bypasses raft's main loop, so it
-// works while that loop waits for the disk.
+// AskToStand asks the voter at hostport to start an election. It bypasses raft's main loop, so it
+// works while that loop is blocked on the disk.
 func (c *Node) AskToStand(id, hostport string) error {
 	return c.trans.askToStand(c.id, raft.Server{ID: raft.ServerID(id), Address: address(id, hostport)})
 }

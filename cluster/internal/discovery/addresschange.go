@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// addressTick is how often this machine's addresses are looked at although the kernel has told nothing new.
+	// addressTick is how often this machine's addresses are polled when the kernel reports no
+	// change.
 	addressTick = 30 * time.Second
-	// addressRest lets a change of several steps come to its end: an address goes, another comes, then the routes.
+	// addressRest is the delay that lets a multi-step change finish: an address is removed, another
+	// is added, then the routes change.
 	addressRest = 100 * time.Millisecond
 )
 
@@ -34,7 +36,8 @@ type AddressWatcher struct {
 	Announce func(context.Context) error
 }
 
-// Run notices when this machine gets, changes or loses its address, and tells the others where it is now.
+// Run detects when this machine gains, changes or loses its address, and sends the new address to
+// the other members.
 func (w *AddressWatcher) Run(ctx context.Context) error {
 	news, wait := membership.AddressNews(ctx)
 	defer wait()
@@ -63,7 +66,7 @@ func (w *AddressWatcher) Run(ctx context.Context) error {
 	}
 }
 
-// moved looks where this machine is, and says whether that has changed.
+// moved determines this machine's current address and reports whether it has changed.
 func (w *AddressWatcher) moved(ctx context.Context) bool {
 	was, toward := w.Locator.where.Get(), []string{}
 	for _, p := range w.Contacts.Others() {
@@ -73,14 +76,15 @@ func (w *AddressWatcher) moved(ctx context.Context) bool {
 	w.Locator.where.Set(now)
 	w.leaveLostAddresses()
 	if now.Host == was.Host {
-		return now.Told && !membership.IsAddress(now.Host) && w.Gossip.TellsOther(w.Locator.gossipAddress()) // its name may lead elsewhere now
+		// Its name may resolve to a new address.
+		return now.Told && !membership.IsAddress(now.Host) && w.Gossip.TellsOther(w.Locator.gossipAddress())
 	}
 	w.Log.Info("this machine's address has changed; notifying the other members", "was", was.Host, "is", now.Host)
 	return true
 }
 
-// leaveLostAddresses cuts the connections from addresses that this machine has no more, once it has another one: who speaks over them would
-// wait for their end in vain.
+// leaveLostAddresses closes connections from addresses that this machine no longer has, once it has
+// another one. Their users would otherwise wait in vain for them to close.
 func (w *AddressWatcher) leaveLostAddresses() {
 	own, err := net.InterfaceAddrs()
 	if others, _ := membership.OwnAddresses(); err != nil || len(others) == 0 {
@@ -94,7 +98,8 @@ func (w *AddressWatcher) leaveLostAddresses() {
 	})
 }
 
-// tellAddress tells all by gossip, and by the registry, and says whether both were possible.
+// tellAddress announces the address through gossip and the registry, and reports whether both
+// succeeded.
 func (w *AddressWatcher) tellAddress(ctx context.Context) bool {
 	if err := w.Gossip.Tell(w.Locator.DescribeSelf()); err != nil {
 		w.Log.Debug("could not gossip the new address", "error", err)
@@ -114,7 +119,8 @@ func (w *AddressWatcher) tellAddress(ctx context.Context) bool {
 	return true
 }
 
-// leaveOldPlaces cuts the connections to members that have moved: nobody answers on them any more.
+// leaveOldPlaces closes connections to the old addresses of members that have moved, because those
+// no longer respond.
 func (w *AddressWatcher) leaveOldPlaces() {
 	for node, host := range w.Gossip.MovedTo() {
 		now, _ := netip.ParseAddr(host)

@@ -19,14 +19,16 @@ import (
 )
 
 const (
-	// RejoinTries bounds the lost members looked for in one tick: a lab with half its machines off stays calm.
+	// RejoinTries limits how many unreachable members are contacted per tick, so that a cluster
+	// with half its machines off stays mostly idle.
 	RejoinTries = 3
-	// Leaderless is how long a node waits for a leader, in heartbeats, before it asks other members who belongs to the
-	// cluster. A node that was away may not know its leader as a member, or not know that it was removed itself.
+	// Leaderless is how many heartbeats a node waits for a leader before it requests the member
+	// list from other members. A node that was offline may not know its leader as a member, or that
+	// it was itself removed.
 	Leaderless = 3
 )
 
-// Contacts are the ways to the other members, also to those that gossip has lost.
+// Contacts maintains contact with the other members, including those that gossip considers dead.
 type Contacts struct {
 	ID                     string
 	Log                    *slog.Logger
@@ -41,13 +43,13 @@ type Contacts struct {
 	Locator                *Locator
 }
 
-// Run looks for lost members for ever. memberlist forgets the dead, so two halves that were cut apart longer
-// than that would never find each other again by themselves.
+// Run keeps trying to contact unreachable members. memberlist forgets dead nodes after a while, so
+// the two sides of a longer partition would never reconnect on their own.
 func (c *Contacts) Run(ctx context.Context) error {
 	lost := c.Missing()
 	rand.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
 	for i, p := range lost {
-		// Each answers with all that it knows, so after a few the others have been heard of.
+		// Each member responds with its full state, so after a few the rest are known.
 		if m, known := c.Gossip.Member(p.ID); i < RejoinTries || !known || !m.Alive {
 			c.rejoin(lost[i:i+1], 1)
 		}
@@ -71,8 +73,9 @@ func (c *Contacts) Run(ctx context.Context) error {
 			if err := c.refresh(ctx); err != nil {
 				return err
 			}
-			// A node that came back under another address believes everybody alive, and nobody finds it: the others
-			// refuse its new address while they take its old self for alive. So it tells them again until they do not.
+			// A node that restarted at another address considers all members alive, but none can
+			// reach it: they reject its new address while they consider the old instance alive. It
+			// therefore rejoins until they accept it.
 			c.rejoin(c.Others(), RejoinTries)
 		}
 		if now.After(next) {
@@ -85,8 +88,8 @@ func (c *Contacts) Run(ctx context.Context) error {
 
 func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }
 
-// Others lists the other members: from the registry, and from cluster.json while the replica may be behind. What a member has told
-// since is there.
+// Others lists the other members from the registry, or from cluster.json while the replica may be
+// behind. That file includes the member list that a peer sent most recently.
 func (c *Contacts) Others() []membership.Peer {
 	all := c.Registered()
 	if kept := c.File.Get().Peers; len(all) == 0 || len(kept) > 0 && !c.IsFresh() {
@@ -95,7 +98,7 @@ func (c *Contacts) Others() []membership.Peer {
 	return slices.DeleteFunc(slices.Clone(all), func(p membership.Peer) bool { return p.ID == c.ID || p.Gossip == "" })
 }
 
-// Missing lists the other members that gossip does not believe alive.
+// Missing lists the other members that gossip does not consider alive.
 func (c *Contacts) Missing() []membership.Peer {
 	return slices.DeleteFunc(c.Others(), func(p membership.Peer) bool {
 		m, known := c.Gossip.Member(p.ID)
@@ -106,15 +109,16 @@ func (c *Contacts) Missing() []membership.Peer {
 func (c *Contacts) rejoin(lost []membership.Peer, tries int) {
 	rand.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
 	for _, p := range lost[:min(tries, len(lost))] {
-		// Whoever lives there now answers with all it knows; the label keeps other clusters out.
+		// Any node now at that address responds with its full state; the label excludes other
+		// clusters.
 		if err := c.Gossip.Join(p); err != nil {
 			c.Log.Debug("could not contact an offline member", "node", p.ID, "addr", p.Gossip, "error", err)
 		}
 	}
 }
 
-// SavePeers keeps the way back to the others for the next start: until a leader is found, a starting node's replica may be old or
-// empty.
+// SavePeers saves the other members' addresses for the next start. Until a starting node finds a
+// leader, its replica may be stale or empty.
 func (c *Contacts) SavePeers() {
 	now := membership.Without(c.Registered(), c.ID)
 	if len(now) == 0 || slices.Equal(now, c.File.Get().Peers) {
@@ -131,7 +135,7 @@ func (c *Contacts) learnPeers(peers []membership.Peer) {
 	c.Peers.Set(c.File.Get())
 }
 
-// refresh asks one member after the other who belongs to the cluster, until one answers.
+// refresh requests the member list from one member after another until one responds.
 func (c *Contacts) refresh(ctx context.Context) error {
 	peers := slices.Clone(c.File.Get().Peers)
 	for _, p := range c.Registered() {
@@ -154,10 +158,10 @@ func (c *Contacts) refresh(ctx context.Context) error {
 			return nil
 		case joinproto.StatusOK:
 			if a.Epoch < c.File.Get().Epoch {
-				continue // it is the one that missed the recovery
+				continue // the peer missed the recovery
 			}
 			if !slices.ContainsFunc(a.Peers, func(q membership.Peer) bool { return q.ID == p.ID }) {
-				continue // it has only just started, and its registry is empty: to believe that would be to know nobody any more
+				continue // just started; its empty registry would erase ours
 			}
 			if news := membership.Without(a.Peers, c.ID); !slices.Equal(news, c.File.Get().Peers) {
 				c.learnPeers(news)
@@ -188,7 +192,7 @@ func (c *Contacts) AskMemberFor(ctx context.Context, id string, r joinproto.Requ
 	return joinproto.Ask(ctx, conn, r)
 }
 
-// Registered lists the members' addresses, from the registry.
+// Registered returns the members' addresses from the registry.
 func (c *Contacts) Registered() []membership.Peer {
 	var all []membership.Peer
 	for n := range c.State.View().Nodes() {
@@ -197,14 +201,14 @@ func (c *Contacts) Registered() []membership.Peer {
 	return all
 }
 
-// Admitted is what a member must know to find the others.
+// Admitted returns a successful response with the data that a member needs to find the others.
 func (c *Contacts) Admitted(proof []byte) joinproto.Response {
 	f := c.File.Get()
 	return joinproto.Response{Status: joinproto.StatusOK, Proof: proof, ID: f.ID, Name: f.Name, Epoch: f.Epoch, GossipKeys: f.GossipKeys, Peers: c.Registered()}
 }
 
-// Meet looks for a member at an address that a person knows, and has this node and the others find it there: when all machines have moved, none
-// of them knows where another one is.
+// Meet looks for a member at a user-supplied address, and makes this node and the others contact it
+// there. It is needed when all machines have moved and none knows the address of another.
 func (c *Contacts) Meet(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinproto.Timeout)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Locator is where the others reach this node, and where it finds them.
+// Locator tracks the addresses of this node and of the other members.
 type Locator struct {
 	ID        string
 	Advertise string          // see cluster.Options
@@ -30,19 +30,21 @@ type Locator struct {
 	where membership.Whereabouts
 }
 
-// Address gives host:port under which others reach a port that is bound on this machine. It changes with the machine's address.
+// Address returns the host:port at which others reach a port bound on this machine. It changes with
+// the machine's address.
 func (l *Locator) Address(bound net.Addr) string { return l.where.Get().At(bound.String()) }
 
 // MeshAddr returns the host:port at which others reach this node's mesh.
 func (l *Locator) MeshAddr() string { return l.Address(l.Mesh.Addr()) }
 
-// Settle finds out at a start where this node is. toward are addresses of members, was is where it was last, or empty.
+// Settle determines this node's address at startup. toward holds addresses of members, and was is
+// the previous address or empty.
 func (l *Locator) Settle(ctx context.Context, toward []string, was string) {
 	host, _, _ := net.SplitHostPort(was)
 	l.where.Set(l.look(ctx, toward, membership.Place{Host: host}))
 }
 
-// look gives this node's place at this moment; now is what was believed until now.
+// look determines this node's current Place. now is the Place in use so far.
 func (l *Locator) look(ctx context.Context, toward []string, now membership.Place) membership.Place {
 	if l.Advertise != "" {
 		return membership.Place{Host: l.Advertise, Told: true, Sure: true}
@@ -53,24 +55,25 @@ func (l *Locator) look(ctx context.Context, toward []string, now membership.Plac
 	return membership.FindPlace(now, func() netip.Addr { return membership.SourceToward(ctx, toward) })
 }
 
-// Self is this node as it stands in the registry.
+// Self returns this node's registry entry.
 func (l *Locator) Self() fsm.Node { return l.SelfFor(l.State.View().Version()) }
 
-// SelfFor is this node as a cluster of a state version takes it.
+// SelfFor returns this node's registry entry in the form that the given state version accepts.
 func (l *Locator) SelfFor(version int) fsm.Node {
 	n := l.SelfNode()
 	n.ID, n.Mesh, n.Gossip, n.HTTP = l.ID, l.MeshAddr(), l.Address(l.Gossip.Bound), l.where.Get().At(n.HTTP)
 	return fsm.FitNode(n, version)
 }
 
-// DescribeSelf is what this node gossips of itself all the time.
+// DescribeSelf returns the description of this node that gossip distributes continuously.
 func (l *Locator) DescribeSelf() membership.Description {
 	return membership.Description{
 		Mesh: l.MeshAddr(), Gossip: l.gossipAddress(), Version: l.SelfNode().Version, Epoch: l.File.Get().Epoch, State: membership.OwnRange(),
 	}
 }
 
-// gossipAddress is where memberlist finds this node: an address, since it is asked for with each packet.
+// gossipAddress returns where memberlist reaches this node. It is a resolved IP address, because it
+// is needed for every packet.
 func (l *Locator) gossipAddress() string {
 	host, port, err := net.SplitHostPort(l.Address(l.Gossip.Bound))
 	if err != nil {

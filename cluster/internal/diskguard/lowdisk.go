@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// DiskOf gives the last word of a node on its disk, also of one that is gone since.
+// DiskOf returns the disk state that a node last reported, even if the node has since gone offline.
 func (g *Guard) DiskOf(id string) raftlog.DiskState {
 	if id == g.ID {
 		return g.Space.State()
@@ -22,14 +22,15 @@ func (g *Guard) DiskOf(id string) raftlog.DiskState {
 	return ""
 }
 
-// errNotBetter: no voter that answers has more room than this leader.
+// errNotBetter means that no reachable voter has more free space than this leader.
 var errNotBetter = errors.New("no reachable voter has more free disk space")
 
-// lowDiskPause is how long a leader on a low disk waits before it looks again for a voter with room, in looks at the voters.
+// lowDiskPause is how long a leader that is low on disk space waits before it looks again for a
+// voter with free space, in units of Tuning.Balance.
 const lowDiskPause = 10
 
-// LeaveLowDisk hands leadership to a voter with room while this leader has little. It does not come back by itself: the
-// next leader has room.
+// LeaveLowDisk transfers leadership to a voter with free space while this leader is low on it.
+// Leadership does not return automatically, because the next leader has enough space.
 func (g *Guard) LeaveLowDisk(ctx context.Context) error {
 	for {
 		changed := g.Space.Changed()
@@ -62,7 +63,7 @@ func (g *Guard) moveToRoom(ctx context.Context) error {
 	return errNotBetter
 }
 
-// successors lists the other voters that answer, those first that are furthest.
+// successors lists the other reachable voters, highest applied index first.
 func (g *Guard) successors() []string {
 	now, applied := time.Now(), map[string]uint64{}
 	ids := slices.DeleteFunc(g.Raft.Voters(), func(id string) bool {

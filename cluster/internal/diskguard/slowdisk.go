@@ -8,24 +8,27 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// errPassedOn ends the waits for a leader's log once another node leads; who can repeat a change does so there.
+// errPassedOn aborts waits for a leader's log once another node leads. Callers that can retry a
+// change do so on the new leader.
 var errPassedOn = errors.New("the leader's disk is slow, so leadership moved to another node")
 
-// passOnSlow gives leadership to another voter because this leader's disk does not answer for now: writing a large checkpoint to a hard
-// disk may take it many seconds. Raft's main loop waits for the disk and can hand nothing over, nor learn who leads. So this node
-// remembers its successor, and sends there what it is asked, until raft knows more.
+// passOnSlow transfers leadership to another voter because this leader's disk is temporarily
+// unresponsive; writing a large checkpoint can occupy a hard disk for many seconds. Raft's main
+// loop is blocked on the disk, so it can neither transfer leadership nor learn who leads. This node
+// therefore records its successor and forwards requests there until raft catches up.
 func (g *Guard) passOnSlow(ctx context.Context, op raftlog.Operation) {
 	if op.ForElection() || g.handing.Load() {
-		return // somebody else stands for election already
+		return // another node is already a candidate
 	}
 	g.Log.Warn("the disk is slow; transferring leadership", "doing", op.Name, "for", op.Age.Round(100*time.Millisecond))
 	to, ok := g.PassOn(ctx)
 	if !ok {
-		return // nobody can; then everybody waits for this disk
+		return // no successor; the cluster waits for this disk
 	}
 	g.Leader.SetSuccessor(to)
 	g.Interrupt(errPassedOn)
 }
 
-// diskAnswers forgets the successor: raft goes on and hears who leads. If it still leads itself, its successor was not elected.
+// diskAnswers clears the successor, since raft now resumes and learns who leads. If this node still
+// leads, the successor was not elected.
 func (g *Guard) diskAnswers() { g.Leader.ClearSuccessor() }

@@ -44,7 +44,7 @@ func DialAdvice(addr string, err error) error {
 	return fmt.Errorf("join %s: %w", addr, err)
 }
 
-// isPlain says that something answers that speaks no TLS.
+// isPlain reports whether err indicates that the remote end responded but does not speak TLS.
 func isPlain(err error) bool {
 	_, is := errors.AsType[tls.RecordHeaderError](err)
 	return is

@@ -14,53 +14,57 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Protocol is open to strangers: it admits machines, and tells members who else is one.
+// Protocol is the name of the join protocol, which is open to non-members. It admits machines, and
+// lists the other members to a member.
 const Protocol = "join"
 
 const (
-	Timeout     = 15 * time.Second // a whole join, the commit of the Admit included
-	MaxRequest  = 256 << 10        // a stranger's frame: a node with its GPUs and labels
+	Timeout     = 15 * time.Second // for the entire join, including the Admit commit
+	MaxRequest  = 256 << 10        // a non-member's frame: a node, its GPUs and labels
 	MaxResponse = membership.MaxFile
 )
 
 const (
 	OpJoin    = "join"
 	OpRefresh = "refresh"
-	// OpStatus asks a member how far its log goes and whether it has a leader.
+	// OpStatus requests the position of a member's last log entry and its leader, if any.
 	OpStatus = "status"
-	// OpWho asks which process answers.
+	// OpWho requests the identity of the responding process.
 	OpWho = "who"
-	// OpReach asks a member whether the leader reaches the asker, or the member named in joinRequest.For.
+	// OpReach requests a check of whether the leader can reach the caller, or the member named in
+	// joinRequest.For.
 	OpReach = "reach"
-	// OpReturn asks a member of the recovered cluster whether a node that missed the recovery may go on there.
+	// OpReturn requests admission to the recovered cluster for a node that missed the recovery.
 	OpReturn = "return"
 )
 
 // Request is the only frame that the caller sends.
 type Request struct {
 	Op string `json:"op"`
-	// Token is the ID of the token that Proof proves, for this TLS channel only.
+	// Token is the ID of the join token. Proof proves possession of it, for this TLS channel only.
 	Token string   `json:"token,omitempty"`
 	Proof []byte   `json:"proof,omitempty"`
 	Node  fsm.Node `json:"node,omitzero"`
-	// State is the range of state versions that the joining program supports.
+	// State is the range of state versions that the joining binary supports.
 	State membership.StateRange `json:"state,omitzero"`
-	// Twin tells, with opWho, where another process answered with the asked node's key.
+	// Duplicate, with OpWho, is the address at which another process responded with the recipient's
+	// key.
 	Duplicate string `json:"twin,omitempty"`
-	// Deeds tells, with opReturn, what people have done in the asker's replica.
+	// Deeds, with OpReturn, lists the changes made by users in the caller's replica.
 	Deeds []Deed `json:"deeds,omitempty"`
-	// For is whom opReach is about when another member has passed it on.
+	// For is the subject of an OpReach request that another member has forwarded.
 	For string `json:"for,omitempty"`
 }
 
-// What a joiner or asking member is told.
+// Values of Response.Status.
 const (
 	StatusOK      = "ok"
 	StatusRefused = "refused"
 	StatusRemoved = "removed"
-	// StatusOutdated: the asker missed a recovery of the cluster.
+	// StatusOutdated means that the caller missed a recovery of the cluster.
 	StatusOutdated = "outdated"
-	// StatusWait tells a returning node that the asked one cannot say yet what the cluster knows.
+	// StatusWait notifies a returning node that the responder does not have the cluster's latest
+	// state yet.
 	StatusWait = "wait"
 )
 
@@ -68,50 +72,50 @@ const (
 type Response struct {
 	Status string `json:"status"`
 	Error  string `json:"error,omitempty"`
-	// Proof shows that the answer comes from a member of the cluster that made the token.
+	// Proof proves that the response comes from a member of the cluster that issued the token.
 	Proof      []byte            `json:"proof,omitempty"`
 	ID         string            `json:"id,omitempty"`
 	Name       string            `json:"name,omitempty"`
 	Epoch      uint64            `json:"epoch,omitempty"`
 	GossipKeys [][]byte          `json:"gossip_keys,omitempty"`
 	Peers      []membership.Peer `json:"peers,omitempty"`
-	// Log answers opStatus, Instance opWho.
+	// Log is the response to OpStatus, and Instance is the response to OpWho.
 	Log      *LogState `json:"log,omitempty"`
 	Instance string    `json:"instance,omitempty"`
-	// Shut answers opReach: why the asker is not reached.
+	// Shut is the response to OpReach: the reason why the caller is unreachable.
 	Shut *BlockedPort `json:"shut,omitempty"`
-	// Lacks answers opReturn: the indexes of the deeds that are not known here.
+	// Lacks is the response to OpReturn: the indexes of the Deeds that the responder does not have.
 	Lacks []uint64 `json:"lacks,omitempty"`
 }
 
 // ErrRemoved is the error that corresponds to StatusRemoved.
 var ErrRemoved = errors.New("this node was removed from its cluster; to join as a new node: cvlab join PEER --as-new")
 
-// LogState is a member's answer to opStatus.
+// LogState is a member's response to OpStatus.
 type LogState struct {
 	Last   uint64 `json:"last"`
-	Term   uint64 `json:"term"` // of the newest entry
+	Term   uint64 `json:"term"` // term of the last entry
 	Leader string `json:"leader,omitempty"`
 }
 
-// Deed names one change that a person has made, as the audit has it.
+// Deed identifies one user change, as recorded in the audit log.
 type Deed struct {
 	Index uint64    `json:"i"`
 	At    time.Time `json:"t"`
 	Kind  string    `json:"k"`
 }
 
-// BlockedPort is what another member found when it tried the ports of this one.
+// BlockedPort describes a port of this node that another member could not reach.
 type BlockedPort struct {
-	By string `json:"by"` // its name
-	// Address is the port that did not answer, such as 10.0.0.3:8001/tcp, and Why what came instead.
+	By string `json:"by"` // that member's name
+	// Address is the port that did not respond, such as 10.0.0.3:8001/tcp, and Why is the error.
 	Address string `json:"address"`
 	Why     string `json:"why"`
 	// Open is the command that opens all ports of this node.
 	Open string `json:"-"`
 }
 
-// Message says it, with the way out.
+// Message describes the problem and how to fix it.
 func (s BlockedPort) Message() message.Message {
 	return message.New("cluster.not_reached", "by", s.By, "address", s.Address, "why", s.Why, "command", s.Open)
 }

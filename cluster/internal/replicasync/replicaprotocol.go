@@ -12,14 +12,15 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Protocol lets members compare their replicas and fetch each other's. Programs before state
-// version 12 serve it only while they lead, and close the connection otherwise.
+// Protocol lets members compare their replicas and fetch each other's state. Binaries before state
+// version 12 serve it only while they lead, and otherwise close the connection.
 const Protocol = "replica"
 
 const (
-	// digestLimit bounds a request for a digest, which takes seconds for years of experiments.
+	// digestLimit is the timeout for a digest request, which takes seconds for years of
+	// experiments.
 	digestLimit = 30 * time.Second
-	// replicaLimit bounds the transfer of a state.
+	// replicaLimit is the timeout for transferring a state.
 	replicaLimit = 5 * time.Minute
 	// replicaSilence is how long a peer may pause during that transfer.
 	replicaSilence = 10 * time.Second
@@ -29,12 +30,13 @@ const (
 	maxFrame = fsm.MaxEntry + 4096
 )
 
-// replicaRequest requests the digest at the mark At, or with State the state there as a snapshot.
+// replicaRequest requests the digest at the mark At or, if State is set, a snapshot of the state at
+// that mark.
 type replicaRequest struct {
 	At    uint64 `json:"at,omitempty"`
 	State bool   `json:"state,omitempty"`
-	// From requests the leader's current state, no older than this index. Only programs before state
-	// version 12 send it.
+	// From requests the leader's current state, no older than this index. Only binaries before
+	// state version 12 send it.
 	From uint64 `json:"from,omitempty"`
 }
 
@@ -43,7 +45,7 @@ type replicaResponse struct {
 	Digest string `json:"digest"`
 }
 
-// Serve serves one request of another member.
+// Serve serves one request from another member.
 func (s *Syncer) Serve(ctx context.Context, conn net.Conn) {
 	if err := s.respond(ctx, conn); err != nil {
 		s.Log.Debug("serve a request for the replica", "error", err)
@@ -111,7 +113,7 @@ func (s *Syncer) requestState(ctx context.Context, id string, index uint64, dige
 	return state, err
 }
 
-// steadyReader fails when a connection is silent for replicaSilence.
+// steadyReader fails when no data arrives on a connection for replicaSilence.
 type steadyReader struct{ conn net.Conn }
 
 func (r steadyReader) Read(b []byte) (int, error) {

@@ -19,19 +19,20 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// keptStates is how many differing states stay in the data directory.
+// keptStates is how many diverged states are retained in the data directory.
 const keptStates = 3
 
-// differsFile exists while the replica is suspect: from the moment it is outvoted until the log and
-// the snapshots on disk cannot reproduce the difference. It holds the index of the mark.
+// differsFile returns the path of the file that exists while the replica is suspect: from the
+// moment it is outvoted until the log and the snapshots on disk cannot reproduce the difference.
+// The file holds the index of the mark.
 func (s *Syncer) differsFile() string { return filepath.Join(consensus.Dir(s.Dir), "differs") }
 
-// savedDir holds the differing states, in the format of a backup.
+// savedDir returns the directory that holds the diverged states, in the backup format.
 func (s *Syncer) savedDir() string { return filepath.Join(s.Dir, "diverged") }
 
 // savedStates returns the paths of the saved states, oldest first.
 func (s *Syncer) savedStates() []string {
-	entries, _ := os.ReadDir(s.savedDir()) // usually there is no such directory
+	entries, _ := os.ReadDir(s.savedDir()) // the directory usually does not exist
 	var paths []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), "state-") {
@@ -41,7 +42,7 @@ func (s *Syncer) savedStates() []string {
 	return paths
 }
 
-// resumeRepair picks up the alert and the unfinished repair of an earlier process.
+// resumeRepair restores the alert and the unfinished repair of an earlier process.
 func (s *Syncer) resumeRepair() {
 	if paths := s.savedStates(); len(paths) > 0 {
 		s.status.saved(paths[len(paths)-1])
@@ -56,17 +57,17 @@ func (s *Syncer) resumeRepair() {
 	s.status.outvoted()
 }
 
-// repair replaces the state by the one that a majority had at a mark. The replica stays suspect
+// repair replaces the state with the one that a quorum had at a mark. The replica stays suspect
 // until it passes a comparison; see finishRepair.
 func (s *Syncer) repair(ctx context.Context, m *consensus.Mark, majority []string, digest string) error {
 	index := m.View.Index()
 	if !s.Replica.Suspect.Swap(true) {
-		s.needsMark = true // only once, or a replica that keeps diverging would flood the log
+		s.needsMark = true // once only, so a relapse cannot flood the log
 	}
 	s.differsAt = max(s.differsAt, index)
 	s.status.outvoted()
 	if err := s.Raft.HandOver(ctx); err != nil {
-		// To repair the state of a leader is better than to let it decide with a wrong one.
+		// Repairing a leader's state is better than letting it make decisions with a wrong one.
 		s.Log.Warn("could not hand over leadership before the repair", "error", err)
 	}
 	if err := atomicfile.Write(s.differsFile(), strconv.AppendUint(nil, s.differsAt, 10), 0o600); err != nil {
@@ -111,7 +112,7 @@ func (s *Syncer) save(v fsm.View) error {
 	return nil
 }
 
-// finishRepair makes the state durable after it has matched the majority's at a mark. It takes a
+// finishRepair makes the state durable after it has matched the quorum's at a mark. It takes a
 // snapshot and drops the log before the mark that differed: those entries may be the cause, and
 // must be neither replayed here nor sent to a follower.
 func (s *Syncer) finishRepair(ctx context.Context, matched uint64) error {

@@ -12,25 +12,29 @@ import (
 const (
 	Unchecked = "unchecked" // not compared since the node started
 	OK        = "ok"
-	Differs   = "differs"  // outvoted; the repair is under way
-	Repaired  = "repaired" // recently; it matches the majority again
-	Disputed  = "disputed" // replicas differ, and there is no majority to repair from
-	Overdue   = "overdue"  // comparisons should take place, and do not
+	Differs   = "differs"  // outvoted; the repair is in progress
+	Repaired  = "repaired" // recently repaired; matches the quorum again
+	Disputed  = "disputed" // replicas differ; no quorum to repair from
+	Overdue   = "overdue"  // expected comparisons are not happening
 )
 
 const (
-	// repairAlertLife is how long the alert about a repair stays, unless the saved state is removed.
+	// repairAlertLife is how long the alert about a repair lasts, unless the saved state is
+	// removed.
 	repairAlertLife = 7 * 24 * time.Hour
-	// overdueIntervals is after how many Tuning.CompareEvery without a match a replica is overdue.
+	// overdueIntervals is the number of Tuning.CompareEvery intervals without a match after which a
+	// replica is overdue.
 	overdueIntervals = 3
 )
 
 // Result is the result of comparing a node's replica with those of the voters.
 type Result struct {
 	State string `json:"state"`
-	// Matched is when the replica last matched a majority; zero if not since the node started.
+	// Matched is when the replica last matched a quorum, or zero if it has not since the node
+	// started.
 	Matched time.Time `json:"matched,omitzero"`
-	// Alert tells an administrator what happened and what to do; zero if all is well.
+	// Alert explains to an administrator what happened and what to do. It is zero if there is no
+	// problem.
 	Alert message.Message `json:"alert,omitzero"`
 }
 
@@ -81,8 +85,8 @@ func (s *replicaStatus) failed(err error) {
 	s.failure = message.Clip(err.Error(), 200)
 }
 
-// intervalEnded counts one Tuning.CompareEvery, if a comparison was expected in it. It reports
-// whether the replica has just become overdue.
+// intervalEnded counts one Tuning.CompareEvery interval, if a comparison was expected in it. It
+// reports whether the replica has just become overdue.
 func (s *replicaStatus) intervalEnded(expected bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

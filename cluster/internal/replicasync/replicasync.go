@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// An unfinished comparison or repair is retried after a pause that doubles.
+// An unfinished comparison or repair is retried with exponential backoff.
 const firstComparePause, longestComparePause = 250 * time.Millisecond, time.Minute
 
 // markLook is the longest interval at which the leader checks whether a mark is due.
@@ -29,8 +29,8 @@ type Raft interface {
 	FirstIndex() (uint64, error)
 }
 
-// Syncer compares this node's replica with those of the voters, and repairs it if a majority
-// of them has another state.
+// Syncer compares this node's replica with those of the voters, and repairs it if a quorum has a
+// different state.
 type Syncer struct {
 	ID           string
 	Dir          string // the data directory
@@ -48,13 +48,13 @@ type Syncer struct {
 
 	// The other fields belong to Run.
 
-	differsAt uint64 // the latest mark at which the replica was outvoted, while it is suspect
+	differsAt uint64 // while suspect, the latest outvoted mark
 	savedAt   uint64 // the latest mark for which the state was saved
 	needsMark bool   // a repair should not wait for the leader's next mark
 }
 
 // CommitMarks commits a mark every Tuning.CompareEvery while this node leads. The time of the last
-// one is in the state, so restarts and leader changes do not postpone the next.
+// mark is in the state, so restarts and leader changes do not postpone the next.
 func (s *Syncer) CommitMarks(ctx context.Context) error {
 	tick := time.NewTicker(min(markLook, s.CompareEvery/4))
 	defer tick.Stop()
@@ -84,8 +84,8 @@ func (s *Syncer) commitMark(ctx context.Context) error {
 	return err
 }
 
-// Run checks the replica at each mark that it applies. While it catches up, it skips
-// all but the latest.
+// Run checks the replica at each mark that it applies. While it catches up, it skips all but the
+// latest.
 func (s *Syncer) Run(ctx context.Context) error {
 	s.resumeRepair()
 	tick := time.NewTicker(s.CompareEvery)
@@ -122,7 +122,8 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 }
 
-// check compares the replica at one mark and acts on the verdict. It reports whether that is final.
+// check compares the replica at one mark and acts on the verdict. It reports whether the verdict is
+// final.
 func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 	index := m.View.Index()
 	p := s.poll(ctx, m)
@@ -146,7 +147,7 @@ func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 	case agrees:
 		s.Log.Debug("this node's replica matches the majority's", "index", index, "digest", m.Digest())
 		if index < s.differsAt {
-			return true // a mark from before the difference, replayed after a restart
+			return true // an older mark, replayed after a restart
 		}
 		if s.Replica.Suspect.Load() {
 			err = s.finishRepair(ctx, index)
@@ -162,15 +163,15 @@ func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 	return err == nil
 }
 
-// digestPoll is what the voters reported for one mark.
+// digestPoll holds the voters' responses for one mark.
 type digestPoll struct {
-	digests  map[string]string // by node ID; lacks voters that do not have the mark
+	digests  map[string]string // by node ID; omits voters without the mark
 	complete bool              // all voters responded
 	verdict  verdict
 	majority []string // see judge
 }
 
-// poll requests the voters' digests at a mark. It returns as soon as a majority agrees.
+// poll requests the voters' digests at a mark. It returns as soon as a quorum agrees.
 func (s *Syncer) poll(ctx context.Context, m *consensus.Mark) digestPoll {
 	type response struct {
 		id, digest string

@@ -35,7 +35,7 @@ type follower struct{ Raft }
 
 func (follower) HandOver(context.Context) error { return nil }
 
-// A replica that was outvoted stays suspect, and keeps the state that differed.
+// A replica that was outvoted stays suspect and retains the state that differed.
 func TestPowerLossDuringAReplicaRepair(t *testing.T) {
 	disk := powerloss.New(t)
 	if err := atomicfile.MkdirAll(consensus.Dir(disk.Dir), 0o700); err != nil {

@@ -6,19 +6,20 @@ import "slices"
 type verdict int
 
 const (
-	// undecided: too few digests are known for a majority, and none of them differs.
+	// undecided means that too few digests are known for a quorum, and none of them differs.
 	undecided verdict = iota
-	// agrees: a majority of the voters has this replica's digest.
+	// agrees means that a quorum of the voters has this replica's digest.
 	agrees
-	// outvoted: a majority of the voters has another digest.
+	// outvoted means that a quorum of the voters has a different digest.
 	outvoted
-	// disputed: digests differ, and no majority says which one is right.
+	// disputed means that digests differ and no quorum determines which one is right.
 	disputed
 )
 
-// judge compares a replica's digest with those that are known of the voters, by node ID and
-// including the replica's own if it votes. A majority is one of all voters, not only of those that
-// responded. If the replica is outvoted, judge also returns the members of the majority.
+// judge compares a replica's digest with the voters' known digests, which are keyed by node ID and
+// include the replica's own if it is a voter. A quorum is a majority of all voters, not only of
+// those that responded. If the replica is outvoted, judge also returns the members of that
+// majority.
 func judge(own string, digests map[string]string, voters int) (v verdict, majority []string) {
 	holders := map[string][]string{}
 	for id, digest := range digests {
@@ -29,7 +30,7 @@ func judge(own string, digests map[string]string, voters int) (v verdict, majori
 	}
 	delete(holders, own)
 	for _, ids := range holders {
-		// A cluster of two nodes has one voter, and one against one decides nothing.
+		// A two-node cluster has one voter, and one against one is not decisive.
 		if len(ids) > voters/2 && len(ids) > 1 {
 			slices.Sort(ids)
 			return outvoted, ids

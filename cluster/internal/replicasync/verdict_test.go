@@ -10,7 +10,7 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		own      string
-		voters   string // the digest of each voter 0, 1, …; "-" if it is not known
+		voters   string // digests of voters 0, 1, …; "-" if unknown
 		want     verdict
 		majority string
 	}{

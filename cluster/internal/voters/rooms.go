@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// RoomLabel is the label of a machine that says with which others it loses power or network: a room, a rack, a power strip.
+// RoomLabel is the machine label that groups machines which lose power or network together, such as
+// a room, a rack or a power strip.
 const RoomLabel = "room"
 
-// perRoom counts the voters of each room that answer and are to stay. Machines of which nobody has said where they are share no room.
+// perRoom counts, for each room, the voters that are alive and will stay. Machines without a room
+// label do not share a room.
 func perRoom(all []Standing) map[string]int {
 	votes := map[string]int{}
 	for _, s := range all {
@@ -20,8 +22,9 @@ func perRoom(all []Standing) map[string]int {
 	return votes
 }
 
-// spread orders stand-bys by who is to vote next: each time one of the room with the fewest votes. Of those, the longest steady comes first, so
-// that a machine that comes and goes is chosen last.
+// spread sorts non-voters in promotion order, each time picking one from the room with the fewest
+// voters. Ties go to the machine that has been stable longest, so that a flapping machine is chosen
+// last.
 func spread(all, standby []Standing) []Standing {
 	votes, left := perRoom(all), slices.Clone(standby)
 	var line []Standing
@@ -41,7 +44,8 @@ func spread(all, standby []Standing) []Standing {
 	return line
 }
 
-// relocation moves a vote out of a room that has the majority of them, if that makes the largest share smaller.
+// relocation moves a vote out of a room that holds a majority of the voters, if that reduces the
+// largest share.
 func relocation(all, standby []Standing, votes int) []Change {
 	rooms := perRoom(all)
 	for _, room := range slices.Sorted(maps.Keys(rooms)) {

@@ -1,4 +1,5 @@
-// Package gossiptest writes memberlist's packets itself, so that a test can tell one of its nodes what no honest member would.
+// Package gossiptest builds raw memberlist packets, so that a test can send one of its nodes
+// messages that no honest member would.
 package gossiptest
 
 import (
@@ -19,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 )
 
-// Numbers of memberlist's wire format, which it does not export.
+// Constants of memberlist's wire format, which it does not export.
 const (
 	kindPing       = 0
 	kindAck        = 2
@@ -33,10 +34,11 @@ const (
 	encryptionVersion = 1
 )
 
-// lastIncarnation makes a claim that its subject cannot refute, so that it stands for as long as a test looks.
+// lastIncarnation makes a claim that its subject cannot refute, so the claim holds for the rest of
+// the test.
 const lastIncarnation = uint32(math.MaxUint32)
 
-// Sender makes messages, and sends them to one node.
+// Sender builds messages and sends them to one node.
 type Sender struct {
 	t     testing.TB
 	conn  net.Conn
@@ -44,7 +46,7 @@ type Sender struct {
 	key   []byte
 }
 
-// Dial gives a Sender to a gossip port on loopback, with the ID and the gossip key of its cluster.
+// Dial returns a Sender for a gossip port on loopback, given the cluster's ID and gossip key.
 func Dial(t testing.TB, addr, cluster string, key []byte) *Sender {
 	t.Helper()
 	if to, err := netip.ParseAddrPort(addr); err != nil || !to.Addr().IsLoopback() {
@@ -70,12 +72,12 @@ func (s *Sender) encode(kind byte, fields map[string]any) []byte {
 	return b.Bytes()
 }
 
-// Ping asks for an answer with this number.
+// Ping builds a ping with the given sequence number.
 func (s *Sender) Ping(number int) []byte {
 	return s.encode(kindPing, map[string]any{"SeqNo": number, "SourceNode": "test"})
 }
 
-// Alive claims that the node which gossips at addr describes itself so.
+// Alive builds a claim that the node gossips at addr and has the description about.
 func (s *Sender) Alive(node, addr string, about membership.Description) []byte {
 	meta, err := json.Marshal(about)
 	s.must(err)
@@ -86,15 +88,16 @@ func (s *Sender) Alive(node, addr string, about membership.Description) []byte {
 	})
 }
 
-// Dead claims that a node is dead.
+// Dead builds a claim that a node is dead.
 func (s *Sender) Dead(node string) []byte {
 	return s.encode(kindDead, map[string]any{"Incarnation": lastIncarnation, "Node": node, "From": "test"})
 }
 
-// Report carries a health report.
+// Report builds a message that carries a health report.
 func (*Sender) Report(r membership.Report) []byte { return append([]byte{kindUser}, r.Encode()...) }
 
-// Compressed unpacks to a message with so many zeros behind it.
+// Compressed builds a message that decompresses to message followed by the given number of zero
+// bytes.
 func (s *Sender) Compressed(message []byte, zeros int) []byte {
 	var b bytes.Buffer
 	w := lzw.NewWriter(&b, lzw.LSB, 8)
@@ -115,7 +118,7 @@ func (s *Sender) cipher(key []byte) cipher.AEAD {
 // Send sends a message as a member does.
 func (s *Sender) Send(message []byte) { s.SendAs(s.label, s.key, message) }
 
-// SendAs sends a message under any label and key; without a key it goes in clear text.
+// SendAs sends a message with any label and key. Without a key, it is sent unencrypted.
 func (s *Sender) SendAs(label string, key, message []byte) {
 	if key != nil {
 		message = s.cipher(key).Seal([]byte{encryptionVersion}, nil, message, []byte(label))
@@ -126,7 +129,7 @@ func (s *Sender) SendAs(label string, key, message []byte) {
 	s.must(err)
 }
 
-// NextAck waits for the next answer to a Ping, and gives its number.
+// NextAck waits for the next response to a Ping and returns its sequence number.
 func (s *Sender) NextAck() int {
 	s.must(s.conn.SetReadDeadline(time.Now().Add(30 * time.Second)))
 	b := make([]byte, 64<<10)
@@ -139,7 +142,7 @@ func (s *Sender) NextAck() int {
 	if b[0] == kindChecksum {
 		b = b[5:]
 	}
-	if b[0] == kindCompound { // a count and the lengths; the answer comes before the news
+	if b[0] == kindCompound { // skip count and lengths; the ack comes first
 		b = b[2+2*int(b[1]):]
 	}
 	if b[0] != kindAck {

@@ -1,4 +1,4 @@
-// Package raftlogtest has what tests put below a raftlog.Log.
+// Package raftlogtest provides stores that tests place below a raftlog.Log.
 package raftlogtest
 
 import (
@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Store is raftlog.Store.
+// Store mirrors raftlog.Store.
 type Store interface {
 	FirstIndex() (uint64, error)
 	LastIndex() (uint64, error)
@@ -18,19 +18,19 @@ type Store interface {
 	Get(key []byte) ([]byte, error)
 }
 
-// FaultyLog is a log that hangs or fails when it is told to.
+// FaultyLog is a log that hangs or fails on demand.
 type FaultyLog struct {
-	Store // the log below, where nothing fails
+	Store // the underlying log, without faults
 
 	mu     sync.Mutex
-	stuck  chan struct{} // writes wait for it; nil: they do not
-	faults []error       // of the next writes
-	always error         // of all further ones
+	stuck  chan struct{} // blocks writes unless nil
+	faults []error       // errors for the next writes
+	always error         // error for all later writes
 }
 
 func NewFaultyLog(inner Store) *FaultyLog { return &FaultyLog{Store: inner} }
 
-// Hang makes every write wait until the end of the returned function.
+// Hang blocks every write until release is called.
 func (f *FaultyLog) Hang() (release func()) {
 	stuck := make(chan struct{})
 	f.mu.Lock()
@@ -44,14 +44,14 @@ func (f *FaultyLog) Hang() (release func()) {
 	})
 }
 
-// Fail makes the next writes fail, one with each of these errors.
+// Fail makes the next writes fail, one with each of the given errors.
 func (f *FaultyLog) Fail(errs ...error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.faults = errs
 }
 
-// FailAll makes every write fail from now on; nil ends it.
+// FailAll makes every write fail from now on. A nil error ends the failures.
 func (f *FaultyLog) FailAll(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

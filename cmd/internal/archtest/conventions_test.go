@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Components are wired explicitly, and only a main package ends the process.
+// Components are wired explicitly, and only a main package exits the process.
 func TestNoInitAndNoExit(t *testing.T) {
 	fset, all := parseAll(t)
 	for _, s := range all {
@@ -22,7 +22,8 @@ func TestNoInitAndNoExit(t *testing.T) {
 				}
 			case *ast.CallExpr:
 				name := types.ExprString(n.Fun)
-				// fsm panics on a log entry that it cannot apply, because skipping it would diverge.
+				// fsm panics on a log entry that it cannot apply, because skipping it would make
+				// replicas diverge.
 				exits := name == "os.Exit" || strings.HasPrefix(name, "log.Fatal") ||
 					name == "panic" && s.pkg != "fsm"
 				if exits && s.file.Name.Name != "main" {

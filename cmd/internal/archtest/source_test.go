@@ -36,10 +36,10 @@ func (s source) imports() []string {
 	return paths
 }
 
-// within reports whether the path p is dir or lies below it.
+// within reports whether the path p is dir or is below it.
 func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// parseAll parses every Go file of the module, whatever its build constraints.
+// parseAll parses every Go file of the module, regardless of build constraints.
 func parseAll(t *testing.T) (*token.FileSet, []source) {
 	t.Helper()
 	fset := token.NewFileSet()

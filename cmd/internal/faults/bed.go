@@ -9,8 +9,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/workload"
 )
 
-// bed is the cluster of one scenario, with the parts that drive, break and check it. Its methods are
-// steps of scenarios.
+// bed is the cluster of one scenario, with the parts that drive, break and check it. Its methods
+// are steps of scenarios.
 type bed struct {
 	*lab.Trial
 	l       *lab.Cluster
@@ -19,16 +19,16 @@ type bed struct {
 	nodes   *nodeFaults
 	checker *checker
 
-	id   string // of the scenario
+	id   string // scenario ID
 	rnd  *rand.Rand
 	line func(format string, args ...any)
 	// slack is the factor by which time limits may be exceeded; 1 allows no excess.
 	slack time.Duration
 	// end is when a long form stops. It is zero in the short form.
 	end time.Time
-	// untimed disables within: tests check what happens, not how fast.
+	// untimed disables the checks in within, for tests that check behavior but not timing.
 	untimed bool
-	got     outcome // of the faults so far
+	got     outcome // outcome of the faults so far
 }
 
 func (p runner) newBed(l *lab.Cluster, id string, rnd *rand.Rand) *bed {
@@ -45,19 +45,20 @@ func (p runner) newBed(l *lab.Cluster, id string, rnd *rand.Rand) *bed {
 	}
 }
 
-// more says whether a fault is to be done once more: n times, or until the time of a long form is over.
+// more reports whether to inject a fault again. It allows n rounds, or fewer if the time of a long
+// form runs out.
 func (b *bed) more(done, n int) bool {
 	return done < n && (done == 0 || b.end.IsZero() || time.Now().Before(b.end))
 }
 
-// within judges a figure by what is promised.
+// within fails the trial if d exceeds the promised limit, scaled by slack.
 func (b *bed) within(d, limit time.Duration, what string) {
 	if !b.untimed {
 		b.Must(atMost(d, limit*b.slack, what))
 	}
 }
 
-// atMost judges a figure.
+// atMost returns an error if d exceeds limit.
 func atMost(d, limit time.Duration, what string) error {
 	if d > limit {
 		return fmt.Errorf("%s was %v; the limit is %v", what, d.Round(time.Millisecond), limit)
@@ -65,8 +66,8 @@ func atMost(d, limit time.Duration, what string) error {
 	return nil
 }
 
-// Bounds of what is waited for.
+// Time limits for waits.
 const (
-	healLimit = 30 * time.Second // until all is well after a fault: G8
-	steadyFor = 3 * time.Second  // in which neither leader nor term may change
+	healLimit = 30 * time.Second // to become healthy after a fault (G8)
+	steadyFor = 3 * time.Second  // leader and term must not change for this long
 )

@@ -25,14 +25,14 @@ import (
 // nodeFaults selects, kills, pauses, wipes and restarts the nodes of a cluster.
 type nodeFaults struct{ l *lab.Cluster }
 
-// reboot kills a node and starts it anew.
+// reboot kills and restarts a node.
 func (nf *nodeFaults) reboot(ctx context.Context, m *lab.Node) {
 	nf.l.Must(m.Kill())
 	nf.l.Restart(m)
 	nf.l.WaitHealthy(ctx)
 }
 
-// repair ends the node if it runs, and gives its files their old content.
+// repair kills the node if it is running, and restores the previous contents of its files.
 func (nf *nodeFaults) repair(m *lab.Node, before string) error {
 	if !m.Exited() {
 		if err := m.Kill(); err != nil {
@@ -42,16 +42,16 @@ func (nf *nodeFaults) repair(m *lab.Node, before string) error {
 	return restoreFiles(before, m.Dir)
 }
 
-// care is how somebody looks after nodes that end by themselves, as systemd does.
+// care is a policy for restarting nodes that exit on their own, as systemd does.
 type care struct {
-	pause   time.Duration // before the node is started again
-	setting string        // hidden, for the node that is started again
+	pause   time.Duration // delay before the restart
+	setting string        // hidden setting for the restarted node
 }
 
-// systemd is what the unit that cvlab installs does.
+// systemd returns the restart policy of the unit that cvlab installs.
 func systemd() care { return care{pause: time.Second} }
 
-// supervise looks after the nodes while f runs. It gives how often a node was started again.
+// supervise restarts nodes that exit while f runs. It returns the number of restarts.
 func (nf *nodeFaults) supervise(ctx context.Context, how care, f func()) (restarts int) {
 	var mu sync.Mutex
 	caring, stop := context.WithCancel(ctx)
@@ -60,7 +60,8 @@ func (nf *nodeFaults) supervise(ctx context.Context, how care, f func()) (restar
 		g.Go(func() {
 			for caring.Err() == nil {
 				if m.Exited() {
-					_ = backoff.Sleep(caring, how.pause) // its end ends the loop, after the node was started
+					// If canceled, still restart before leaving the loop.
+					_ = backoff.Sleep(caring, how.pause)
 					nf.restartWith(m, how.setting)
 					mu.Lock()
 					restarts++
@@ -75,7 +76,7 @@ func (nf *nodeFaults) supervise(ctx context.Context, how care, f func()) (restar
 	return restarts
 }
 
-// workers gives n nodes that do not lead, those without a vote first.
+// workers returns n nodes other than the leader, non-voters first.
 func (nf *nodeFaults) workers(ctx context.Context, n int) []*lab.Node {
 	leads, others := nf.l.Leader(ctx)
 	s, err := nf.l.Status(ctx, leads)
@@ -90,19 +91,19 @@ func (nf *nodeFaults) workers(ctx context.Context, n int) []*lab.Node {
 	return others[:n]
 }
 
-// freeze pauses a node's process, and gives what lets it go on.
+// freeze pauses a node's process and returns a function that resumes it.
 func (nf *nodeFaults) freeze(m *lab.Node) (goOn func()) {
 	p := m.Daemon().Process
 	nf.l.Mustf(p.Signal(syscall.SIGSTOP), "pause %s", m.Name)
 	return func() { nf.l.Fail(p.Signal(syscall.SIGCONT)) }
 }
 
-// powerOff kills all processes of some machines, and discards all that they have not synced.
+// powerOff kills all processes on the given machines and discards their unsynced writes.
 func (nf *nodeFaults) powerOff(ctx context.Context, nodes ...*lab.Node) {
 	nf.cutPower(ctx, powerloss.AllUnsynced, nodes...)
 }
 
-// cutPower is powerOff with a choice of what is lost.
+// cutPower is like powerOff, but loss specifies which writes are discarded.
 func (nf *nodeFaults) cutPower(ctx context.Context, loss powerloss.Loss, nodes ...*lab.Node) {
 	var cut sync.WaitGroup
 	for _, m := range nodes {
@@ -111,7 +112,7 @@ func (nf *nodeFaults) cutPower(ctx context.Context, loss powerloss.Loss, nodes .
 	nf.l.Wait(&cut)
 	nf.l.Until(ctx, workload.StartTimeout, "the machines' processes to exit", func() bool {
 		return !slices.ContainsFunc(nodes, func(m *lab.Node) bool {
-			nf.killSupervisors(m) // again each time: one may have been starting
+			nf.killSupervisors(m) // on every poll: one may have been starting
 			left, err := processes.Supervisors(m.Dir)
 			nf.l.Must(err)
 			return len(left) > 0
@@ -122,7 +123,7 @@ func (nf *nodeFaults) cutPower(ctx context.Context, loss powerloss.Loss, nodes .
 	}
 }
 
-// powerOn starts machines as after a boot.
+// powerOn starts machines with a new boot ID.
 func (nf *nodeFaults) powerOn(nodes ...*lab.Node) {
 	for _, m := range nodes {
 		m.BootID = fmt.Sprintf("00000000-0000-4000-8000-%012x", rand.Uint64N(1<<48))
@@ -130,7 +131,7 @@ func (nf *nodeFaults) powerOn(nodes ...*lab.Node) {
 	}
 }
 
-// restartWith starts a node again with a hidden setting, until the next restart only.
+// restartWith restarts a node with a hidden setting, which lasts only until the next restart.
 func (nf *nodeFaults) restartWith(m *lab.Node, setting string) {
 	if !m.Exited() {
 		nf.l.Must(m.Kill())
@@ -151,12 +152,12 @@ func (nf *nodeFaults) killSupervisors(m *lab.Node) {
 	}
 }
 
-// wipe takes everything from a dead node.
+// wipe deletes all data of a stopped node.
 func (nf *nodeFaults) wipe(m *lab.Node) {
 	nf.l.Mustf(errors.Join(os.RemoveAll(m.Dir), os.Mkdir(m.Dir, 0o700)), "wipe %s", m.Name)
 }
 
-// idOf gives the ID under which a node is known.
+// idOf returns the node ID of m, as reported by ask.
 func (nf *nodeFaults) idOf(ctx context.Context, ask, m *lab.Node) string {
 	s, err := nf.l.Status(ctx, ask)
 	nf.l.Mustf(err, "look up the ID of %s", m.Name)

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 )
 
-// addressScenarios take addresses away from machines and give them others, and let a machine start nothing.
+// addressScenarios returns the scenarios in which machines lose or change their addresses, or a
+// machine never starts its attempts.
 func addressScenarios() []scenario {
 	moving, stuck := kind{nodes: 3, net: true, finds: true}, kind{series: "stuck", nodes: 3, disks: lab.FaultyDisks}
 	return []scenario{
@@ -19,10 +20,10 @@ func addressScenarios() []scenario {
 	}
 }
 
-// addressLimit is how long the others may need to find a machine at its new address.
+// addressLimit is the time within which the other nodes must find a machine at its new address.
 const addressLimit = 15 * time.Second
 
-// lateAddress is F72.
+// lateAddress runs scenario F72.
 func lateAddress(ctx context.Context, b *bed, _ times) {
 	_, others := b.l.Leader(ctx)
 	for _, boot := range [][]*lab.Node{others[:1], b.l.Nodes} {
@@ -34,7 +35,8 @@ func lateAddress(ctx context.Context, b *bed, _ times) {
 			b.l.Restart(m)
 		}
 		b.Sleep(ctx, 3*time.Second)
-		// After a power cut the first machine gets the address that it had; else nobody could know where anybody is.
+		// After a power loss the first machine keeps its old address. Otherwise no node could find
+		// any other.
 		for i, m := range boot {
 			b.Must(m.AssignAddress(ctx, len(boot) == 1 || i > 0))
 		}
@@ -43,7 +45,7 @@ func lateAddress(ctx context.Context, b *bed, _ times) {
 	b.within(b.got.worst, addressLimit, "the time to find a machine that got its address late")
 }
 
-// changedAddress is F73.
+// changedAddress runs scenario F73.
 func changedAddress(ctx context.Context, b *bed, _ times) {
 	b.jobs.StartOnEveryNode(ctx)
 	leads, others := b.l.Leader(ctx)
@@ -56,7 +58,8 @@ func changedAddress(ctx context.Context, b *bed, _ times) {
 	b.within(b.got.worst, addressLimit, "the time to find a machine at its new address")
 }
 
-// foundAgain waits until all machines know the addresses of some, which then run what they are given.
+// foundAgain waits until all nodes know the new addresses of the moved machines, then checks that
+// those machines run jobs.
 func (b *bed) foundAgain(ctx context.Context, moved []*lab.Node) {
 	began := time.Now()
 	b.l.WaitHealthy(ctx)
@@ -80,8 +83,8 @@ func (b *bed) foundAgain(ctx context.Context, moved []*lab.Node) {
 	}
 }
 
-// neverStarts is F74: the disk of a machine hangs where attempts are prepared, and nothing else of it. It is heard, it follows the log, and it has
-// the freest GPUs.
+// neverStarts runs scenario F74: a machine's disk hangs only in the directory where attempts are
+// prepared. The machine stays reachable, follows the log and has the least loaded GPUs.
 func neverStarts(ctx context.Context, b *bed, _ times) {
 	_, others := b.l.Leader(ctx)
 	disk := b.l.Options.Disks.Of(others[0])
@@ -98,7 +101,7 @@ func neverStarts(ctx context.Context, b *bed, _ times) {
 		return !slices.ContainsFunc(jobs, func(id uint64) bool { return len(h.Attempts(id)) == 0 })
 	})
 	b.got.add(time.Since(began))
-	// What waited on the disk begins now, and must not run a second time.
+	// Attempts that were blocked on the disk now proceed, and must not run a second time.
 	disk.Inject(lab.DiskFaults{})
 	b.Sleep(ctx, 2*time.Second)
 	b.within(b.got.worst, 75*time.Second, "the time until the stuck attempts ran elsewhere")

@@ -15,9 +15,10 @@ import (
 
 const (
 	clockAhead = 11 * 365 * 24 * time.Hour
-	// clockSlack is how far what happens may be dated from now.
+	// clockSlack is how far an event's timestamp may differ from the current time.
 	clockSlack = 30 * time.Second
-	// clockTries is how often others are killed until the machine with the wrong clock leads.
+	// clockTries is the maximum number of leaders to kill until the machine with the wrong clock
+	// leads.
 	clockTries = 5
 )
 
@@ -28,17 +29,18 @@ func clockScenarios() []scenario {
 	}
 }
 
-// wrongClock is F71: whatever the machine does, what happens keeps its right date, and nobody's token or sign-in ends.
+// wrongClock runs scenario F71: whatever the machine's role, events get correct timestamps, and no
+// token or session expires.
 func wrongClock(ctx context.Context, b *bed, _ times) {
 	s, err := b.l.Status(ctx, b.l.Nodes[0])
 	b.Must(err)
-	// When a leader dies, the first by ID stands for election.
+	// When a leader dies, the node with the lowest ID starts the election.
 	first := slices.MinFunc(s.Nodes, func(a, b api.ClusterNode) int { return cmp.Compare(a.ID, b.ID) })
 	wrong := b.l.Nodes[slices.IndexFunc(b.l.Nodes, func(m *lab.Node) bool { return m.Name == first.Name })]
 	right := wrong.Env
 	wrong.Env = append(slices.Clone(right), "CVLAB_TEST_CLOCK="+clockAhead.String())
 	b.nodes.reboot(ctx, wrong)
-	// Made by the machine with the wrong clock, and by one with a right clock.
+	// Create login codes on the machine with the wrong clock and on those with a correct one.
 	var codes []string
 	for _, by := range b.l.Nodes {
 		c := b.l.Client(by)
@@ -55,7 +57,8 @@ func wrongClock(ctx context.Context, b *bed, _ times) {
 	b.nodes.reboot(ctx, wrong)
 }
 
-// lead kills leaders until m leads, and gives how long a client waited then.
+// lead kills leaders until m is the leader, and returns how long a client waited during the last
+// failover.
 func (b *bed) lead(ctx context.Context, m *lab.Node) (took time.Duration) {
 	c := b.l.FailoverClient(m)
 	for range clockTries {
@@ -76,7 +79,8 @@ func (b *bed) lead(ctx context.Context, m *lab.Node) (took time.Duration) {
 	return 0
 }
 
-// rightDates submits through every node and signs in there, and looks what all say of the machine whose clock is wrong.
+// rightDates submits and signs in through every node, and checks what each node reports about the
+// machine with the wrong clock.
 func (b *bed) rightDates(ctx context.Context, wrong *lab.Node, codes []string) error {
 	for i, code := range codes {
 		if err := b.signIn(ctx, b.l.Nodes[i%len(b.l.Nodes)], code); err != nil {
@@ -99,7 +103,7 @@ func (b *bed) rightDates(ctx context.Context, wrong *lab.Node, codes []string) e
 	return nil
 }
 
-// signIn spends a login code at a node.
+// signIn redeems a login code at a node.
 func (b *bed) signIn(ctx context.Context, m *lab.Node, code string) error {
 	status, _, err := b.l.Request(ctx, m, http.MethodPost, "/login", []byte(`{"code":"`+code+`"}`))
 	if err == nil && status != http.StatusOK {
@@ -111,7 +115,7 @@ func (b *bed) signIn(ctx context.Context, m *lab.Node, code string) error {
 	return nil
 }
 
-// named waits until a node says that this one's clock is wrong, and no other's.
+// named waits until m reports wrong as the only node with a wrong clock.
 func (b *bed) named(ctx context.Context, m, wrong *lab.Node) {
 	b.Until(ctx, healLimit, m.Name+" to report the wrong clock", func() bool {
 		b.Sleep(ctx, 100*time.Millisecond)

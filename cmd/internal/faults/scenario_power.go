@@ -18,7 +18,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// powerScenarios are about machines that lose power together and do not all come back together.
+// powerScenarios returns the scenarios in which machines lose power together and do not all restart
+// together.
 func powerScenarios() []scenario {
 	on := kind{series: "power", nodes: 3, short: true, disks: lab.PowerDisks}
 	loaded := kind{series: "power under load", nodes: 3, disks: lab.PowerDisks}
@@ -31,7 +32,7 @@ func powerScenarios() []scenario {
 	}
 }
 
-// powerCut is F16: nothing runs any more, and the machines say so by another boot ID.
+// powerCut runs scenario F16: all processes are gone, which the machines signal with a new boot ID.
 func powerCut(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	b.jobs.StartOnEveryNode(ctx)
@@ -52,9 +53,9 @@ func powerCut(ctx context.Context, b *bed, _ times) {
 	}
 }
 
-// powerCutsUnderLoad is F79. While clients submit and short jobs start and end, all machines lose
-// power, with each kind of loss in turn. The leader comes back last, so an entry that only it had
-// on disk would be missed.
+// powerCutsUnderLoad runs scenario F79. While clients submit and short jobs start and exit, all
+// machines lose power, with each kind of data loss in turn. The leader restarts last, so an entry
+// that was only on its disk would be detected as lost.
 func powerCutsUnderLoad(ctx context.Context, b *bed, t times) {
 	b.checker.requeues = true
 	_, rnd := b.clients.NewClient()
@@ -80,14 +81,14 @@ func powerCutsUnderLoad(ctx context.Context, b *bed, t times) {
 			}
 			b.nodes.powerOn(leads)
 			b.l.WaitHealthyBusy(ctx)
-			b.jobs.WaitEnded(ctx, jobs...) // G2 judges their attempts; their output was not synced
+			b.jobs.WaitEnded(ctx, jobs...) // G2 checks their attempts; their output was not synced
 		})
 	}
 	b.within(b.got.worst, 5*time.Second, "the time to the next acknowledgement after power returned")
 }
 
-// copiesSurvive is F80. The power fails as soon as a checkpoint can be read without the machine
-// that has published it. Afterwards it must still be readable without that machine.
+// copiesSurvive runs scenario F80. The power fails as soon as a checkpoint is readable without the
+// machine that published it. Afterwards it must still be readable without that machine.
 func copiesSurvive(ctx context.Context, b *bed, _ times) {
 	const name, text = "checkpoints/last.pt", "epoch 1\n"
 	home, keepers := b.l.Nodes[0], b.l.Nodes[1:]
@@ -109,16 +110,18 @@ func copiesSurvive(ctx context.Context, b *bed, _ times) {
 	b.nodes.powerOn(home)
 }
 
-// hasCopy reports whether a record in the archive of m names a file of an experiment.
+// hasCopy reports whether a record in m's archive lists the named file of an experiment.
 func hasCopy(m *lab.Node, id uint64, name string) bool {
-	records, _ := filepath.Glob(filepath.Join(m.Dir, "archive", "runs", "*", "record")) // the pattern is valid
+	// The pattern is valid.
+	records, _ := filepath.Glob(filepath.Join(m.Dir, "archive", "runs", "*", "record"))
 	return slices.ContainsFunc(records, func(file string) bool {
 		data, err := os.ReadFile(file)
 		return err == nil && bytes.Contains(data, fmt.Appendf(nil, `"experiment":%d,`, id)) && bytes.Contains(data, []byte(name))
 	})
 }
 
-// minorityFirst is F77. The one that is back says that it does not know the queue, or shows the queue of before; it never shows an empty one.
+// minorityFirst runs scenario F77. The first node to restart reports the queue as unavailable or
+// returns the previous queue. It never returns an empty one.
 func minorityFirst(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	id := b.jobs.Start(ctx, "", 1200, 0)
@@ -133,8 +136,9 @@ func minorityFirst(ctx context.Context, b *bed, _ times) {
 	b.jobs.WaitRequeuedOnce(ctx, id, fsm.ClassNodeLost, fsm.ClassSupervisorLost)
 }
 
-// neverEmpty asks a machine without a majority for so long: an answer has the experiment, and whoever cannot answer says so with a code that
-// programs take for "try again", also to somebody who signs in.
+// neverEmpty polls a machine without a quorum for the given duration. Each response must contain
+// the experiment or have a status code that tells clients to retry. The same applies to sign-in
+// requests.
 func (b *bed) neverEmpty(ctx context.Context, m *lab.Node, id uint64, wait time.Duration) {
 	answers := 0
 	for end := time.Now().Add(wait); time.Now().Before(end); {
@@ -156,7 +160,8 @@ func (b *bed) neverEmpty(ctx context.Context, m *lab.Node, id uint64, wait time.
 	}
 }
 
-// recoverThenPower is F78. The old majority would elect a leader and run the same queue beside the recovered cluster.
+// recoverThenPower runs scenario F78. The risk is that the old quorum elects a leader and runs the
+// same queue alongside the recovered cluster.
 func recoverThenPower(ctx context.Context, b *bed, _ times) {
 	b.checker.requeues = true
 	b.jobs.StartOnEveryNode(ctx)

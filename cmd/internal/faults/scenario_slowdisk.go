@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 )
 
-// slowDiskScenarios let one disk take as long for a sync as a hard disk to which a job writes a checkpoint of 20 GB.
+// slowDiskScenarios returns the scenarios in which fsync on one disk is as slow as on a hard disk
+// to which a job is writing a 20 GB checkpoint.
 func slowDiskScenarios() []scenario {
 	faulty := kind{nodes: 3, disks: lab.FaultyDisks}
 	return []scenario{
@@ -17,7 +18,8 @@ func slowDiskScenarios() []scenario {
 	}
 }
 
-// slowSyncs is F75 and F76: another node leads, nobody ends, and the slow node is a member all the time.
+// slowSyncs runs scenarios F75 and F76: another node leads, no node exits, and the slow node
+// remains a member throughout.
 func (b *bed) slowSyncs(ctx context.Context, ofLeader bool) {
 	b.jobs.StartOnEveryNode(ctx)
 	leads, others := b.l.Leader(ctx)

@@ -19,32 +19,33 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Options say what cluster to start.
+// Options describes the cluster to start.
 type Options struct {
-	Program       string // the cvlab to measure
-	Dir           string // for data directories and logs; exists and is empty
+	Program       string // the cvlab binary to measure
+	Dir           string // for data directories and logs; must exist and be empty
 	Nodes         int    // 1, 3 or 5
-	GPUs          int    // simulated, on each
+	GPUs          int    // simulated GPUs per node
 	Args          []string
 	Env           []string     // for every node, KEY=VALUE
-	Network       *Network     // a network of the nodes' own; nil is loopback
-	DetectAddress bool         // the nodes are not told the addresses of their hosts
-	HTTP          *http.Client // shared by all clients; nil gives each its own
-	Disks         *Disks       // where data directories lie; nil is Dir
+	Network       *Network     // private network for the nodes; nil means loopback
+	DetectAddress bool         // nodes detect their own host addresses
+	HTTP          *http.Client // shared by all clients; nil means one per client
+	Disks         *Disks       // storage for data directories; nil means Dir
 }
 
-// Cluster is a cluster of real node processes on this computer. Whoever starts one must end it.
+// Cluster is a cluster of real node processes on this machine. The caller of Start must close it.
 type Cluster struct {
-	*Trial  // what is done to it now
+	*Trial  // the current trial
 	Options Options
 	Nodes   []*Node
 }
 
-// StartTimeout bounds the start of a whole cluster; a voter must be steady for 2 s before it votes.
+// StartTimeout bounds the startup of the entire cluster. A node must be stable for 2 s before it
+// becomes a voter.
 const StartTimeout = 90 * time.Second
 
-// Start starts the nodes and waits until all of them vote, are heard and have their GPUs. On an error it ends what it
-// started and adds what the nodes said.
+// Start starts the nodes and waits until the cluster has its voters and all nodes are reachable and
+// report their GPUs. On failure, it stops the nodes and adds the tails of their logs to the error.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	l := &Cluster{Options: o}
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
@@ -56,7 +57,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	return l, nil
 }
 
-// Try does something to the cluster and gives what went wrong.
+// Try runs f as a new trial and returns its first error.
 func (l *Cluster) Try(ctx context.Context, f func(context.Context)) error {
 	l.Trial = &Trial{}
 	return l.run(ctx, f)
@@ -75,14 +76,14 @@ func (l *Cluster) start(ctx context.Context) {
 	l.WaitHealthy(ctx)
 }
 
-// Invite makes a join token and leaves it beside the directory of the node that is to join.
+// Invite creates a join token and writes it next to the directory of the joining node.
 func (l *Cluster) Invite(ctx context.Context, m, by *Node) {
 	token, err := l.Client(by).CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessJoin, Uses: 1})
 	l.Mustf(err, "create a join token")
 	l.Mustf(os.WriteFile(m.Dir+".token", []byte(token.Token), 0o600), "write the join token")
 }
 
-// Join starts a node that joins by another one.
+// Join starts m and has it join the cluster through the node by.
 func (l *Cluster) Join(ctx context.Context, m, by *Node) {
 	l.Invite(ctx, m, by)
 	l.Launch(m, "join", by.Mesh, "--token-file", m.Dir+".token")
@@ -98,7 +99,7 @@ func (l *Cluster) member(i int) *Node {
 		m.meet()
 		return m
 	}
-	// A node that is killed and started again must come back under the same addresses, so they are chosen here.
+	// A node that is killed and restarted must keep its addresses, so they are chosen here.
 	for _, where := range []*string{&m.HTTP, &m.Mesh, &m.Gossip} {
 		addr, err := processes.FreeAddress()
 		l.Must(err)
@@ -107,7 +108,7 @@ func (l *Cluster) member(i int) *Node {
 	return m
 }
 
-// Launch starts a node's process; it does not wait for it to be of use.
+// Launch starts a node's process without waiting for it to be ready.
 func (l *Cluster) Launch(m *Node, command string, more ...string) {
 	args := append([]string{command}, more...)
 	args = append(args, "--data", m.Dir, "--name", m.Name, "--end-with-parent")
@@ -125,7 +126,8 @@ func (l *Cluster) Launch(m *Node, command string, more ...string) {
 	}
 	args = append(append([]string{l.Options.Program}, args...), l.Options.Args...)
 	if m.Host != nil {
-		args = append([]string{"ip", "netns", "exec", m.Host.space}, args...) // it execs: the process stays ours
+		// Ip execs, so the node remains our child.
+		args = append([]string{"ip", "netns", "exec", m.Host.space}, args...)
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = slices.Concat(processes.Environment(), l.Options.Env, m.Env)
@@ -148,8 +150,9 @@ func (l *Cluster) WaitForLeader(ctx context.Context, m *Node) error {
 	})
 }
 
-// WaitHealthy waits until every node names the same leader, votes and has applied what the others have, and the leader
-// hears all of them with their GPUs: the state every measurement begins in.
+// WaitHealthy waits until the cluster has its voters, all nodes agree on the leader and have
+// applied the same entries, and the leader sees every node with its GPUs. Every measurement starts
+// in this state.
 func (l *Cluster) WaitHealthy(ctx context.Context) {
 	l.Until(ctx, StartTimeout, fmt.Sprintf("%d nodes to be healthy", len(l.Nodes)), func() bool {
 		for _, m := range l.Nodes {
@@ -159,14 +162,14 @@ func (l *Cluster) WaitHealthy(ctx context.Context) {
 	})
 }
 
-// RequireRunning ends the trial if a node has ended.
+// RequireRunning fails the trial if m has exited.
 func (l *Cluster) RequireRunning(m *Node) {
 	if m.Exited() {
 		l.Must(fmt.Errorf("%s exited unexpectedly", m.Name))
 	}
 }
 
-// wantedVoters is how many of n nodes vote when all is well: 1, 1, 3, 3, 5, 5, 5 …
+// wantedVoters returns the number of voters in a healthy cluster of n nodes: 1, 1, 3, 3, 5, 5, 5 …
 func wantedVoters(n int) int { return min(n-(n+1)%2, 5) }
 
 // Healthy reports whether the cluster is in the state that WaitHealthy waits for.
@@ -177,7 +180,8 @@ func (l *Cluster) WaitHealthyBusy(ctx context.Context) {
 	l.Until(ctx, StartTimeout, fmt.Sprintf("%d busy nodes to be healthy", len(l.Nodes)), func() bool { return l.healthyWithin(ctx, 200) })
 }
 
-// healthyWithin says whether all is well and no two nodes are more than so many entries apart.
+// healthyWithin reports whether the cluster is healthy, allowing nodes to differ by up to apart
+// entries.
 func (l *Cluster) healthyWithin(ctx context.Context, apart uint64) bool {
 	var first api.ClusterStatus
 	for i, m := range l.Nodes {
@@ -207,12 +211,12 @@ func (l *Cluster) healthyWithin(ctx context.Context, apart uint64) bool {
 	return err == nil && active == len(l.Nodes)
 }
 
-// Leader gives the node that leads and the others; it waits a little while nobody leads.
+// Leader returns the leader and the other nodes. It waits briefly if there is no leader.
 func (l *Cluster) Leader(ctx context.Context) (leads *Node, others []*Node) {
 	return l.LeaderAmong(ctx, l.Nodes)
 }
 
-// LeaderAmong waits for a leader among some nodes.
+// LeaderAmong waits until one of the given nodes is the leader.
 func (l *Cluster) LeaderAmong(ctx context.Context, some []*Node) (leads *Node, others []*Node) {
 	l.Until(ctx, leaderLimit, "a leader", func() bool {
 		leads, others = l.CurrentLeader(ctx, some)
@@ -221,15 +225,16 @@ func (l *Cluster) LeaderAmong(ctx context.Context, some []*Node) (leads *Node, o
 	return leads, others
 }
 
-// leaderLimit bounds the wait for a leader where there should be one.
+// leaderLimit bounds the wait for a leader when one is expected.
 const leaderLimit = 20 * time.Second
 
-// Except gives the nodes without some.
+// Except returns all nodes except the given ones.
 func (l *Cluster) Except(some ...*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(l.Nodes), func(m *Node) bool { return slices.Contains(some, m) })
 }
 
-// CurrentLeader gives the node that leads by what it says itself, so that nobody who was killed or cut off is taken for it.
+// CurrentLeader returns the node that reports itself as the leader, so that a killed or partitioned
+// node is not mistaken for it.
 func (l *Cluster) CurrentLeader(ctx context.Context, among []*Node) (leads *Node, others []*Node) {
 	var term uint64
 	for _, m := range among {
@@ -244,7 +249,8 @@ func (l *Cluster) CurrentLeader(ctx context.Context, among []*Node) (leads *Node
 	return leads, l.Except(leads)
 }
 
-// LogTails gives the end of every node's log, as an error to be joined to the one that made them interesting.
+// LogTails returns the tail of every node's log as an error, to be joined with the error under
+// investigation.
 func (l *Cluster) LogTails() error {
 	var all []error
 	for _, m := range l.Nodes {
@@ -256,8 +262,8 @@ func (l *Cluster) LogTails() error {
 	return errors.Join(all...)
 }
 
-// Close ends the nodes and whatever they run, each by its own process ID, and waits for that. It heeds no context: it is
-// what is done when the context has ended.
+// Close stops the nodes and everything they run, each by its process ID, and waits for them to
+// exit. It takes no context because it is the cleanup after the context is done.
 func (l *Cluster) Close() error {
 	l.Options.Disks.Repair()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -272,7 +278,7 @@ func (l *Cluster) Close() error {
 	return errors.Join(processes.EndSupervisors(l.Options.Dir), l.Options.Disks.detach())
 }
 
-// Restart brings a node back that was killed.
+// Restart restarts a node that was killed.
 func (l *Cluster) Restart(m *Node) { l.Launch(m, "up") }
 
 // Unavailable returns the reason why this machine cannot run a cluster with its own network or with

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// FormatNumber prints three significant digits or so, without an exponent.
+// FormatNumber formats v with about three significant digits and no exponent.
 func FormatNumber(v float64) string {
 	switch {
 	case v >= 100 || v == 0:

@@ -91,7 +91,7 @@ func (h *Harness) cleanUp() error {
 	return nil
 }
 
-// Build builds cvlab, unless one was given.
+// Build builds cvlab, unless a binary was specified.
 func (h *Harness) Build(ctx context.Context) error {
 	if h.Program != "" {
 		path, err := exec.LookPath(h.Program)
@@ -112,8 +112,9 @@ func (h *Harness) Build(ctx context.Context) error {
 	return dropFromCache(h.Program)
 }
 
-// dropFromCache has a program read from the disk, as after a boot. The kernel caches a file that was just written in pieces of up to 2 MiB, and
-// counts each piece that a process touches as its resident memory.
+// dropFromCache evicts a binary from the page cache so that it is read from disk, as after a boot.
+// The kernel caches a newly written file in chunks of up to 2 MiB, and counts each chunk that a
+// process touches toward its resident memory.
 func dropFromCache(program string) error {
 	f, err := os.Open(program)
 	if err != nil {

@@ -11,12 +11,12 @@ type Node struct {
 	Name, Dir          string
 	HTTP, Mesh, Gossip string
 	Host               *Host    // nil on loopback
-	Env                []string // of this node alone
+	Env                []string // for this node only
 	BootID             string   // simulated, after a power cut
 	started            atomic.Pointer[processes.Process]
 }
 
-// meet says where a host's node is reached.
+// meet derives the node's addresses from the address of its host.
 func (m *Node) meet() {
 	m.HTTP, m.Mesh, m.Gossip = m.Host.addr+":8000", m.Host.addr+":8001", m.Host.addr+":8002"
 }
@@ -27,8 +27,8 @@ func (m *Node) Daemon() *processes.Process { return m.started.Load() }
 // LogFile returns the path of the node's log.
 func (m *Node) LogFile() string { return m.Dir + ".log" }
 
-// Exited says whether the node's process is gone; one that was never started is.
+// Exited reports whether the node's process has exited or was never started.
 func (m *Node) Exited() bool { return m.started.Load().HasEnded() }
 
-// Kill ends a node as a crash would, and waits for that. What it runs goes on.
+// Kill kills a node, as in a crash, and waits for it to exit. Its jobs keep running.
 func (m *Node) Kill() error { return m.started.Load().Kill() }

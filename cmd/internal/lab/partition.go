@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// DropAddress takes a host's address away; nothing on it is told.
+// DropAddress removes a host's address without notifying its processes.
 func (m *Node) DropAddress(ctx context.Context) error {
 	return ip(ctx, fmt.Sprintf("-n %s addr del %s/24 dev eth0", m.Host.space, m.Host.addr))
 }
 
-// AssignAddress gives a host an address again, another one if it is to move. New ones lie 50 above the old ones.
+// AssignAddress assigns the host an address again. If another is set, the new address is 50 above
+// the old one.
 func (m *Node) AssignAddress(ctx context.Context, another bool) error {
 	if another {
 		dot := strings.LastIndexByte(m.Host.addr, '.')
@@ -27,17 +28,18 @@ func (m *Node) AssignAddress(ctx context.Context, another bool) error {
 	return ip(ctx, fmt.Sprintf("-n %s addr add %s/24 dev eth0", m.Host.space, m.Host.addr))
 }
 
-// DropIncoming makes a host lose, without a word, all that comes from others.
+// DropIncoming makes m's host silently drop all packets from the given nodes.
 func (m *Node) DropIncoming(ctx context.Context, from ...*Node) error {
 	return m.nft(ctx, drop("input", "saddr", from))
 }
 
-// Isolate cuts a host off others, in both directions. What is under way is lost without a word.
+// Isolate cuts m's host off from the given nodes in both directions. Packets in flight are silently
+// dropped.
 func (m *Node) Isolate(ctx context.Context, from ...*Node) error {
 	return m.nft(ctx, drop("input", "saddr", from)+drop("output", "daddr", from))
 }
 
-// drop gives the rules that lose one direction of what goes between a host and others.
+// drop returns the nftables rules that drop one direction of the traffic between a host and others.
 func drop(hook, side string, others []*Node) string {
 	var addrs []string
 	for _, o := range others {
@@ -60,7 +62,7 @@ func (m *Node) nft(ctx context.Context, rules string) error {
 	return nil
 }
 
-// Partition cuts every host of one side off every host of the other.
+// Partition cuts every host on one side off from every host on the other.
 func Partition(ctx context.Context, one, other []*Node) error {
 	var all []error
 	for _, m := range one {

@@ -14,23 +14,23 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// FailoverClient makes a client that knows all nodes and repeats; it asks first first.
+// FailoverClient returns a client that retries across all nodes, starting with first.
 func (l *Cluster) FailoverClient(first *Node) *client.Client {
 	return l.Client(first, l.Except(first)...)
 }
 
-// Ready asks one node's /readyz.
+// Ready reports whether m's /readyz responds with 200 OK.
 func (l *Cluster) Ready(ctx context.Context, m *Node) bool {
 	status, _, err := l.Get(ctx, m, "/readyz")
 	return err == nil && status == http.StatusOK
 }
 
-// Get makes one plain request to one node.
+// Get sends a single raw GET request to m.
 func (l *Cluster) Get(ctx context.Context, m *Node, path string) (status int, body string, err error) {
 	return l.Request(ctx, m, http.MethodGet, path, nil)
 }
 
-// Request makes one plain request to one node, with its token, and gives the answer as it came.
+// Request sends a single raw request to m, using m's token, and returns the unparsed response.
 func (l *Cluster) Request(ctx context.Context, m *Node, method, path string, question []byte) (status int, body string, err error) {
 	token, err := datadir.ReadToken(m.Dir)
 	if err != nil {
@@ -54,14 +54,14 @@ func (l *Cluster) Request(ctx context.Context, m *Node, method, path string, que
 	return resp.StatusCode, string(text), nil
 }
 
-// Client makes a client that asks m first and then the others given, with the token of m's own machine.
+// Client returns a client that tries m first and then others, using m's local token.
 func (l *Cluster) Client(m *Node, others ...*Node) *client.Client {
 	c, err := l.clientFor(l.Options.HTTP, 0, m, others...)
 	l.Must(err)
 	return c
 }
 
-// ClientNoRetry makes a client that asks m and does not repeat.
+// ClientNoRetry returns a client for m that does not retry.
 func (l *Cluster) ClientNoRetry(m *Node) *client.Client {
 	c, err := l.clientFor(l.Options.HTTP, 1, m)
 	l.Must(err)
@@ -84,7 +84,7 @@ func (l *Cluster) clientFor(via *http.Client, retry time.Duration, m *Node, othe
 	return c, nil
 }
 
-// HTTPClient makes plain requests.
+// HTTPClient returns the client for raw HTTP requests.
 func (l *Cluster) HTTPClient() *http.Client {
 	if l.Options.HTTP != nil {
 		return l.Options.HTTP
@@ -92,18 +92,19 @@ func (l *Cluster) HTTPClient() *http.Client {
 	return http.DefaultClient
 }
 
-// Status asks one node how it sees the cluster.
+// Status returns the cluster status as seen by m.
 func (l *Cluster) Status(ctx context.Context, m *Node) (api.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	c, err := l.clientFor(l.HTTPClient(), 1, m) // a connection for each look would count as the node's memory
+	// A connection per poll would inflate the node's memory.
+	c, err := l.clientFor(l.HTTPClient(), 1, m)
 	if err != nil {
 		return api.ClusterStatus{}, err
 	}
 	return c.Cluster(ctx)
 }
 
-// Detail gives one experiment as a node knows it.
+// Detail returns one experiment as seen by m.
 func (l *Cluster) Detail(ctx context.Context, m *Node, id uint64) (api.Detail, error) {
 	d, err := l.ClientNoRetry(m).Get(ctx, id)
 	if err != nil {
@@ -112,7 +113,7 @@ func (l *Cluster) Detail(ctx context.Context, m *Node, id uint64) (api.Detail, e
 	return d, nil
 }
 
-// DescribeAttempts tells what is recorded of an experiment's attempts.
+// DescribeAttempts formats the recorded attempts of an experiment.
 func DescribeAttempts(d api.Detail) string {
 	var text strings.Builder
 	for _, a := range d.Attempts {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The first error ends everything, in whichever goroutine it comes, and what was to be put back is put back.
+// The first error in any goroutine aborts the trial, and deferred cleanup still runs.
 func TestATrialEndsWithItsFirstError(t *testing.T) {
 	var tr Trial
 	first, put := errors.New("the first"), false

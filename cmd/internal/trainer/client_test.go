@@ -16,7 +16,8 @@ import (
 	"testing"
 )
 
-// badDay is what a script does while one machine hangs up on everybody, a leader is elected, and a transfer breaks off.
+// badDay is a script that runs while one machine drops all connections, a leader is elected, and a
+// transfer is interrupted.
 const badDay = `
 from cvlab_client import Lab, Refused
 
@@ -32,7 +33,8 @@ else:
     raise AssertionError("there is no run 7")
 `
 
-// The client for notebooks asks the next machine, repeats a change under the same key, and goes on with a broken transfer where it was.
+// The Python client fails over to the next machine, retries a change with the same idempotency key,
+// and resumes an interrupted transfer.
 func TestClientOnABadDay(t *testing.T) {
 	interpreter := python(t)
 	var printed bytes.Buffer
@@ -68,7 +70,7 @@ func TestClientOnABadDay(t *testing.T) {
 		case "/api/queue/1/files/best.pt":
 			if ranges = append(ranges, r.Header.Get("Range")); len(ranges) == 1 {
 				w.Header().Set("Content-Length", "10")
-				fmt.Fprint(w, "0123") // and no more: the connection is closed
+				fmt.Fprint(w, "0123") // then the connection is closed
 				return
 			}
 			w.Header().Set("Content-Length", "6")

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// printedScript is the example for plain PyTorch as people read it.
+// printedScript returns the plain PyTorch example as it is shown to users.
 func printedScript(t *testing.T, p place) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(p.dir, "cvlab_run.py"))
@@ -32,15 +32,15 @@ func printedScript(t *testing.T, p place) string {
 	return script.String()
 }
 
-// sameWeights says whether two checkpoints hold the same model, to the bit.
+// sameWeights is a script that checks whether two checkpoints hold bit-identical models.
 const sameWeights = `
 import os, torch
 a, b = (torch.load(os.environ[name])["parts"] for name in ("ONE", "TWO"))
 assert a["model"].keys() == b["model"].keys() and all(torch.equal(a["model"][k], b["model"][k]) for k in a["model"]), "the weights differ"
 `
 
-// Who copies the printed example gets what it promises: killed at any moment and taken up from its checkpoint, it ends with the weights of a
-// training that was never interrupted.
+// The printed example, when killed at any point and resumed from its checkpoint, finishes with the
+// same weights as an uninterrupted run.
 func TestPrintedExampleResumes(t *testing.T) {
 	interpreter := python(t, "torch")
 	whole := newPlace(t)

@@ -12,17 +12,17 @@ import (
 	"strconv"
 )
 
-// The sheets of digits that show how a training goes.
+// Layout of the sheets of sample digits that show training progress.
 const (
 	digitSide    = 8
 	sheetColumns = 12
 	sheetRows    = 8
 	cellSide     = digitSide + 2
-	sampledTimes = 20 // in one training, however many epochs it has
+	sampledTimes = 20 // per run, regardless of the number of epochs
 )
 
-// writeSamples saves what people look at besides the curves: the first validation digits, with those that the model gets wrong in red,
-// and its predictions for all of them.
+// writeSamples saves an image of the first validation digits, with misclassified ones in red, and a
+// table of the predictions for all of them.
 func (r *run) writeSamples() error {
 	every := (r.cfg.Epochs + sampledTimes - 1) / sampledTimes
 	if (r.at.Epoch-1)%every != 0 && r.at.Epoch != r.cfg.Epochs {
@@ -51,7 +51,8 @@ func (r *run) writeSamples() error {
 	return writeFile(filepath.Join(dir, "predictions.csv"), table)
 }
 
-// sheetColors has the shades of a digit that was classified rightly, and then those of one that was not.
+// sheetColors returns the shades for a correctly classified digit, followed by those for a
+// misclassified one.
 func sheetColors() (colors color.Palette) {
 	for _, paper := range []color.RGBA{{R: 24, G: 28, B: 32}, {R: 170, G: 30, B: 24}} {
 		for shade := range digitMax + 1 {

@@ -4,5 +4,5 @@ package trainer
 
 import "syscall"
 
-// saveSignal asks a training for a checkpoint.
+// saveSignal requests a checkpoint from a training run.
 const saveSignal = syscall.SIGUSR1

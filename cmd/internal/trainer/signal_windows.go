@@ -2,5 +2,5 @@ package trainer
 
 import "syscall"
 
-// saveSignal never comes: Windows has no signal that asks a training for a checkpoint.
+// saveSignal is never delivered: Windows has no signal with which to request a checkpoint.
 const saveSignal = syscall.Signal(10)

@@ -44,14 +44,14 @@ func NewClients(l *lab.Cluster, id string, rnd *rand.Rand) *Clients {
 	return &Clients{l: l, id: id, rnd: rnd, acknowledged: map[string]uint64{}}
 }
 
-// Acknowledged returns the ID of each acknowledged experiment by its idempotency key. It must not be
-// called while clients submit.
+// Acknowledged returns the ID of each acknowledged experiment by its idempotency key. It must not
+// be called while clients submit.
 func (cs *Clients) Acknowledged() map[string]uint64 { return cs.acknowledged }
 
-// errTwice marks a key that was acknowledged as two experiments.
+// errTwice indicates that one key was acknowledged as two experiments.
 var errTwice = errors.New("G1: one key was acknowledged as two experiments")
 
-// newKey gives a key that nobody has used.
+// newKey returns an unused idempotency key.
 func (cs *Clients) newKey() string {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -59,7 +59,8 @@ func (cs *Clients) newKey() string {
 	return cs.id + "-" + strconv.Itoa(cs.keys)
 }
 
-// NewClient numbers those who ask, for the history of what they asked, and gives each dice of its own.
+// NewClient returns a new client number, for the request history, and a random source for that
+// client.
 func (cs *Clients) NewClient() (int, *rand.Rand) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -81,20 +82,20 @@ func (cs *Clients) acknowledge(key string, added api.Added) (uint64, error) {
 	return id, nil
 }
 
-// Submit repeats a submission under one key until it is acknowledged.
+// Submit retries a submission with the same key until it is acknowledged.
 func (cs *Clients) Submit(ctx context.Context, c *client.Client, r api.AddRequest) uint64 {
 	client, _ := cs.NewClient()
 	return cs.SubmitKeyed(ctx, client, c, cs.WithKey(r))
 }
 
-// WithKey gives a submission a key, which is its name, too.
+// WithKey returns r with a new key, which is also used as its name.
 func (cs *Clients) WithKey(r api.AddRequest) api.AddRequest {
 	r.Key = cs.newKey()
 	r.Name = r.Key
 	return r
 }
 
-// SubmitKeyed repeats one submission until it is acknowledged.
+// SubmitKeyed retries a submission that already has a key until it is acknowledged.
 func (cs *Clients) SubmitKeyed(ctx context.Context, client int, c *client.Client, r api.AddRequest) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, SubmitTimeout)
 	defer cancel()
@@ -109,13 +110,13 @@ func (cs *Clients) SubmitKeyed(ctx context.Context, client int, c *client.Client
 	}
 }
 
-// TrySubmit submits once to one node; an acknowledgement counts like any other.
+// TrySubmit submits once to one node. An acknowledgment is recorded like any other.
 func (cs *Clients) TrySubmit(ctx context.Context, c *client.Client) (uint64, error) {
 	client, _ := cs.NewClient()
 	return cs.add(ctx, client, c, cs.WithKey(Held()))
 }
 
-// add makes one submission and notes what came of it.
+// add sends one submission and records the result.
 func (cs *Clients) add(ctx context.Context, client int, c *client.Client, r api.AddRequest) (id uint64, err error) {
 	called := time.Now()
 	added, err := c.Add(ctx, r)
@@ -126,18 +127,19 @@ func (cs *Clients) add(ctx context.Context, client int, c *client.Client, r api.
 	return id, err
 }
 
-// Held is a submission that is not started: only its acknowledgement is of interest.
+// Held returns a submission that is never started, for when only the acknowledgment matters.
 func Held() api.AddRequest { return api.AddRequest{Command: []string{"true"}, Hold: true} }
 
-// TimeToAck is the time to the acknowledgement of a submission that is made now, and repeated.
+// TimeToAck submits an experiment, with retries, and returns the time until it is acknowledged.
 func (cs *Clients) TimeToAck(ctx context.Context, c *client.Client) time.Duration {
 	began := time.Now()
 	cs.Submit(ctx, c, Held())
 	return time.Since(began)
 }
 
-// Write keeps submitting to a node until the context ends; what fails is tried again elsewhere under the same key. Now and
-// then it reads consistently what it has made, wherever, or cancels it.
+// Write keeps submitting to a node until the until context is done, and retries failures on other
+// nodes with the same key. Occasionally it cancels a submitted experiment, or reads it consistently
+// from a random node.
 func (cs *Clients) Write(ctx, until context.Context, first *lab.Node) {
 	c := cs.l.FailoverClient(first)
 	client, rnd := cs.NewClient()
@@ -150,11 +152,11 @@ func (cs *Clients) Write(ctx, until context.Context, first *lab.Node) {
 		if rnd.IntN(5) == 0 {
 			cs.askGet(ctx, client, cs.l.Nodes[rnd.IntN(len(cs.l.Nodes))], r.Key, id)
 		}
-		_ = backoff.Sleep(until, 20*time.Millisecond) // its end ends the loop
+		_ = backoff.Sleep(until, 20*time.Millisecond) // the loop condition handles cancellation
 	}
 }
 
-// WhileWriting keeps submitting to every node while f does something bad.
+// WhileWriting keeps submitting to every node while f injects a fault.
 func (cs *Clients) WhileWriting(ctx context.Context, f func()) {
 	during, stop := context.WithCancel(ctx)
 	var g sync.WaitGroup
@@ -165,7 +167,8 @@ func (cs *Clients) WhileWriting(ctx context.Context, f func()) {
 	cs.l.Wait(&g)
 }
 
-// Post submits once, without repeats, and gives the answer as it came. An acknowledgement counts.
+// Post submits once, without retries, and returns the unparsed response. An acknowledgment is
+// recorded.
 func (cs *Clients) Post(ctx context.Context, m *lab.Node) (status int, detail string, err error) {
 	client, _ := cs.NewClient()
 	r := cs.WithKey(Held())
@@ -183,7 +186,7 @@ func (cs *Clients) Post(ctx context.Context, m *lab.Node) (status int, detail st
 	return status, detail, err
 }
 
-// askCancel cancels an experiment once, as client.
+// askCancel sends one cancel request and records it under client.
 func (cs *Clients) askCancel(ctx context.Context, client int, c *client.Client, key string, id uint64) {
 	called := time.Now()
 	_, err := c.Cancel(ctx, id, "")
@@ -195,7 +198,7 @@ func (cs *Clients) askCancel(ctx context.Context, client int, c *client.Client, 
 	cs.Ops.Record(client, history.Request{Op: history.OpCancel, Key: key}, called, r)
 }
 
-// askGet reads an experiment consistently. A read that failed says nothing.
+// askGet performs a consistent read of an experiment. A failed read is not recorded.
 func (cs *Clients) askGet(ctx context.Context, client int, m *lab.Node, key string, id uint64) {
 	called := time.Now()
 	status, text, err := cs.l.Get(ctx, m, fmt.Sprintf("/api/queue/%d?consistent=1", id))

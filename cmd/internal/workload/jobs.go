@@ -63,18 +63,20 @@ func (j *Jobs) Uptime() time.Duration {
 	return time.Duration(at)
 }
 
-// Submit submits a witness that lasts so long and ends with the code. Device may be empty.
+// Submit submits a witness job that runs for the given seconds and exits with code. The device may
+// be empty.
 func (j *Jobs) Submit(ctx context.Context, device string, seconds float64, code int) uint64 {
 	return j.SubmitVia(ctx, j.l.FailoverClient(j.l.Nodes[0]), device, seconds, code)
 }
 
-// SubmitVia is Submit through a client of the caller's. Each of its lines is longer by a number of bytes, if one is given.
+// SubmitVia is Submit through a client of the caller's. Each of its lines is longer by a number of
+// bytes, if one is given.
 func (j *Jobs) SubmitVia(ctx context.Context, c *client.Client, device string, seconds float64, code int, padding ...string) uint64 {
 	argv := append(j.Command(seconds, code), padding...)
 	return j.Track(j.clients.Submit(ctx, c, api.AddRequest{Command: argv, Device: device}))
 }
 
-// Track notes an experiment that testifies, for the checks.
+// Track registers an experiment that runs a witness, so that the checks cover it.
 func (j *Jobs) Track(id uint64) uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,26 +91,28 @@ func (j *Jobs) Start(ctx context.Context, device string, seconds float64, code i
 	return id
 }
 
-// StartOnEveryNode starts a witness on every node that lasts until the check, and waits until all run.
+// StartOnEveryNode starts a witness on every node and waits until all are running. They run until
+// the check.
 func (j *Jobs) StartOnEveryNode(ctx context.Context) {
 	for i, m := range j.l.Nodes {
 		j.Start(ctx, m.Name, 1200, i)
 	}
 }
 
-// WaitRunning waits until an experiment testifies.
+// WaitRunning waits until the experiment's witness has written a record.
 func (j *Jobs) WaitRunning(ctx context.Context, id uint64) {
 	j.l.Until(ctx, StartTimeout, fmt.Sprintf("experiment %d to run", id), func() bool { return len(j.History().Attempts(id)) > 0 })
 }
 
-// History is what all jobs have testified so far.
+// History returns the records that all witnesses have written so far.
 func (j *Jobs) History() history.History {
 	h, err := j.reader.Read()
 	j.l.Must(err)
 	return h
 }
 
-// StartMovable starts witnesses on one node that may go on anywhere: the others take no new work meanwhile.
+// StartMovable starts n witnesses on m that may later resume on any node. It drains the other nodes
+// while it starts them.
 func (j *Jobs) StartMovable(ctx context.Context, m *lab.Node, n int) (ids []uint64) {
 	c := j.l.FailoverClient(m)
 	for _, o := range j.l.Except(m) {
@@ -123,15 +127,15 @@ func (j *Jobs) StartMovable(ctx context.Context, m *lab.Node, n int) (ids []uint
 	return ids
 }
 
-// StopAll lets all witnesses end by themselves, and waits until that is recorded.
+// StopAll tells all witnesses to exit, and waits until they are recorded as finished.
 func (j *Jobs) StopAll(ctx context.Context) {
 	j.l.Mustf(os.WriteFile(j.reader.File+".stop", nil, 0o600), "stop the jobs")
 	j.WaitEnded(ctx, j.Tracked()...)
 	j.l.Mustf(os.Remove(j.reader.File+".stop"), "stop the jobs")
 }
 
-// WaitEnded waits until experiments have ended, as some node says. Each has its own limit: of a thousand, the last may end long after the
-// first, as long as they go on ending.
+// WaitEnded waits until some node reports each experiment as finished. The timeout applies per
+// experiment, so a thousand of them may take a long time as long as they keep finishing.
 func (j *Jobs) WaitEnded(ctx context.Context, ids ...uint64) {
 	c := j.l.FailoverClient(j.l.Nodes[0])
 	for _, id := range ids {
@@ -142,14 +146,15 @@ func (j *Jobs) WaitEnded(ctx context.Context, ids ...uint64) {
 	}
 }
 
-// WaitProcessGone waits until a job's process is gone.
+// WaitProcessGone waits until a job's process no longer exists.
 func (j *Jobs) WaitProcessGone(ctx context.Context, limit time.Duration, pid int) {
 	j.l.Until(ctx, limit, fmt.Sprintf("job process %d to exit", pid), func() bool {
 		return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)
 	})
 }
 
-// WaitRequeuedOnce waits until a second attempt runs after a first one that ended as one of the classes.
+// WaitRequeuedOnce waits until a second attempt runs, and checks that the first finished with one
+// of the given classes.
 func (j *Jobs) WaitRequeuedOnce(ctx context.Context, id uint64, classes ...fsm.Class) {
 	j.l.Until(ctx, EndTimeout, fmt.Sprintf("experiment %d to run again", id), func() bool {
 		j.l.Sleep(ctx, 50*time.Millisecond)

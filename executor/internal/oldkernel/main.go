@@ -1,9 +1,11 @@
-// Oldkernel runs a program as an older Linux would: it refuses the system calls that came later, and for 4.18 hides version 2 control groups, which
-// distributions with it do not use. So what cvlab does on such a machine is tested on any other:
+// Oldkernel runs a program as if on an older Linux. It rejects the system calls that were added
+// later, and for 4.18 it hides cgroup v2, which distributions with that kernel do not use. cvlab's
+// behavior on such a machine can thus be tested on any other:
 //
 //	go test -exec 'oldkernel 4.18' ./executor/...
 //
-// It works for every user; only root can hide the control groups, which other users mostly cannot make anyway.
+// It works for any user. Only root can hide the cgroups, but other users usually cannot create them
+// anyway.
 package main
 
 import (
@@ -33,7 +35,7 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	runtime.LockOSThread() // namespaces and filters belong to a thread, and so to the program that it becomes
+	runtime.LockOSThread() // namespaces and filters are per thread
 	if os.Geteuid() == 0 && args[0] == "4.18" {
 		if err := hideGroups(); err != nil {
 			return fmt.Errorf("hide the control groups: %w", err)
@@ -45,17 +47,18 @@ func run(args []string) error {
 	return unix.Exec(program, args[1:], os.Environ())
 }
 
-// refusal has calls from a number on, or one call with an argument, fail.
+// refusal makes system calls fail: all from a given number on, or one call with a given argument.
 type refusal struct {
 	call     uint32
-	newer    bool   // and all with a greater number
-	argument int    // if any
-	mask     uint32 // the call is refused if one of these bits is set in the argument; 0: always
-	equal    uint32 // or if it is this
+	newer    bool   // also all calls with a higher number
+	argument int    // index of the argument to test, if any
+	mask     uint32 // reject if any of these bits is set; 0: always
+	equal    uint32 // or if the argument equals this
 	errno    unix.Errno
 }
 
-// refusals are by the version of Linux that is played. From 424 on, system calls have the same numbers on all machines, in the order in which they came.
+// refusals returns the rules for each simulated Linux version. From 424 on, system calls have the
+// same numbers on all architectures, in the order in which they were added.
 func refusals() map[string][]refusal {
 	return map[string][]refusal{
 		"4.18": {
@@ -63,22 +66,23 @@ func refusals() map[string][]refusal {
 			{call: unix.SYS_WAITID, equal: unix.P_PIDFD, errno: unix.EINVAL},
 		},
 		"5.4": {
-			{call: unix.SYS_CLONE3, newer: true, errno: unix.ENOSYS}, // it is there, and cannot start a process in a control group
+			// It exists, but cannot start a process in a cgroup.
+			{call: unix.SYS_CLONE3, newer: true, errno: unix.ENOSYS},
 			{call: unix.SYS_PIDFD_OPEN, argument: 1, mask: unix.PIDFD_NONBLOCK, errno: unix.EINVAL},
 		},
 	}
 }
 
-// Where the kernel shows a filter the call: struct seccomp_data.
+// Offsets in struct seccomp_data, in which the kernel passes a call to the filter.
 const (
 	offsetCall      = 0
-	offsetArguments = 16 // 8 bytes each, the lower half first
+	offsetArguments = 16 // 8 bytes each, low half first
 )
 
 func install(list []refusal) error {
 	var code []unix.SockFilter
 	step := func(op uint16, k uint32) { code = append(code, unix.SockFilter{Code: op, K: k}) }
-	// unless leaves out the next n steps if the test fails.
+	// unless skips the next n instructions if the test fails.
 	unless := func(op uint16, k uint32, n uint8) {
 		code = append(code, unix.SockFilter{Code: unix.BPF_JMP | op | unix.BPF_K, Jf: n, K: k})
 	}
@@ -108,7 +112,7 @@ func install(list []refusal) error {
 	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&filter)), 0, 0)
 }
 
-// hideGroups unmounts version 2 control groups for this process and its children.
+// hideGroups unmounts cgroup v2 for this process and its children.
 func hideGroups() error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return err

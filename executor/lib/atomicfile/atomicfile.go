@@ -1,5 +1,6 @@
-// Package atomicfile replaces small files as a whole: a reader sees the old content or the new one, never a part.
-// It also creates directories and renames files so that the change survives a power cut.
+// Package atomicfile replaces small files atomically: a reader sees the old content or the new,
+// never a part. It also creates directories and renames files so that the change survives a power
+// cut.
 package atomicfile
 
 import (
@@ -10,7 +11,8 @@ import (
 	"path/filepath"
 )
 
-// Write replaces the file at path durably: after a power cut, too, the old or the new content is there.
+// Write atomically and durably replaces the file at path. After a power cut, the file has either
+// the old or the new content.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	if err := replace(path, data, mode, true); err != nil {
 		return err
@@ -18,13 +20,13 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// WriteCached is Write without waiting for the disk, for content that a power cut may take.
+// WriteCached is like Write but does not fsync. Use it for content that may be lost in a power cut.
 func WriteCached(path string, data []byte, mode fs.FileMode) error {
 	return replace(path, data, mode, false)
 }
 
-// replace writes a hidden file beside the old one and renames it. Its name begins with a dot, so that whoever lists the
-// directory does not take it for a result.
+// replace writes a temporary file next to the old one and renames it. The temporary name starts
+// with a dot, so that readers of the directory do not mistake it for a result.
 func replace(path string, data []byte, mode fs.FileMode, sync bool) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".new-*")
 	if err != nil {
@@ -46,7 +48,7 @@ func replace(path string, data []byte, mode fs.FileMode, sync bool) (err error) 
 	return os.Rename(f.Name(), path)
 }
 
-// MkdirAll is os.MkdirAll, and makes the names of dir and of the parents that it creates durable.
+// MkdirAll is like os.MkdirAll, but also makes dir and the parents that it creates durable.
 func MkdirAll(dir string, mode fs.FileMode) error {
 	dir = filepath.Clean(dir)
 	parent := filepath.Dir(dir)
@@ -59,27 +61,28 @@ func MkdirAll(dir string, mode fs.FileMode) error {
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err
 	}
-	// A directory that exists may come from a process that was killed before its sync. Its parent
-	// may also be unreadable or on a read-only file system, which must not stop the caller.
+	// An existing directory may come from a process that was killed before its sync. Its parent may
+	// also be unreadable or on a read-only file system, which must not fail the call.
 	if err := SyncDir(parent); missing != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	return nil
 }
 
-// Rename is os.Rename, and makes the change durable. The content of from must be durable already.
+// Rename is like os.Rename, but also makes the change durable. The content of from must already be
+// durable.
 func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	// The new name comes first, so that the file has a name at all times.
+	// Sync the new name first, so that the file has a name at all times.
 	if err := SyncDir(filepath.Dir(to)); err != nil || filepath.Dir(from) == filepath.Dir(to) {
 		return err
 	}
 	return SyncDir(filepath.Dir(from))
 }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir makes the entries of a directory durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -45,7 +45,8 @@ func TestReadersNeverSeeAPart(t *testing.T) {
 func TestAFailureLeavesTheOldFileAlone(t *testing.T) {
 	dir := t.TempDir()
 	taken := filepath.Join(dir, "taken")
-	if err := os.MkdirAll(filepath.Join(taken, "below"), 0o755); err != nil { // no file can take the place of a directory
+	// A file cannot replace a directory.
+	if err := os.MkdirAll(filepath.Join(taken, "below"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := atomicfile.Write(taken, []byte("new"), 0o600); err == nil {

@@ -1,4 +1,4 @@
-// Package backoff waits between two tries, but no longer than the work is wanted.
+// Package backoff provides a cancelable wait between retries.
 package backoff
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d, or until the context ends; then it gives the error of the context.
+// Sleep waits for d. If ctx is done first, it returns the context's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

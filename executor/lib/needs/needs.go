@@ -1,5 +1,6 @@
-// Package needs is for tests: it says what a test wants from the machine. "go test ./..." skips a test, by name, where that is
-// missing; with CVLAB_TEST=all, as in .ci/run, nothing may be left out, and the same is a failure.
+// Package needs lets a test declare what it requires from the machine. "go test ./..." skips the
+// test, by name, if a requirement is missing. With CVLAB_TEST=all, as in .ci/run, no test may be
+// skipped, and a missing requirement is a failure.
 package needs
 
 import (
@@ -10,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All says that this run leaves nothing out.
+// All reports whether this test run must skip nothing.
 func All() bool { return os.Getenv("CVLAB_TEST") == "all" }
 
-// Missing ends a test that lacks something.
+// Missing skips a test whose requirement is missing, or fails it if All is true.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if All() {
@@ -22,7 +23,8 @@ func Missing(t testing.TB, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
-// Machine is for a test that wants the machine for itself, or takes minutes: it runs only with CVLAB_TEST=all.
+// Machine marks a test that needs exclusive use of the machine or takes minutes. It runs only with
+// CVLAB_TEST=all.
 func Machine(t testing.TB) {
 	t.Helper()
 	if !All() {
@@ -30,7 +32,8 @@ func Machine(t testing.TB) {
 	}
 }
 
-// Root is for a test that acts as several accounts, mounts disks or makes hosts.
+// Root marks a test that needs root, because it acts as several accounts, mounts disks or creates
+// hosts.
 func Root(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -38,7 +41,7 @@ func Root(t testing.TB) {
 	}
 }
 
-// Program gives the path of a program that package installs.
+// Program returns the path of a required program, which package pkg installs.
 func Program(t testing.TB, name, pkg string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -48,7 +51,8 @@ func Program(t testing.TB, name, pkg string) string {
 	return path
 }
 
-// Python gives a Python that can import modules, comma-separated. Debian's packages are for its own Python, so that comes first.
+// Python returns a Python interpreter that can import the comma-separated modules. Debian's own
+// Python is tried first, because Debian's packages are installed for it.
 func Python(t testing.TB, modules string) string {
 	t.Helper()
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
@@ -60,20 +64,22 @@ func Python(t testing.TB, modules string) string {
 	return ""
 }
 
-// Disk mounts a file system in memory over dir until the test ends, with options such as size=64m.
+// Disk mounts a tmpfs over dir until the test ends, with options such as size=64m.
 func Disk(t testing.TB, dir, options string) {
 	t.Helper()
 	if err := unix.Mount("cvlab-test", dir, "tmpfs", 0, options); err != nil {
 		Missing(t, "cannot mount a file system: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil { // what still runs there may end later
+		// Processes using it may exit later.
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
 			t.Errorf("unmount: %v", err)
 		}
 	})
 }
 
-// Rounds is how often a test repeats a search with other inputs: all of them with CVLAB_TEST=all, else a tenth.
+// Rounds returns how many times a test repeats a search with different inputs: all with
+// CVLAB_TEST=all, and otherwise a tenth of that.
 func Rounds(all int) int {
 	if All() {
 		return all

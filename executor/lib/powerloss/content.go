@@ -18,7 +18,7 @@ type content struct {
 	target   string // of a symbolic link
 }
 
-// read fills p from offset off, and returns the part of p that lies within the file.
+// read fills p from offset off, and returns the part of p that is within the file.
 func (c *content) read(p []byte, off int64) []byte {
 	p = p[:max(0, min(int64(len(p)), c.size-off))]
 	for rest := p; len(rest) > 0; {
@@ -33,7 +33,7 @@ func (c *content) read(p []byte, off int64) []byte {
 	return p
 }
 
-// resized returns a version of another size.
+// resized returns a version with the given size.
 func (c *content) resized(size int64) *content {
 	next := *c
 	next.size, next.modified = size, time.Now()
@@ -55,7 +55,7 @@ func (c *content) written(p []byte, off int64) *content {
 	return next
 }
 
-// ownPage replaces page i by a copy, which may be changed until the version is published.
+// ownPage replaces page i with a copy, which may be modified until the version is published.
 func (c *content) ownPage(i int64) []byte {
 	page := new([pageSize]byte)
 	if c.pages[i] != nil {

@@ -47,7 +47,7 @@ func Mount(dir string) (*Disk, error) {
 	return d, nil
 }
 
-// Cut cuts the power and restores it: afterwards Dir holds only what has survived. Kill the
+// Cut cuts the power and restores it. Afterward, Dir holds only the data that survived. Kill the
 // processes that use the disk first.
 func (d *Disk) Cut(loss Loss) error {
 	_, err := d.call(request{Op: "cut", Loss: loss})

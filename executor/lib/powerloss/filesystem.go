@@ -21,7 +21,7 @@ type node struct {
 	file   *file
 }
 
-// change makes one modification of the disk. If it succeeds, a crash point follows it.
+// change performs one modification of the disk. If it succeeds, a crash point follows it.
 func (n *node) change(op, name string, do func() syscall.Errno) syscall.Errno {
 	n.volume.mu.Lock()
 	defer n.volume.mu.Unlock()
@@ -190,7 +190,8 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, n
 		delete(n.file.names, name)
 		n.file.lastNames, to.lastNames = nil, nil
 		n.file.lastNames = append(n.file.lastNames, name)
-		to.lastNames = append(to.lastNames, newName) // within one directory both are one change
+		// Within one directory, both count as one change.
+		to.lastNames = append(to.lastNames, newName)
 		return 0
 	})
 }

@@ -13,26 +13,27 @@ import (
 )
 
 // Loss specifies which unsynced changes a power cut discards. The kernel may write any of them
-// early, so a sync that only orders two changes is missed if the cut always discards both.
+// early, so a missing sync that only orders two changes goes undetected if the cut always discards
+// both.
 type Loss int
 
 const (
 	// AllUnsynced discards every change that was not synced.
 	AllUnsynced Loss = iota
-	// UnsyncedData keeps all names, as after a commit of the file system's journal, and discards
-	// the unsynced content of files.
+	// UnsyncedData preserves all names, as after a commit of the file system's journal, and
+	// discards the unsynced content of files.
 	UnsyncedData
-	// AllButLastWrite keeps all names, and the size and the last write of each file, as if the
+	// AllButLastWrite preserves all names, and the size and the last write of each file, as if the
 	// disk had reordered the writes.
 	AllButLastWrite
-	// AllButLastName keeps only the last unsynced change of each directory.
+	// AllButLastName preserves only the last unsynced change of each directory.
 	AllButLastName
 
 	// Losses is the number of kinds of loss.
 	Losses = iota
 )
 
-// String describes the loss for the message of a failed test.
+// String describes the loss for test failure messages.
 func (l Loss) String() string {
 	return [Losses]string{
 		"all unsynced changes",
@@ -47,13 +48,14 @@ type file struct {
 	id          uint64
 	links       uint32
 	now, synced *content
-	// reordered is synced with the last write, which covers [from, to). It is nil until needed.
+	// reordered is the synced version plus the last write, which covers [from, to). It is nil until
+	// needed.
 	reordered *content
 	from, to  int64
 
 	names, syncedNames map[string]*file // of a directory
 	parent             *file            // where it was last moved to
-	lastNames          []string         // that its last change has created or removed
+	lastNames          []string         // names that its last change created or removed
 }
 
 func (f *file) isDir() bool { return f.now.mode&syscall.S_IFMT == syscall.S_IFDIR }
@@ -87,8 +89,8 @@ func (f *file) after(loss Loss) (*content, map[string]*file) {
 	return f.reordered, nil
 }
 
-// hasLeft reports whether f is a directory that survives in another parent than old. A file that
-// was moved can keep both names, but no file system gives a directory two parents.
+// hasLeft reports whether f is a directory that survives in a parent other than old. A moved file
+// can retain both names, but no file system allows a directory to have two parents.
 func (f *file) hasLeft(old *file, loss Loss) bool {
 	if !f.isDir() || f.parent == nil || f.parent == old {
 		return false
@@ -111,7 +113,7 @@ func imageOf(root *file, loss Loss) image {
 	var all image
 	var walk func(name string, f *file, above []*file)
 	walk = func(name string, f *file, above []*file) {
-		if slices.Contains(above, f) { // renames that were synced in part can form a cycle
+		if slices.Contains(above, f) { // partially synced renames can form a cycle
 			return
 		}
 		c, names := f.after(loss)
@@ -126,7 +128,7 @@ func imageOf(root *file, loss Loss) image {
 	return all
 }
 
-// key is equal for images that consist of the same versions of the same files.
+// key returns a string that is equal for images with the same versions of the same files.
 func (m image) key() string {
 	var key []byte
 	for _, e := range m {

@@ -227,7 +227,7 @@ func TestLocksAndSocketsWork(t *testing.T) {
 	must(t, c.Close(), l.Close())
 }
 
-// bbolt maps its file, and orders its pages by syncs.
+// bbolt memory-maps its file and orders its page writes with syncs.
 func TestBoltKeepsItsCommitsOnlyIfItSyncs(t *testing.T) {
 	for _, noSync := range []bool{false, true} {
 		t.Run(fmt.Sprint("NoSync=", noSync), func(t *testing.T) {

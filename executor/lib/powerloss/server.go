@@ -40,11 +40,11 @@ type volume struct {
 	root   *file
 	lastID uint64
 	now    Moment
-	// crashes holds each distinct image since recording started, by its key. It is nil before.
+	// crashes holds each distinct image since recording started, by its key. It is nil until then.
 	crashes map[string]crashPoint
 }
 
-// crashPoint is an image, and the latest moment at which a power cut leaves it.
+// crashPoint is an image, and the latest moment at which a power cut produces it.
 type crashPoint struct {
 	At    Moment
 	Op    string
@@ -58,7 +58,8 @@ func (v *volume) changed(op string) {
 	if v.crashes == nil {
 		return
 	}
-	for loss := Loss(Losses - 1); loss >= AllUnsynced; loss-- { // the simplest names a shared image
+	// A shared image is labeled with the simplest loss.
+	for loss := Loss(Losses - 1); loss >= AllUnsynced; loss-- {
 		m := imageOf(v.root, loss)
 		v.crashes[m.key()] = crashPoint{v.now, op, loss, m}
 	}
@@ -167,7 +168,8 @@ func (s *server) mount(m image) error {
 	return err
 }
 
-// unmount detaches the volume. Files that are still open keep using it, and reach no later mount.
+// unmount detaches the volume. Files that are still open continue to use it and do not affect later
+// mounts.
 func (s *server) unmount() error {
 	if s.volume == nil {
 		return nil

@@ -10,13 +10,13 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
-// TestDisk is a Disk that belongs to one test, and records every crash point.
+// TestDisk is a Disk that belongs to one test and records every crash point.
 type TestDisk struct {
 	*Disk
 	t testing.TB
 }
 
-// New mounts an empty disk until the test ends. The test is skipped where that is not possible.
+// New mounts an empty disk until the test ends. It skips the test if that is not possible.
 func New(t testing.TB) *TestDisk {
 	t.Helper()
 	needs.Root(t)
@@ -46,7 +46,7 @@ func (d *TestDisk) must(req request) response {
 	return resp
 }
 
-// Settle makes everything durable and forgets the crash points so far. Call it after the setup.
+// Settle makes everything durable and discards the crash points so far. Call it after the setup.
 func (d *TestDisk) Settle() {
 	d.t.Helper()
 	d.must(request{Op: "record"})
@@ -58,7 +58,8 @@ func (d *TestDisk) Now() Moment {
 	return d.must(request{Op: "now"}).Now
 }
 
-// Image returns an ordinary directory with all that is durable now. The disk is not affected.
+// Image returns an ordinary directory with everything that is currently durable. The disk is not
+// affected.
 func (d *TestDisk) Image() string {
 	d.t.Helper()
 	dir := d.t.TempDir()
@@ -68,7 +69,7 @@ func (d *TestDisk) Image() string {
 
 // Crash is one state in which a power cut could have left the disk.
 type Crash struct {
-	// Dir is an ordinary directory with what has survived. The check may change it.
+	// Dir is an ordinary directory with the data that survived. The check may modify it.
 	Dir string
 	at  Moment
 }
@@ -79,7 +80,7 @@ func (c Crash) After(m Moment) bool { return c.at >= m }
 // EachCrash calls check with each distinct state that a power cut could have left since New or
 // Settle: after every operation, with every kind of Loss. The first error fails the test.
 //
-// The machine has rebooted from then on (see bootid), so the test cannot be parallel.
+// It simulates a reboot through the environment (see bootid), so the test cannot be parallel.
 func (d *TestDisk) EachCrash(check func(Crash) error) {
 	d.t.Helper()
 	crashes := d.must(request{Op: "crashes"}).Crashes

@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package processes runs nodes as processes of this computer, as "cvlab dev", the tests of the whole program and the measurements do.
+// Package processes runs nodes as local processes, for "cvlab dev", end-to-end tests and
+// benchmarks.
 package processes
 
 import (
@@ -20,14 +21,14 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// Process is a node's process, once started.
+// Process is a started node process.
 type Process struct {
 	*exec.Cmd
-	Ended chan struct{} // closed when it has ended
+	Ended chan struct{} // closed when the process has exited
 	wait  sync.WaitGroup
 }
 
-// Start starts a command whose output is added to the file log.
+// Start starts a command whose output is appended to the file log.
 func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -35,17 +36,18 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
-	// A group of its own: Ctrl-C is for this program, which then ends the nodes in order.
+	// Use a separate process group, so that Ctrl-C reaches only this process, which then stops the
+	// nodes gracefully.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start a node: %w", err)
 	}
 	p := &Process{Cmd: cmd, Ended: make(chan struct{})}
-	p.wait.Go(func() { defer close(p.Ended); _ = cmd.Wait() }) // how it ended is in its log
+	p.wait.Go(func() { defer close(p.Ended); _ = cmd.Wait() }) // its log shows how it exited
 	return p, nil
 }
 
-// HasEnded says whether the process is gone; one that was never started is.
+// HasEnded reports whether the process has exited. It is true for a process that was never started.
 func (p *Process) HasEnded() bool {
 	if p == nil {
 		return true
@@ -58,7 +60,7 @@ func (p *Process) HasEnded() bool {
 	}
 }
 
-// Kill ends the node as a crash would, and waits for that. What it runs goes on.
+// Kill kills the node as a crash would, and waits for it to exit. Its jobs continue to run.
 func (p *Process) Kill() error {
 	if err := p.Process.Kill(); err != nil {
 		return fmt.Errorf("kill a node: %w", err)
@@ -67,10 +69,11 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// Stop asks all to end, kills those that have not when the context ends, and waits for each.
+// Stop sends SIGTERM to all processes, kills those that are still running when ctx is done, and
+// waits for each.
 func Stop(ctx context.Context, all ...*Process) {
 	for _, p := range all {
-		_ = p.Process.Signal(syscall.SIGTERM) // it may have ended already
+		_ = p.Process.Signal(syscall.SIGTERM) // it may have exited already
 	}
 	for _, p := range all {
 		select {
@@ -82,8 +85,9 @@ func Stop(ctx context.Context, all ...*Process) {
 	}
 }
 
-// Environment is that of this program without the settings of whoever runs it. In clusters that are founded so, experiments have the account of this
-// program: they work in directories that are closed to others.
+// Environment returns this process's environment without the user's own settings. In a cluster
+// founded with it, experiments run as this process's account, because they work in directories that
+// other accounts cannot access.
 func Environment() []string {
 	env := []string{"CVLAB_ACCOUNTS=node"}
 	for _, kv := range os.Environ() {
@@ -94,9 +98,10 @@ func Environment() []string {
 	return env
 }
 
-// FreeAddress finds a port on loopback that is free for TCP and UDP, so that a node that is killed and started again comes back under
-// the same one. It lies below the ports that the kernel gives to outgoing connections: none of them may take it meanwhile.
-// No other call finds it free for a minute, in which its node can start.
+// FreeAddress finds a loopback port that is free for TCP and UDP, so that a killed node can restart
+// on the same port. The port is below the kernel's ephemeral range, so no outgoing connection can
+// take it meanwhile. No other call returns it for a minute, which leaves time for its node to
+// start.
 func FreeAddress() (string, error) {
 	for range 1000 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(10_000+rand.N(22_000)))
@@ -107,7 +112,8 @@ func FreeAddress() (string, error) {
 	return "", errors.New("find a free port: none is free for both TCP and UDP after 1000 tries")
 }
 
-// unused listens without SO_REUSEADDR, so that a connection in TIME_WAIT counts as a use of the port.
+// unused reports whether a port is free. It listens without SO_REUSEADDR, so that a connection in
+// TIME_WAIT counts as a use of the port.
 func unused(addr string) bool {
 	strict := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		controlErr := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0) })
@@ -121,7 +127,8 @@ func unused(addr string) bool {
 	return err == nil && udp.Close() == nil
 }
 
-// reserve leaves a connection in TIME_WAIT on the port. Servers set SO_REUSEADDR, and can listen there all the same.
+// reserve leaves a connection in TIME_WAIT on the port. Servers set SO_REUSEADDR and can still
+// listen there.
 func reserve(addr string) error {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -138,7 +145,7 @@ func reserve(addr string) error {
 	return errors.Join(err, client.Close(), listener.Close())
 }
 
-// Until waits for a condition, looking every 10 ms.
+// Until waits for a condition, polling every 10 ms.
 func Until(ctx context.Context, what string, holds func() (bool, error)) error {
 	for {
 		ok, err := holds()

@@ -17,11 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// EndSupervisors ends the jobs that nodes below dir have left: their supervisors outlive nodes on purpose, and a job ends with its
-// supervisor. They are told first and killed after 5 s.
+// EndSupervisors stops the jobs left behind by nodes below dir. Supervisors outlive their nodes by
+// design, and a job exits with its supervisor. They get SIGTERM first and SIGKILL after 5 s.
 func EndSupervisors(dir string) error {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // it is what is done when all else has ended
+	// Final cleanup; other contexts are done by now.
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	return Until(ctx, "jobs to end", func() (bool, error) {
 		pids, err := Supervisors(dir)
@@ -55,13 +56,14 @@ func Supervisors(dir string) ([]int, error) {
 func supervises(pid int, dir string) bool {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
-		return false // it has ended
+		return false // it has exited
 	}
 	args := bytes.Split(text, []byte{0})
 	return len(args) > 2 && string(args[1]) == "supervise" && bytes.HasPrefix(args[2], []byte(dir+"/"))
 }
 
-// SignalSupervisor looks again through a pidfd, so that it never signals a process that has got the same ID since.
+// SignalSupervisor signals a supervisor. It rechecks the process after opening a pidfd, so that it
+// never signals a process that has reused the PID.
 func SignalSupervisor(pid int, dir string, s syscall.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {

@@ -29,8 +29,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Proxy lead people to the terminals and ports of running experiments: on this machine to their supervisors and servers, and through the
-// mesh to other machines.
+// Proxy connects users to the terminals and ports of running experiments: directly to supervisors
+// and servers on this machine, and through the mesh on other machines.
 type Proxy struct {
 	Self   string
 	Runner attachable
@@ -39,7 +39,7 @@ type Proxy struct {
 	Logger *slog.Logger
 }
 
-// attachable is what executor.Runner does for them.
+// attachable is the part of executor.Runner that attachments uses.
 type attachable interface {
 	Terminal(token string) (http.RoundTripper, error)
 	Listens(token string, port uint16) (bool, error)
@@ -48,7 +48,7 @@ type attachable interface {
 	Interactive() map[string][]string
 }
 
-// Names of what one node asks another one.
+// Paths of the requests between nodes.
 const (
 	terminalPath = "/terminal"
 	portPath     = "/port"
@@ -73,7 +73,7 @@ func (a *Proxy) Port(w http.ResponseWriter, r *http.Request, node string, attemp
 	return a.lead(w, r, node, portPath, url.Values{"attempt": {attempt.String()}, "port": {strconv.Itoa(int(port))}})
 }
 
-// lead hands a request on to the machine that can answer it.
+// lead routes a request to the machine that can serve it.
 func (a *Proxy) lead(w http.ResponseWriter, r *http.Request, node, path string, q url.Values) error {
 	at := &url.URL{Scheme: "http", Host: node, Path: path, RawQuery: q.Encode()}
 	if node != a.Self {
@@ -84,12 +84,12 @@ func (a *Proxy) lead(w http.ResponseWriter, r *http.Request, node, path string, 
 	return a.paths()[path](w, here)
 }
 
-// paths has what this machine answers itself.
+// paths returns the local handlers, by path.
 func (a *Proxy) paths() map[string]func(http.ResponseWriter, *http.Request) error {
 	return map[string]func(http.ResponseWriter, *http.Request) error{terminalPath: a.terminal, portPath: a.port}
 }
 
-// Mount lets other nodes ask.
+// Mount registers the handlers for requests from other nodes.
 func (a *Proxy) Mount(mux *http.ServeMux) {
 	for path, do := range a.paths() {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
@@ -104,12 +104,13 @@ func (a *Proxy) Mount(mux *http.ServeMux) {
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(refusal.Status)
-			_ = json.NewEncoder(w).Encode(refusal) // the asking node's connection; it asks again
+			_ = json.NewEncoder(w).Encode(refusal) // on failure the requesting node retries
 		})
 	}
 }
 
-// handOn lets the two ends speak with each other, whatever they say. What refuses is returned as an error.
+// handOn proxies a request and the traffic that follows it. It returns an error response as an
+// error.
 func handOn(w http.ResponseWriter, r *http.Request, to http.RoundTripper, at *url.URL) error {
 	var failed error
 	p := httputil.ReverseProxy{
@@ -142,16 +143,17 @@ func refusedBy(resp *http.Response) error {
 	case json.Unmarshal(text, refusal) == nil && refusal.Title != "":
 		refusal.Status = resp.StatusCode
 		return refusal
-	case resp.StatusCode == http.StatusNotFound: // a node of an older version does not know the question
+	case resp.StatusCode == http.StatusNotFound: // older nodes do not know this endpoint
 		return api.NewError(http.StatusNotImplemented, message.New("api.attach_not_yet"), message.New("api.attach_upgrade"))
 	}
 	return &peer.StatusError{Status: resp.StatusCode, Text: string(text)}
 }
 
-// awaitTime is how long a request waits for what is about to be there. It is less than clients wait for an answer.
+// awaitTime is how long a request waits for a terminal or port to become available. It is shorter
+// than the clients' timeout.
 const awaitTime = 5 * time.Second
 
-// await looks until there is an answer, or awaitTime is over.
+// await polls look until it returns true or awaitTime has elapsed.
 func await(ctx context.Context, look func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTime)
 	defer cancel()
@@ -163,7 +165,8 @@ func await(ctx context.Context, look func() (bool, error)) error {
 	}
 }
 
-// terminal leads to the supervisor of an attempt that runs here. The start was agreed on before the program is started, so it may take a moment.
+// terminal proxies to the supervisor of a local attempt. The start is committed before the program
+// is launched, so the supervisor may take a moment to appear.
 func (a *Proxy) terminal(w http.ResponseWriter, r *http.Request) error {
 	var to http.RoundTripper
 	err := await(r.Context(), func() (ready bool, err error) {
@@ -173,14 +176,15 @@ func (a *Proxy) terminal(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		err = handOn(w, r, to, &url.URL{Scheme: "http", Host: "supervisor", Path: "/", RawQuery: r.URL.RawQuery})
 	}
-	if err != nil { // it has ended, or is about to
+	if err != nil { // the attempt has ended or is about to
 		a.Logger.InfoContext(r.Context(), "cannot attach to the terminal", "error", err)
 		return api.NewError(http.StatusConflict, message.New("api.attach_not_running"))
 	}
 	return nil
 }
 
-// port leads to a server of an attempt that runs here. Without an upgrade it only says whether there is one.
+// port proxies to a server of a local attempt. Without an Upgrade header it only reports whether a
+// server is listening.
 func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	token := q.Get("attempt")
@@ -212,10 +216,11 @@ func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return api.NewError(http.StatusBadGateway, message.New("api.port_refused", "port", port, "error", err))
 	}
-	// The node that people have reached has looked at who they are, and that no other website asks.
+	// The node that the user connected to has already checked authentication and the request's
+	// origin.
 	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{terminal.StreamProtocol}, InsecureSkipVerify: true})
 	if err != nil {
-		return conn.Close() // it has answered
+		return conn.Close() // Accept has already responded
 	}
 	if err := terminal.Join(r.Context(), ws, conn, a.using(r.Context(), token)); err != nil {
 		a.Logger.DebugContext(r.Context(), "connection to an experiment was interrupted", "port", port, "error", err)
@@ -223,10 +228,10 @@ func (a *Proxy) port(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// usedEvery is how often an interactive experiment is told that somebody works with it.
+// usedEvery is how often an interactive experiment is notified that it is in use.
 const usedEvery = 20 * time.Second
 
-// using gives what is called for each piece of a connection.
+// using returns the callback that is invoked for each chunk of data on a connection.
 func (a *Proxy) using(ctx context.Context, token string) func() {
 	var told atomic.Int64
 	return func() {
@@ -243,7 +248,8 @@ func (a *Proxy) use(ctx context.Context, token string) {
 	}
 }
 
-// Run tells interactive experiments when their GPUs work, which only the node sees, until ctx ends.
+// Run marks interactive experiments as in use while their GPUs are busy, which only the node can
+// see. It runs until ctx is done.
 func (a *Proxy) Run(ctx context.Context) error {
 	for backoff.Sleep(ctx, usedEvery) == nil {
 		for token, held := range a.Runner.Interactive() {

@@ -11,14 +11,17 @@ import (
 )
 
 const (
-	// amdLeast is the memory below which a GPU is the one inside a processor, made for a screen.
+	// amdLeast is the memory size below which a GPU is considered integrated graphics, meant for a
+	// display.
 	amdLeast = 2 << 30
-	// strixHalo is the kernel's number (gfx1151) of processors whose GPU computes in the machine's memory.
+	// strixHalo is the kernel's version number (gfx1151) for processors whose GPU computes in host
+	// memory.
 	strixHalo = 110501
 )
 
-// amd measures AMD's GPUs through the files of the kernel's driver, which are there with and without ROCm's tools and cost no process. ROCm counts
-// the GPUs in the order of the kernel's list of compute devices, so their numbers here are those that its variables take.
+// amd measures AMD GPUs through the kernel driver's files, which exist with or without the ROCm
+// tools and need no subprocess. ROCm numbers GPUs in the order of the kernel's list of compute
+// devices, so the indexes here match those in its environment variables.
 type amd struct {
 	sys    string // where sysfs is mounted
 	nodeID string
@@ -36,11 +39,11 @@ func (a *amd) Close() error { return nil }
 // amdNode is a GPU in the kernel's list.
 type amdNode struct {
 	index  int
-	gpuID  string // by which processes name it
+	gpuID  string // identifies the GPU in per-process files
 	traits map[string]uint64
 }
 
-// Probe reads all GPUs. One that is there and says nothing of its memory is bad.
+// Probe reads all GPUs. A GPU that is present but does not report its memory is marked Bad.
 func (a *amd) Probe(context.Context) ([]GPU, error) {
 	var gpus []GPU
 	for _, n := range a.nodes() {
@@ -70,10 +73,10 @@ func (a *amd) Probe(context.Context) ([]GPU, error) {
 	return gpus, nil
 }
 
-// nodes lists the GPUs that compute, in their order. The processors are in the kernel's list, too.
+// nodes lists the compute GPUs in order. The kernel's list also includes CPUs.
 func (a *amd) nodes() []amdNode {
 	dir := filepath.Join(a.sys, "class/kfd/kfd/topology/nodes")
-	entries, _ := os.ReadDir(dir) // none without the driver
+	entries, _ := os.ReadDir(dir) // empty without the driver
 	var numbers []int
 	for _, e := range entries {
 		if n, err := strconv.Atoi(e.Name()); err == nil {
@@ -84,7 +87,8 @@ func (a *amd) nodes() []amdNode {
 	var nodes []amdNode
 	for _, number := range numbers {
 		path := filepath.Join(dir, strconv.Itoa(number))
-		data, _ := os.ReadFile(filepath.Join(path, "properties")) // of a GPU that a container does not have
+		// Fails for a GPU outside the container.
+		data, _ := os.ReadFile(filepath.Join(path, "properties"))
 		n := amdNode{index: len(nodes), traits: map[string]uint64{}}
 		for line := range strings.Lines(string(data)) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -100,7 +104,8 @@ func (a *amd) nodes() []amdNode {
 	return nodes
 }
 
-// uuid names a GPU by the number that it was made with, or by its place in this machine if it has none.
+// uuid identifies a GPU by its factory-assigned ID or, if it has none, by its location in this
+// machine.
 func (a *amd) uuid(n amdNode) string {
 	if id := n.traits["unique_id"]; id != 0 {
 		return fmt.Sprintf("AMD-%016x", id)
@@ -108,7 +113,8 @@ func (a *amd) uuid(n amdNode) string {
 	return fmt.Sprintf("AMD-%s-%04x-%04x", a.nodeID[:min(8, len(a.nodeID))], n.traits["domain"], n.traits["location_id"])
 }
 
-// name is what the card calls itself, else what the list of PCI devices calls it, else only whose it is.
+// name returns the GPU's product name, falling back to its name in the PCI ID database and then to
+// the vendor name.
 func (a *amd) name(device string) string {
 	if name, _ := os.ReadFile(filepath.Join(device, "product_name")); len(strings.TrimSpace(string(name))) > 0 {
 		return strings.TrimSpace(string(name))
@@ -124,7 +130,8 @@ func (a *amd) name(device string) string {
 	return "AMD GPU"
 }
 
-// pciName looks one of AMD's devices up in the list of PCI devices, where it stands as "	744c  Navi 31 [Radeon RX 7900 XT/7900 XTX]".
+// pciName looks up an AMD device in the PCI ID database, where an entry looks like " 744c Navi 31
+// [Radeon RX 7900 XT/7900 XTX]".
 func pciName(list, device string) string {
 	_, list, found := strings.Cut(list, "\n1002  ")
 	if !found || device == "" {
@@ -139,15 +146,16 @@ func pciName(list, device string) string {
 			return name
 		}
 		if line[0] != '\t' && line[0] != '#' && !strings.HasPrefix(line, "Advanced") {
-			return "" // the next maker
+			return "" // reached the next vendor
 		}
 	}
 	return ""
 }
 
-// processes lists who computes on a GPU.
+// processes lists the processes that use a GPU.
 func (a *amd) processes(gpuID string) []Process {
-	files, _ := filepath.Glob(filepath.Join(a.sys, "class/kfd/kfd/proc/*/vram_"+gpuID)) // the pattern is right
+	// The pattern is valid.
+	files, _ := filepath.Glob(filepath.Join(a.sys, "class/kfd/kfd/proc/*/vram_"+gpuID))
 	var list []Process
 	for _, f := range files {
 		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(f)))
@@ -168,10 +176,10 @@ func readNumber(path string) (uint64, bool) {
 	return n, err == nil
 }
 
-// first reads the first file that one of the patterns finds; 0 for none.
+// first returns the number in the first readable file that matches one of the patterns, or 0.
 func first(dir string, patterns ...string) uint64 {
 	for _, p := range patterns {
-		files, _ := filepath.Glob(filepath.Join(dir, p)) // the patterns are right
+		files, _ := filepath.Glob(filepath.Join(dir, p)) // the patterns are valid
 		for _, f := range files {
 			if n, ok := readNumber(f); ok {
 				return n

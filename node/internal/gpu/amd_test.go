@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// sysfs writes files below a directory that stands for /sys.
+// sysfs writes files under a directory that simulates /sys.
 func sysfs(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -27,7 +27,7 @@ func sysfs(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// radeons is a workstation with a GPU in its processor and two cards.
+// radeons returns the sysfs files of a workstation with one integrated and two discrete GPUs.
 func radeons(t *testing.T) map[string]string {
 	t.Helper()
 	card := string(recorded(t, "kfd-navi31.properties"))
@@ -35,7 +35,7 @@ func radeons(t *testing.T) map[string]string {
 	files := map[string]string{
 		nodes + "0/properties": "cpu_cores_count 16\nsimd_count 0\ngfx_target_version 0\nvendor_id 0\ndevice_id 0",
 		nodes + "0/gpu_id":     "0",
-		// The one in the processor comes first, so ROCm counts it as 0.
+		// The integrated GPU comes first, so its ROCm index is 0.
 		nodes + "1/properties":                            "cpu_cores_count 0\nsimd_count 4\ngfx_target_version 100306\nvendor_id 4098\ndrm_render_minor 130\nunique_id 0",
 		nodes + "1/gpu_id":                                "1512",
 		"class/drm/renderD130/device/mem_info_vram_total": strconv.Itoa(512 << 20),
@@ -82,7 +82,7 @@ func TestGPUsOfAMD(t *testing.T) {
 	}
 }
 
-// Programs are built for one of the two.
+// AMD GPUs are ignored next to NVIDIA GPUs, because programs are built for only one vendor.
 func TestGPUsOfAMDBesideThoseOfNVIDIA(t *testing.T) {
 	files := radeons(t)
 	files["bus/pci/devices/0000:01:00.0/vendor"], files["bus/pci/devices/0000:01:00.0/class"] = "0x10de", "0x030000"

@@ -6,23 +6,24 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// condition is what a driver tells of a whole card beside its measurements. It changes seldom and decides what the card is good for.
+// condition is the status that a driver reports for a physical GPU in addition to its measurements.
+// It rarely changes and determines whether the GPU is usable.
 type condition struct {
-	// bus is the card's PCI address as the kernel writes it, without its function: "0000:3b:00".
+	// bus is the GPU's PCI address in the kernel's format, without the function: "0000:3b:00".
 	bus string
-	// divided is set in MIG mode: programs get instances of the card, never the card.
+	// divided is set in MIG mode, in which programs get instances of the GPU, never the entire GPU.
 	divided bool
-	// hostPages is set where the kernel keeps pages of its own in the card's memory (GH200, GB200). They stay after a program has ended, and
-	// make room when one needs it.
+	// hostPages is set if the kernel stores its own pages in the GPU's memory (GH200, GB200). They
+	// remain after a program exits and are evicted when a program needs the space.
 	hostPages bool
 
-	errors  uint64 // of its memory that could not be corrected, since the driver started the card
-	pending bool   // a spare takes the place of faulty memory when the card is reset
-	failed  bool   // there was no spare left
-	remedy  remedy // that the driver asks for
+	errors  uint64 // uncorrectable memory errors since driver init
+	pending bool   // a reset will remap faulty memory to a spare
+	failed  bool   // no spare memory was left
+	remedy  remedy // recovery action requested by the driver
 }
 
-// remedy is what a card needs before it works again.
+// remedy is the action that a GPU needs before it works again.
 type remedy int
 
 const (
@@ -31,7 +32,8 @@ const (
 	restart
 )
 
-// trouble says why a card gets no work and what to do; nothing when it is well.
+// trouble returns the reason why a GPU gets no work and how to fix it, or zero if the GPU is
+// healthy.
 func (c condition) trouble(index int) message.Message {
 	again := message.New("gpu.reset", "gpu", index)
 	switch {
@@ -49,8 +51,8 @@ func (c condition) trouble(index int) message.Message {
 	return message.Message{}
 }
 
-// settle says what a card's condition makes of the measurement of it, or of an instance of it. index is the card's, xid the fault that the
-// kernel's log has of it, 0 for none.
+// settle applies a GPU's condition to a measurement of that GPU or of one of its instances. index
+// is the physical GPU's index, and xid is its fault in the kernel log, or 0.
 func (c condition) settle(g *GPU, index, xid int) {
 	if xid == xidOffBus {
 		g.State, g.Trouble = Lost, message.New("gpu.off_bus", "gpu", index)
@@ -70,19 +72,20 @@ func (c condition) settle(g *GPU, index, xid int) {
 	}
 }
 
-// undivided is what a card in MIG mode counts as that shows no instance.
+// undivided sets the state of a GPU that is in MIG mode but shows no instances.
 func undivided(g *GPU) {
 	if g.State == OK {
 		g.State, g.Trouble = Divided, message.New("gpu.no_instances", "gpu", g.Index)
 	}
 }
 
-// keepsHostPages says whether a card's memory is also the kernel's: where it is one with a Grace processor.
+// keepsHostPages reports whether the kernel also uses a GPU's memory, as it does when the GPU is
+// paired with a Grace CPU.
 func keepsHostPages(name string) bool {
 	return strings.Contains(name, "GH200") || strings.Contains(name, "GB200") || strings.Contains(name, "GB300")
 }
 
-// usedBy is the memory that processes have taken.
+// usedBy returns the total memory used by processes.
 func usedBy(processes []Process) uint64 {
 	sum := uint64(0)
 	for _, p := range processes {
@@ -91,10 +94,11 @@ func usedBy(processes []Process) uint64 {
 	return sum
 }
 
-// instanceIndex numbers the instances of a card in MIG mode, so that no two cards of a machine share one: 100, 101 … of card 0, 200 … of card 1.
+// instanceIndex returns the index of a MIG instance, which is unique within a machine: 100, 101, …
+// for GPU 0, and 200, … for GPU 1.
 func instanceIndex(card, instance int) int { return 100*(card+1) + instance }
 
-// instance makes a GPU of its own of an instance, by what is known of its card: each shares the card's fate.
+// instance returns a MIG instance as a separate GPU. It inherits the state of the physical GPU.
 func instance(card GPU, uuid, profile string, number int) GPU {
 	return GPU{
 		UUID: uuid, Index: instanceIndex(card.Index, number), Name: card.Name + " MIG " + profile, Parent: card.UUID,

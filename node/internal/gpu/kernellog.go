@@ -13,14 +13,15 @@ import (
 
 const (
 	kernelLogPath = "/dev/kmsg"
-	// xidOffBus is the driver's number for a card that does not answer on its bus any more.
+	// xidOffBus is the XID of a GPU that no longer responds on its bus.
 	xidOffBus = 79
-	// xidRecovery is its number for a change of what a card needs before it works again.
+	// xidRecovery is the XID for a change in the recovery action that a GPU needs.
 	xidRecovery = 154
 )
 
-// kernelLog reads the faults of cards (XID) that NVIDIA's driver writes into the kernel's log, from when it was opened: what was before may have
-// been mended by a reset, of which the log says nothing. Many systems show their log to root only; then there are none.
+// kernelLog reads the GPU faults (XIDs) that NVIDIA's driver writes to the kernel log. It skips
+// entries from before it was opened, because a reset, which is not logged, may have fixed them. On
+// many systems only root can read the log; no faults are found then.
 type kernelLog struct {
 	fd     int
 	faults map[string]int // XID by PCI address
@@ -42,12 +43,12 @@ func openKernelLog(path string) *kernelLog {
 
 func (k *kernelLog) close() {
 	if k.fd >= 0 {
-		_ = unix.Close(k.fd) // nothing was written
+		_ = unix.Close(k.fd) // opened read-only
 		k.fd = -1
 	}
 }
 
-// read takes in what has been logged since it was read last. Each read gives one record.
+// read processes the records logged since the last call. Each read system call returns one record.
 func (k *kernelLog) read() {
 	buf := make([]byte, 8<<10)
 	for k.fd >= 0 {
@@ -73,14 +74,15 @@ var (
 	})
 )
 
-// note takes in a line. Only what is a card's own fault counts; programs cause most others, such as 13, 31, 43 and 45.
+// note processes a log line. Only faults of the GPU itself count; most others, such as 13, 31, 43
+// and 45, are caused by programs.
 func (k *kernelLog) note(line string) {
 	m := xidLine().FindStringSubmatch(line)
 	if m == nil {
 		return
 	}
 	bus := busAddress(m[1])
-	xid, _ := strconv.Atoi(m[2]) // digits
+	xid, _ := strconv.Atoi(m[2]) // the regexp matches only digits
 	if xid == xidRecovery {
 		switch r := recovery().FindStringSubmatch(line); {
 		case r == nil:
@@ -96,7 +98,8 @@ func (k *kernelLog) note(line string) {
 	}
 }
 
-// cardsFault says whether a card needs a reset, or more, after an XID, by NVIDIA's catalogue of them.
+// cardsFault reports whether a GPU needs at least a reset after an XID, according to NVIDIA's XID
+// catalog.
 func cardsFault(xid int) bool {
 	switch xid {
 	case 46, 48, 62, 64, 74, xidOffBus, 95, 110, 119, 120, 140, 143, 158:
@@ -105,7 +108,8 @@ func cardsFault(xid int) bool {
 	return false
 }
 
-// busAddress gives a PCI address as the kernel's log has it: "00000000:3B:00.0" is "0000:3b:00".
+// busAddress converts a PCI address to the kernel log's format: "00000000:3B:00.0" becomes
+// "0000:3b:00".
 func busAddress(address string) string {
 	address, _, _ = strings.Cut(strings.ToLower(address), ".")
 	if domain, rest, ok := strings.Cut(address, ":"); ok && len(domain) > 4 {

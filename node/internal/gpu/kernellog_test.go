@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The lines are of the kernel logs of machines whose cards had these faults.
+// The lines come from the kernel logs of machines whose GPUs had these faults.
 func TestFaultsInTheKernelsLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kmsg")
 	write := func(line string) {

@@ -10,19 +10,19 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-// nvmlInspectEvery is after how many probes a card's condition is asked for anew.
+// nvmlInspectEvery is the number of probes between queries of a GPU's condition.
 const nvmlInspectEvery = 10
 
-// nvmlWhole is a whole card, which its instances share.
+// nvmlWhole is a physical GPU, shared by its instances.
 type nvmlWhole struct {
 	condition
 	device    nvml.Device
 	index     int
-	inspected int // the probe that asked for the condition last, 0 for never
+	inspected int // probe that last queried the condition, or 0
 }
 
-// find looks for the cards afresh, and for the instances of those in MIG mode, which take their card's place. One that does not tell its name now
-// but did before stays under that name.
+// find enumerates the GPUs again. A GPU in MIG mode is replaced by its instances. A known GPU that
+// now fails to identify itself is kept under its previous name.
 func (s *nvmlSource) find(count int) {
 	before := make(map[int]*nvmlCard, len(s.cards))
 	for _, c := range s.cards {
@@ -53,7 +53,7 @@ func (s *nvmlSource) find(count int) {
 	s.counted, s.found = count, errors.Join(errs...)
 }
 
-// remember takes over what was known of the card before it was looked for again.
+// remember carries over the GPU's state from before it was enumerated again.
 func (c *nvmlCard) remember(old *nvmlCard) {
 	if old != nil && old.gpu.UUID == c.gpu.UUID {
 		c.procs, c.listed, c.listedUsed = old.procs, old.listed, old.listedUsed
@@ -81,25 +81,25 @@ func (s *nvmlSource) card(index int) (*nvmlCard, nvml.Return) {
 	return &nvmlCard{device: device, gpu: GPU{UUID: uuid, Index: index, Name: name}, whole: whole}, nvml.SUCCESS
 }
 
-// instances gives those of a card in MIG mode; none for any other card.
+// instances returns the instances of a GPU in MIG mode, and nil for other GPUs.
 func (s *nvmlSource) instances(c *nvmlCard) []*nvmlCard {
 	if !s.divides {
 		return nil
 	}
 	mode, _, ret := c.device.GetMigMode()
 	if ret != nvml.SUCCESS {
-		return nil // it cannot be divided
+		return nil // MIG is not supported
 	}
 	s.mayMove = true
 	if c.whole.divided = mode == nvml.DEVICE_MIG_ENABLE; !c.whole.divided {
 		return nil
 	}
-	most, _ := c.device.GetMaxMigDeviceCount() // 0 if it does not tell
+	most, _ := c.device.GetMaxMigDeviceCount() // 0 on error
 	var found []*nvmlCard
 	for i := range most {
 		device, ret := c.device.GetMigDeviceHandleByIndex(i)
 		if ret != nvml.SUCCESS {
-			continue // numbers have gaps
+			continue // instance numbers have gaps
 		}
 		uuid, ret := device.GetUUID()
 		if ret != nvml.SUCCESS {
@@ -107,14 +107,15 @@ func (s *nvmlSource) instances(c *nvmlCard) []*nvmlCard {
 		}
 		g := GPU{UUID: uuid, Index: instanceIndex(c.gpu.Index, i), Name: c.gpu.Name + " MIG", Parent: c.gpu.UUID}
 		if name, ret := device.GetName(); ret == nvml.SUCCESS {
-			g.Name = name // it has the profile, such as "MIG 1g.10gb"
+			g.Name = name // includes the profile, such as "MIG 1g.10gb"
 		}
 		found = append(found, &nvmlCard{device: device, gpu: g, whole: c.whole})
 	}
 	return found
 }
 
-// inspect asks for a card's condition now and then. What its driver does not know, or the card does not count, is no fault.
+// inspect periodically queries a GPU's condition. A field that the driver or the GPU does not
+// support is not a fault.
 func (s *nvmlSource) inspect(w *nvmlWhole) {
 	if w.inspected > 0 && s.probes-w.inspected < nvmlInspectEvery {
 		return
@@ -137,7 +138,7 @@ func (s *nvmlSource) inspect(w *nvmlWhole) {
 	}
 }
 
-// fieldOf gives a number that a driver has told, 0 for what it has not.
+// fieldOf returns the value of a field, or 0 if the driver did not report it.
 func fieldOf(v nvml.FieldValue) uint64 {
 	if nvml.Return(v.NvmlReturn) != nvml.SUCCESS {
 		return 0

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// tell makes a card answer with these numbers, and with "not supported" for all others.
+// tell makes a GPU return the given field values, and "not supported" for all other fields.
 func tell(d *dgxa100.Device, numbers map[uint32]uint64) {
 	d.GetFieldValuesFunc = func(values []nvml.FieldValue) nvml.Return {
 		for i := range values {
@@ -29,7 +29,8 @@ func tell(d *dgxa100.Device, numbers map[uint32]uint64) {
 	}
 }
 
-// divide puts a card into MIG mode with instances of so many GiB. Ordinary accounts are not told of the card's own memory then.
+// divide puts a GPU into MIG mode with instances of the given sizes in GiB. Unprivileged accounts
+// then cannot read the memory of the physical GPU.
 func divide(d *dgxa100.Device, sizes ...uint64) {
 	d.MigMode = nvml.DEVICE_MIG_ENABLE
 	breakMemory(d, nvml.ERROR_NO_PERMISSION)

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// drowsy answers like nvidia-smi on a machine without persistence mode: the cards are started for each run.
+// drowsy responds like nvidia-smi on a machine without persistence mode, where every invocation
+// initializes the GPUs.
 type drowsy struct {
 	smi
 	takes atomic.Int64

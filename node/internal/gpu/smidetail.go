@@ -9,7 +9,8 @@ import (
 	"sync"
 )
 
-// smiDetail is what nvidia-smi -q -x tells of a card beside its measurements.
+// smiDetail is the information that nvidia-smi -q -x reports for a GPU in addition to its
+// measurements.
 type smiDetail struct {
 	condition
 	instances []smiInstance
@@ -37,7 +38,8 @@ type smiProcess struct {
 	Memory  string `xml:"used_memory"`
 }
 
-// smiXML has of the log what all drivers since 2020 write; what one does not have is empty.
+// smiXML is the part of the XML output that all drivers since 2020 write. Fields that a driver
+// omits are empty.
 type smiXML struct {
 	GPUs []struct {
 		Bus        string        `xml:"id,attr"`
@@ -54,14 +56,15 @@ type smiXML struct {
 	} `xml:"gpu"`
 }
 
-// smiNode is an element whose parts differ between cards.
+// smiNode is an XML element whose children vary between GPUs.
 type smiNode struct {
 	XMLName xml.Name
 	Text    string    `xml:",chardata"`
 	Nodes   []smiNode `xml:",any"`
 }
 
-// uncorrected sums up the errors that could not be corrected: those called so, or the total of the double-bit ones of older cards.
+// uncorrected sums the uncorrectable errors: the elements with that name or, on older GPUs, the
+// total of double-bit errors.
 func (n smiNode) uncorrected() uint64 {
 	sum := uint64(0)
 	for _, c := range n.Nodes {
@@ -84,7 +87,7 @@ func (n smiNode) count() uint64 {
 	return count
 }
 
-// parseSMIDetails reads the log, by the cards' UUIDs.
+// parseSMIDetails parses the XML output into details by GPU UUID.
 func parseSMIDetails(out []byte) (map[string]smiDetail, error) {
 	var log smiXML
 	if err := xml.Unmarshal(out, &log); err != nil {
@@ -113,10 +116,10 @@ var (
 	listedInstance = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s+MIG (\S+)\s+Device\s+(\d+): \(UUID: ([^)]+)\)`) })
 )
 
-// smiName is how nvidia-smi -L names an instance.
+// smiName identifies an instance in the output of nvidia-smi -L.
 type smiName struct{ uuid, profile string }
 
-// parseSMIList reads the names of all instances, by the card's UUID and their number.
+// parseSMIList returns the names of all instances, by GPU UUID and instance number.
 func parseSMIList(out []byte) map[string]map[int]smiName {
 	names := map[string]map[int]smiName{}
 	card := ""
@@ -127,14 +130,14 @@ func parseSMIList(out []byte) map[string]map[int]smiName {
 			continue
 		}
 		if m := listedInstance().FindStringSubmatch(line); m != nil && card != "" {
-			number, _ := strconv.Atoi(m[2]) // digits
+			number, _ := strconv.Atoi(m[2]) // the regexp matches only digits
 			names[card][number] = smiName{uuid: m[3], profile: m[1]}
 		}
 	}
 	return names
 }
 
-// divide gives the instances of a card in MIG mode as GPUs of their own.
+// divide returns the instances of a GPU in MIG mode as separate GPUs.
 func (d smiDetail) divide(card GPU, names map[int]smiName, p *people) []GPU {
 	var gpus []GPU
 	for _, i := range d.instances {
@@ -162,16 +165,17 @@ func (d smiDetail) divide(card GPU, names map[int]smiName, p *people) []GPU {
 	return gpus
 }
 
-// smiMiB reads "40448 MiB"; what is no number is 0.
+// smiMiB parses a size such as "40448 MiB". It returns 0 if the text is not a number.
 func smiMiB(text string) uint64 {
 	n, _ := smiNumber(strings.TrimSuffix(strings.TrimSpace(text), " MiB"))
 	return mebibytes(n)
 }
 
-// sizeOfProfile is the memory that the name of a profile promises: "1g.10gb" has 10 GiB, about. It serves where an account may not see more.
+// sizeOfProfile returns the approximate memory size implied by a profile name: 10 GiB for
+// "1g.10gb". It is the fallback for accounts that may not read the actual size.
 func sizeOfProfile(profile string) uint64 {
 	_, size, _ := strings.Cut(profile, ".")
 	gb, _, _ := strings.Cut(size, "gb")
-	n, _ := strconv.ParseUint(gb, 10, 16) // 0 for what is no number
+	n, _ := strconv.ParseUint(gb, 10, 16) // 0 if not a number
 	return n << 30
 }

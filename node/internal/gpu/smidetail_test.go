@@ -19,7 +19,7 @@ func recorded(t *testing.T, name string) []byte {
 	return data
 }
 
-// recordedSMI plays a machine of which all answers were taken in.
+// recordedSMI replays the recorded nvidia-smi output of a machine.
 func recordedSMI(t *testing.T, name string) *smi {
 	t.Helper()
 	dir, err := filepath.Abs("testdata")
@@ -65,7 +65,8 @@ func TestInstancesOfACardAreGPUsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// An ordinary account is told nothing of a card in MIG mode. It is not broken, and it is no GPU for an experiment either.
+// An unprivileged account gets no data for a GPU in MIG mode. The GPU is not broken, but
+// experiments cannot use it either.
 func TestACardInMIGModeWithoutInstances(t *testing.T) {
 	fakeSMI(t, `echo "GPU-1, 0, NVIDIA A100-SXM4-40GB, [Insufficient Permissions], [Insufficient Permissions], [N/A], 31, 52.10"`)
 	gpus, err := openSMI(t).Probe(t.Context())

@@ -10,18 +10,19 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Troubles says which GPUs get no work because of a fault, and what to do.
+// Troubles returns messages that name the GPUs that get no work because of a fault, and the remedy.
 func Troubles(r Reading) []message.Message {
 	var list []message.Message
 	for _, g := range r.GPUs {
-		if !g.Trouble.IsZero() && !slices.Contains(list, g.Trouble) { // instances of one card share its
+		// Instances of one GPU share its fault.
+		if !g.Trouble.IsZero() && !slices.Contains(list, g.Trouble) {
 			list = append(list, g.Trouble)
 		}
 	}
 	return list
 }
 
-// Summary names the models of GPUs, with the number of each.
+// Summary lists the GPU models with the count of each.
 func Summary(gpus []GPU) string {
 	counts := map[string]int{}
 	var order []string

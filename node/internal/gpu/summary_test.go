@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Only NVIDIA's display controllers count, not the sound device beside each.
+// Only NVIDIA display controllers are counted, not the audio device that accompanies each.
 func TestCardsOnTheBus(t *testing.T) {
 	dir := t.TempDir()
 	for name, x := range map[string][2]string{"card": {"0x10de", "0x030000"}, "sound": {"0x10de", "0x040300"}, "other": {"0x8086", "0x030000"}} {

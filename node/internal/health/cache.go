@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// Cache has each node's last health report in the planner's words. A busy leader plans a hundred times for each report.
+// Cache caches each node's latest health report, converted for the planner. A busy leader plans a
+// hundred times per report.
 type Cache struct {
 	mu     sync.Mutex
 	byNode map[string]cachedHealth
@@ -20,7 +21,7 @@ type cachedHealth struct {
 	health  sched.Health
 }
 
-// Get gives what a report says. Callers share its lists and maps, and must not change them.
+// Get returns the decoded report. Callers share its slices and maps and must not modify them.
 func (c *Cache) Get(n *fsm.Node, payload []byte) (sched.Health, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

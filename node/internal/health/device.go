@@ -9,8 +9,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// How old the last word of a node may be. Within activeFor it may get work (the seed's rule); after silentFor it is most
-// likely off, which decides nothing: only people read this word.
+// Age limits for a node's last health report. Within activeFor, the node may get work. After
+// silentFor, it is most likely off; that state is only displayed to users and affects no decision.
 const (
 	activeFor = 3 * time.Second
 	silentFor = 30 * time.Second
@@ -29,7 +29,7 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 		case h.Heard <= silentFor:
 			d.State = "stale"
 		}
-		b, _ = Decode(h.Payload) // one that cannot be read says nothing, as if it had not come
+		b, _ = Decode(h.Payload) // treat an undecodable report as missing
 		d.DiskState = string(DiskOf(h.Payload))
 	}
 	d.CPU = api.CPU{Cores: b.Cores, Utilization: b.CPU}
@@ -42,7 +42,7 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 	return d
 }
 
-// card is one GPU of the registry with what its machine last said of it.
+// card combines a GPU from the registry with its machine's last health report.
 func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
 	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, MemoryTotal: g.Memory, State: string(b.unsaid()), Processes: []api.GPUProcess{}}
 	gb, ok := b.gpu(g.Index)

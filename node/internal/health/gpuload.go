@@ -11,12 +11,12 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// GPULoads measures for how long the attempts of this machine hold GPUs that do nothing.
+// GPULoads measures how long the attempts on this machine hold idle GPUs.
 type GPULoads struct {
 	Self    string // this node's ID
 	State   *fsm.State
 	Reading func() gpu.Reading
-	Peak    func(fsm.Token) uint64 // of its GPU memory
+	Peak    func(fsm.Token) uint64 // an attempt's peak GPU memory
 	Commit  func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger  *slog.Logger
 
@@ -26,13 +26,15 @@ type GPULoads struct {
 
 const (
 	loadEvery = time.Second
-	// loadGap is the longest time that one look stands for. A machine that was asleep, or whose driver hung, has measured nothing meanwhile.
+	// loadGap is the longest interval that one sample may represent. Nothing was measured while the
+	// machine was asleep or its driver hung.
 	loadGap = 10 * time.Second
-	// tellLoadEvery is how often the cluster is told of what still runs. A restart of the node forgets no more than that.
+	// tellLoadEvery is how often the load of running attempts is reported to the cluster. A node
+	// restart loses at most this much.
 	tellLoadEvery = 5 * time.Minute
 )
 
-// Run measures until ctx ends.
+// Run measures until ctx is done.
 func (l *GPULoads) Run(ctx context.Context) error {
 	tick := time.NewTicker(loadEvery)
 	defer tick.Stop()
@@ -52,7 +54,7 @@ func (l *GPULoads) Run(ctx context.Context) error {
 	}
 }
 
-// look counts the time since the last look for each GPU whose load is known now.
+// look adds the time since the last sample for each GPU whose load is currently known.
 func (l *GPULoads) look(passed time.Duration, r gpu.Reading, now time.Time) {
 	if passed > loadGap || now.Sub(r.Taken) > loadGap {
 		passed = 0
@@ -60,7 +62,7 @@ func (l *GPULoads) look(passed time.Duration, r gpu.Reading, now time.Time) {
 	v := l.State.View()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	known := map[fsm.Token]fsm.GPULoad{} // without those that have ended
+	known := map[fsm.Token]fsm.GPULoad{} // drops attempts that have ended
 	for a := range v.Open(l.Self) {
 		p := a.On(l.Self)
 		if a.State != fsm.AttemptStarted || len(p.GPUs) == 0 {
@@ -68,7 +70,7 @@ func (l *GPULoads) look(passed time.Duration, r gpu.Reading, now time.Time) {
 		}
 		load, seen := l.known[a.Token]
 		if !seen {
-			load = p.Load // from before this node's restart
+			load = p.Load // from before the node restarted
 		}
 		for _, g := range r.GPUs {
 			if g.State != gpu.OK || g.LoadUnknown || !slices.Contains(p.GPUs, g.UUID) {
@@ -84,12 +86,13 @@ func (l *GPULoads) look(passed time.Duration, r gpu.Reading, now time.Time) {
 	l.known = known
 }
 
-// Of gives what was measured of an attempt, nil for nothing.
+// Of returns the measured load of an attempt, or nil if there is none.
 func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	load := l.known[token]
-	if l.State.View().Version() >= fsm.VersionOfScheduling { // an older state refuses an entry that has it
+	// Older state versions reject this field.
+	if l.State.View().Version() >= fsm.VersionOfScheduling {
 		load.Memory = max(load.Memory, l.Peak(token))
 	}
 	if load != (fsm.GPULoad{}) {
@@ -98,7 +101,7 @@ func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 	return nil
 }
 
-// tell commits what is known of the attempts that run here.
+// tell commits the measured load of the local attempts.
 func (l *GPULoads) tell(ctx context.Context) {
 	v := l.State.View()
 	if v.Version() < fsm.VersionOfUsage {
@@ -115,7 +118,7 @@ func (l *GPULoads) tell(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadGap)
 	defer cancel()
-	// What is not taken now is told again, or with the end.
+	// A report that is not committed now is sent again later, or when the attempt ends.
 	if r, err := l.Commit(ctx, fsm.Entry{By: l.Self, At: time.Now().UTC(), Command: c}); err != nil || r.Refused() {
 		l.Logger.DebugContext(ctx, "could not commit GPU load", "error", err, "why", r.Message)
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// A GPU counts as idle for as long as it was seen to do nothing; what nobody has seen is not known. A restart goes on from what the cluster was told.
+// A GPU counts as idle only while it is observed to be idle; unobserved time is unknown. After a
+// restart, measuring resumes from the load last reported to the cluster.
 func TestGPULoads(t *testing.T) {
 	f := fixture.NewReplica(t)
 	a := f.Assign(fixture.NodeA, "GPU-a0")
@@ -36,7 +37,8 @@ func TestGPULoads(t *testing.T) {
 	} {
 		l.look(time.Second, reading(g), now)
 	}
-	l.look(time.Hour, reading(gpu.GPU{State: gpu.OK}), now)                    // the machine was asleep
+	// The machine was asleep.
+	l.look(time.Hour, reading(gpu.GPU{State: gpu.OK}), now)
 	l.look(time.Second, reading(gpu.GPU{State: gpu.OK}), now.Add(time.Minute)) // the driver hangs
 	want := fsm.GPULoad{Measured: 3000, Idle: 2000}
 	if got := l.Of(a.Token); got == nil || *got != want {

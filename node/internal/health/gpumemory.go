@@ -12,23 +12,26 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// GPUMemory follows how much GPU memory each attempt of this machine uses, and holds those that share a GPU to their shares.
+// GPUMemory tracks the GPU memory use of each attempt on this machine, and enforces the shares of
+// attempts that share a GPU.
 type GPUMemory struct {
 	State   *fsm.State
 	Monitor *gpu.Monitor
 	Owners  func() Owners
-	// Kill gives no grace: the neighbour may need the memory at its next step.
+	// Kill has no grace period, because another attempt on the GPU may need the memory for its next
+	// step.
 	Kill   func(ctx context.Context, token, why string) error
 	Logger *slog.Logger
 
-	killed []fsm.Token // and not yet ended; only Run looks at them
+	killed []fsm.Token // killed but not yet ended; used only by Run
 
 	mu     sync.Mutex
 	peaks  map[fsm.Token]uint64
-	shared map[string]GPUUse // of the GPUs that are given out in shares, by UUID
+	shared map[string]GPUUse // GPUs allocated in shares, by UUID
 }
 
-// Run looks at each measurement as soon as it is taken, while its processes still exist, until ctx ends.
+// Run handles each measurement as soon as it is taken, while its processes still exist. It runs
+// until ctx is done.
 func (m *GPUMemory) Run(ctx context.Context) error {
 	for {
 		measured := m.Monitor.Measured()
@@ -51,11 +54,11 @@ func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
 	shared := map[string]GPUUse{}
 	for _, g := range r.GPUs {
 		holders := v.Holders(g.UUID)
-		if g.State != gpu.OK || len(holders) == 0 { // a GPU that does not answer shows old values
+		if g.State != gpu.OK || len(holders) == 0 { // an unresponsive GPU shows stale values
 			continue
 		}
 		u := useOf(g, holders, running.of)
-		m.notePeaks(u, running) // first, so that the report of a killed attempt has the figure
+		m.notePeaks(u, running) // first, so a killed attempt reports its peak
 		if holders[0].Share > 0 {
 			shared[g.UUID] = u
 			m.enforce(ctx, u, holders)
@@ -80,7 +83,8 @@ func (m *GPUMemory) notePeaks(u GPUUse, running Owners) {
 	}
 }
 
-// enforce kills the holders of a GPU that have outgrown their shares. What fails is tried again at the next measurement.
+// enforce kills the holders of a GPU that exceed their shares. A failed kill is retried at the next
+// measurement.
 func (m *GPUMemory) enforce(ctx context.Context, u GPUUse, holders []*fsm.Attempt) {
 	staying := slices.DeleteFunc(holders, func(a *fsm.Attempt) bool { return slices.Contains(m.killed, a.Token) })
 	for _, a := range u.outgrown(staying) {
@@ -92,21 +96,23 @@ func (m *GPUMemory) enforce(ctx context.Context, u GPUUse, holders []*fsm.Attemp
 	}
 }
 
-// Peak is the most that an attempt has had of one GPU since this node started, 0 if that is not known.
+// Peak returns the most memory that an attempt has used on one GPU since this node started, or 0 if
+// unknown.
 func (m *GPUMemory) Peak(token fsm.Token) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.peaks[token]
 }
 
-// Use is who has the memory of a GPU that is given out in shares; it is empty for any other.
+// Use returns the memory use of a GPU that is allocated in shares. It is empty for other GPUs.
 func (m *GPUMemory) Use(uuid string) GPUUse {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.shared[uuid]
 }
 
-// SeenBy gives the newest reading, with an attempt's own memory in place of that of a GPU which it shares.
+// SeenBy returns the latest reading. For a GPU that the attempt shares, it shows the attempt's own
+// memory use instead of the total.
 func (m *GPUMemory) SeenBy(a *fsm.Attempt) gpu.Reading {
 	r := m.Monitor.Reading()
 	for i, g := range r.GPUs {

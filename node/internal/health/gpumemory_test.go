@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// child starts a process that lives until the test ends.
+// child starts a process that runs until the test ends.
 func child(t *testing.T, env ...string) int {
 	t.Helper()
 	cmd := exec.Command("cat")
@@ -134,7 +134,7 @@ func TestSharesAreEnforced(t *testing.T) {
 	}
 }
 
-// A run that was too short for its load to be counted has a peak all the same.
+// A run that was too short for its load to be counted still reports a peak.
 func TestPeakIsReportedFromItsVersionOn(t *testing.T) {
 	for version, want := range map[int]bool{fsm.VersionOfScheduling - 1: false, fsm.VersionOfScheduling: true} {
 		f := fixture.EmptyReplica(t)

@@ -8,22 +8,22 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// GPUUse is who had how much of one GPU's memory at one measurement.
+// GPUUse is the breakdown of one GPU's memory use in one measurement.
 type GPUUse struct {
-	// bytes lacks the holders of which nothing is known.
+	// bytes omits holders whose use is unknown.
 	bytes map[fsm.Token]uint64
-	// foreign are the processes of nobody who holds the GPU.
+	// foreign lists the processes that belong to no holder of the GPU.
 	foreign []gpu.Process
 }
 
-// useOf divides a GPU's memory among the attempts that hold it. owner is as owners.of.
+// useOf divides a GPU's memory among the attempts that hold it. owner behaves like owners.of.
 func useOf(g gpu.GPU, holders []*fsm.Attempt, owner func(pid int) (fsm.Token, bool)) GPUUse {
 	u := GPUUse{bytes: map[fsm.Token]uint64{}}
 	untold := false
 	for _, p := range g.Processes {
 		switch token, visible := owner(p.PID); {
 		case !visible:
-			untold = untold || p.Name == "" // one with a name was visible, and has ended since
+			untold = untold || p.Name == "" // a named process was visible and has exited
 		case !slices.ContainsFunc(holders, func(a *fsm.Attempt) bool { return a.Token == token }):
 			u.foreign = append(u.foreign, p)
 		case p.MemoryUsed == 0:
@@ -38,8 +38,9 @@ func useOf(g gpu.GPU, holders []*fsm.Attempt, owner func(pid int) (fsm.Token, bo
 	return u
 }
 
-// outgrown gives those of some neighbours that have to leave, beginning with the one that is furthest above its share. The last one stays
-// whatever it uses, since it is in nobody's way.
+// outgrown returns the attempts on a shared GPU that must be stopped, starting with the one
+// furthest above its share. The last remaining attempt stays regardless of its use, since it
+// affects no other.
 func (u GPUUse) outgrown(neighbours []*fsm.Attempt) []*fsm.Attempt {
 	over := slices.DeleteFunc(slices.Clone(neighbours), func(a *fsm.Attempt) bool { return a.Share == 0 || u.bytes[a.Token] <= a.Share })
 	slices.SortStableFunc(over, func(a, b *fsm.Attempt) int { return cmp.Compare(u.bytes[b.Token]-b.Share, u.bytes[a.Token]-a.Share) })

@@ -11,10 +11,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Owners are the attempts that run on this machine, with what tells their processes from all others.
+// Owners maps the attempts that run on this machine to the records that identify their processes.
 type Owners map[fsm.Token]supervisor.Life
 
-// ReadOwners reads them from the supervisors' records.
+// ReadOwners reads the running attempts from the supervisors' records.
 func ReadOwners(runner *executor.Runner) Owners {
 	found := Owners{}
 	for _, name := range runner.Running() {
@@ -29,13 +29,15 @@ func ReadOwners(runner *executor.Runner) Owners {
 	return found
 }
 
-// maxAncestors ends a walk that reused process IDs have turned into a circle.
+// maxAncestors bounds the walk up the process tree, in case PID reuse creates a cycle.
 const maxAncestors = 256
 
-// of gives the attempt of a process, the zero token for none. visible is false when the process has ended or cannot be seen from here.
+// of returns the attempt that owns a process, or the zero token. visible is false if the process
+// has exited or is not visible to this one.
 //
-// Descent from a supervisor decides, because programs that set their title, such as vLLM and Ray, overwrite their environment. Docker's
-// processes descend from its daemon, and are known by the supervisor's mark, which other people cannot guess.
+// Ownership is determined by descent from a supervisor, because programs that set their process
+// title, such as vLLM and Ray, overwrite their environment. Docker's processes descend from its
+// daemon and are identified by the supervisor's mark, which other users cannot guess.
 func (o Owners) of(pid int) (attempt fsm.Token, visible bool) {
 	var line []int
 	for len(line) < maxAncestors {
@@ -63,7 +65,8 @@ func (o Owners) of(pid int) (attempt fsm.Token, visible bool) {
 
 func parentOf(pid int) (parent int, exists bool) {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]) // the name before may hold anything
+	// The process name may contain any byte.
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if err != nil || len(fields) < 2 {
 		return 0, false
 	}
@@ -71,7 +74,8 @@ func parentOf(pid int) (parent int, exists bool) {
 	return parent, err == nil
 }
 
-// variableOf reads a variable of the environment with which a process began; "" if it has none or cannot be read.
+// variableOf returns a variable from a process's initial environment, or "" if it is unset or
+// unreadable.
 func variableOf(pid int, name string) string {
 	env, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {

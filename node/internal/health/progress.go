@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// ShowProgress puts it into the API's words.
+// ShowProgress converts progress to its API form.
 func ShowProgress(p metrics.Progress) api.Progress {
 	x := api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}
 	if p.Left > 0 {
@@ -22,7 +22,7 @@ func ShowProgress(p metrics.Progress) api.Progress {
 	return x
 }
 
-// HeardProgress gives what health reports and gossip told.
+// HeardProgress returns the progress received through health reports and gossip.
 func HeardProgress(reports []membership.Health) map[uint64]api.Progress {
 	all := map[uint64]api.Progress{}
 	for _, h := range reports {

@@ -23,50 +23,54 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// Report is what one machine says of itself, once a second to the leader. Field names are one letter because 8 GPUs should
-// fit the 1,100 bytes that the cluster member sends as one packet (with outside processes on all of them it goes over a connection);
-// GPUs are named by index, their UUIDs are in the registry.
+// Report is the status that a machine sends to the leader once a second. JSON field names are one
+// letter long so that a report with 8 GPUs fits in the 1,100 bytes that the cluster member sends as
+// one packet. (With foreign processes on all of them, it is sent over a connection.) GPUs are
+// identified by index; their UUIDs are in the registry.
 type Report struct {
 	GPUs  []GPUReport `json:"g,omitempty"`
 	CPU   float64     `json:"c"`           // percent of all cores
 	Mem   [2]uint64   `json:"m"`           // used, total; MiB
 	Disk  [2]uint64   `json:"d"`           // free, total; MiB
 	Cores int         `json:"n,omitempty"` // number of cores
-	Runs  []runReport `json:"r,omitempty"` // how far what runs here is, at most maxRuns
-	// Room is how much room the data directory has; empty: enough. Sync is how long its disk takes to make entries durable:
-	// 99 of 100 took no longer, in milliseconds.
+	Runs  []runReport `json:"r,omitempty"` // progress of local runs, at most maxRuns
+	// Room is the free space state of the data directory; empty means enough. Sync is the 99th
+	// percentile of the time that its disk takes to make entries durable, in milliseconds.
 	Room raftlog.DiskState `json:"o,omitempty"`
 	Sync int64             `json:"l,omitempty"`
-	// Begins are the attempts in hand that are not started, with how many seconds ago they got on. Not there: nothing is said of them.
+	// Begins lists the accepted attempts that have not started, with the seconds since each last
+	// made progress. If it is absent, their state is unknown.
 	Begins []startReport `json:"b,omitzero"`
 	NodeAlerts
 }
 
-// NodeAlerts is what people should know of the attempts of a machine. It travels by gossip and is not replicated.
+// NodeAlerts holds the alerts for users about a machine's attempts. It is spread by gossip and is
+// not replicated.
 type NodeAlerts struct {
 	Frozen []frozenReport `json:"z,omitempty"`
 	Strays []orphanReport `json:"y,omitempty"`
-	// Warnings are texts, Alerts messages of the catalogue, on what somebody should look after.
+	// Warnings (plain strings) and Alerts (catalog messages) describe problems that need attention.
 	Warnings []string          `json:"w,omitempty"`
 	Alerts   []message.Message `json:"v,omitempty"`
-	// Astray are experiments on GPUs that they were not given.
+	// Astray lists experiments that use GPUs not assigned to them.
 	Astray []WrongGPU `json:"a,omitempty"`
-	// Missing are the members that this machine, as the leader, cannot count on.
+	// Missing lists the members that this machine, as the leader, considers unavailable.
 	Missing []cluster.Unavailable `json:"u,omitempty"`
-	// Replica is the result of comparing the node's replica with the voters'; older programs send none.
+	// Replica is the result of comparing the node's replica with the voters'. Older versions do not
+	// send it.
 	Replica cluster.ReplicaCheck `json:"replica,omitzero"`
-	// Unable is why the machine runs no experiments, if that is not its settings.
+	// Unable is the reason why the machine runs no experiments, unless its settings are the cause.
 	Unable message.Message `json:"q,omitzero"`
 }
 
 type startReport struct {
 	Token fsm.Token `json:"t"`
-	Idle  int64     `json:"i,omitempty"` // seconds; less than 0: it waits for rank 0
+	Idle  int64     `json:"i,omitempty"` // seconds; negative while waiting for rank 0
 }
 
 type frozenReport struct {
 	Token fsm.Token `json:"t"`
-	Since int64     `json:"s"` // seconds since 1970
+	Since int64     `json:"s"` // Unix time in seconds
 	Lease int64     `json:"l"` // seconds
 }
 
@@ -81,25 +85,26 @@ type runReport struct {
 	Epoch      int    `json:"e,omitempty"`
 	Epochs     int    `json:"t,omitempty"`
 	Permille   int    `json:"p,omitempty"`
-	Left       int64  `json:"l,omitempty"` // seconds it still needs, about
-	Pace       int    `json:"m,omitempty"` // known from so many epochs
+	Left       int64  `json:"l,omitempty"` // estimated seconds remaining
+	Pace       int    `json:"m,omitempty"` // number of epochs the estimate is based on
 }
 
-// maxRuns is how many runs of one machine are told; with eight GPUs it fits the packet.
+// maxRuns is the maximum number of runs in a machine's report. With eight GPUs, the report then
+// fits in one packet.
 const maxRuns = 8
 
 // GPUReport is the part of a Report that describes one GPU.
 type GPUReport struct {
 	Index       int             `json:"i"`
-	State       gpu.State       `json:"s,omitempty"` // empty: ok
+	State       gpu.State       `json:"s,omitempty"` // empty means ok
 	Used        uint64          `json:"u"`           // MiB
 	Total       uint64          `json:"t"`           // MiB
 	Utilization int             `json:"p"`           // percent
-	LoadUnknown bool            `json:"n,omitempty"` // the driver does not tell it
+	LoadUnknown bool            `json:"n,omitempty"` // the driver does not report utilization
 	Temperature float64         `json:"k,omitempty"`
 	Power       float64         `json:"w,omitempty"`
-	Foreign     []processReport `json:"f,omitempty"` // processes that are no experiment's, at most maxForeign
-	Shared      bool            `json:"h,omitempty"` // it computes in the machine's memory, which Used and Total are
+	Foreign     []processReport `json:"f,omitempty"` // non-experiment processes, at most maxForeign
+	Shared      bool            `json:"h,omitempty"` // uses host memory; Used and Total refer to it
 }
 
 type processReport struct {
@@ -107,16 +112,18 @@ type processReport struct {
 	User string `json:"u,omitempty"`
 	Name string `json:"n,omitempty"`
 	Used uint64 `json:"m,omitempty"` // MiB
-	// Experiment is the one whose process it is; that has left the GPUs that it was given.
+	// Experiment is the experiment that owns the process, if any. It is then using a GPU not
+	// assigned to it.
 	Experiment uint64 `json:"x,omitempty"`
 }
 
-// maxForeign is how many outside processes of one GPU are told; one is enough to know whom to ask.
+// maxForeign is the maximum number of foreign processes reported per GPU. One is enough to know
+// whom to contact.
 const maxForeign = 2
 
 const mib = 1 << 20
 
-// tell adds how far what runs here is, in the order of the numbers.
+// tell adds the progress of the local runs, ordered by experiment ID.
 func (b *Report) tell(far map[uint64]metrics.Progress) {
 	for _, id := range slices.Sorted(maps.Keys(far)) {
 		if p := far[id]; len(b.Runs) < maxRuns {
@@ -125,7 +132,7 @@ func (b *Report) tell(far map[uint64]metrics.Progress) {
 	}
 }
 
-// begin adds how what is not started here gets on.
+// begin adds the progress of the local attempts that have not started.
 func (b *Report) begin(idle map[fsm.Token]time.Duration) {
 	if idle == nil {
 		return
@@ -136,8 +143,9 @@ func (b *Report) begin(idle map[fsm.Token]time.Duration) {
 	}
 }
 
-// NewReport says what was measured. held tells whether an experiment of this machine holds a GPU: what runs on it then
-// is the experiment's, what runs on any other GPU is somebody's who went around the queue, or a leftover.
+// NewReport builds a report from a reading. held reports whether a local experiment holds a GPU.
+// Processes on a held GPU count as the experiment's; processes on any other GPU bypassed the queue
+// or are leftovers.
 func NewReport(r gpu.Reading, held func(uuid string) bool) Report {
 	b := Report{
 		CPU: Tenths(r.Host.CPU), Cores: r.Host.Cores,
@@ -161,7 +169,8 @@ func NewReport(r gpu.Reading, held func(uuid string) bool) Report {
 	return b
 }
 
-// besideShares adds to the report of a reading the foreign processes on shared GPUs, which unlike other held ones could get more work.
+// besideShares adds the foreign processes on shared GPUs to the report. Unlike other held GPUs,
+// shared ones can be assigned more work.
 func (b *Report) besideShares(r gpu.Reading, use func(uuid string) GPUUse) {
 	for i, g := range r.GPUs {
 		if foreign := use(g.UUID).foreign; len(foreign) > 0 {
@@ -177,13 +186,14 @@ func foreignReports(processes []gpu.Process) (reports []processReport) {
 	return reports
 }
 
-// ExperimentOf says of which experiment of this machine a process is, by the environment that all of them get; 0 for none.
+// ExperimentOf returns the local experiment that a process belongs to, based on its environment, or
+// 0 if there is none.
 func ExperimentOf(pid int) uint64 {
-	n, _ := strconv.ParseUint(variableOf(pid, "CVLAB_EXPERIMENT"), 10, 64) // 0 for what is no number
+	n, _ := strconv.ParseUint(variableOf(pid, "CVLAB_EXPERIMENT"), 10, 64) // 0 if not a number
 	return n
 }
 
-// WithDisk adds what the cluster member knows of its disk.
+// WithDisk adds the disk state that the cluster member reports.
 func (b Report) WithDisk(d disk) Report {
 	if b.Room = d.Disk(); b.Room == raftlog.DiskOK {
 		b.Room = ""
@@ -192,12 +202,13 @@ func (b Report) WithDisk(d disk) Report {
 	return b
 }
 
-// room is the word on the disk of a machine that was heard.
+// room returns the disk state of the machine that sent the report.
 func (b Report) room() raftlog.DiskState { return cmp.Or(b.Room, raftlog.DiskOK) }
 
-// DiskOf reads only that word; what cannot be read says nothing.
+// DiskOf returns only the disk state of a report, or "" if the report cannot be decoded.
 func DiskOf(payload []byte) raftlog.DiskState {
-	if bytes.HasSuffix(payload, []byte("}")) && !bytes.Contains(payload, []byte(`"o":`)) { // it is asked for each submission
+	// Fast path: called for every submission.
+	if bytes.HasSuffix(payload, []byte("}")) && !bytes.Contains(payload, []byte(`"o":`)) {
 		return raftlog.DiskOK
 	}
 	b, err := Decode(payload)
@@ -207,7 +218,8 @@ func DiskOf(payload []byte) raftlog.DiskState {
 	return b.room()
 }
 
-// UnavailableOf reads whom the leader cannot count on; what cannot be read says nothing.
+// UnavailableOf returns the members that the leader considers unavailable, or nil if the report
+// cannot be decoded.
 func UnavailableOf(payload []byte) []cluster.Unavailable {
 	b, err := Decode(payload)
 	if err != nil {
@@ -216,7 +228,8 @@ func UnavailableOf(payload []byte) []cluster.Unavailable {
 	return b.Missing
 }
 
-// Tenths rounds to one decimal: fourteen more would cost a packet and tell nobody anything.
+// Tenths rounds to one decimal place. Fourteen more digits would overflow the packet and add no
+// information.
 func Tenths(x float64) float64 { return math.Round(x*10) / 10 }
 
 // Encode returns the payload that is sent to other nodes.
@@ -237,7 +250,8 @@ func Decode(data []byte) (Report, error) {
 	return b, nil
 }
 
-// SchedHealth puts a health report into the planner's words, naming GPUs by the UUIDs of the registry.
+// SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
+// registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable}
 	if b.Begins != nil {
@@ -247,7 +261,7 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 		h.Begins[x.Token] = time.Duration(x.Idle) * time.Second
 	}
 	for _, g := range n.GPUs {
-		// A card of the inventory that the machine does not speak of is not to be used.
+		// A registered GPU that is missing from the report must not be used.
 		gh := sched.GPUHealth{UUID: g.UUID, State: string(b.unsaid()), MemoryTotal: g.Memory}
 		if gb, ok := b.gpu(g.Index); ok {
 			gh = sched.GPUHealth{
@@ -263,7 +277,8 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 	return h
 }
 
-// unsaid is the state of a card that the machine does not speak of. Where it speaks, but of no card, its driver has not answered yet.
+// unsaid returns the state of a GPU that is missing from the report. If the machine sends a report
+// without any GPUs, its driver has not responded yet.
 func (b Report) unsaid() gpu.State {
 	if b.Cores > 0 && len(b.GPUs) == 0 {
 		return gpu.Suspect

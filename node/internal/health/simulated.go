@@ -14,13 +14,15 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// pretendFile is where in its run directory a job says how much it uses of each of its simulated GPUs, such as "6GiB".
+// pretendFile is the file in the run directory in which a job specifies its memory use on each
+// simulated GPU, such as "6GiB".
 const pretendFile = ".cvlab-gpu-memory"
 
-// SimulatedProcesses implements gpu.Options.Pretended. An attempt with a share that says nothing keeps within it.
+// SimulatedProcesses implements gpu.Options.Pretended. An attempt that has a share and specifies no
+// use stays within its share.
 func SimulatedProcesses(runsDir string, open []*fsm.Attempt, owners func() Owners) map[string][]gpu.Process {
 	all := map[string][]gpu.Process{}
-	running := sync.OnceValue(owners) // there is no executor at the first measurement
+	running := sync.OnceValue(owners) // the executor is nil at the first measurement
 	for _, a := range open {
 		used := pretendedIn(filepath.Join(runsDir, strconv.FormatUint(a.Experiment, 10), strconv.Itoa(a.Number)))
 		if used = cmp.Or(used, a.Share/4*3); used == 0 {
@@ -37,7 +39,8 @@ func SimulatedProcesses(runsDir string, open []*fsm.Attempt, owners func() Owner
 	return all
 }
 
-// pretendedIn gives 0 for anything but a plain file with a size. The directory is the job's, so no link is followed and no pipe waited for.
+// pretendedIn returns the size in pretendFile, or 0 unless that is a regular file that contains a
+// size. The job controls the directory, so it does not follow symlinks or block on pipes.
 func pretendedIn(dir string) uint64 {
 	f, err := os.OpenFile(filepath.Join(dir, pretendFile), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -55,5 +58,5 @@ func pretendedIn(dir string) uint64 {
 	if err != nil {
 		return 0
 	}
-	return min(uint64(size), 1<<40) // sums of them must not overflow
+	return min(uint64(size), 1<<40) // keeps sums from overflowing
 }

@@ -8,18 +8,20 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// WrongGPU is an experiment that computes on a GPU which it was not given, since its program chooses one by itself.
+// WrongGPU describes an experiment that uses a GPU not assigned to it, because its program selects
+// a GPU itself.
 type WrongGPU struct {
 	Experiment uint64 `json:"x"`
 	GPU        int    `json:"g"`           // index
-	Holder     uint64 `json:"h,omitempty"` // an experiment that was given the GPU, 0 for none
+	Holder     uint64 `json:"h,omitempty"` // an experiment assigned to the GPU, or 0
 }
 
 func (a WrongGPU) shown() api.Astray {
 	return api.Astray{Experiment: a.Experiment, GPU: a.GPU, Holder: a.Holder}
 }
 
-// astray finds the experiments of this machine on GPUs that they were not given. of says whose a process is.
+// OnWrongGPU finds the local experiments that use GPUs not assigned to them. of returns the
+// experiment that owns a process.
 func OnWrongGPU(r gpu.Reading, open []*fsm.Attempt, of func(pid int) uint64) []WrongGPU {
 	var list []WrongGPU
 	for _, g := range r.GPUs {
@@ -31,7 +33,7 @@ func OnWrongGPU(r gpu.Reading, open []*fsm.Attempt, of func(pid int) uint64) []W
 		}
 		for _, p := range g.Processes {
 			id := of(p.PID)
-			// A process without an open attempt is ending, or was left behind.
+			// A process without an open attempt is exiting or was left behind.
 			astray := slices.ContainsFunc(open, func(a *fsm.Attempt) bool { return a.Experiment == id && !slices.Contains(a.GPUs, g.UUID) })
 			if found := (WrongGPU{Experiment: id, GPU: g.Index, Holder: holder}); astray && !slices.Contains(list, found) {
 				list = append(list, found)

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
-// Experiment 5 was given GPU 0 and its program says cuda:1, which 7 has; 6 wanders to a free card, also with its data loaders.
+// Experiment 5 was assigned GPU 0, but its program uses cuda:1, which belongs to 7. Experiment 6
+// and its data loaders use a free GPU.
 func TestExperimentsOnGPUsThatTheyWereNotGiven(t *testing.T) {
 	processes := func(pids ...int) (list []gpu.Process) {
 		for _, pid := range pids {
@@ -24,9 +25,9 @@ func TestExperimentsOnGPUsThatTheyWereNotGiven(t *testing.T) {
 	open := []*fsm.Attempt{{Experiment: 5, GPUs: []string{"GPU-0"}}, {Experiment: 6, GPUs: []string{"GPU-2"}}, {Experiment: 7, GPUs: []string{"GPU-1"}}}
 	of := func(pid int) uint64 {
 		if pid == 1000 {
-			return 0 // somebody's who went around the queue
+			return 0 // a process that bypassed the queue
 		}
-		return uint64(pid / 10) // 9 has ended
+		return uint64(pid / 10) // experiment 9 has ended
 	}
 	want := []WrongGPU{{Experiment: 5, GPU: 1, Holder: 7}, {Experiment: 6, GPU: 3}}
 	if diff := cmp.Diff(want, OnWrongGPU(r, open, of)); diff != "" {

@@ -11,10 +11,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// meshPort is the header by which the HTTP port tells where machines meet.
+// meshPort is the HTTP response header that advertises the mesh port.
 const meshPort = "Cvlab-Mesh-Port"
 
-// AdvertiseMesh answers who has the address of the pages and wants to join.
+// AdvertiseMesh advertises the mesh port to machines that want to join but know only the web UI's
+// address.
 func AdvertiseMesh(mesh net.Addr, next http.Handler) http.Handler {
 	_, port, _ := net.SplitHostPort(mesh.String())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -25,8 +26,9 @@ func AdvertiseMesh(mesh net.Addr, next http.Handler) http.Handler {
 	})
 }
 
-// FindMesh gives where a member meets other machines. People know the address of its pages better, and those can tell. Whoever answers is
-// believed only as far as this port: the join asks for the proof that it belongs to the cluster.
+// FindMesh returns a member's mesh address. Users are more likely to know its web UI address, which
+// advertises the mesh port. The response is trusted only for the port number: the join itself
+// verifies that the peer belongs to the cluster.
 func FindMesh(ctx context.Context, peer string) string {
 	host, port, err := net.SplitHostPort(peer)
 	if err != nil || port == api.UsualMesh {
@@ -41,7 +43,7 @@ func FindMesh(ctx context.Context, peer string) string {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		if port == "8000" { // the pages of an older program, or a firewall
+		if port == "8000" { // an older version's web UI, or a firewall
 			return net.JoinHostPort(host, api.UsualMesh)
 		}
 		return peer

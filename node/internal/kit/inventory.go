@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// Inventory knows what the kit offers that will read a config: this machine's, or another one's where there is none here.
+// Inventory caches the inventory of the kit that will read a config: the local kit, or another
+// machine's if there is no local one.
 type Inventory struct {
 	Kit    worker.Kit
 	Self   string // ID of this node
@@ -23,18 +24,19 @@ type Inventory struct {
 
 	mu   sync.Mutex
 	read time.Time
-	last *spec.Inventory // nil: nobody knows
+	last *spec.Inventory // nil if unknown
 }
 
 const (
-	// inventoryFor is how long an inventory is good. People submit a config again right after they have written a component for it.
+	// inventoryFor is how long an inventory is cached. It is short because users resubmit a config
+	// right after writing a component for it.
 	inventoryFor = 5 * time.Second
-	// elsewhereFor is the same of another machine's.
+	// elsewhereFor is how long another machine's inventory is cached.
 	elsewhereFor = time.Minute
 	askInventory = 2 * time.Second
 )
 
-// Get gives the inventory, nil when nobody knows one. It is never changed.
+// Get returns the inventory, or nil if none is known. The returned value is never modified.
 func (k *Inventory) Get(ctx context.Context) *spec.Inventory {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -52,7 +54,7 @@ func (k *Inventory) Get(ctx context.Context) *spec.Inventory {
 	return k.last
 }
 
-// elsewhere asks the first machine that has a kit.
+// elsewhere requests the inventory from the first machine that has a kit.
 func (k *Inventory) elsewhere(ctx context.Context) *spec.Inventory {
 	for n := range k.View().Nodes() {
 		if n.ID == k.Self || !n.Kit || n.KitCode == "" {

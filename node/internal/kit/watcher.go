@@ -11,29 +11,30 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// How often the kit is looked at: whether its code was changed, and, as long as it does not start, whether it does now. Somebody
-// who installs what is missing does not restart the node.
+// Intervals at which the kit is checked for code changes and, while it fails to start, retried.
+// Users do not restart the node after installing a missing dependency.
 const (
 	lookEvery  = time.Minute
 	retryEvery = 20 * time.Second
 )
 
-// Watcher knows what code the kit has and whether it starts. Until that is known the registry's last word counts.
+// Watcher tracks the kit's code version and whether the kit starts. Until these are known, the
+// values in the registry apply.
 type Watcher struct {
 	kit worker.Kit
-	// Code names its code.
+	// Code returns the identifier of the kit's code.
 	Code func(context.Context) string
-	// Try finds out whether it starts.
+	// Try checks whether the kit starts.
 	Try     func(context.Context) message.Message
 	last    atomic.Pointer[kitState]
-	Changed chan struct{} // filled when the state has changed
-	asked   chan struct{} // filled when the kit is to be tried again
+	Changed chan struct{} // signaled when the state changes
+	asked   chan struct{} // signaled when the kit should be retried
 	logger  *slog.Logger
 }
 
 type kitState struct {
 	code    string
-	read    bool // the code is known
+	read    bool // whether code is known
 	tried   bool
 	problem message.Message
 }
@@ -45,7 +46,7 @@ func NewWatcher(kit worker.Kit, logger *slog.Logger) *Watcher {
 	return k
 }
 
-// Run looks after the kit until ctx ends.
+// Run monitors the kit until ctx is done.
 func (k *Watcher) Run(ctx context.Context) error {
 	if !k.kit.Ready() {
 		<-ctx.Done()
@@ -86,7 +87,7 @@ func (k *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// Retry has the kit tried soon: something that ran with it could not import what it needs.
+// Retry requests a new check of the kit, after an experiment that used it failed on an import.
 func (k *Watcher) Retry() { fill(k.asked) }
 
 func fill(c chan struct{}) {
@@ -96,7 +97,8 @@ func fill(c chan struct{}) {
 	}
 }
 
-// Describe fills in what this node says of its kit; old is what the registry has, nil for nothing.
+// Describe fills in the kit fields of this node's record. old is the record in the registry, or
+// nil.
 func (k *Watcher) Describe(n, old *fsm.Node) {
 	s := k.last.Load()
 	n.KitCode = s.code

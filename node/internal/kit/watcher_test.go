@@ -17,7 +17,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A machine says that its kit works only once it has started; after somebody has installed what was missing it says so without a restart.
+// A machine reports a working kit only after the kit has started. Once a missing dependency is
+// installed, it does so without a restart.
 func TestAKitProvesThatItStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		noTorch := message.Plain("No module named 'torch'")
@@ -54,7 +55,7 @@ func TestAKitProvesThatItStarts(t *testing.T) {
 		}
 		<-k.Changed
 		want("without torch", false, noTorch)
-		broken.Store(false) // somebody installs it
+		broken.Store(false) // the user installs it
 		<-k.Changed
 		want("with torch", true, message.Message{})
 		before := tries.Load()

@@ -5,11 +5,12 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// samplers choose the values of the trials that one plan starts, by sweep. The values travel in the Assign, so a trial gets them exactly
-// once, whoever leads, and as late as possible, when most is known of the others.
+// samplers holds one sampler per sweep, to choose the values of the trials that one plan starts.
+// The values are part of the Assign, so a trial gets them exactly once regardless of the leader,
+// and as late as possible, when most is known about the other trials.
 type samplers map[uint64]*search.Sampler
 
-// point gives the values for an experiment; nil unless it is a trial without any.
+// point returns the values for an experiment, or nil unless it is a trial that has no values yet.
 func (s samplers) point(v fsm.View, experiment uint64) fsm.Point {
 	e := v.Experiment(experiment)
 	b := v.Batch(e.Batch)

@@ -6,15 +6,17 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// In a large cluster only so many attempts are on their way to a start at once. Each start makes work for the leader and for every replica, and
-// a leader that is behind with a hundred of them misses its heartbeats. Starts take some 30 ms, so this allows hundreds a second.
+// A large cluster limits the number of attempts that are starting concurrently. Each start creates
+// work for the leader and every replica, and a leader with a backlog of a hundred starts misses its
+// heartbeats. A start takes about 30 ms, so the limit allows hundreds per second.
 const (
 	mostStarting = 12
-	// slowStart is after how long an attempt no longer counts: it fetches code or a checkpoint, which is no load for the leader.
+	// slowStart is the age at which an attempt stops counting toward the limit. It is then fetching
+	// code or a checkpoint, which puts no load on the leader.
 	slowStart = time.Second
 )
 
-// mayAssign says how many of some assignments are made now.
+// mayAssign returns how many of the wanted assignments may be made now.
 func mayAssign(v fsm.View, now time.Time, wanted int) int {
 	nodes := 0
 	for range v.Nodes() {

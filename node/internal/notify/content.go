@@ -14,21 +14,22 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// Content is what a notification says; as JSON it is what a webhook gets.
+// Content is the content of a notification. Webhooks receive it as JSON.
 type Content struct {
-	// ID is the same at each try.
+	// ID stays the same across retries.
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
 	Title   string `json:"title"`
 	Text    string `json:"text"`
-	// URL is the page of the only event, or that of the cluster.
+	// URL links to the event's page if there is only one event, and to the cluster's page
+	// otherwise.
 	URL    string  `json:"url,omitempty"`
 	Events []Event `json:"events"`
-	// More is how many events there were besides.
+	// More is the number of additional events that are not listed.
 	More int `json:"more,omitempty"`
 }
 
-// Event is one thing that has happened.
+// Event is a single event in a notification.
 type Event struct {
 	// Event is "ended", "failed", "idle", "lost", or "test".
 	Event string `json:"event"`
@@ -41,16 +42,17 @@ type Event struct {
 	Project    string `json:"project,omitempty"`
 	User       string `json:"user,omitempty"`
 	Status     string `json:"status,omitempty"`
-	// Class and Reason say why it failed, ExitCode is that of its program.
+	// Class and Reason describe why the experiment failed. ExitCode is the exit code of its
+	// program.
 	Class     string     `json:"class,omitempty"`
 	Reason    string     `json:"reason,omitempty"`
 	ExitCode  *int       `json:"exit_code,omitempty"`
 	Machine   string     `json:"machine,omitempty"`
-	Back      bool       `json:"back,omitempty"` // a lost machine answers again
+	Back      bool       `json:"back,omitempty"` // an offline machine is reachable again
 	StartedAt *time.Time `json:"started_at,omitempty"`
 	EndedAt   *time.Time `json:"ended_at,omitempty"`
 	Seconds   float64    `json:"seconds,omitempty"`
-	// Metrics are the last values.
+	// Metrics holds the last value of each metric.
 	Metrics map[string]fsm.Real `json:"metrics,omitempty"`
 	Sweep   *Sweep              `json:"sweep,omitempty"`
 }
@@ -61,23 +63,23 @@ type Sweep struct {
 	Completed int `json:"completed"`
 	Failed    int `json:"failed"`
 	Cancelled int `json:"cancelled"`
-	// Stopped are the trials that a search has stopped early; they are not among Cancelled.
+	// Stopped counts the trials that a search stopped early. They are not included in Cancelled.
 	Stopped int   `json:"stopped_early,omitempty"`
 	Best    *Best `json:"best,omitempty"`
 }
 
-// Best is the best result of a sweep, by what its project is compared by.
+// Best is the best result of a sweep, by the metric that its project is compared by.
 type Best struct {
 	Metric     string   `json:"metric"`
 	Value      fsm.Real `json:"value"`
 	Experiment uint64   `json:"experiment"`
 }
 
-// writer makes the text of one notification.
+// writer composes the text of one notification.
 type writer struct {
 	view     fsm.View
 	language message.Language
-	// address is where people open the cluster's pages, "" if nobody knows.
+	// address is the URL of the cluster's web UI, or "" if unknown.
 	address string
 }
 
@@ -85,7 +87,8 @@ func (w writer) say(code string, args ...any) string {
 	return message.New(code, args...).In(w.language)
 }
 
-// compose says what a notification tells. It depends only on the state, so that another leader says the same.
+// compose builds the content of a notification. It depends only on the state, so another leader
+// produces the same content.
 func (w writer) compose(n *fsm.Notification) Content {
 	id, name, _ := w.view.Cluster()
 	c := Content{ID: id + "-" + n.ID(), Cluster: name, URL: w.address, Events: []Event{}, More: n.More}
@@ -96,7 +99,7 @@ func (w writer) compose(n *fsm.Notification) Content {
 	return c
 }
 
-// maxNamed is how many events the text names one by one.
+// maxNamed is the maximum number of events that the text lists individually.
 const maxNamed = 10
 
 func (c *Content) summarize(w writer) {
@@ -150,7 +153,7 @@ func (w writer) event(h fsm.Happening) Event {
 	return x
 }
 
-// machine tells of a machine alone.
+// machine describes an event that concerns only a machine.
 func (w writer) machine(x *Event) {
 	x.URL = w.page("/")
 	if x.Back {
@@ -161,7 +164,8 @@ func (w writer) machine(x *Event) {
 	x.Text = w.say("notify.lost_machine", "minutes", int(lostAfter.Minutes()))
 }
 
-// end tells how one experiment ended. Its attempt still says so when it has another one by now.
+// end describes how an experiment ended. It uses the attempt's outcome, which remains valid even if
+// the experiment has a newer attempt.
 func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening) []string {
 	status, reason := e.Status, e.Message
 	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled {
@@ -200,7 +204,7 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	return append(lines, w.metrics(x, e)...)
 }
 
-// maxMetrics is how many last values the text names.
+// maxMetrics is the maximum number of metrics that the text lists.
 const maxMetrics = 5
 
 func (w writer) metrics(x *Event, e *fsm.Experiment) []string {
@@ -262,7 +266,7 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		}
 	}
 	x.Name = b.Spec.Name
-	if x.Name == "" || strings.Contains(x.Name, "{") { // it has the values of one experiment
+	if x.Name == "" || strings.Contains(x.Name, "{") { // a template for per-experiment values
 		x.Name = e.Project
 	}
 	x.Title = w.say(code, "name", x.Name, "count", s.Count, "completed", s.Completed, "failed", s.Failed)
@@ -288,7 +292,7 @@ func (w writer) page(path string) string {
 
 func number(v fsm.Real) string { return fmt.Sprintf("%.4g", float64(v)) }
 
-// short writes a duration as people say it: 2h13m, 45s.
+// short formats a duration compactly, such as 2h13m or 45s.
 func short(d time.Duration) string {
 	if d >= time.Minute {
 		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")

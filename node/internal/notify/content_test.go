@@ -53,7 +53,8 @@ func (r *replica) end(id uint64, class fsm.Class, why string, loss fsm.Real) {
 	}})
 }
 
-// told has a run that fails with words that mean something elsewhere, and a sweep with a failure.
+// told returns a replica with a run whose failure text is markup in some channels, and a sweep with
+// a failure.
 func told(t *testing.T) *replica {
 	r := &replica{t: t, state: fsm.New(), now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)}
 	r.do("root", &fsm.Found{Cluster: "c1", Name: "lab", Version: fsm.Newest, Node: fsm.Node{ID: "n1", Name: "gpu1", HTTP: "10.0.0.1:8000", GPUs: []fsm.GPU{{UUID: "GPU-1", Name: "RTX 4090", Memory: 24 << 30}}}})
@@ -70,14 +71,14 @@ func told(t *testing.T) *replica {
 	return r
 }
 
-// send closes what waits to further events.
+// send closes the pending notifications to further events.
 func (r *replica) send() {
 	for n := range r.state.View().Notifications() {
 		r.do("n1", &fsm.BeginNotification{Number: n.Number})
 	}
 }
 
-// The goldens are what each kind of channel gets, in both languages.
+// The golden files contain the payload for each kind of channel, in both languages.
 func TestMessages(t *testing.T) {
 	v := told(t).state.View()
 	var b strings.Builder
@@ -114,7 +115,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// A name cannot add a header to an e-mail.
+// A name cannot inject a header into an email.
 func TestLetterKeepsItsHeaders(t *testing.T) {
 	m, err := letter("cvlab@lab.example", []string{"ana@lab.example"}, Content{ID: "c1-1-7", Title: "x\r\nBcc: eve@evil.example", Text: "why", URL: "https://lab/runs/1"})
 	if err != nil {

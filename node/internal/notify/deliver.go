@@ -17,22 +17,22 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// tryFor bounds one try.
+// tryFor is the timeout of one delivery attempt.
 const tryFor = 20 * time.Second
 
-// courier hands notifications over. All its connections go through one dialer.
+// courier delivers notifications. All its connections go through one dialer.
 type courier struct {
 	client *http.Client
 	dialer *dialer
 	open   func(*fsm.Secret) (string, error)
-	// mailRoots vouch for mail servers; nil means the system's.
+	// mailRoots holds the root CAs for mail servers. If nil, the system roots are used.
 	mailRoots *x509.CertPool
 }
 
 func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, error)) *courier {
 	d := newDialer(allow)
 	return &courier{dialer: d, open: open, client: &http.Client{
-		// No proxy: it would look names up itself, and nobody could say where a notification goes.
+		// No proxy is used: it would resolve names itself, so the destination could not be checked.
 		Transport: &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true, TLSHandshakeTimeout: 10 * time.Second, MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if r.Method != http.MethodPost || len(via) > 3 {
@@ -43,7 +43,7 @@ func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, err
 	}}
 }
 
-// send hands a notification over, or says why not, without the secrets of the address.
+// send delivers a notification. Its error omits the secrets in the address.
 func (c *courier) send(ctx context.Context, address string, v fsm.View, content Content) error {
 	ctx, cancel := context.WithTimeout(ctx, tryFor)
 	defer cancel()
@@ -70,7 +70,7 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 	resp, err := c.client.Do(r)
 	if err != nil {
 		if u := new(url.Error); errors.As(err, &u) {
-			return u.Err // the rest of it names the address
+			return u.Err // the wrapping error contains the address
 		}
 		return err
 	}
@@ -81,12 +81,13 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 	}
 	if resp.StatusCode/100 != 2 {
 		said := ""
-		if kind == channel.Slack || kind == channel.Discord || kind == channel.Telegram { // others may stand in the lab's network, and tell what is secret
+		// Other servers may be internal and leak secrets.
+		if kind == channel.Slack || kind == channel.Discord || kind == channel.Telegram {
 			said = ": " + message.Clip(string(answer), 200)
 		}
 		return fmt.Errorf("the server responded with %s%s", resp.Status, said)
 	}
-	// Slack's apps are answered 200 also when nothing was posted.
+	// Slack responds to apps with 200 even if nothing was posted.
 	app := struct {
 		OK    *bool
 		Error string

@@ -11,11 +11,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Anybody who submits experiments says where notifications go, so that must not open what only the machine itself may reach: its own
-// services, and the service from which a cloud's machines get their keys. The lab's own network is open, because mail servers and Mattermost
-// stand there.
+// Any user who submits experiments chooses where notifications go, so notifications must not reach
+// addresses that only the machine itself should access: its own services and cloud metadata
+// services, which issue credentials. The lab's network is allowed, because mail servers and
+// Mattermost run there.
 
-// permitted says whether notifications may go to an address.
+// permitted reports whether notifications may be sent to an address.
 func permitted(ip netip.Addr) bool {
 	ip = ip.WithZone("")
 	if inner, is := embedded(ip); is {
@@ -26,9 +27,10 @@ func permitted(ip netip.Addr) bool {
 	}
 	for _, p := range []string{
 		"0.0.0.0/8", "240.0.0.0/4", // "this network", reserved and broadcast
-		"fec0::/10", "100::/64", // the old site-local addresses, and what is discarded
-		"100.100.100.200/32", "168.63.129.16/32", "192.0.0.0/24", // metadata of Alibaba, Azure and Oracle; others use link-local addresses
-		"fd00:ec2::/32", "fd20:ce::/32", // the same of Amazon and Google over IPv6
+		"fec0::/10", "100::/64", // deprecated site-local, and discard-only
+		// Alibaba, Azure, Oracle metadata; others are link-local.
+		"100.100.100.200/32", "168.63.129.16/32", "192.0.0.0/24",
+		"fd00:ec2::/32", "fd20:ce::/32", // Amazon and Google metadata over IPv6
 	} {
 		if netip.MustParsePrefix(p).Contains(ip) {
 			return false
@@ -37,7 +39,7 @@ func permitted(ip netip.Addr) bool {
 	return true
 }
 
-// embedded gives the IPv4 address to which an IPv6 address leads.
+// embedded returns the IPv4 address that is embedded in an IPv6 address.
 func embedded(ip netip.Addr) (netip.Addr, bool) {
 	if ip.Is4In6() {
 		return ip.Unmap(), true
@@ -52,7 +54,7 @@ func embedded(ip netip.Addr) (netip.Addr, bool) {
 		inner  netip.Addr
 	}{
 		{"64:ff9b::/96", last},                                                  // NAT64
-		{"64:ff9b:1::/48", last},                                                // NAT64 of one network
+		{"64:ff9b:1::/48", last},                                                // local-use NAT64
 		{"2002::/16", netip.AddrFrom4([4]byte(b[2:6]))},                         // 6to4
 		{"2001::/32", netip.AddrFrom4([4]byte{^b[12], ^b[13], ^b[14], ^b[15]})}, // Teredo
 	} {
@@ -63,15 +65,15 @@ func embedded(ip netip.Addr) (netip.Addr, bool) {
 	if b[10] == 0x5e && b[11] == 0xfe && b[9] == 0 && b[8]&^2 == 0 { // ISATAP
 		return last, true
 	}
-	// The forgotten form ::1.2.3.4; :: and ::1 are addresses of their own.
+	// The deprecated form ::1.2.3.4. The addresses :: and ::1 embed nothing.
 	if [12]byte(b[:12]) == [12]byte{} && (b[12] != 0 || b[13] != 0) {
 		return last, true
 	}
 	return netip.Addr{}, false
 }
 
-// dialer connects only to where notifications may go. It looks names up itself and connects to the address that it has checked, so no answer
-// of a name server comes between.
+// dialer connects only to addresses that may receive notifications. It resolves names itself and
+// dials the address that it checked, so a second DNS response cannot change the destination.
 type dialer struct {
 	allow  func(netip.Addr) bool
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -85,7 +87,7 @@ func newDialer(allow func(netip.Addr) bool) *dialer {
 	return &dialer{allow: allow, lookup: net.DefaultResolver.LookupNetIP, dial: (&net.Dialer{Timeout: 10 * time.Second}).DialContext}
 }
 
-// DialContext has the form that net/http and go-mail ask for.
+// DialContext has the signature that net/http and go-mail require.
 func (d *dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

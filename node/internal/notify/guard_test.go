@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Nothing here opens a connection: permitted is a function of an address.
+// This test opens no connections: permitted is a pure function of the address.
 func TestPermitted(t *testing.T) {
 	for _, text := range []string{
 		"127.0.0.1", "127.8.9.1", "0.0.0.0", "0.1.2.3", "169.254.169.254", "169.254.1.1", "224.0.0.1", "239.1.1.1", "255.255.255.255", "240.0.0.1",
@@ -41,7 +41,8 @@ func TestPermitted(t *testing.T) {
 	}
 }
 
-// What a name is looked up to counts, whatever the name looks like, and exactly that is connected to.
+// The dialer checks the address that a name resolves to, regardless of the name, and connects to
+// exactly that address.
 func TestDialerConnectsToWhatItHasChecked(t *testing.T) {
 	names := map[string][]string{
 		"hook.example": {"192.168.1.20"}, "inside.example": {"127.0.0.1"}, "both.example": {"::1", "169.254.169.254", "10.0.0.9"},
@@ -77,8 +78,9 @@ func TestDialerConnectsToWhatItHasChecked(t *testing.T) {
 	}
 }
 
-// confine gives a courier a network in which nothing exists but one server of the test, as example.com in the lab's network. No name is looked
-// up and no other address is dialled, whatever the guard lets through.
+// confine restricts a courier to a fake network that contains only the test's server, as
+// example.com in the lab's network. No DNS lookup is made and no other address is dialed, even if
+// the guard allows it.
 func confine(t *testing.T, c *courier, server net.Addr) {
 	const lab = "192.168.1.20"
 	c.dialer.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {

@@ -31,7 +31,8 @@ func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, cont
 	if err != nil {
 		return message.Err("notify.mail_server_invalid")
 	}
-	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && to.URL == "" { // never for a server that a person has named
+	// Never for a user-specified server.
+	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && to.URL == "" {
 		password, err := c.open(sealed)
 		if err != nil {
 			return message.Err("notify.mail_password_not_here")
@@ -48,8 +49,8 @@ func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, cont
 	return nil
 }
 
-// mailOptions say how to talk to a mail server. The connection is closed when ctx ends: go-mail leaves it open after a failed login, and
-// does not heed a context once it is connected.
+// mailOptions returns the client options for a mail server. The connection is closed when ctx is
+// done, because go-mail leaves it open after a failed login and ignores the context once connected.
 func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 	secure := &tls.Config{ServerName: u.Hostname(), RootCAs: c.mailRoots, MinVersion: tls.VersionTLS12}
 	dial := func(dialing context.Context, network, address string) (net.Conn, error) {
@@ -71,7 +72,8 @@ func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 		port, policy = 587, mail.TLSMandatory
 	}
 	if u.Scheme == "smtps" {
-		// With a dialer of ours, WithSSL encrypts nothing, and rules out PLAIN and LOGIN. Under this policy go-mail looks at the connection itself.
+		// With a custom dialer, WithSSL does not encrypt, and it rules out PLAIN and LOGIN. With
+		// this policy, go-mail inspects the connection itself.
 		port, policy = 465, mail.TLSOpportunistic
 	}
 	if named, err := strconv.Atoi(u.Port()); err == nil {
@@ -80,7 +82,7 @@ func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 	return append(options, mail.WithTLSPolicy(policy), mail.WithPort(port))
 }
 
-// letter is a notification as e-mail.
+// letter formats a notification as an email.
 func letter(from string, to []string, content Content) (*mail.Msg, error) {
 	m := mail.NewMsg(mail.WithNoDefaultUserAgent())
 	if err := errors.Join(m.From(from), m.To(to...)); err != nil {

@@ -22,7 +22,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// mailbox notes what an SMTP server is told.
+// mailbox records the input that an SMTP server receives.
 type mailbox struct {
 	mu   sync.Mutex
 	told []string
@@ -70,7 +70,8 @@ func (s mailSession) Data(r io.Reader) error {
 	return errors.Join(err, readErr, s.note(m.Header.Get("Message-ID"), subject, strings.TrimSpace(string(body))))
 }
 
-// serveMail starts the only server that a courier reaches. It offers "plain", "starttls", "tls", or STARTTLS with an "untrusted" certificate.
+// serveMail starts the only server that a courier can reach. It offers "plain", "starttls", "tls",
+// or STARTTLS with an "untrusted" certificate.
 func serveMail(t *testing.T, c *courier, offers string) *mailbox {
 	web := httptest.NewTLSServer(nil) // for its certificate, which names example.com
 	web.Close()

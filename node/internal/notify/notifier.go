@@ -1,5 +1,7 @@
-// Package notify tells people what has become of their runs, that a GPU is held idle, and that a machine is lost. What is to be told stands in
-// the replicated state; the leader sends it and commits that it has arrived, so a new leader goes on with the rest. DESIGN.md says why.
+// Package notify notifies users of the outcome of their runs, of GPUs that are held idle, and of
+// offline machines. Pending notifications are stored in the replicated state. The leader sends each
+// one and commits its delivery, so a new leader continues with the rest. See DESIGN.md for the
+// rationale.
 package notify
 
 import (
@@ -17,40 +19,41 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// Cluster is what the leader needs of its machine's part in the cluster.
+// Cluster is the part of the local cluster member that the notifier uses.
 type Cluster interface {
 	Lead(ctx context.Context, fn func(ctx context.Context, term uint64) error) error
 	State() *fsm.State
 	Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 }
 
-// Options are what New needs.
+// Options configures a Notifier.
 type Options struct {
 	Cluster Cluster
-	// Health gives the freshest report of each machine, by its ID.
+	// Health returns the latest report of each machine, by ID.
 	Health func() map[string]sched.Health
-	// Open gives the value of a secret, or an error if this machine has no copy.
+	// Open returns the value of a secret, or an error if this machine has no copy.
 	Open func(*fsm.Secret) (string, error)
 	// Self is this machine's ID.
 	Self   string
 	Logger *slog.Logger
-	// Allow says to which addresses connections may go; default: all but those of the machine itself and of clouds' services. Only tests have
-	// another one, for servers of their own.
+	// Allow reports whether connections to an address are allowed. The default allows all addresses
+	// except the machine's own and those of cloud metadata services. Only tests override it, to
+	// reach their own servers.
 	Allow func(netip.Addr) bool
 }
 
-// Notifier sends notifications while its machine leads.
+// Notifier sends notifications while its machine is the leader.
 type Notifier struct {
 	o       Options
 	courier *courier
 }
 
-// New makes a Notifier; it sends nothing before Run.
+// New returns a Notifier. It sends nothing until Run is called.
 func New(o Options) *Notifier {
 	return &Notifier{o: o, courier: newCourier(o.Allow, o.Open)}
 }
 
-// Run blocks until ctx ends.
+// Run blocks until ctx is done.
 func (n *Notifier) Run(ctx context.Context) error {
 	return n.o.Cluster.Lead(ctx, func(ctx context.Context, _ uint64) error {
 		g, ctx := errgroup.WithContext(ctx)
@@ -64,15 +67,16 @@ func (n *Notifier) Run(ctx context.Context) error {
 }
 
 const (
-	// atOnce is how many notifications are sent at a time.
+	// atOnce is the maximum number of notifications sent concurrently.
 	atOnce = 8
-	// afterRefusal is how long a channel rests when the state could not be changed.
+	// afterRefusal is how long a channel pauses after a failed state update.
 	afterRefusal = 10 * time.Second
-	// lookAgain is how long the leader waits at most before it looks what is due.
+	// lookAgain is the longest that the leader waits before checking for due notifications.
 	lookAgain = time.Hour
 )
 
-// deliver sends what is due. To each channel goes one notification after the other, so a channel that does not answer holds up only itself.
+// deliver sends the notifications that are due. Each channel gets one notification at a time, so an
+// unresponsive channel delays only itself.
 func (n *Notifier) deliver(ctx context.Context) error {
 	var sending errgroup.Group
 	sending.SetLimit(atOnce)
@@ -87,7 +91,7 @@ func (n *Notifier) deliver(ctx context.Context) error {
 				continue
 			}
 			if len(busy) == atOnce {
-				break // it is looked again when one is done
+				break // checked again when a send finishes
 			}
 			busy[x.Channel()] = true
 			sending.Go(func() error {
@@ -111,7 +115,8 @@ func (n *Notifier) deliver(ctx context.Context) error {
 	}
 }
 
-// due gives the next notification of each channel that is not busy: the one that was begun, or else the one that still collects events.
+// due returns the next notification of each channel that is not busy: the one already begun, or
+// else the one that is still collecting events.
 func due(v fsm.View, busy map[string]bool) []*fsm.Notification {
 	var next []*fsm.Notification
 	seen := map[string]bool{}
@@ -124,8 +129,8 @@ func due(v fsm.View, busy map[string]bool) []*fsm.Notification {
 	return next
 }
 
-// try sends a notification once and commits how it went. If this machine stops leading in between, the next leader sends it again under the
-// same ID.
+// try sends a notification once and commits the result. If this machine loses leadership in
+// between, the next leader resends it with the same ID.
 func (n *Notifier) try(ctx context.Context, x *fsm.Notification) {
 	if x.BegunAt.IsZero() {
 		if !n.commit(ctx, &fsm.BeginNotification{Number: x.Number}) {
@@ -151,7 +156,7 @@ func (n *Notifier) try(ctx context.Context, x *fsm.Notification) {
 
 func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification) error {
 	if len(x.Happened) == 0 {
-		return nil // the end of a sweep was to be told and replaced all there was
+		return nil // a sweep's end replaced all its events
 	}
 	address, language := x.URL, message.English
 	for s := range v.Subscriptions() {
@@ -167,7 +172,7 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification) er
 	return n.courier.send(ctx, address, v, w.compose(x))
 }
 
-// Test sends a notification that says nothing but that it arrives.
+// Test sends a test notification to verify delivery.
 func (n *Notifier) Test(ctx context.Context, address, user string, language message.Language) error {
 	v := n.o.Cluster.State().View()
 	w := writer{view: v, language: language, address: Address(v, n.o.Self)}
@@ -178,7 +183,8 @@ func (n *Notifier) Test(ctx context.Context, address, user string, language mess
 	return n.courier.send(ctx, address, v, c)
 }
 
-// Address is where people open the cluster's pages: what an administrator has set, or this machine's own port.
+// Address returns the URL of the cluster's web UI: the one that an administrator has set, or else
+// this machine's HTTP address.
 func Address(v fsm.View, self string) string {
 	if set := v.Delivery().Address; set != "" {
 		return set
@@ -189,7 +195,8 @@ func Address(v fsm.View, self string) string {
 	return ""
 }
 
-// commit reports whether a command was taken. One that was not is proposed again when the notification is due again.
+// commit reports whether a command was accepted. If not, the command is proposed again when the
+// notification is next due.
 func (n *Notifier) commit(ctx context.Context, c fsm.Command) bool {
 	r, err := n.o.Cluster.Propose(ctx, fsm.Entry{By: n.o.Self, Command: c})
 	switch {
@@ -199,7 +206,7 @@ func (n *Notifier) commit(ctx context.Context, c fsm.Command) bool {
 		n.o.Logger.DebugContext(ctx, "refused", "command", c.Kind(), "why", r.Message)
 	}
 	if err != nil {
-		_ = backoff.Sleep(ctx, afterRefusal) // else it would be sent again and again while nothing can be stored
+		_ = backoff.Sleep(ctx, afterRefusal) // avoid resending in a loop while commits fail
 	}
 	return err == nil && !r.Refused()
 }

@@ -12,23 +12,23 @@ import (
 	"github.com/deveronica/cvlab/fsm/channel"
 )
 
-// post is one request that hands a notification over.
+// post is an HTTP request that delivers a notification.
 type post struct {
 	url    string
 	body   any
 	header map[string]string
 }
 
-// Most characters of a text that the chats take.
+// Maximum message lengths of the chat services, in characters.
 const (
 	maxDiscord    = 2000
 	maxTelegram   = 4096
-	maxSlack      = 4000 // longer ones are cut there
+	maxSlack      = 4000 // Slack truncates longer messages
 	maxMattermost = 16383
 )
 
-// posts gives what a channel is sent. People choose names and print lines, so their text must stay text: in a chat it mentions nobody and
-// formats nothing.
+// posts returns the requests to send to a channel. Names and output lines are user-controlled, so
+// they are escaped and cannot cause mentions or formatting in a chat.
 func posts(to channel.Channel, c Content) []post {
 	switch to.Kind {
 	case channel.Slack:
@@ -41,7 +41,8 @@ func posts(to channel.Channel, c Content) []post {
 		return []post{p}
 	case channel.Discord:
 		return []post{{url: to.URL, body: map[string]any{
-			"content": chatText(c, markdownEscape, maxDiscord), "allowed_mentions": map[string]any{"parse": []string{}}, "flags": 4, // no previews of links
+			// Suppress link previews.
+			"content": chatText(c, markdownEscape, maxDiscord), "allowed_mentions": map[string]any{"parse": []string{}}, "flags": 4,
 		}}}
 	case channel.Mattermost:
 		body := map[string]any{"text": chatText(c, markdownEscape, maxMattermost)}
@@ -61,7 +62,7 @@ func posts(to channel.Channel, c Content) []post {
 	return []post{{url: to.URL, body: c, header: map[string]string{"Webhook-Id": c.ID}}}
 }
 
-// chatText writes the title, the text and the address of the page as one text that a chat takes.
+// chatText combines the title, text and URL into one message that fits the chat's length limit.
 func chatText(c Content, escape func(string) string, most int) string {
 	text := escape(c.Title)
 	if c.Text != "" {
@@ -77,15 +78,15 @@ func chatText(c Content, escape func(string) string, most int) string {
 	return text
 }
 
-// noMention puts an invisible space behind each @, so that it names nobody.
+// noMention inserts a zero-width space after each @ to prevent mentions.
 func noMention(s string) string { return strings.ReplaceAll(s, "@", "@\u200b") }
 
-// slackEscape keeps <!channel> and links from being made.
+// slackEscape escapes text so that Slack does not interpret <!channel> or links.
 func slackEscape(s string) string {
 	return noMention(strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(s))
 }
 
-// markdownEscape keeps a text from being formatted as Discord and Mattermost do.
+// markdownEscape escapes text so that Discord and Mattermost do not format it.
 func markdownEscape(s string) string {
 	var b strings.Builder
 	begins := true

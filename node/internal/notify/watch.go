@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// lostAfter is how long a machine is silent before people are told: a restart takes less.
+	// lostAfter is how long a machine must be unreachable before users are notified. A restart
+	// takes less time.
 	lostAfter = 5 * time.Minute
 	// idleAfter is how long an attempt may leave its GPUs idle.
 	idleAfter = 30 * time.Minute
 	lookEvery = 10 * time.Second
 )
 
-// watch reports machines that are lost and GPUs that are held idle.
+// watch reports offline machines and GPUs that are held idle.
 func (n *Notifier) watch(ctx context.Context) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -35,13 +36,13 @@ func (n *Notifier) watch(ctx context.Context) error {
 	}
 }
 
-// watcher remembers since when attempts leave their GPUs idle. A new leader begins to count anew.
+// watcher tracks how long attempts have left their GPUs idle. A new leader restarts the count.
 type watcher struct {
 	idleSince map[fsm.Token]time.Time
 	began     time.Time
 }
 
-// look says what to report of which the state does not know yet.
+// look returns commands for the events that are not yet recorded in the state.
 func (w *watcher) look(v fsm.View, health map[string]sched.Health, now time.Time) []fsm.Command {
 	if v.Version() < fsm.VersionOfNotifications {
 		return nil
@@ -51,12 +52,13 @@ func (w *watcher) look(v fsm.View, health map[string]sched.Health, now time.Time
 	}
 	var found []fsm.Command
 	for m := range v.Nodes() {
-		silent := now.Sub(w.began) // of one that this machine has never heard
+		silent := now.Sub(w.began) // for a machine never heard from
 		if h, heard := health[m.ID]; heard {
 			silent = h.Heard
 		}
 		switch {
-		case !m.ReportedLost && silent >= lostAfter && !m.Draining: // who drains a machine may switch it off
+		case !m.ReportedLost && silent >= lostAfter && !m.Draining:
+			// A draining machine may be powered off.
 			found = append(found, &fsm.ReportLost{Node: m.ID})
 		case m.ReportedLost && silent < lookEvery:
 			found = append(found, &fsm.ReportLost{Node: m.ID, Back: true})
@@ -80,7 +82,7 @@ func (w *watcher) look(v fsm.View, health map[string]sched.Health, now time.Time
 	return found
 }
 
-// leavesIdle says whether an attempt has GPUs and all of them are known to do nothing.
+// leavesIdle reports whether an attempt has GPUs and all of them are known to be idle.
 func leavesIdle(a *fsm.Attempt, health map[string]sched.Health) bool {
 	gpus := 0
 	for _, p := range a.Parts() {
@@ -92,7 +94,7 @@ func leavesIdle(a *fsm.Attempt, health map[string]sched.Health) bool {
 			gpus++
 			i := slices.IndexFunc(h.GPUs, func(g sched.GPUHealth) bool { return g.UUID == uuid })
 			if i < 0 || h.GPUs[i].State != sched.StateOK || h.GPUs[i].LoadUnknown || h.GPUs[i].Utilization > fsm.IdleLoad ||
-				strings.HasPrefix(uuid, "MIG-") { // older machines do not say that the driver tells no load of instances
+				strings.HasPrefix(uuid, "MIG-") { // older nodes do not mark MIG load as unknown
 				return false
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// A machine is reported after five silent minutes and when it is back, an idle GPU after half an hour without a break, each once.
+// A machine is reported once after being unreachable for five minutes and once when it returns. A
+// GPU is reported once after being continuously idle for half an hour.
 func TestWatch(t *testing.T) {
 	r := &replica{t: t, state: fsm.New(), now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)}
 	r.do("root", &fsm.Found{Cluster: "c1", Name: "lab", Version: fsm.Newest, Node: fsm.Node{ID: "n1", Name: "gpu1", GPUs: []fsm.GPU{{UUID: "GPU-1"}}}})
@@ -21,7 +22,7 @@ func TestWatch(t *testing.T) {
 		minute, silent, load int
 		want                 string
 	}{
-		{0, 0, 0, ""}, {29, 0, 0, ""}, {30, 0, 80, ""}, // it computes again, so half an hour begins anew
+		{0, 0, 0, ""}, {29, 0, 0, ""}, {30, 0, 80, ""}, // busy again, so the half hour restarts
 		{31, 0, 1, ""}, {60, 0, 0, ""}, {61, 0, 0, "idle"}, {62, 0, 0, ""},
 		{70, 4, 0, ""}, {71, 5, 0, "lost"}, {72, 6, 0, ""}, {73, 0, 0, "lost back"}, {74, 0, 0, ""},
 	} {
@@ -39,7 +40,8 @@ func TestWatch(t *testing.T) {
 			t.Errorf("minute %d: reported %q, want %q", c.minute, got, c.want)
 		}
 	}
-	// One that this leader has never heard is lost, too; a drained one may be switched off.
+	// A machine that this leader has never heard from is also offline. A drained machine may be
+	// powered off.
 	if found := fmt.Sprint(len(w.look(r.state.View(), nil, r.now))); found != "1" {
 		t.Errorf("a machine that was never heard gives %s reports", found)
 	}

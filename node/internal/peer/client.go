@@ -1,5 +1,5 @@
-// Package peer carries requests between nodes as HTTP over the mesh. It provides the client and
-// the server; each component registers its own handlers.
+// Package peer carries requests between nodes as HTTP over the mesh. It provides the client and the
+// server; each component registers its own handlers.
 package peer
 
 import (
@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Client is how the nodes of a cluster ask each other for what is no fact: HTTP over the mesh, so that both ends are
-// members and known by key. A host name in these URLs is a node's ID.
+// Client requests data that is not in the replicated state from other nodes. It uses HTTP over the
+// mesh, so both ends are members authenticated by key. The host name in its URLs is a node ID.
 type Client struct {
 	HTTP   *http.Client
 	logger *slog.Logger
@@ -35,8 +35,9 @@ func NewClient(dial Dialer, logger *slog.Logger) *Client {
 			}
 			return dial(ctx, id)
 		},
-		MaxIdleConnsPerHost:   16,
-		IdleConnTimeout:       15 * time.Second, // longer than between two renewals; each takes memory on the other end
+		MaxIdleConnsPerHost: 16,
+		// Exceeds the renewal interval; idle connections cost the peer memory.
+		IdleConnTimeout:       15 * time.Second,
 		ResponseHeaderTimeout: 15 * time.Second,
 	}
 	return &Client{HTTP: &http.Client{Transport: t}, logger: logger}
@@ -45,7 +46,7 @@ func NewClient(dial Dialer, logger *slog.Logger) *Client {
 // Close closes idle connections.
 func (p *Client) Close() { p.HTTP.CloseIdleConnections() }
 
-// Get asks a node and hands out the answer's body.
+// Get sends a GET request to a node. The caller must close the response body.
 func (p *Client) Get(ctx context.Context, node, path string, query url.Values) (*http.Response, error) {
 	return p.do(ctx, http.MethodGet, node, path, query, nil)
 }
@@ -68,7 +69,7 @@ func (p *Client) do(ctx context.Context, method, node, path string, query url.Va
 	return resp, nil
 }
 
-// StatusError is another node's no.
+// StatusError is an error response from another node.
 type StatusError struct {
 	Status int
 	Text   string
@@ -79,7 +80,7 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("%d %s: %s", e.Status, http.StatusText(e.Status), e.Text)
 }
 
-// GetJSON asks a node for one JSON value.
+// GetJSON requests one JSON value from a node and decodes it into v.
 func (p *Client) GetJSON(ctx context.Context, node, path string, query url.Values, v any) error {
 	resp, err := p.Get(ctx, node, path, query)
 	if err != nil {
@@ -88,7 +89,7 @@ func (p *Client) GetJSON(ctx context.Context, node, path string, query url.Value
 	return readAnswer(resp, node, path, v)
 }
 
-// PostJSON sends one JSON value to a node and reads another one.
+// PostJSON sends v to a node as JSON and decodes the JSON response.
 func (p *Client) PostJSON(ctx context.Context, node, path string, v, answer any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -113,17 +114,19 @@ func readAnswer(resp *http.Response, node, path string, v any) error {
 	return nil
 }
 
-// Leadership is who leads, as far as this machine knows.
+// Leadership reports the leader as known to this machine.
 type Leadership interface {
 	ID() string
 	Leader() (id string, known bool)
 	LeaderChanged() <-chan struct{}
 }
 
-// LeaderTimeout bounds how long a page waits for the leader before it shows what this node knows itself.
+// LeaderTimeout bounds how long a web UI request waits for the leader before it falls back to local
+// data.
 const LeaderTimeout = time.Second
 
-// AskLeader gets an answer from the leader; false means: answer from here.
+// AskLeader requests a JSON value from the leader. If it returns false, the caller should use local
+// data.
 func (p *Client) AskLeader(ctx context.Context, member Leadership, path string, query url.Values, v any) bool {
 	id, known := member.Leader()
 	if !known || id == member.ID() {

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// ReadRequest reads the JSON value that another node has sent. If that has something in it that is not known here, the other one is told so.
+// ReadRequest decodes the JSON request of another node into q. If the request is invalid or has
+// unknown fields, it sends an error response and returns false.
 func ReadRequest(w http.ResponseWriter, r *http.Request, q any) bool {
 	d := json.NewDecoder(io.LimitReader(r.Body, 2*fsm.MaxEntry))
 	d.DisallowUnknownFields()
@@ -27,10 +28,10 @@ func ReadRequest(w http.ResponseWriter, r *http.Request, q any) bool {
 	return err == nil
 }
 
-// Server answers the other nodes.
+// Server serves requests from other nodes.
 type Server struct {
 	Handler  http.Handler
-	Identify func(net.Conn) string // the member on the other end
+	Identify func(net.Conn) string // returns the ID of the remote member
 	Logger   *slog.Logger
 }
 
@@ -42,7 +43,7 @@ func From(r *http.Request) string {
 	return id
 }
 
-// Run serves peers on l until ctx ends.
+// Run serves peers on l until ctx is done.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
 		Handler:           s.Handler,
@@ -71,6 +72,6 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 // Respond writes v as the JSON response.
 func Respond(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	// An error here is the asking node's connection; it asks again.
+	// An error here means that the caller's connection failed; the caller retries.
 	_ = json.NewEncoder(w).Encode(v)
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// progressNow reads how far an attempt is from its output, or else from the last step of its metrics.
+// progressNow derives an attempt's progress from its output, or else from the last step of its
+// metrics.
 func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
 	epochs := 0
 	if e := v.Experiment(a.Experiment); e != nil {
@@ -26,14 +27,14 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 	return reached(o.run.Series(), epochs)
 }
 
-// said follows the output of an attempt for what it says of its progress.
+// said scans the output of an attempt for progress information.
 type said struct {
 	mu      sync.Mutex
 	tracker metrics.Tracker
 	offset  int64
 }
 
-// progress reads what is new in the output; where very much is, only its end.
+// progress reads the new output, or only its tail if there is a lot of it.
 func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (metrics.Progress, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +56,7 @@ func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (m
 	return s.tracker.Now()
 }
 
-// reached is how far a run is by the last step of its metrics, where steps are epochs.
+// reached derives a run's progress from the last step of its metrics, treating steps as epochs.
 func reached(series []metrics.Series, epochs int) metrics.Progress {
 	last := 0.0
 	for _, s := range series {
@@ -69,14 +70,14 @@ func reached(series []metrics.Series, epochs int) metrics.Progress {
 	return metrics.Progress{Epoch: int(last), Epochs: epochs, Fraction: last / float64(epochs)}
 }
 
-// Here gives how far the experiments are that run here.
+// Here returns the progress of the experiments that run on this machine.
 func (c *Charts) Here() map[uint64]metrics.Progress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.far
 }
 
-// Progress implements server.Charts: what the machines said of themselves last.
+// Progress implements server.Charts. It returns the progress that the machines last reported.
 func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Progress {
 	if len(ids) == 0 {
 		return nil

@@ -17,11 +17,11 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// runFiles are the files of a run from which its metrics are read.
+// runFiles provides the files from which a run's metrics are read.
 type runFiles struct {
 	runs runaccess.Source
 	run  runs.Ref
-	// dir is the run's directory if it is of this machine: that is looked through each second, and not all of it.
+	// dir is the run's directory if the run is local. It is scanned every second, and only in part.
 	dir metrics.Dir
 }
 
@@ -30,7 +30,7 @@ func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
 	if f.dir != "" {
 		if found, err := f.dir.Find(ctx); !errors.Is(err, fs.ErrNotExist) {
 			return found, err
-		} // somebody has removed it, and others have copies
+		} // removed locally; other machines have copies
 	}
 	var found []runs.File
 	for after, more := "", true; more; more = after != "" {
@@ -44,8 +44,8 @@ func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
 	return found, nil
 }
 
-// Open implements metrics.Files. All readers of a run see its metrics, so a file that they may not
-// read, such as a shell's transcript, has none.
+// Open implements metrics.Files. Metrics are visible to all readers of a run, so a file that they
+// may not read, such as a shell transcript, yields no metrics.
 func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
 	file, err := f.runs.Open(ctx, f.run, path)
 	if errors.Is(err, runaccess.ErrDenied) {
@@ -66,7 +66,8 @@ func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 	return f
 }
 
-// columns is where the columns of an attempt lie. Those of other machines' runs are apart: they may be deleted at any time.
+// columns returns the directory that stores an attempt's columns. Columns of other machines' runs
+// are stored separately because they may be deleted at any time.
 func (c *Charts) columns(a *fsm.Attempt) string {
 	if a.Node == c.Self {
 		return filepath.Join(c.CacheDir, nameOf(a))
@@ -74,7 +75,7 @@ func (c *Charts) columns(a *fsm.Attempt) string {
 	return filepath.Join(c.CacheDir, "copies", "columns", nameOf(a))
 }
 
-// Forget deletes what was derived from the files of an attempt, which are deleted.
+// Forget deletes the data derived from the files of an attempt, when those files are deleted.
 func (c *Charts) Forget(a *fsm.Attempt) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,12 +86,15 @@ func (c *Charts) Forget(a *fsm.Attempt) error {
 	return nil
 }
 
-// roomForOthers is how many bytes of columns are kept of other machines' runs; what is deleted is read again when somebody asks.
+// roomForOthers is the cache limit, in bytes, for columns of other machines' runs. Evicted columns
+// are read again on demand.
 const roomForOthers = 1 << 30
 
-// tidy deletes the columns of other machines' runs that were made first, when all need too much room; keep stays.
+// tidy evicts the oldest columns of other machines' runs while the total exceeds the limit. It
+// never evicts keep.
 func (c *Charts) tidy(keep string) {
-	dirs, _ := filepath.Glob(filepath.Join(c.CacheDir, "copies", "columns", "*", "*")) // the pattern is well formed
+	// The pattern is valid.
+	dirs, _ := filepath.Glob(filepath.Join(c.CacheDir, "copies", "columns", "*", "*"))
 	total, made := int64(0), map[string]int64{}
 	for _, dir := range dirs {
 		total += sizeBelow(dir)
@@ -113,7 +117,8 @@ func (c *Charts) tidy(keep string) {
 	}
 }
 
-// sizeBelow adds up the files in a directory; what is gone or cannot be read counts nothing.
+// sizeBelow returns the total size of the files under a directory, ignoring missing and unreadable
+// ones.
 func sizeBelow(dir string) (size int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {

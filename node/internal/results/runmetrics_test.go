@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// Columns of other machines' runs are kept as long as there is room for them; those that were made first go first.
+// Columns of other machines' runs are cached up to a size limit, and the oldest are evicted first.
 func TestColumnsOfOthersAreBounded(t *testing.T) {
 	c := &Charts{Self: fixture.NodeA, CacheDir: t.TempDir(), Logger: fixture.Quiet()}
 	now := time.Now()
@@ -22,7 +22,7 @@ func TestColumnsOfOthersAreBounded(t *testing.T) {
 		fixture.Must(t, os.MkdirAll(dir, 0o700))
 		f, err := os.Create(filepath.Join(dir, "loss"))
 		fixture.Must(t, err)
-		fixture.Must(t, f.Truncate(roomForOthers/5*2)) // without using the disk
+		fixture.Must(t, f.Truncate(roomForOthers/5*2)) // sparse, uses no disk space
 		fixture.Must(t, f.Close())
 		at := now.Add(time.Duration(i) * time.Minute)
 		fixture.Must(t, os.Chtimes(dir, at, at))

@@ -15,27 +15,30 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// TrialWatcher follows the metrics of the trials that run on this machine. It reports their scores at each check of their search, and has
-// those stopped that are behind. All it needs is in the state and in the runs' files, so a restart of the node changes nothing.
+// TrialWatcher follows the metrics of the trials that run on this machine. It reports their scores
+// at each check of their search, and requests a stop for trials that are behind. It depends only on
+// the state and the runs' files, so a node restart does not affect it.
 type TrialWatcher struct {
 	Charts *Charts
 	Logger *slog.Logger
-	// watched are the attempts that run here, and those that have ended since the last look.
+	// watched holds the local attempts that are running or have ended since the last poll.
 	watched map[fsm.Token]bool
 }
 
 const (
-	// watchTrialsEvery is how long a trial may run on after it has fallen behind, without the time to stop it.
+	// watchTrialsEvery is the polling interval. It bounds how long a trial keeps running after it
+	// falls behind, excluding the time to stop it.
 	watchTrialsEvery = 500 * time.Millisecond
-	// scoreTime bounds one report. What is not taken is reported again.
+	// scoreTime is the timeout for one report. A report that is not committed is sent again.
 	scoreTime = 10 * time.Second
-	// firstCheckShare is the part of a training after which trials are first compared, and a metric is guessed, unless the search says otherwise.
+	// firstCheckShare is the fraction of training after which trials are first compared and a
+	// metric is inferred, unless the search specifies otherwise.
 	firstCheckShare = 0.1
-	// nearlyDone is the part of a training after which stopping it would save too little.
+	// nearlyDone is the fraction of training after which stopping a trial would save too little.
 	nearlyDone = 0.8
 )
 
-// Run watches until ctx ends.
+// Run watches the trials until ctx is done.
 func (w *TrialWatcher) Run(ctx context.Context) error {
 	w.watched = map[fsm.Token]bool{}
 	tick := time.NewTicker(watchTrialsEvery)
@@ -61,7 +64,8 @@ func (w *TrialWatcher) Run(ctx context.Context) error {
 	}
 }
 
-// find notes the trials that are assigned here, so that one which ends between two looks is still scored.
+// find records the trials that are assigned to this machine, so that a trial that ends between two
+// polls is still scored.
 func (w *TrialWatcher) find() {
 	v := w.Charts.Member.State().View()
 	for a := range v.Open(w.Charts.Self) {
@@ -71,7 +75,7 @@ func (w *TrialWatcher) find() {
 	}
 }
 
-// look reports what is new of one trial, and says whether to look again.
+// look commits a trial's new scores and reports whether to keep watching it.
 func (w *TrialWatcher) look(ctx context.Context, token fsm.Token) bool {
 	v := w.Charts.Member.State().View()
 	a := v.Attempt(token)
@@ -91,14 +95,14 @@ func (w *TrialWatcher) look(ctx context.Context, token fsm.Token) bool {
 		return a.Open()
 	}
 	res, err := w.Charts.Commit(ctx, fsm.Entry{By: w.Charts.Self, At: time.Now().UTC(), Command: report})
-	if err != nil || res.Refused() { // refused when another machine was first to pick the metric or the first check
+	if err != nil || res.Refused() { // rejected if another machine chose the metric or first check
 		w.Logger.DebugContext(ctx, "could not commit the score of a trial", "token", token.String(), "error", err, "why", res.Message)
 		return true
 	}
 	return a.Open()
 }
 
-// score makes the report on a trial; nil when there is nothing new.
+// score builds the report for a trial. It returns nil if there is nothing new.
 func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*fsm.ScoreTrial, error) {
 	o, err := w.Charts.of(a)
 	if err != nil {
@@ -109,7 +113,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	}
 	all, whole := w.Charts.earlier.join(ctx, w.Charts, v, a, seriesOf(o.run))
 	if !whole {
-		return nil, nil // without the values of its earlier attempts it would be compared at the wrong point
+		return nil, nil // needs earlier attempts' values to compare at the right point
 	}
 	e, at := v.Experiment(a.Experiment), w.Charts.progressNow(ctx, v, a, o)
 	b := v.Batch(e.Batch)
@@ -127,7 +131,8 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		return nil, err
 	}
 	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
-	for i := 0; i < reached && report.Stop.IsZero(); i++ { // a quick trial passes several checks between two looks
+	// A fast trial passes several checks per poll.
+	for i := 0; i < reached && report.Stop.IsZero(); i++ {
 		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))
 		if stoppable && i >= len(e.Checks()) {
 			report.Stop = search.Judge(s, report.Checks[i], search.Others(v, b, e.ID, i))
@@ -136,8 +141,9 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	return report, nil
 }
 
-// settled gives the search of a batch with the metric and the first check, as far as one trial tells them, and how many values of the metric
-// that trial has. Both wait for a tenth of the training: before that, a validation may not have run yet.
+// settled returns a sweep's search with the metric and the first check filled in, as far as one
+// trial determines them, and the number of values that the trial has for the metric. Neither is
+// chosen before a tenth of the training, because validation may not have run until then.
 func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progress, completed bool) (*fsm.Search, uint64) {
 	s := *b.Spec.Search
 	farEnough := completed || at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare
@@ -157,7 +163,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 		inAll := float64(values)
 		switch {
 		case completed:
-		case math.Abs(inAll-float64(at.Epoch)) <= 1: // one value an epoch
+		case math.Abs(inAll-float64(at.Epoch)) <= 1: // one value per epoch
 			inAll = float64(at.Epochs)
 		default:
 			inAll /= at.Fraction
@@ -167,7 +173,8 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 	return &s, values
 }
 
-// checkOf gives the best of the first values of a series. In a very long one, a point stands for several values.
+// checkOf returns the best of the first values of a series. In a very long series, one point
+// represents several values.
 func checkOf(s *api.MetricSeries, goal fsm.Goal, values float64) fsm.Check {
 	last := min(len(s.Steps), max(1, int(math.Ceil(values*float64(len(s.Steps))/float64(s.Count))))) - 1
 	c := fsm.Check{Step: fsm.Real(s.Steps[last]), Best: fsm.Real(math.NaN())}

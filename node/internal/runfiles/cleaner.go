@@ -1,5 +1,5 @@
-// Package runfiles manages the files of runs on this machine: it measures their size, deletes
-// them on request or expiry, and copies them into new runs as inputs.
+// Package runfiles manages the files of runs on this machine: it measures their size, deletes them
+// on request or expiry, and copies them into new runs as inputs.
 package runfiles
 
 import (
@@ -14,8 +14,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Cleaner deletes on this machine what the state says is deleted, and tells the state how much the other runs take here. It goes through all runs when
-// the node starts, so nothing is left of what was deleted while the machine was away, or when it broke off.
+// Cleaner deletes the local files of runs that the state marks as deleted, and reports the disk
+// usage of the other runs. It scans all runs at startup, to complete deletions that were
+// interrupted or requested while the machine was offline.
 type Cleaner struct {
 	Member interface {
 		ID() string
@@ -24,24 +25,26 @@ type Cleaner struct {
 	}
 	Archive *archive.Archive
 	Forget  func(*fsm.Attempt) error // deletes the data derived from an attempt's files
-	Running func() []string          // tokens of the attempts that have processes here
+	Running func() []string          // tokens of attempts with local processes
 	Logger  *slog.Logger
 
-	seen  uint64          // log index up to which changes were looked at
-	again map[uint64]bool // experiments with which something was in the way
-	grown time.Time       // when running attempts were measured last
-	swept time.Time       // when copies were looked at last
+	seen  uint64          // last log index processed
+	again map[uint64]bool // experiments to retry
+	grown time.Time       // when running attempts were last measured
+	swept time.Time       // when copies were last checked
 }
 
 const (
 	diskPause = 2 * time.Second
-	// diskRetry is how soon it is tried again when something was in the way, and how often copies are looked at that came late.
+	// diskRetry is the delay before a blocked operation is retried, and the interval between checks
+	// for copies that arrived late.
 	diskRetry = time.Minute
-	// grownEvery is how often what runs is measured: a training of weeks counts before it ends.
+	// grownEvery is how often running attempts are measured, so that a run that takes weeks is
+	// counted before it ends.
 	grownEvery = 10 * time.Minute
 )
 
-// Run blocks until ctx ends.
+// Run blocks until ctx is done.
 func (d *Cleaner) Run(ctx context.Context) error {
 	d.again = map[uint64]bool{}
 	for {
@@ -56,13 +59,13 @@ func (d *Cleaner) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		timer.Stop()
-		if err := backoff.Sleep(ctx, diskPause); err != nil { // many entries are one look
+		if err := backoff.Sleep(ctx, diskPause); err != nil { // batch many entries into one pass
 			return err
 		}
 	}
 }
 
-// look takes the runs that have changed since, and those with which something was in the way.
+// look processes the runs that changed since the last pass and those that need a retry.
 func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	var due []uint64
 	for e := range v.Modified(d.seen) {
@@ -111,11 +114,12 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	}
 }
 
-// delete removes what this machine has of an attempt but copies.
+// delete removes an attempt's local files, except for copies.
 func (d *Cleaner) delete(a *fsm.Attempt, running []string) {
 	err := d.Forget(a)
 	if a.Rank(d.Member.ID()) >= 0 {
-		if slices.Contains(running, a.Token.String()) { // the state has given it up, and it is about to be ended
+		// Closed in the state and about to be stopped.
+		if slices.Contains(running, a.Token.String()) {
 			d.again[a.Experiment] = true
 			return
 		}
@@ -130,7 +134,8 @@ func (d *Cleaner) delete(a *fsm.Attempt, running []string) {
 	}
 }
 
-// unmeasured says whether an attempt has ended here and nobody knows how much it has written.
+// unmeasured reports whether an attempt has ended on this machine and its final size is not yet
+// known.
 func (d *Cleaner) unmeasured(a *fsm.Attempt) bool {
 	p := a.On(d.Member.ID())
 	return p != nil && !p.Open() && !p.DiskFinal
@@ -152,7 +157,8 @@ func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string,
 	if report.Runs = append(report.Runs, fsm.RunSize{Token: a.Token, Bytes: size}); len(report.Runs) == fsm.MaxRunSizes {
 		d.tell(ctx, report)
 	}
-	_ = backoff.Sleep(ctx, time.Since(begun)) // after an upgrade there are years of runs to measure, and others need the disk, too
+	// Throttle: an upgrade leaves years of runs to measure.
+	_ = backoff.Sleep(ctx, time.Since(begun))
 }
 
 func (d *Cleaner) tell(ctx context.Context, report *fsm.ReportSizes) {

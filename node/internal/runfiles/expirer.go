@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Expirer has files deleted whose keep time is over, while this machine leads.
+// Expirer requests the deletion of files whose keep time has expired, while this machine is the
+// leader.
 type Expirer struct {
 	Member interface {
 		ID() string
@@ -23,15 +24,16 @@ type Expirer struct {
 }
 
 const (
-	// clocksSettle is how long a new leader waits. A machine that was just switched on may believe that it is years later, until it has asked for the time.
+	// clocksSettle is how long a new leader waits. The clock of a machine that has just booted may
+	// be years ahead until it is synchronized.
 	clocksSettle = 10 * time.Minute
-	// expireEvery is how often the leader looks.
+	// expireEvery is how often the leader checks for expired files.
 	expireEvery = 10 * time.Minute
-	// expiredAtOnce is how many runs one entry of the log names.
+	// expiredAtOnce is the maximum number of runs in one log entry.
 	expiredAtOnce = 1000
 )
 
-// Run blocks until ctx ends.
+// Run blocks until ctx is done.
 func (k *Expirer) Run(ctx context.Context) error {
 	return k.Member.Lead(ctx, func(ctx context.Context, _ uint64) error {
 		for wait := clocksSettle; ; wait = expireEvery {

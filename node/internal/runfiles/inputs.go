@@ -16,10 +16,10 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// mostOfARun is how much is copied when nobody has named what is needed of a run.
+// mostOfARun is the maximum number of bytes copied when all files of a run are requested.
 const mostOfARun = 20 << 30
 
-// Inputs copies files of earlier runs into a new run, as that run's owner may read them.
+// Inputs copies files of earlier runs into a new run, with the read access of the new run's owner.
 type Inputs struct{ Gate *runaccess.Gate }
 
 // Bring implements worker.Earlier.
@@ -27,19 +27,19 @@ func (j Inputs) Bring(ctx context.Context, user string, of *fsm.Attempt, from st
 	return earlierFiles{j.Gate.ForJob(user)}.Bring(ctx, of, from, root, name)
 }
 
-// earlierFiles brings files that earlier runs have written to runs of this machine.
+// earlierFiles copies files that earlier runs wrote into runs on this machine.
 type earlierFiles struct{ runs runaccess.Source }
 
 // Bring copies a file, or the files below a directory that the source does not deny.
 func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, root *os.Root, name string) error {
 	run, err := runs.Of(of), fs.ErrNotExist
-	if from != "." { // all of them
+	if from != "." { // "." means all files
 		err = e.copy(ctx, run, from, root, name)
 	}
 	if err == nil || errors.Is(err, archive.ErrWrite) || errors.Is(err, runaccess.ErrDenied) || ctx.Err() != nil {
 		return err
 	}
-	found, room := false, int64(mostOfARun) // it may be a directory
+	found, room := false, int64(mostOfARun) // from may be a directory
 	for after, more := "", true; more; more = after != "" {
 		page, lerr := e.runs.List(ctx, run, after, 1000)
 		if lerr != nil {
@@ -72,7 +72,8 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 	return err
 }
 
-// copy copies one file beside its place, and renames it there if the original is still what it was.
+// copy copies one file to a temporary name and renames it into place if the original has not
+// changed.
 func (e earlierFiles) copy(ctx context.Context, run runs.Ref, from string, root *os.Root, name string) error {
 	file, err := e.runs.Open(ctx, run, from)
 	if err != nil {
@@ -100,7 +101,8 @@ func (e earlierFiles) copy(ctx context.Context, run runs.Ref, from string, root 
 	return nil
 }
 
-// unchanged says whether a file of which n bytes were copied is the one that was opened.
+// unchanged returns an error if the file, of which n bytes were copied, has changed since it was
+// opened.
 func (e earlierFiles) unchanged(ctx context.Context, run runs.Ref, file *runs.Reader, n int64) error {
 	now, err := e.runs.Open(ctx, run, file.Path)
 	if err != nil {

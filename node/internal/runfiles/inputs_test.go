@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// newWritten gives a run of a machine with some files.
+// newWritten returns an archive and a run in it that has some files.
 func newWritten(t *testing.T) (*archive.Archive, runs.Ref) {
 	t.Helper()
 	dir := t.TempDir()
@@ -36,7 +36,8 @@ func newWritten(t *testing.T) (*archive.Archive, runs.Ref) {
 	return a, run
 }
 
-// Files of an earlier run are copied to where another one begins, checked, and known by their time as no results.
+// Files of an earlier run are copied into a new run's directory and verified. Their modification
+// time marks them as not being results.
 func TestFilesOfEarlierRunsAreBrought(t *testing.T) {
 	written, run := newWritten(t)
 	files, a := earlierFiles{written}, &fsm.Attempt{Token: run.Token, Experiment: run.Experiment, Number: run.Attempt, Node: run.Node}

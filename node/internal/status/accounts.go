@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Accounts says as whom experiments run on this machine.
+// Accounts describes the accounts under which experiments run on this machine.
 func Accounts(v fsm.View) api.Accounts {
 	now := v.Accounts()
 	a := api.Accounts{Rule: now.Rule, FirstID: now.IDs.First, LastID: now.IDs.Last, AllowSetuid: now.MayGain, Account: localtoken.Account()}
@@ -28,7 +28,8 @@ func AccountsMessage(a api.Accounts, root bool) message.Message {
 	return message.New("cluster.accounts_root")
 }
 
-// AccountsAdvice names the command with which members lose root's rights, where they have them.
+// AccountsAdvice suggests the command that removes root privileges from members' experiments, if
+// they currently have them.
 func AccountsAdvice(v fsm.View) []message.Message {
 	if os.Geteuid() != 0 || v.Version() < fsm.VersionOfAccounts || v.Accounts().Rule == fsm.AccountOfPerson {
 		return nil

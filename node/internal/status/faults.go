@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// tellFaults tells of each machine what keeps work from it: a kit that does not start, and what it fails again and again.
+// tellFaults adds to each device the faults that keep work off it: a kit that does not start, and
+// repeated failures.
 func tellFaults(v fsm.View, now time.Time, devices []api.Device) {
 	tell := func(node string, m message.Message) {
 		i := slices.IndexFunc(devices, func(d api.Device) bool { return d.ID == node })

@@ -11,8 +11,9 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// reachRanks says whether another machine's firewall lets the ranks of an experiment through. Nobody listens at these ports now, so a
-// machine that refuses is as good as one that answers: only a firewall is silent, or says that there is no way.
+// reachRanks checks that another machine's firewall allows traffic between the ranks of an
+// experiment. Nothing listens on these ports yet, so a refused connection counts as success. Only a
+// firewall drops the packets or reports the host as unreachable.
 func reachRanks(ctx context.Context, mesh string) error {
 	host, _, err := net.SplitHostPort(mesh)
 	if err != nil {

@@ -99,7 +99,8 @@ func TestQuestionsGoToTheLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader := peertest.NewMember(f, fixture.NodeA, fixture.NodeA)
-		leader.Heard = []membership.Health{{Node: fixture.NodeA, Payload: payload}} // which only the leader has heard
+		// Only the leader has received this report.
+		leader.Heard = []membership.Health{{Node: fixture.NodeA, Payload: payload}}
 		m.Serve(fixture.NodeA, (&Machines{Member: leader}).Mount)
 		member := peertest.NewMember(f, fixture.NodeB, fixture.NodeA)
 		asked := &Machines{Member: member, Peers: m.Client(fixture.NodeB), Logger: fixture.Quiet()}

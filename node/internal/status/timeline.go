@@ -13,7 +13,8 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// planCache keeps what costs a plan, for all the pages and nodes that ask each second.
+// planCache caches a value that requires a planner run, for the web UI clients and nodes that
+// request it every second.
 type planCache[T any] struct {
 	mu    sync.Mutex
 	value T
@@ -23,9 +24,11 @@ type planCache[T any] struct {
 }
 
 const (
-	// planLife is how long a value is good while the state stays the same; time and the machines' health go on meanwhile.
+	// planLife is how long a value is valid while the state is unchanged. It is limited because
+	// time passes and machine health changes.
 	planLife = time.Second
-	// planRest is how many times as long as it took a value is good whatever changes, which bounds the load on a busy leader.
+	// planRest is the minimum lifetime of a value regardless of changes, as a multiple of the time
+	// it took to compute. It bounds the load on a busy leader.
 	planRest = 5
 )
 
@@ -40,7 +43,7 @@ func (c *planCache[T]) get(index uint64, plan func() T) T {
 	return c.value
 }
 
-// keptGPUs gives, by UUID, the GPUs that are withheld for somebody.
+// keptGPUs returns the reserved GPUs, by UUID.
 func (m *Machines) keptGPUs(v fsm.View) map[string]sched.Kept {
 	if !present.AnyPending(v) && len(present.OpenReservations(v, m.Member.Now())) == 0 {
 		return nil

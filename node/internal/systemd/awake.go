@@ -13,17 +13,18 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// Awake keeps a machine from going to sleep by itself while experiments run on it: a desktop does, when nobody touches it for a while.
+// Awake prevents automatic sleep while experiments run on the machine. Desktops suspend after a
+// period without user input.
 type Awake struct {
 	Busy func() bool
-	// Hold asks for the machine to stay awake until the answer is closed.
+	// Hold inhibits sleep until the returned value is closed.
 	Hold func() (io.Closer, error)
-	// Every is how often it looks; no machine sleeps within minutes of a start.
+	// Every is the polling interval. No machine sleeps within minutes of a start.
 	Every  time.Duration
 	Logger *slog.Logger
 }
 
-// Run holds the machine awake as long as it is busy, until ctx ends.
+// Run keeps the machine awake while it is busy, until ctx is done.
 func (a *Awake) Run(ctx context.Context) error {
 	var held io.Closer
 	release := func() {
@@ -35,7 +36,7 @@ func (a *Awake) Run(ctx context.Context) error {
 		}
 	}
 	defer release()
-	for asked := false; ; { // once for all that runs at a time: a refusal would stay one
+	for asked := false; ; { // once per busy period: a retry would fail too
 		switch busy := a.Busy(); {
 		case !busy:
 			asked = false
@@ -53,20 +54,21 @@ func (a *Awake) Run(ctx context.Context) error {
 	}
 }
 
-// inhibitor is a file that systemd-logind has given, and the connection over which it did.
+// inhibitor holds a lock file from systemd-logind and the connection it was obtained on.
 type inhibitor struct {
 	file io.Closer
 	bus  *login1.Conn
 }
 
-// Close ends the lock.
+// Close releases the lock.
 func (i *inhibitor) Close() error {
 	err := i.file.Close()
 	i.bus.Close()
 	return err
 }
 
-// HoldAwake takes a lock of systemd-logind against sleep, or where this account may not, at least against sleep for want of a user.
+// HoldAwake takes a systemd-logind lock that inhibits sleep. If this account is not allowed to, it
+// inhibits only idle sleep.
 func HoldAwake() (io.Closer, error) {
 	bus, err := login1.New()
 	if err != nil {

@@ -16,7 +16,7 @@ type release func()
 // Close calls the function.
 func (r release) Close() error { r(); return nil }
 
-// The machine may sleep when nothing runs, and is held awake once for all that runs.
+// The machine may sleep when nothing runs, and a single lock covers all running experiments.
 func TestAwakeWhileExperimentsRun(t *testing.T) {
 	var busy, refuses atomic.Bool
 	var held, asked, looks atomic.Int32

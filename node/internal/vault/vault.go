@@ -17,14 +17,15 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Vault seals secrets for the machines of the cluster, and opens those that were sealed for this one. The state has nothing but what it sealed, and
-// its key follows from the node's identity, which never leaves the machine.
+// Vault seals secrets for the cluster's machines, and opens those that were sealed for this one.
+// The state contains only ciphertexts. The vault's key is derived from the node's identity, which
+// never leaves the machine.
 type Vault struct {
 	Key    hpke.PrivateKey
 	Self   string
 	State  *fsm.State
 	Commit func(ctx context.Context, e fsm.Entry) (fsm.Result, error)
-	// Announce tells the cluster what this machine is, its public key included.
+	// Announce sends this machine's description, including its public key, to the cluster.
 	Announce func(ctx context.Context) error
 	Logger   *slog.Logger
 }
@@ -42,12 +43,13 @@ func SealKey(id *mesh.Identity) (hpke.PrivateKey, error) {
 	return key, nil
 }
 
-// about binds a ciphertext to its secret, so that it is nothing under another name.
+// about binds a ciphertext to its secret, so that it cannot be decrypted under another name.
 func about(n fsm.SecretName) []byte {
 	return fmt.Appendf(nil, "cvlab secret\x00%s\x00%s\x00%s", n.User, n.Project, n.Name)
 }
 
-// Seal encrypts a value for every machine that says how, or for some of them.
+// Seal encrypts a value for every machine that has published a key. If only is not empty, it is
+// limited to those machines.
 func (v *Vault) Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error) {
 	var copies []fsm.SealedCopy
 	for n := range v.State.View().Nodes() {
@@ -67,7 +69,7 @@ func (v *Vault) Seal(name fsm.SecretName, value string, only ...string) ([]fsm.S
 	return copies, nil
 }
 
-// errSealed means that this machine has no copy of a secret that it can open.
+// errSealed means that this machine has no copy of a secret that it can decrypt.
 var errSealed = errors.New("this machine cannot decrypt the secret")
 
 // Open decrypts this machine's copy of a secret.
@@ -84,7 +86,7 @@ func (v *Vault) Open(s *fsm.Secret) (string, error) {
 	return "", errSealed
 }
 
-// Value gives one secret, "" if there is none.
+// Value returns the value of a secret, or "" if it does not exist.
 func (v *Vault) Value(name fsm.SecretName) (string, error) {
 	s := v.State.View().Secret(name)
 	if s == nil {
@@ -93,13 +95,14 @@ func (v *Vault) Value(name fsm.SecretName) (string, error) {
 	return v.Open(s)
 }
 
-// Values gives the secrets of a run of a person in a project, as variables. A person's own is stronger than the project's. The error names one that
-// this machine cannot open; the others are there all the same.
+// Values returns the secrets for a user's run in a project, as environment variables. The user's
+// secrets override the project's. The error names a secret that this machine cannot open; the
+// others are still returned.
 func (v *Vault) Values(user, project string) (map[string]string, error) {
 	values := map[string]string{}
 	var failed error
-	for s := range v.State.View().Secrets() { // those of projects come first
-		if s.Project == "" && s.User == "" { // the cluster's own
+	for s := range v.State.View().Secrets() { // project secrets come first
+		if s.Project == "" && s.User == "" { // the cluster's own secrets
 			continue
 		}
 		if s.Project != "" && s.Project != project || s.User != "" && s.User != user {
@@ -115,8 +118,9 @@ func (v *Vault) Values(user, project string) (map[string]string, error) {
 	return values, failed
 }
 
-// Run shares secrets with machines that have no copy, such as new ones, and seals what older versions have stored, until ctx ends. Every machine that
-// can does so: the second finds nothing left to do.
+// Run shares secrets with machines that have no copy, such as new ones, and seals values that older
+// versions stored in clear text, until ctx is done. Every machine that is able to does this; after
+// the first, the others find nothing to do.
 func (v *Vault) Run(ctx context.Context) error {
 	for {
 		changed := v.State.Changed()
@@ -132,7 +136,7 @@ func (v *Vault) Run(ctx context.Context) error {
 			return ctx.Err()
 		case <-changed:
 		}
-		if err := backoff.Sleep(ctx, time.Second); err != nil { // many entries are one look
+		if err := backoff.Sleep(ctx, time.Second); err != nil { // batch many entries into one pass
 			return err
 		}
 	}
@@ -141,7 +145,8 @@ func (v *Vault) Run(ctx context.Context) error {
 func (v *Vault) share(ctx context.Context) error {
 	view := v.State.View()
 	if self := view.Node(v.Self); self != nil && len(self.SealKey) == 0 && fsm.FitNode(fsm.Node{SealKey: []byte{0}}, view.Version()).SealKey != nil {
-		if err := v.Announce(ctx); err != nil { // it joined before it knew that the cluster keeps secrets
+		// It joined before it knew the cluster supports secrets.
+		if err := v.Announce(ctx); err != nil {
 			return err
 		}
 	}
@@ -157,7 +162,7 @@ func (v *Vault) share(ctx context.Context) error {
 		}
 		value, err := v.Open(s)
 		if errors.Is(err, errSealed) {
-			continue // another machine can, or nobody
+			continue // leave it to a machine that can open it, if any
 		}
 		copies, err := v.Seal(s.SecretName, value, lacking...)
 		if err != nil {
@@ -170,7 +175,7 @@ func (v *Vault) share(ctx context.Context) error {
 	return nil
 }
 
-// sealMailPassword seals a password that the state has in clear text.
+// sealMailPassword seals a mail password that the state holds in clear text.
 func (v *Vault) sealMailPassword(ctx context.Context) error {
 	view := v.State.View()
 	d := view.Delivery()
@@ -179,7 +184,7 @@ func (v *Vault) sealMailPassword(ctx context.Context) error {
 		return nil
 	}
 	if self := view.Node(v.Self); self == nil || len(self.SealKey) == 0 {
-		return nil // just after a restore, only machines that are gone would get a copy
+		return nil // right after a restore, only former machines would get a copy
 	}
 	copies, err := v.Seal(fsm.MailPassword(), password)
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// safes makes vaults of machines that share one state, the first of which founds it.
+// safes creates vaults for machines that share one state. The first machine founds the cluster.
 type safes struct {
 	t       *testing.T
 	state   *fsm.State
-	version int // of the state; default: the newest
+	version int // state version; defaults to the newest
 	index   uint64
 	log     strings.Builder
 }
@@ -71,7 +71,8 @@ func (s *safes) set(from *Vault, name fsm.SecretName, value string) {
 	s.do(&fsm.SetSecret{Secret: name, Copies: copies})
 }
 
-// Every machine opens the secrets of a run, the one that has joined late too, and losing any machine loses none. The log never has a value.
+// Every machine, including one that joined late, can open a run's secrets, and losing any one
+// machine loses no secret. The log never contains a plaintext value.
 func TestEveryMachineOpensSecrets(t *testing.T) {
 	s := &safes{t: t, state: fsm.New()}
 	a := s.add("a")
@@ -103,7 +104,7 @@ func TestEveryMachineOpensSecrets(t *testing.T) {
 	if err := s.state.View().Write(&snapshot); err != nil || strings.Contains(snapshot.String()+s.log.String(), "canary") {
 		t.Errorf("the log or a snapshot has a value: %v", err)
 	}
-	// A ciphertext is good for its own secret only.
+	// A ciphertext is valid only for its own secret.
 	x := *s.state.View().Secret(fsm.SecretName{User: "ana", Name: "KEY"})
 	x.User = "bob"
 	if value, err := c.Open(&x); err == nil {
@@ -122,10 +123,11 @@ func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
 			t.Fatalf("the state has %+v, want %s; %v", s.state.View().Delivery(), want, err)
 		}
 	}
-	seal(a, server) // older machines read it there
+	seal(a, server) // older machines read it from there
 	s.do(&fsm.Raise{Version: fsm.VersionOfSealedMail})
 	s.do(&fsm.Admit{Node: fsm.Node{ID: "restored", Name: "restored"}, Access: "j"})
-	seal(&Vault{Self: "restored", State: s.state, Commit: s.commit}, server) // it would have no copy itself
+	// It would have no copy itself.
+	seal(&Vault{Self: "restored", State: s.state, Commit: s.commit}, server)
 	for _, v := range []*Vault{a, b} {
 		seal(v, "smtp://me%40lab@mail.example:587")
 		if got, err := v.Value(fsm.MailPassword()); got != "canary/@" {

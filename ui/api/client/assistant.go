@@ -12,7 +12,8 @@ import (
 
 type assistantKey struct{}
 
-// ForAssistant marks what is asked in a context as asked by a person's coding assistant. The record of who did what names it.
+// ForAssistant returns a context that marks requests as made by a user's coding assistant. The
+// audit log records the assistant's name.
 func ForAssistant(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, assistantKey{}, name)
 }
@@ -22,7 +23,7 @@ func assistantOf(ctx context.Context) string {
 	return name
 }
 
-// ConfigCopy gives a config that asks for the same as an experiment when it is submitted.
+// ConfigCopy returns a config that, when submitted, requests the same settings as an experiment.
 func (c *Client) ConfigCopy(ctx context.Context, id uint64) (string, error) {
 	resp, err := c.open(ctx, call{method: http.MethodGet, path: api.QueuePath(id, "/config"), query: url.Values{"copy": {"1"}}, accept: "text/plain"})
 	if err != nil {
@@ -33,7 +34,7 @@ func (c *Client) ConfigCopy(ctx context.Context, id uint64) (string, error) {
 	return string(text), err
 }
 
-// Differences says in what the configs of experiments differ.
+// Differences returns the differences between the configs of experiments.
 func (c *Client) Differences(ctx context.Context, ids []uint64) (api.Differences, error) {
 	q := url.Values{}
 	for _, id := range ids {

@@ -14,15 +14,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Screen is where a person's terminal is.
+// Screen describes a user's terminal.
 type Screen struct {
 	Rows, Columns int
-	// From is the offset in the output from which on it wants to be told; below 0 it wants to see the newest part.
+	// From is the output offset at which to start. A negative value requests the most recent
+	// output.
 	From int64
 }
 
-// Terminal opens a conversation with the terminal of an interactive experiment, as package terminal describes it. It waits a few seconds for the
-// experiment to start; after that, and for one that has ended, the error is an *api.Error with status 409.
+// Terminal connects to the terminal of an interactive experiment, using the protocol of package
+// terminal. It waits a few seconds for the experiment to start. After that, or if the experiment
+// has ended, it returns an *api.Error with status 409.
 func (c *Client) Terminal(ctx context.Context, id uint64, s Screen) (*websocket.Conn, error) {
 	q := numbers(map[string]int64{terminal.RowsParameter: int64(s.Rows), terminal.ColumnsParameter: int64(s.Columns)})
 	if s.From >= 0 {
@@ -31,19 +33,20 @@ func (c *Client) Terminal(ctx context.Context, id uint64, s Screen) (*websocket.
 	return c.upgrade(ctx, api.QueuePath(id, "/terminal"), q, terminal.Protocol)
 }
 
-// Port opens a connection to a port on which a running experiment listens, for terminal.Join. While nothing listens there, the error is an *api.Error with
-// status 409.
+// Port connects to a port on which a running experiment listens, for use with terminal.Join. If
+// nothing is listening, it returns an *api.Error with status 409.
 func (c *Client) Port(ctx context.Context, id uint64, port int) (*websocket.Conn, error) {
 	return c.upgrade(ctx, api.QueuePath(id, "/ports/"+strconv.Itoa(port)), nil, terminal.StreamProtocol)
 }
 
-// Listens says whether a running experiment listens on a port; if not, the error is as that of Port.
+// Listens returns nil if a running experiment listens on a port, and otherwise the same error as
+// Port.
 func (c *Client) Listens(ctx context.Context, id uint64, port int) error {
 	_, err := Get[api.PortAnswer](ctx, c, api.QueuePath(id, "/ports/"+strconv.Itoa(port)), nil)
 	return err
 }
 
-// upgrade asks one server after another for a WebSocket, beginning with the one that answered last.
+// upgrade tries each server in turn to open a WebSocket, starting with the one that responded last.
 func (c *Client) upgrade(ctx context.Context, path string, query url.Values, protocol string) (*websocket.Conn, error) {
 	var failed error
 	for try := range c.Servers {
@@ -72,7 +75,7 @@ func (c *Client) upgrade(ctx context.Context, path string, query url.Values, pro
 	return nil, api.Unreachable(c.names(), failed)
 }
 
-// refusing makes an error of an answer that is a refusal, with all that it says.
+// refusing is a transport that converts an error response into an error with all its details.
 type refusing struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

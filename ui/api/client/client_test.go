@@ -39,7 +39,7 @@ func keyPair(t *testing.T) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
-// The node's key is its identity: names, dates and authorities of its certificate say nothing.
+// A node is identified by its key. The names, dates and issuer of its certificate are ignored.
 func TestPinnedNode(t *testing.T) {
 	cert := keyPair(t)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"user":"ana"}`) }))

@@ -14,12 +14,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Backup gives the whole state of the cluster, for cvlab restore. The caller closes it.
+// Backup returns the complete cluster state, for cvlab restore. The caller must close it.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return c.document(ctx, "/api/cluster/backup")
 }
 
-// Description gives the description of the API as the asked node serves it. The caller closes it.
+// Description returns the OpenAPI description that the contacted node serves. The caller must close
+// it.
 func (c *Client) Description(ctx context.Context) (io.ReadCloser, error) {
 	return c.document(ctx, "/api/openapi.json")
 }
@@ -32,37 +33,39 @@ func (c *Client) document(ctx context.Context, path string) (io.ReadCloser, erro
 	return resp.Body, nil
 }
 
-// Cluster gives the cluster as the asked node sees it.
+// Cluster returns the cluster status as the contacted node sees it.
 func (c *Client) Cluster(ctx context.Context) (api.ClusterStatus, error) {
 	return Get[api.ClusterStatus](ctx, c, "/api/cluster", nil)
 }
 
-// Certificates gives what a program has to trust to know all machines, as PEM.
+// Certificates returns the PEM certificates that a client must trust to verify all machines.
 func (c *Client) Certificates(ctx context.Context) (io.ReadCloser, error) {
 	return c.document(ctx, "/api/cluster/certificates")
 }
 
-// Replica gives the digest of the asked node's copy of the state. Copies at the same index have the same digest.
+// Replica returns the digest of the contacted node's replica. Replicas at the same index have the
+// same digest.
 func (c *Client) Replica(ctx context.Context) (api.Replica, error) {
 	return Get[api.Replica](ctx, c, "/api/cluster/replica", nil)
 }
 
-// JoinOther makes the asked node join another cluster. It answers before the node has changed over.
+// JoinOther makes the contacted node join another cluster. It returns before the node has switched.
 func (c *Client) JoinOther(ctx context.Context, peer, token string) error {
 	return c.do(ctx, call{method: http.MethodPost, path: "/api/cluster/join", body: api.JoinRequest{Peer: peer, Token: token}, once: true})
 }
 
-// Leave gets the asked node out of its cluster; the node then ends. Nothing may run on it any more. It may be repeated.
+// Leave removes the contacted node from its cluster, after which the node exits. Nothing may still
+// be running on the node. Leave is idempotent.
 func (c *Client) Leave(ctx context.Context) error {
 	return c.do(ctx, call{method: http.MethodPost, path: "/api/cluster/leave"})
 }
 
-// Reach lets the asked node try the ports of all others.
+// Reach makes the contacted node probe the ports of all other nodes.
 func (c *Client) Reach(ctx context.Context) (api.Reach, error) {
 	return Get[api.Reach](ctx, c, "/api/cluster/reach", nil)
 }
 
-// RaiseVersion brings the cluster to the newest state version that all nodes support, now.
+// RaiseVersion immediately raises the cluster to the newest state version that all nodes support.
 func (c *Client) RaiseVersion(ctx context.Context) (api.StateVersion, error) {
 	return answer[api.StateVersion](ctx, c, call{method: http.MethodPost, path: "/api/cluster/raise"})
 }
@@ -73,24 +76,28 @@ func (c *Client) Devices(ctx context.Context) ([]api.Device, error) {
 	return out.Devices, err
 }
 
-// Drain keeps new work from a node, given by name, ID or the beginning of its ID.
+// Drain stops assigning new work to a node, specified by name, ID or ID prefix.
 func (c *Client) Drain(ctx context.Context, node string) error {
 	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/drain")})
 }
 
-// ErrOldServer is returned by DrainNow when the servers only know how to wait.
+// ErrOldServer is returned by DrainNow if the servers support only a drain that waits for
+// experiments to finish.
 var ErrOldServer = message.Err("api.drain_now_unsupported")
 
-// DrainNow is Drain, and has what runs there stopped after a checkpoint, so that it goes on elsewhere.
+// DrainNow is like Drain, but also stops the node's experiments after a checkpoint, so that they
+// resume elsewhere.
 func (c *Client) DrainNow(ctx context.Context, node string) error {
 	said, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: nodePath(node, "/drain"), body: api.DrainBody{Now: true}})
-	if err == nil && !strings.Contains(said.Message, "stopped") { // an older server leaves out what it does not know
+	// Older servers ignore the unknown option.
+	if err == nil && !strings.Contains(said.Message, "stopped") {
 		return ErrOldServer
 	}
 	return err
 }
 
-// KillOrphan ends an attempt that runs on a node and that the state does not know. The path is the one that older servers have, too.
+// KillOrphan kills an attempt that runs on a node but is unknown to the state. It uses the path
+// that older servers also support.
 func (c *Client) KillOrphan(ctx context.Context, node, token string) error {
 	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/strays/"+segment(token)+"/kill")})
 }
@@ -100,8 +107,8 @@ func (c *Client) Resume(ctx context.Context, node string) error {
 	return c.do(ctx, call{method: http.MethodPost, path: nodePath(node, "/resume")})
 }
 
-// RemoveNode makes the cluster forget a node for good. Off is a person's word that the machine is switched off; without
-// it a node that may still run experiments is not removed.
+// RemoveNode permanently removes a node from the cluster. off is the user's confirmation that the
+// machine is powered off; without it, a node that may still run experiments is not removed.
 func (c *Client) RemoveNode(ctx context.Context, node string, off bool) error {
 	q := url.Values{}
 	if off {
@@ -112,13 +119,13 @@ func (c *Client) RemoveNode(ctx context.Context, node string, off bool) error {
 
 func nodePath(node, what string) string { return "/api/devices/" + segment(node) + what }
 
-// Me says whose token this client carries.
+// Me returns the identity that the client's token belongs to.
 func (c *Client) Me(ctx context.Context) (api.Me, error) {
 	return Get[api.Me](ctx, c, "/api/me", nil)
 }
 
-// CreateToken makes a token; its text is shown this once. It is not repeated when the answer is lost, since that would
-// make a second token.
+// CreateToken creates a token, whose secret is returned only once. The request is not retried if
+// the response is lost, since that would create a second token.
 func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest) (api.NewToken, error) {
 	return answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: "/api/tokens", body: r, once: true})
 }
@@ -129,43 +136,44 @@ func (c *Client) Tokens(ctx context.Context) ([]api.TokenInfo, error) {
 	return out.Tokens, err
 }
 
-// RevokeToken takes a token back, by ID.
+// RevokeToken revokes a token by ID.
 func (c *Client) RevokeToken(ctx context.Context, id string) (said string, err error) {
 	out, err := answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/tokens/" + segment(id)})
 	return out.Message, err
 }
 
-// Reindex has all nodes read the files of their runs again. It may take minutes.
+// Reindex makes all nodes reread the files of their runs. It may take minutes.
 func (c *Client) Reindex(ctx context.Context) (api.ReindexAnswer, error) {
 	return answer[api.ReindexAnswer](ctx, c, call{method: http.MethodPost, path: "/api/projects/reindex", once: true})
 }
 
-// Project gives one project.
+// Project returns one project.
 func (c *Client) Project(ctx context.Context, name string) (api.Project, error) {
 	return Get[api.Project](ctx, c, "/api/projects/"+segment(name), nil)
 }
 
-// PatchProject changes what people say of a project, and gives it as it is then.
+// PatchProject updates the editable fields of a project and returns the updated project.
 func (c *Client) PatchProject(ctx context.Context, name string, p api.ProjectPatch) (api.Project, error) {
 	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/" + segment(name), body: p})
 }
 
-// PatchReaders changes who reads a project.
+// PatchReaders changes who may read a project.
 func (c *Client) PatchReaders(ctx context.Context, p api.ReadersPatch) (api.Readers, error) {
 	return answer[api.Readers](ctx, c, call{method: http.MethodPatch, path: "/api/readers", body: p})
 }
 
-// PatchKeep changes how long files are kept where a project does not say it.
+// PatchKeep changes how long files are retained in projects that have no setting of their own.
 func (c *Client) PatchKeep(ctx context.Context, p api.KeepPatch) (api.KeepAnswer, error) {
 	return answer[api.KeepAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/projects", body: p})
 }
 
-// Projects lists the projects with their counts, the newest first.
+// Projects lists the projects with their counts, newest first.
 func (c *Client) Projects(ctx context.Context) (api.ProjectsAnswer, error) {
 	return Get[api.ProjectsAnswer](ctx, c, "/api/projects", nil)
 }
 
-// Import has the node that answers take in a directory of its machine. It calls tell for each line of the answer.
+// Import makes the contacted node import a directory on its machine. It calls tell for each line of
+// the response.
 func (c *Client) Import(ctx context.Context, q api.ImportRequest, tell func(api.Imported)) error {
 	resp, err := c.open(ctx, call{method: http.MethodPost, path: "/api/import", body: q, once: true})
 	if err != nil {
@@ -185,12 +193,12 @@ func (c *Client) Import(ctx context.Context, q api.ImportRequest, tell func(api.
 	}
 }
 
-// SetAccounts says as whom experiments run that start from now on.
+// SetAccounts sets the accounts under which newly started experiments run.
 func (c *Client) SetAccounts(ctx context.Context, p api.AccountsPatch) (api.Accounts, error) {
 	return answer[api.Accounts](ctx, c, call{method: http.MethodPatch, path: "/api/cluster/accounts", body: p})
 }
 
-// PatchUser changes what a person may do, or as whom their experiments run.
+// PatchUser changes a user's role, or the account under which their experiments run.
 func (c *Client) PatchUser(ctx context.Context, name string, p api.RolePatch) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPatch, path: "/api/users/" + segment(name), body: p})
 }

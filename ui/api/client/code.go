@@ -18,14 +18,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Shipped is what ShipCode has done.
+// Shipped is the result of ShipCode.
 type Shipped struct {
-	Digest string // names the snapshot in AddRequest.Code
-	Bytes  int64  // sent, because the server lacked them
+	Digest string // identifies the snapshot in AddRequest.Code
+	Bytes  int64  // bytes sent, which the server lacked
 }
 
-// ShipCode takes a snapshot to the server; open gives the content of its files. Only what the server lacks is sent, and an upload that
-// breaks off goes on where it was, with another server too.
+// ShipCode uploads a snapshot, using open to read its files. It sends only the content that the
+// server lacks, and resumes an interrupted upload, on another server if necessary.
 func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api.CodeFile) (*os.File, error)) (Shipped, error) {
 	var done Shipped
 	question, err := json.Marshal(s)
@@ -64,7 +64,7 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 			return done, errors.New("the code upload is still incomplete after several attempts")
 		}
 		if err != nil {
-			c.current.Add(1) // another server may do better
+			c.current.Add(1) // try another server
 			if err := backoff.Sleep(ctx, retryPause(vain, true)); err != nil {
 				return done, err
 			}
@@ -74,7 +74,7 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 
 var errOwnFile = errors.New("read the code")
 
-// sendCode sends what is missing and gives how many bytes of content went out.
+// sendCode sends the missing content and returns the number of content bytes sent.
 func (c *Client) sendCode(ctx context.Context, missing []api.CodeGap, files map[string]api.CodeFile, open func(api.CodeFile) (*os.File, error)) (int64, error) {
 	in, out := io.Pipe()
 	count, packed := int64(0), make(chan error, 1)
@@ -133,7 +133,8 @@ func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile)
 	return n, err
 }
 
-// send makes one request with a long body to one server, whose answer may take as long as it needs.
+// send makes a single request with a large body to one server, and allows a long time for the
+// response.
 func (c *Client) send(ctx context.Context, path string, query url.Values, kind string, body io.Reader, out any) error {
 	_, e := c.server(0)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url(path, query), body)
@@ -157,7 +158,7 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 	return decodeAnswer(resp.Body, out)
 }
 
-// patient gives a client that waits for the beginning of an answer as long as codeTime.
+// patient returns a client that waits up to api.CodeTime for the response headers.
 func (e endpoint) patient() *http.Client {
 	t, ok := e.Http.Transport.(*http.Transport)
 	if !ok {
@@ -165,6 +166,6 @@ func (e endpoint) patient() *http.Client {
 	}
 	t = t.Clone()
 	t.ResponseHeaderTimeout = api.CodeTime
-	t.DisableKeepAlives = true // it is used once
+	t.DisableKeepAlives = true // the client is used only once
 	return &http.Client{Transport: t}
 }

@@ -13,12 +13,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Add submits. The request's Key, or else a fresh one, makes repeats harmless.
+// Add submits experiments. It is idempotent by the request's Key, or by a generated key if that is
+// empty.
 func (c *Client) Add(ctx context.Context, r api.AddRequest) (api.Added, error) {
 	return c.submit(ctx, call{path: "/api/queue/add", body: r, key: r.Key, ask: r.Ask, follow: r.Followed})
 }
 
-// Rerun submits an experiment again, with its config and code. The request's Key, or else a fresh one, makes repeats harmless.
+// Rerun resubmits an experiment with its config and code. It is idempotent by the request's Key, or
+// by a generated key if that is empty.
 func (c *Client) Rerun(ctx context.Context, id uint64, r api.RerunRequest) (api.Added, error) {
 	return c.submit(ctx, call{path: api.QueuePath(id, "/rerun"), body: r, key: r.Key})
 }
@@ -31,8 +33,8 @@ func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error
 	if err = c.do(ctx, q); err != nil {
 		return added, err
 	}
-	// A node of an older release that lags or is stopping responds without the experiments. The
-	// key makes it safe to ask again.
+	// A node of an older release that lags or is stopping responds without the experiments. The key
+	// makes it safe to retry.
 	for try, began := 0, time.Now(); len(added.Experiments) == 0; try++ {
 		pause := retryPause(try, true)
 		if time.Since(began)+pause > c.retryFor || backoff.Sleep(ctx, pause) != nil || c.do(ctx, q) != nil {
@@ -42,7 +44,7 @@ func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error
 	return added, nil
 }
 
-// Preview says what Add would make, or why it would not.
+// Preview returns the experiments that Add would create, or the reason why it would fail.
 func (c *Client) Preview(ctx context.Context, r api.AddRequest) (api.Preview, error) {
 	return answer[api.Preview](ctx, c, call{method: http.MethodPost, path: "/api/queue/preview", body: r})
 }
@@ -66,39 +68,40 @@ func queueValues(q api.QueueQuery) url.Values {
 	return v
 }
 
-// Get gives one experiment with its attempts.
+// Get returns one experiment with its attempts.
 func (c *Client) Get(ctx context.Context, id uint64) (api.Detail, error) {
 	return Get[api.Detail](ctx, c, api.QueuePath(id, ""), nil)
 }
 
-// Why explains why an experiment waits.
+// Why explains why an experiment is pending.
 func (c *Client) Why(ctx context.Context, id uint64) (api.Explanation, error) {
 	return Get[api.Explanation](ctx, c, api.QueuePath(id, "/why"), nil)
 }
 
-// Diff says what two experiments have differently.
+// Diff returns the differences between two experiments.
 func (c *Client) Diff(ctx context.Context, a, b uint64) (api.Diff, error) {
 	return Get[api.Diff](ctx, c, api.QueuePath(a, "/diff/"+strconv.FormatUint(b, 10)), nil)
 }
 
-// Cancel ends an experiment: at once while it waits, as soon as its processes are gone while it runs.
+// Cancel cancels an experiment: immediately if it is pending, and as soon as its processes have
+// exited if it is running.
 func (c *Client) Cancel(ctx context.Context, id uint64, reason string) (api.Changed, error) {
 	return c.Bulk(ctx, api.BulkRequest{Action: "cancel", IDs: []uint64{id}, Reason: message.Plain(reason)})
 }
 
-// Bulk does one thing to many experiments in one step.
+// Bulk applies one action to many experiments in a single step.
 func (c *Client) Bulk(ctx context.Context, r api.BulkRequest) (api.Changed, error) {
 	moved, err := c.Move(ctx, r)
 	return moved.Changed, err
 }
 
-// Move is Bulk for a move: the answer has the experiments that were overtaken, too.
+// Move is like Bulk for the move action, but also returns the experiments that were overtaken.
 func (c *Client) Move(ctx context.Context, r api.BulkRequest) (moved api.Moved, err error) {
 	err = c.do(ctx, call{method: http.MethodPost, path: "/api/queue/bulk", body: r, out: &moved, index: &moved.Index})
 	return moved, err
 }
 
-// Delete deletes the files of runs that have ended, or only says which and how much.
+// Delete deletes the files of finished runs or, in a dry run, only reports the runs and their size.
 func (c *Client) Delete(ctx context.Context, r api.DeleteRequest) (deleted api.Deleted, err error) {
 	err = c.do(ctx, call{method: http.MethodPost, path: "/api/queue/delete", body: r, out: &deleted, index: &deleted.Index})
 	return deleted, err

@@ -8,17 +8,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Limits lists the limits of people and projects with what they use now.
+// Limits lists the limits of users and projects with their current usage.
 func (c *Client) Limits(ctx context.Context) (api.LimitsAnswer, error) {
 	return Get[api.LimitsAnswer](ctx, c, "/api/limits", nil)
 }
 
-// PatchLimit changes the limits of a person, of a project, or for everyone.
+// PatchLimit changes the limits of a user or a project, or the limits for everyone.
 func (c *Client) PatchLimit(ctx context.Context, p api.LimitPatch) (api.Limit, error) {
 	return answer[api.Limit](ctx, c, call{method: http.MethodPatch, path: "/api/limits", body: p})
 }
 
-// RemoveLimit removes all that was set for whom a patch names.
+// RemoveLimit removes all limits that were set for the subject of a patch.
 func (c *Client) RemoveLimit(ctx context.Context, of api.LimitPatch) (api.MessageAnswer, error) {
 	q := url.Values{}
 	if of.Everyone {

@@ -8,12 +8,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Media lists the series of an experiment's pictures, videos, sounds, pages and tables. Without an attempt, those of all attempts together.
+// Media lists the series of an experiment's images, videos, audio, HTML pages and tables. If no
+// attempt is specified, it combines all attempts.
 func (c *Client) Media(ctx context.Context, q FilesQuery) (api.Media, error) {
 	return Get[api.Media](ctx, c, api.QueuePath(q.ID, "/media"), q.values())
 }
 
-// MediaFiles lists the files of a series from an offset on; only may name a step or a sample.
+// MediaFiles lists the files of a series, starting at offset. only may filter by step or sample.
 func (c *Client) MediaFiles(ctx context.Context, q FilesQuery, series string, only url.Values, offset int) (api.MediaFiles, error) {
 	v := q.values()
 	for name, values := range only {
@@ -24,7 +25,7 @@ func (c *Client) MediaFiles(ctx context.Context, q FilesQuery, series string, on
 	return Get[api.MediaFiles](ctx, c, api.QueuePath(q.ID, "/media/files"), v)
 }
 
-// Table gives the first rows of a CSV or TSV file, and its charts.
+// Table returns the first rows of a CSV or TSV file, and its charts.
 func (c *Client) Table(ctx context.Context, q FilesQuery, file string) (api.Table, error) {
 	return Get[api.Table](ctx, c, api.QueuePath(q.ID, "/table/"+file), q.values())
 }

@@ -10,12 +10,12 @@ import (
 
 const providerPath = "/api/cluster/identity-provider"
 
-// IdentityProvider says where people sign in with the account of their university.
+// IdentityProvider returns the provider through which users sign in with their university account.
 func (c *Client) IdentityProvider(ctx context.Context) (api.IdentityProvider, error) {
 	return Get[api.IdentityProvider](ctx, c, providerPath, nil)
 }
 
-// SetIdentityProvider changes that, or only tries it.
+// SetIdentityProvider sets the identity provider or, in a dry run, only tests it.
 func (c *Client) SetIdentityProvider(ctx context.Context, p api.IdentityProvider, dryRun bool) (api.MessageAnswer, error) {
 	q := url.Values{}
 	if dryRun {
@@ -24,7 +24,7 @@ func (c *Client) SetIdentityProvider(ctx context.Context, p api.IdentityProvider
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: providerPath, query: q, body: p})
 }
 
-// RemoveIdentityProvider lets people sign in by tokens alone.
+// RemoveIdentityProvider removes the identity provider, so that users sign in only with tokens.
 func (c *Client) RemoveIdentityProvider(ctx context.Context) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: providerPath})
 }

@@ -12,17 +12,18 @@ import (
 
 func reportPath(id uint64) string { return "/api/reports/" + strconv.FormatUint(id, 10) }
 
-// Reports lists the reports, of one project or of all; with deleted, those that the caller can restore.
+// Reports lists the reports of one project or of all projects. If deleted is set, it lists the
+// deleted reports that the caller can restore.
 func (c *Client) Reports(ctx context.Context, project string, deleted bool) (api.ReportsAnswer, error) {
 	return Get[api.ReportsAnswer](ctx, c, "/api/reports", url.Values{"project": {project}, "deleted": {strconv.FormatBool(deleted)}})
 }
 
-// Report gives one report.
+// Report returns one report.
 func (c *Client) Report(ctx context.Context, id uint64) (api.Report, error) {
 	return Get[api.Report](ctx, c, reportPath(id), nil)
 }
 
-// SaveReport changes a report, or makes one if id is 0.
+// SaveReport updates a report, or creates one if id is 0.
 func (c *Client) SaveReport(ctx context.Context, id uint64, q api.ReportRequest) (api.Report, error) {
 	if id == 0 {
 		return answer[api.Report](ctx, c, call{method: http.MethodPost, path: "/api/reports", body: q})
@@ -30,7 +31,7 @@ func (c *Client) SaveReport(ctx context.Context, id uint64, q api.ReportRequest)
 	return answer[api.Report](ctx, c, call{method: http.MethodPatch, path: reportPath(id), body: q})
 }
 
-// PreviewReport gives what a text would show.
+// PreviewReport renders the text of a report without saving it.
 func (c *Client) PreviewReport(ctx context.Context, text string) (api.ReportContent, error) {
 	return answer[api.ReportContent](ctx, c, call{method: http.MethodPost, path: "/api/reports/preview", body: api.ReportPreviewRequest{Text: text}})
 }
@@ -40,12 +41,12 @@ func (c *Client) DeleteReport(ctx context.Context, id uint64) (api.MessageAnswer
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: reportPath(id)})
 }
 
-// RestoreReport brings a deleted report back.
+// RestoreReport restores a deleted report.
 func (c *Client) RestoreReport(ctx context.Context, id uint64) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: reportPath(id) + "/restore"})
 }
 
-// ExportReport gives a report as one HTML file; language is en or ko.
+// ExportReport returns a report as a single HTML file. language is en or ko.
 func (c *Client) ExportReport(ctx context.Context, id uint64, language string) (io.ReadCloser, error) {
 	resp, err := c.open(ctx, call{method: http.MethodGet, path: reportPath(id) + "/export", query: url.Values{"language": {language}}, accept: "text/html"})
 	if err != nil {
@@ -54,7 +55,7 @@ func (c *Client) ExportReport(ctx context.Context, id uint64, language string) (
 	return resp.Body, nil
 }
 
-// SavedViews lists the views that are saved for the lab.
+// SavedViews lists the lab's saved views.
 func (c *Client) SavedViews(ctx context.Context) (api.SavedViewsAnswer, error) {
 	return Get[api.SavedViewsAnswer](ctx, c, "/api/views", nil)
 }
@@ -64,7 +65,7 @@ func (c *Client) SaveView(ctx context.Context, q api.SavedViewRequest) (api.Save
 	return answer[api.SavedView](ctx, c, call{method: http.MethodPost, path: "/api/views", body: q})
 }
 
-// DeleteView deletes one of the lab's views.
+// DeleteView deletes one of the lab's saved views.
 func (c *Client) DeleteView(ctx context.Context, id uint64) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/views/" + strconv.FormatUint(id, 10)})
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Metrics gives the series of one experiment: of an attempt (0: the newest), with at most points values each, 0 for only what
-// a list shows; no key means all.
+// Metrics returns the series of an experiment's attempt (0 for the newest), with at most points
+// values each. If points is 0, it returns only the summaries. If no keys are given, it returns all
+// series.
 func (c *Client) Metrics(ctx context.Context, id uint64, attempt, points int, keys ...string) (api.Metrics, error) {
 	q := url.Values{"points": {strconv.Itoa(points)}, "keys": keys, "attempt": {strconv.Itoa(attempt)}}
 	return Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
@@ -27,13 +28,13 @@ func (c *Client) Checkpoints(ctx context.Context, id uint64) (api.CheckpointsAns
 	return Get[api.CheckpointsAnswer](ctx, c, api.QueuePath(id, "/checkpoints"), nil)
 }
 
-// FilesQuery says of what the client wants files.
+// FilesQuery selects the files of an attempt.
 type FilesQuery struct {
 	ID      uint64
-	Attempt int    // 0: the newest
-	Rank    int    // which machine of a gang
-	Cursor  string // RunFiles.Next
-	Limit   int    // 1 to 10,000; 0 is 1000
+	Attempt int    // 0 for the newest
+	Rank    int    // selects a machine of a gang
+	Cursor  string // from RunFiles.Next
+	Limit   int    // 1 to 10,000; 0 means 1000
 }
 
 func (q FilesQuery) values() url.Values {
@@ -49,8 +50,8 @@ func (c *Client) Files(ctx context.Context, q FilesQuery) (api.RunFiles, error) 
 	return Get[api.RunFiles](ctx, c, api.QueuePath(q.ID, "/files"), q.values())
 }
 
-// OpenFile gives the content of a file from an offset on, and its whole size at this moment. An offset at or behind the end
-// gives an *Error with status 416.
+// OpenFile returns the content of a file starting at an offset, and the file's current total size.
+// An offset at or past the end results in an *api.Error with status 416.
 func (c *Client) OpenFile(ctx context.Context, q FilesQuery, file string, from int64) (io.ReadCloser, int64, error) {
 	resp, err := c.open(ctx, call{method: http.MethodGet, path: api.QueuePath(q.ID, "/files/"+file), query: q.values(), accept: "*/*", from: from})
 	if err != nil {
@@ -67,8 +68,8 @@ func (c *Client) OpenFile(ctx context.Context, q FilesQuery, file string, from i
 	return resp.Body, size, nil
 }
 
-// SumFile gives the SHA-256 of size bytes of a file, at most MaxSum, as the machine reads them on which it lies. A file that has
-// become shorter gives an *Error with status 409.
+// SumFile returns the SHA-256 of size bytes of a file, at most api.MaxSum, computed on the machine
+// that stores it. If the file has become shorter, it returns an *api.Error with status 409.
 func (c *Client) SumFile(ctx context.Context, q FilesQuery, file string, from, size int64) ([]byte, error) {
 	v := q.values()
 	v.Set("sha256", strconv.FormatInt(size, 10))
@@ -80,21 +81,22 @@ func (c *Client) SumFile(ctx context.Context, q FilesQuery, file string, from, s
 	return hex.DecodeString(sum.SHA256)
 }
 
-// LogOptions says which output to read.
+// LogOptions specifies which output to read.
 type LogOptions struct {
-	// Attempt is the number of an attempt; 0 is the newest, and when following, all that come after it.
+	// Attempt is the attempt number. 0 means the newest attempt and, when following, all later
+	// ones.
 	Attempt int
-	// Rank says of which machine, when several run it together.
+	// Rank selects the machine of a multi-machine experiment.
 	Rank int
-	From int64 // bytes to leave out at the start
-	Tail int   // only the last lines, 0 for all; From is then not looked at
+	From int64 // bytes to skip at the start
+	Tail int   // last lines only, 0 for all; overrides From
 }
 
 func (o LogOptions) values() url.Values {
 	return numbers(map[string]int64{"attempt": int64(o.Attempt), "rank": int64(o.Rank), "from": o.From, "tail": int64(o.Tail)})
 }
 
-// numbers makes a query of those that are set.
+// numbers builds a query from the values that are positive.
 func numbers(list map[string]int64) url.Values {
 	v := url.Values{}
 	for key, n := range list {
@@ -105,23 +107,25 @@ func numbers(list map[string]int64) url.Values {
 	return v
 }
 
-// LogPiece is output that was followed.
+// LogPiece is a chunk of followed output.
 type LogPiece struct {
 	Attempt int
 	From    int64 // offset of the first byte within the attempt's output
 	Data    []byte
-	// Note is a sentence of cvlab's instead of output, such as that the next attempt begins; Data is then empty.
+	// Note is a message from cvlab instead of output, such as that the next attempt is starting.
+	// Data is then empty.
 	Note string
 }
 
 // Output is what an attempt has printed.
 type Output struct {
 	io.ReadCloser
-	// Incomplete says that its end may be missing, because the machine that has all of it does not answer.
+	// Incomplete reports that the end may be missing, because the machine with the complete output
+	// is unreachable.
 	Incomplete bool
 }
 
-// Logs gives the output so far as a stream of bytes. The caller closes it.
+// Logs returns the output so far as a byte stream. The caller must close it.
 func (c *Client) Logs(ctx context.Context, id uint64, o LogOptions) (*Output, error) {
 	resp, err := c.open(ctx, call{method: http.MethodGet, path: api.QueuePath(id, "/logs"), query: o.values(), accept: "text/plain"})
 	if err != nil {
@@ -130,9 +134,9 @@ func (c *Client) Logs(ctx context.Context, id uint64, o LogOptions) (*Output, er
 	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != ""}, nil
 }
 
-// FollowLogs hands each piece of output to fn as it comes, across attempts, and returns when the experiment has ended
-// (with o.Attempt: when that attempt has). It goes on where it was on another server when one dies. An error of fn ends
-// it. The result is how it ended.
+// FollowLogs passes each chunk of output to fn as it arrives, across attempts, and returns the
+// final status when the experiment ends (or the attempt, if o.Attempt is set). If a server fails,
+// it resumes at the same position on another one. It stops if fn returns an error.
 func (c *Client) FollowLogs(ctx context.Context, id uint64, o LogOptions, fn func(LogPiece) error) (api.FinalStatus, error) {
 	f := follower{fn: fn}
 	q := call{method: http.MethodGet, path: api.QueuePath(id, "/logs"), query: o.values(), accept: "text/event-stream"}

@@ -8,37 +8,37 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Timeline gives what runs on each GPU, and what is expected there next.
+// Timeline returns the running and expected experiments on each GPU.
 func (c *Client) Timeline(ctx context.Context) (api.Timeline, error) {
 	return Get[api.Timeline](ctx, c, "/api/timeline", nil)
 }
 
-// Shares gives what people and projects have used lately.
+// Shares returns the recent usage of users and projects.
 func (c *Client) Shares(ctx context.Context) (api.Shares, error) {
 	return Get[api.Shares](ctx, c, "/api/shares", nil)
 }
 
-// Scheduling gives the settings of the queue.
+// Scheduling returns the queue settings.
 func (c *Client) Scheduling(ctx context.Context) (api.Scheduling, error) {
 	return Get[api.Scheduling](ctx, c, "/api/scheduling", nil)
 }
 
-// Reservations gives the current and coming reservations.
+// Reservations returns the current and upcoming reservations.
 func (c *Client) Reservations(ctx context.Context) (api.ReservationsAnswer, error) {
 	return Get[api.ReservationsAnswer](ctx, c, "/api/reservations", nil)
 }
 
-// PatchScheduling changes the settings of the queue.
+// PatchScheduling changes the queue settings.
 func (c *Client) PatchScheduling(ctx context.Context, p api.SchedulingPatch) (api.Scheduling, error) {
 	return answer[api.Scheduling](ctx, c, call{method: http.MethodPatch, path: "/api/scheduling", body: p})
 }
 
-// Reserve makes a reservation.
+// Reserve creates a reservation.
 func (c *Client) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reserved, error) {
 	return answer[api.Reserved](ctx, c, call{method: http.MethodPost, path: "/api/reservations", body: r})
 }
 
-// Unreserve ends a reservation.
+// Unreserve cancels a reservation.
 func (c *Client) Unreserve(ctx context.Context, id uint64) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/reservations/" + strconv.FormatUint(id, 10)})
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// SetSecret keeps a secret. It is sent once: each time makes another ciphertext.
+// SetSecret stores a secret. The request is not retried, because each request produces a different
+// ciphertext.
 func (c *Client) SetSecret(ctx context.Context, r api.SecretRequest) (api.MessageAnswer, error) {
 	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodPost, path: "/api/secrets", body: r, once: true})
 }
@@ -18,7 +19,7 @@ func (c *Client) Secrets(ctx context.Context) (api.SecretsAnswer, error) {
 	return Get[api.SecretsAnswer](ctx, c, "/api/secrets", nil)
 }
 
-// RemoveSecret forgets a secret, the caller's own where no project is named.
+// RemoveSecret deletes a project's secret, or the caller's own if project is empty.
 func (c *Client) RemoveSecret(ctx context.Context, name, project string) (api.MessageAnswer, error) {
 	q := url.Values{}
 	if project != "" {

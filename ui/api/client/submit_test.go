@@ -15,7 +15,7 @@ import (
 // A node of state version 11 that lags or is stopping acknowledges a submission without returning
 // its experiments.
 func TestAnEmptyAcknowledgementIsRepeatedWithItsKey(t *testing.T) {
-	var empty atomic.Int64 // responses to come without experiments
+	var empty atomic.Int64 // remaining responses without experiments
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if key := r.Header.Get(api.HeaderKey); key != "k" {
 			t.Errorf("the key is %q", key)

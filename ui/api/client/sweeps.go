@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Sweeps lists sweeps, the newest first. An empty project or user means all; active leaves out those that have ended.
+// Sweeps lists sweeps, newest first. An empty project or user matches all. If active is set,
+// finished sweeps are omitted.
 func (c *Client) Sweeps(ctx context.Context, project, user string, active bool) (api.SweepsAnswer, error) {
 	q := url.Values{}
 	if project != "" {
@@ -23,12 +24,12 @@ func (c *Client) Sweeps(ctx context.Context, project, user string, active bool) 
 	return Get[api.SweepsAnswer](ctx, c, "/api/sweeps", q)
 }
 
-// Sweep gives the sweep to which an experiment belongs.
+// Sweep returns the sweep that an experiment belongs to.
 func (c *Client) Sweep(ctx context.Context, id uint64) (api.Sweep, error) {
 	return Get[api.Sweep](ctx, c, "/api/sweeps/"+strconv.FormatUint(id, 10), nil)
 }
 
-// SweepResults gives the analysis of a sweep with its best experiments, at most limit of them.
+// SweepResults returns the analysis of a sweep with up to limit of its best experiments.
 func (c *Client) SweepResults(ctx context.Context, sweep uint64, limit int) (api.ResultTable, error) {
 	return Get[api.ResultTable](ctx, c, "/api/results", url.Values{"sweep": {strconv.FormatUint(sweep, 10)}, "limit": {strconv.Itoa(limit)}, "analysis": {"true"}})
 }

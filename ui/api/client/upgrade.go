@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// SendProgram sends a program to the asked node, which tries it. Without keep it is dropped there.
+// SendProgram uploads a binary to the contacted node, which validates it. Unless keep is set, the
+// node then discards it.
 func (c *Client) SendProgram(ctx context.Context, content io.Reader, keep bool) (api.Program, error) {
 	q := url.Values{}
 	if !keep {
@@ -25,13 +26,14 @@ func (c *Client) SendProgram(ctx context.Context, content io.Reader, keep bool) 
 	return p, err
 }
 
-// ProgramOf says what a machine runs.
+// ProgramOf describes the binary that a machine runs.
 func (c *Client) ProgramOf(ctx context.Context, node string) (api.ProgramOf, error) {
 	return Get[api.ProgramOf](ctx, c, nodePath(node, "/program"), nil)
 }
 
-// TakeProgram has a machine, by ID, get a program and try it, or go over to it; ProgramOf tells how that went. It asks one server after the
-// other, since any of them may have just been restarted.
+// TakeProgram makes a machine, specified by ID, fetch and validate a binary or switch to it.
+// ProgramOf reports the outcome. It tries each server in turn, since any of them may have just
+// restarted.
 func (c *Client) TakeProgram(ctx context.Context, node string, step api.ProgramStep) (api.ProgramOf, error) {
 	var of api.ProgramOf
 	body, err := json.Marshal(step)

@@ -19,7 +19,7 @@ import (
 // cookieName is the cookie that carries a browser's session.
 const cookieName = "cvlab_session"
 
-// The beginnings of secrets, so that people and scanners recognise them.
+// Token prefixes, so that users and secret scanners can recognize them.
 const (
 	userPrefix    = "cvu_"
 	sessionPrefix = "cvs_"
@@ -30,13 +30,14 @@ const (
 type Handlers struct {
 	*handler.Base
 	NodeName string
-	// Secrets keeps that of the identity provider; nil where none are stored.
+	// Secrets stores the client secret for the identity provider. It is nil if no secrets are
+	// stored.
 	Secrets ClientSecrets
 	links   *loginLinks
 	failed  *failures
 }
 
-// ClientSecrets keeps the secret by which the cluster proves itself to its identity provider.
+// ClientSecrets stores the secret with which the cluster authenticates to its identity provider.
 type ClientSecrets interface {
 	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
 	Value(name fsm.SecretName) (string, error)
@@ -47,11 +48,12 @@ func New(base *handler.Base, nodeName string, secrets ClientSecrets) *Handlers {
 	return &Handlers{Base: base, NodeName: nodeName, Secrets: secrets, links: newLoginLinks(), failed: newFailures()}
 }
 
-// NewLink makes a path that signs a browser in as the administrator, once and within 15 minutes, on this node only.
+// NewLink returns a path that signs a browser in as the administrator. It works once, within 15
+// minutes, and only on this node.
 func (s *Handlers) NewLink() string { return "/login?code=" + s.links.create() }
 
-// NewUserToken makes a token for a user: its text, shown once, and the record to commit with fsm.Grant. The zero time means that it does
-// not expire.
+// NewUserToken creates a token for a user. It returns the text, to be shown once, and the record to
+// commit with fsm.Grant. If ends is zero, the token does not expire.
 func NewUserToken(user string, role fsm.Role, ends time.Time) (text string, access fsm.Access) {
 	return newAccess(fsm.AccessUser, userPrefix, user, role, ends)
 }
@@ -61,14 +63,15 @@ func newAccess(kind fsm.AccessKind, prefix, user string, role fsm.Role, ends tim
 	return text, fsm.Access{ID: strings.ToLower(rand.Text()[:10]), Kind: kind, User: user, Role: role, Secret: SecretOf(text), ExpiresAt: ends}
 }
 
-// SecretOf is what the state holds of a token. One SHA-256 is enough: the text has 256 random bits, so there is nothing to
-// guess, and looking it up by its hash tells nothing by its timing.
+// SecretOf returns the hash that the state stores for a token. A single SHA-256 is enough: the text
+// has 256 random bits, so it cannot be guessed, and a lookup by hash leaks nothing through timing.
 func SecretOf(text string) []byte {
 	sum := sha256.Sum256([]byte(text))
 	return sum[:]
 }
 
-// Identified finds out who asks. It refuses nobody by itself, since some routes are open; serve does, by role.
+// Identified is middleware that identifies the caller. It rejects no request, since some routes are
+// open; serve enforces roles.
 func (s *Handlers) Identified(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var c handler.Caller
@@ -79,7 +82,7 @@ func (s *Handlers) Identified(next http.Handler) http.Handler {
 	})
 }
 
-// isProbe says whether a path is asked by programs that watch the process, which must not wait for the cluster.
+// isProbe reports whether path is a health probe, which must not wait for the cluster.
 func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" }
 
 func (s *Handlers) identify(r *http.Request) handler.Caller {
@@ -107,10 +110,12 @@ func (s *Handlers) identify(r *http.Request) handler.Caller {
 		return handler.Caller{Refused: handler.NotReady(message.New("start.token"))}
 	}
 	if kind == fsm.AccessSession {
-		// Not counted: a browser sends an old cookie with everything, and must not lock its own sign-in by that.
+		// Do not count this as a failure. A browser sends an expired cookie with every request, and
+		// must not lock itself out of signing in.
 		return handler.Caller{Refused: api.NewError(http.StatusUnauthorized, message.New("api.session_ended"), message.New("api.sign_in_again"))}
 	}
-	if strings.HasPrefix(text, userPrefix) && !s.failed.refuses(AddressOf(r)) { // it may have been made on another node a moment ago
+	// It may just have been created on another node.
+	if strings.HasPrefix(text, userPrefix) && !s.failed.refuses(AddressOf(r)) {
 		if err := s.CatchUpWithLeader(r.Context()); err != nil {
 			return handler.Caller{Refused: err}
 		}
@@ -121,7 +126,8 @@ func (s *Handlers) identify(r *http.Request) handler.Caller {
 	return handler.Caller{Refused: s.failed.add(AddressOf(r), message.New("api.token_unknown"))}
 }
 
-// credentials gives the token text and the kind of token it may be; an Authorization header wins over the cookie.
+// credentials returns the token text and its expected kind. An Authorization header takes
+// precedence over the cookie.
 func credentials(r *http.Request) (string, fsm.AccessKind, *api.Error) {
 	if header := r.Header.Get("Authorization"); header != "" {
 		scheme, text, _ := strings.Cut(header, " ")
@@ -137,7 +143,7 @@ func credentials(r *http.Request) (string, fsm.AccessKind, *api.Error) {
 	return cookie.Value, fsm.AccessSession, nil
 }
 
-// holder gives who holds a token that is good now.
+// holder returns the holder of a currently valid token, or the zero Caller.
 func (s *Handlers) holder(text string, kind fsm.AccessKind) handler.Caller {
 	view := s.Cluster.State().View()
 	a := view.AccessBySecret(SecretOf(text))
@@ -150,12 +156,12 @@ func (s *Handlers) holder(text string, kind fsm.AccessKind) handler.Caller {
 	return handler.Caller{User: a.User, Role: a.Role, Access: a}
 }
 
-// isLocal says whether a text is the token of this machine's own programs.
+// isLocal reports whether text is the token of local programs.
 func (s *Handlers) isLocal(text string) bool {
 	return s.Local != nil && subtle.ConstantTimeCompare(s.Local.Secret, SecretOf(text)) == 1
 }
 
-// Allowed says whether the caller may have what needs this role.
+// Allowed returns an error unless the caller has the needed role.
 func (s *Handlers) Allowed(need fsm.Role, r *http.Request) error {
 	c := handler.CallerOf(r)
 	switch {
@@ -171,7 +177,8 @@ func (s *Handlers) Allowed(need fsm.Role, r *http.Request) error {
 	return nil
 }
 
-// secretKeys are the names under which people put secrets into a query, where they do not belong.
+// SecretKey reports whether name is a query parameter commonly used for secrets, which do not
+// belong in a URL.
 func SecretKey(name string) bool {
 	switch strings.ToLower(name) {
 	case "token", "access_token", "api_key", "apikey", "code", "auth", "password", "secret", "bearer":
@@ -180,7 +187,7 @@ func SecretKey(name string) bool {
 	return false
 }
 
-// AddressOf gives the address that a request comes from, without the port.
+// AddressOf returns the remote address of a request, without the port.
 func AddressOf(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
@@ -189,5 +196,5 @@ func AddressOf(r *http.Request) string {
 	return host
 }
 
-// Anyone is the role of the few open routes: they tell nothing about the lab.
+// Anyone is the role of the few open routes, which reveal nothing about the lab.
 const Anyone fsm.Role = ""

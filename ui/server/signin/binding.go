@@ -16,8 +16,9 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// userFor returns the user and the role of an account, and binds the account at its first login.
-// The account's name at the provider only suggests the name of a new user: its owner may choose it.
+// userFor returns the user and role of an account, and binds the account at its first login. The
+// account's name at the provider only suggests a name for a new user, because the account's owner
+// can choose it.
 func (s *Handlers) userFor(w http.ResponseWriter, r *http.Request, p *fsm.IdentityProvider, k known) (string, fsm.Role, error) {
 	view := s.Cluster.State().View()
 	user := view.PersonOf(k.identity())
@@ -44,8 +45,8 @@ func (s *Handlers) userFor(w http.ResponseWriter, r *http.Request, p *fsm.Identi
 	return user.Name, role, err
 }
 
-// admitted returns the role of the first rule that matches, or "". user is who the account is bound
-// to or was announced for, or nil.
+// admitted returns the role of the first matching rule, or "". user is the user that the account is
+// bound to or was announced for, or nil.
 func (k known) admitted(p *fsm.IdentityProvider, user *fsm.Person) fsm.Role {
 	for _, a := range p.Admit {
 		if k.matches(a.Who, user) {
@@ -69,11 +70,11 @@ func (k known) matches(who string, user *fsm.Person) bool {
 	return who == "*" || user != nil && strings.EqualFold(who, user.Name)
 }
 
-// sameAddress compares e-mail addresses or domains without regard to case. Comparing the lengths
-// keeps the Kelvin sign and the long s from passing for k and s.
+// sameAddress compares email addresses or domains case-insensitively. Comparing the lengths
+// prevents the Kelvin sign and the long s from matching k and s.
 func sameAddress(a, b string) bool { return a != "" && len(a) == len(b) && strings.EqualFold(a, b) }
 
-// admissionHint returns what to do about an account that no rule admits.
+// admissionHint returns a hint for an account that no rule admits.
 func (k known) admissionHint(p *fsm.IdentityProvider) message.Message {
 	for _, a := range p.Admit {
 		if usual().MatchString(a.Who) && strings.EqualFold(a.Who, k.name) {
@@ -105,7 +106,7 @@ func shellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// usual are names that Unix takes for people.
+// usual matches valid Unix user names.
 var usual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z_][a-z0-9_.-]{0,31}$`) })
 
 // newName returns the name under which an unknown account may register.
@@ -127,10 +128,11 @@ func (k known) newName(v fsm.View) (string, error) {
 	return "", api.NewError(http.StatusForbidden, why, k.bindingHint(name))
 }
 
-// maxSubject is the longest subject that OpenID Connect allows, and enough for an e-mail address.
+// maxSubject is the maximum subject length in OpenID Connect. It also suffices for an email
+// address.
 const maxSubject = 255
 
-// bindingOf checks the part of a request that binds or unbinds a user, and adds it to c.
+// bindingOf validates the part of a request that binds or unbinds a user, and adds it to c.
 func bindingOf(v fsm.View, p api.RolePatch, c *fsm.SetPerson) error {
 	switch {
 	case p.Subject != nil && p.SignsInAs != nil:
@@ -153,7 +155,8 @@ func bindingOf(v fsm.View, p api.RolePatch, c *fsm.SetPerson) error {
 	return nil
 }
 
-// signOutUnbound ends the sessions that a user opened with an account they are no longer bound to.
+// signOutUnbound revokes the sessions that a user opened with an account they are no longer bound
+// to.
 func (s *Users) signOutUnbound(w http.ResponseWriter, r *http.Request, before fsm.View, name string) error {
 	after := s.Cluster.State().View()
 	if was, is := before.Person(name), after.Person(name); is.Subject != "" && was != nil && was.Subject == is.Subject {

@@ -14,11 +14,12 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// attemptPurpose is for what a node signs the token of an attempt.
+// attemptPurpose is the purpose under which a node signs an attempt's token.
 const attemptPurpose = "token of an attempt"
 
-// NewAttemptToken makes the token with which the program of an attempt acts for the person who submitted it. It is the attempt's name, signed
-// by the node that runs it: all nodes can check it, nobody has to remember it, and it ends with the attempt.
+// NewAttemptToken creates the token with which an attempt's program acts on behalf of the
+// submitting user. It is the attempt's name, signed by the node that runs it, so any node can
+// verify it, nothing is stored, and it expires with the attempt.
 func NewAttemptToken(node *mesh.Identity, attempt fsm.Token) (string, error) {
 	signature, err := node.Sign(attemptPurpose, attempt.String())
 	if err != nil {
@@ -27,7 +28,7 @@ func NewAttemptToken(node *mesh.Identity, attempt fsm.Token) (string, error) {
 	return api.AttemptTokenPrefix + attempt.String() + "_" + base64.RawURLEncoding.EncodeToString(signature), nil
 }
 
-// readAttemptToken gives the attempt of a token and the node that has signed it.
+// readAttemptToken returns the attempt of a token and the node that signed it.
 func readAttemptToken(text string) (p handler.Running, err error) {
 	name, encoded, _ := strings.Cut(strings.TrimPrefix(text, api.AttemptTokenPrefix), "_")
 	signature, err := base64.RawURLEncoding.DecodeString(encoded)
@@ -41,7 +42,7 @@ func readAttemptToken(text string) (p handler.Running, err error) {
 	return p, err
 }
 
-// identifyAttempt finds out for whom the program of an attempt asks.
+// identifyAttempt returns the caller on whose behalf an attempt's program acts.
 func (s *Handlers) identifyAttempt(r *http.Request, text string) handler.Caller {
 	running, err := readAttemptToken(text)
 	if err != nil {
@@ -52,7 +53,8 @@ func (s *Handlers) identifyAttempt(r *http.Request, text string) handler.Caller 
 	}
 	state := s.Cluster.State()
 	if _, _, epoch := state.View().Cluster(); epoch == running.Attempt.RecoveryEpoch && state.Index() < running.Attempt.Index {
-		// The program was quicker than the news of its attempt. If that does not come, the answer below is right.
+		// The request arrived before its attempt was replicated. If the attempt never arrives, the
+		// response below is correct.
 		_ = s.CatchUp(r.Context(), running.Attempt.Index)
 	}
 	c := s.ActsFor(running)

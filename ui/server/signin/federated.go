@@ -21,17 +21,18 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// providerSessionLife is shorter than that of other sessions, since the provider is asked only at
-// sign-in whether a user still belongs to the lab.
+// providerSessionLife is shorter than the lifetime of other sessions, since a user's membership in
+// the lab is checked with the provider only at sign-in.
 const providerSessionLife = 7 * 24 * time.Hour
 
-// triedCookie remembers a sign-in while the browser is at the provider. So any machine of that name can finish it.
+// triedCookie stores a pending sign-in while the browser is at the provider, so that any machine
+// behind the same host name can complete it.
 const (
 	triedCookie = "cvlab_sign_in"
 	triedLife   = 15 * time.Minute
 )
 
-// tried is a sign-in that has begun.
+// tried is a sign-in in progress.
 type tried struct {
 	State    string `json:"state"`
 	Nonce    string `json:"nonce"`
@@ -39,7 +40,7 @@ type tried struct {
 	Next     string `json:"next"`
 }
 
-// ToProvider sends a browser to the identity provider.
+// ToProvider redirects a browser to the identity provider.
 func (s *Handlers) ToProvider(w http.ResponseWriter, r *http.Request) error {
 	t := tried{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: ownPath(r.URL.Query().Get("next"))}
 	address, err := s.addressAtProvider(r, t)
@@ -71,17 +72,17 @@ func (s *Handlers) addressAtProvider(r *http.Request, t tried) (string, error) {
 	return way.AuthCodeURL(t.State, oidc.Nonce(t.Nonce), oauth2.S256ChallengeOption(t.Verifier)), nil
 }
 
-// setTried is Lax: the browser comes back from another site.
+// setTried sets triedCookie with SameSite=Lax, because the browser returns from another site.
 func (s *Handlers) setTried(w http.ResponseWriter, r *http.Request, value string, life time.Duration) {
 	http.SetCookie(w, &http.Cookie{Name: triedCookie, Value: value, Path: "/login", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.TLS != nil, MaxAge: int(life.Seconds())})
 }
 
-// FromProvider signs a browser in that comes back from the identity provider.
+// FromProvider signs in a browser that returns from the identity provider.
 func (s *Handlers) FromProvider(w http.ResponseWriter, r *http.Request) error {
 	var t tried
 	if c, err := r.Cookie(triedCookie); err == nil {
 		if text, err := base64.RawURLEncoding.DecodeString(c.Value); err == nil {
-			_ = json.Unmarshal(text, &t) // what is not whole has no state, and is refused below
+			_ = json.Unmarshal(text, &t) // a corrupt cookie has no state and is rejected below
 		}
 	}
 	s.setTried(w, r, "", -time.Second)
@@ -92,12 +93,14 @@ func (s *Handlers) FromProvider(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return s.signInAgain(w, r, credential{Next: t.Next}, err)
 	}
-	// Browsers withhold the session's cookie while they follow another site's redirect, so the page is opened by this one.
+	// Browsers withhold the session cookie while following a cross-site redirect, so navigate from
+	// an intermediate page instead.
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'; base-uri 'none'")
 	w.WriteHeader(http.StatusOK)
-	_ = arrived().Execute(w, s.destination(t.Next, user)) // the reader is gone; nobody is left to be told
+	// Fails only if the client has disconnected.
+	_ = arrived().Execute(w, s.destination(t.Next, user))
 	return nil
 }
 
@@ -105,7 +108,7 @@ func arrived() *template.Template {
 	return template.Must(template.New("arrived").Parse(`<!doctype html><title>cvlab</title><meta http-equiv="refresh" content="0;url={{.}}"><a href="{{.}}">cvlab</a>`))
 }
 
-// personFrom finds out who comes back, and what they may do.
+// personFrom returns the user and role of a browser that returns from the provider.
 func (s *Handlers) personFrom(w http.ResponseWriter, r *http.Request, t tried) (string, fsm.Role, error) {
 	q := r.URL.Query()
 	if t.State == "" || subtle.ConstantTimeCompare([]byte(t.State), []byte(q.Get("state"))) != 1 {
@@ -132,18 +135,18 @@ func (s *Handlers) personFrom(w http.ResponseWriter, r *http.Request, t tried) (
 	return s.userFor(w, r, p, who)
 }
 
-// known is what the provider says of a person.
+// known holds the provider's claims about an account.
 type known struct {
 	issuer, subject string
 	name            string
 	email           string // empty unless verified
-	unverified      bool   // the account has an address that is not verified
+	unverified      bool   // the account has an unverified address
 	groups          []string
 }
 
 func (k known) identity() string { return fsm.Identity(k.issuer, k.subject) }
 
-// called is how people recognise the account.
+// called returns the account's display name.
 func (k known) called() string { return cmp.Or(k.email, k.name, k.subject) }
 
 // as returns the addresses for which an administrator may have announced the account.
@@ -154,7 +157,7 @@ func (k known) as() []string {
 	return []string{k.email}
 }
 
-// askProvider exchanges the code of a browser for what the provider says of its person.
+// askProvider exchanges an authorization code for the provider's claims about the account.
 func (s *Handlers) askProvider(ctx context.Context, r *http.Request, p *fsm.IdentityProvider, t tried, code string) (known, error) {
 	provider, way, err := s.provider(ctx, r, p)
 	if err != nil {
@@ -179,7 +182,7 @@ func (s *Handlers) askProvider(ctx context.Context, r *http.Request, p *fsm.Iden
 	if err := id.Claims(&claims); err != nil {
 		return known{}, providerFailed(err)
 	}
-	// Some providers tell more of a person only when they are asked again.
+	// Some providers return additional claims only from the user info endpoint.
 	if provider.UserInfoEndpoint() != "" {
 		if info, err := provider.UserInfo(ctx, oauth2.StaticTokenSource(token)); err == nil && info.Subject == id.Subject {
 			more := map[string]any{}
@@ -191,7 +194,7 @@ func (s *Handlers) askProvider(ctx context.Context, r *http.Request, p *fsm.Iden
 	return read(p, id, claims), nil
 }
 
-// merge adds the user info to the claims of an ID token. email_verified counts only for the address
+// merge adds the user info to the claims of an ID token. email_verified applies only to the address
 // that it came with.
 func merge(claims, info map[string]any) {
 	own, _ := claims["email"].(string)

@@ -12,9 +12,9 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// derive ties a new token, login code or session to the token behind the credential that requested
-// it. A session or login code passes on its own parent, so signing out revokes nothing else and a
-// detour through the browser gains nothing.
+// derive links a new token, login code or session to the token behind the credential that requested
+// it. A session or login code passes on its own parent, so signing out revokes nothing else, and
+// going through a browser session does not escape the parent's limits.
 func derive(view fsm.View, local, a, credential *fsm.Access) error {
 	id := credential.Parent()
 	if credential.Kind == fsm.AccessUser {
@@ -43,15 +43,15 @@ func tokenInfo(v fsm.View, a *fsm.Access, now time.Time) api.TokenInfo {
 	}
 }
 
-// RevokeToken revokes a token and all that derives from it.
+// RevokeToken revokes a token and everything derived from it.
 func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
 	id, view := handler.PathValue(r, "token"), s.Cluster.State().View()
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
 		return err
 	}
 	if view.Version() < fsm.VersionOfIdentity {
-		// This state version keeps the descendants, and nodes of older releases accept them. Children
-		// go first, so that a repeated request finds the rest.
+		// This state version retains the descendants, and nodes of older releases accept them.
+		// Revoke children first, so that a repeated request finds the rest.
 		for _, a := range slices.Backward(s.Cluster.State().View().Descendants(id)) {
 			if err := s.followUp(w, r, &fsm.Revoke{ID: a.ID}); err != nil {
 				return err
@@ -67,10 +67,10 @@ func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.All(said))
 }
 
-// maxNamedTokens is how many descendants the response to a revocation names.
+// maxNamedTokens is the maximum number of descendants listed in the response to a revocation.
 const maxNamedTokens = 10
 
-// revoked describes what ended with the token id.
+// revoked describes the sessions and tokens that were revoked along with the token id.
 func revoked(id string, descendants []*fsm.Access, now time.Time) []message.Message {
 	var tokens []string
 	sessions := 0
@@ -97,8 +97,9 @@ func revoked(id string, descendants []*fsm.Access, now time.Time) []message.Mess
 	return said
 }
 
-// followUp commits a further command of a request, whose idempotency key belongs to the first one.
-// A refusal is no error: it means that the command's target has ended or changed by itself.
+// followUp commits an additional command for a request, whose idempotency key belongs to the first
+// command. A NotFound or Conflict result is not an error: the command's target has already ended or
+// changed.
 func (s *Users) followUp(w http.ResponseWriter, r *http.Request, c fsm.Command) error {
 	result, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: c})
 	if result.Code == fsm.NotFound || result.Code == fsm.Conflict {

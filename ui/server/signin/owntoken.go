@@ -28,7 +28,8 @@ func (s *Users) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// CreateOwnToken makes a token for the caller's command line and scripts. It allows what the caller may do, and no more.
+// CreateOwnToken creates a token for the caller's CLI and scripts. It grants the caller's
+// permissions and no more.
 func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	text, a := NewUserToken(who.User, who.Role, s.Cluster.Ends(ownTokenLife))
@@ -41,7 +42,7 @@ func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: s.loginCommand(r.Context())})
 }
 
-// RevokeOwnToken takes one of the caller's tokens back.
+// RevokeOwnToken revokes one of the caller's tokens.
 func (s *Users) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
 	a := s.Cluster.State().View().AccessByID(handler.PathValue(r, "token"))
 	if a == nil || a.Kind != fsm.AccessUser || a.User != handler.CallerOf(r).User {

@@ -22,13 +22,14 @@ type Users struct {
 	Joins JoinTokens
 }
 
-// JoinTokens makes the tokens with which machines join.
+// JoinTokens creates the tokens with which machines join.
 type JoinTokens interface {
-	// CreateJoinToken makes and commits a token. Its text is returned this once and stored nowhere.
+	// CreateJoinToken creates and commits a token. Its text is returned only once and is never
+	// stored.
 	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
 }
 
-// ListUsers lists people with their experiments.
+// ListUsers lists users with their experiment counts.
 func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	view, now := s.Cluster.State().View(), s.Cluster.Now()
 	by := map[string]*api.User{}
@@ -50,7 +51,7 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 			get(p.Name)
 		}
 	}
-	for sub := range view.Subscriptions() { // they outlast their user's tokens
+	for sub := range view.Subscriptions() { // subscriptions outlast their user's tokens
 		get(sub.User)
 	}
 	for e := range view.Experiments() {
@@ -83,7 +84,7 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.UsersAnswer{Users: out})
 }
 
-// Me says whose token this is.
+// Me describes the caller and their token.
 func (s *Users) Me(w http.ResponseWriter, r *http.Request) error {
 	c := handler.CallerOf(r)
 	return handler.Answer(w, http.StatusOK, api.Me{User: c.User, Role: c.Role, Token: c.Access.ID, Expires: api.TimeOrNull(c.Access.ExpiresAt), Experiment: c.Experiment,
@@ -105,11 +106,11 @@ func (s *Users) ListTokens(w http.ResponseWriter, _ *http.Request) error {
 const (
 	maxUses    = 1000
 	maxJoinTTL = 30 * 24 * time.Hour
-	// maxLoginTTL is for an invitation by mail.
+	// maxLoginTTL allows for an invitation by email.
 	maxLoginTTL = 7 * 24 * time.Hour
 )
 
-// CreateToken makes a token for a person, for a sign-in, or for machines that join.
+// CreateToken creates a user token, a login code or a join token.
 func (s *Users) CreateToken(w http.ResponseWriter, r *http.Request) error {
 	var q api.TokenRequest
 	if err := handler.ReadBody(r, &q, false); err != nil {
@@ -168,7 +169,8 @@ func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.To
 			return err
 		}
 	}
-	// Without the caller's key: each request makes a secret of its own, so a repeat is another command.
+	// Omit the caller's idempotency key: each request generates a new secret, so a repeat is a
+	// different command.
 	if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
 	}
@@ -179,7 +181,8 @@ func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.To
 	return handler.Answer(w, http.StatusCreated, made)
 }
 
-// loginCommand signs the command line of another computer in to this node, whose ID proves that it is the right one.
+// loginCommand returns the command that signs another computer's CLI in to this node. The node's ID
+// serves as its fingerprint.
 func (s *Users) loginCommand(ctx context.Context) string {
 	id := s.Cluster.Status(ctx).Answered.ID
 	if n := s.Cluster.State().View().Node(id); n != nil && n.HTTP != "" {
@@ -188,7 +191,8 @@ func (s *Users) loginCommand(ctx context.Context) string {
 	return ""
 }
 
-// sessionsOfOld are a person's browsers that were signed in before sessions knew their tokens.
+// sessionsOfOld returns a user's sessions that were created before sessions recorded their parent
+// token.
 func (s *Users) sessionsOfOld(user string) (ids []string) {
 	now := s.Cluster.Now()
 	for a := range s.Cluster.State().View().SessionsFrom("") {
@@ -199,7 +203,7 @@ func (s *Users) sessionsOfOld(user string) (ids []string) {
 	return ids
 }
 
-// ListSessions shows where one is signed in, the newest first.
+// ListSessions lists the caller's sessions, newest first.
 func (s *Users) ListSessions(w http.ResponseWriter, r *http.Request) error {
 	who := handler.CallerOf(r)
 	all := handler.Flag(r, "all")
@@ -231,7 +235,7 @@ func (s *Users) RevokeSession(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.session_revoked"))
 }
 
-// PatchUser changes what a person may do.
+// PatchUser changes a user's role or account.
 func (s *Users) PatchUser(w http.ResponseWriter, r *http.Request) error {
 	var p api.RolePatch
 	if err := handler.ReadBody(r, &p, false); err != nil {
@@ -259,7 +263,7 @@ func (s *Users) patchAccount(w http.ResponseWriter, r *http.Request, name string
 	}
 	announces := c.SignsInAs != nil && *c.SignsInAs != ""
 	switch {
-	case p.Role != "": // two changes could end half done
+	case p.Role != "": // two changes would not be atomic
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_and_account"))
 	case p.Account != nil && *p.Account != "" && !account.ValidName(*p.Account):
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.account_name", "account", message.Clip(*p.Account, 64)))

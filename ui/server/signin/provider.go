@@ -23,10 +23,10 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// callbackPath is where the identity provider sends browsers back to.
+// callbackPath is the path to which the identity provider redirects browsers.
 const callbackPath = "/login/callback"
 
-// Provider shows an administrator where people sign in.
+// Provider serves the identity provider configuration to an administrator.
 func (s *Handlers) Provider(w http.ResponseWriter, r *http.Request) error {
 	p := s.Cluster.State().View().IdentityProvider()
 	if p == nil {
@@ -42,7 +42,7 @@ func (s *Handlers) Provider(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// redirects are the addresses under which people may come back: that of a proxy, or else one for each machine.
+// redirects returns the possible redirect URLs: that of a proxy, or else one per machine.
 func (s *Handlers) redirects(r *http.Request, address string) []string {
 	if address != "" {
 		return []string{strings.TrimRight(address, "/") + callbackPath}
@@ -57,7 +57,7 @@ func (s *Handlers) redirects(r *http.Request, address string) []string {
 	return slices.Compact(all)
 }
 
-// ownAddress is the address of the pages as a browser has it.
+// ownAddress returns the URL of the web UI as the browser sees it.
 func ownAddress(r *http.Request, proxy string) string {
 	scheme := "http://"
 	if r.TLS != nil {
@@ -69,7 +69,7 @@ func ownAddress(r *http.Request, proxy string) string {
 	return scheme + r.Host
 }
 
-// SetProvider says where people sign in, once the provider has answered as it should.
+// SetProvider configures the identity provider after checking that it responds correctly.
 func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
 	var q api.IdentityProvider
 	if err := handler.ReadBody(r, &q, false); err != nil {
@@ -105,7 +105,7 @@ func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		// Without the request's key, which belongs to the second change.
+		// Omit the request's idempotency key, which belongs to the second change.
 		if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetSecret{Secret: fsm.ClientSecret(), Copies: copies}}); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.provider_set", "provider", p.Issuer))
 }
 
-// RemoveProvider ends signing in with accounts of the identity provider.
+// RemoveProvider disables sign-in through the identity provider.
 func (s *Handlers) RemoveProvider(w http.ResponseWriter, r *http.Request) error {
 	if s.Cluster.State().View().Secret(fsm.ClientSecret()) != nil {
 		if _, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.RemoveSecret{Secret: fsm.ClientSecret()}}); err != nil {
@@ -135,7 +135,8 @@ func providerFailed(err error) error {
 
 var errPlainIssuer = errors.New("the issuer URL must start with https://")
 
-// contextFor is one in which the provider is asked: only by a secured connection, with the authorities that were set, and for a limited time.
+// contextFor returns the context for requests to the provider. They require TLS except on loopback,
+// trust the configured certificate authorities, and have a timeout.
 func contextFor(ctx context.Context, p *fsm.IdentityProvider) (context.Context, error) {
 	u, err := url.Parse(p.Issuer)
 	if err != nil {
@@ -157,7 +158,7 @@ func contextFor(ctx context.Context, p *fsm.IdentityProvider) (context.Context, 
 	}}}), nil
 }
 
-// small bounds what the provider can make a node read.
+// small limits the size of the provider's responses.
 type small struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -172,7 +173,8 @@ func (t small) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// provider gives what the identity provider says of itself, and how the cluster asks it.
+// provider returns the identity provider's discovered metadata and the cluster's OAuth2
+// configuration for it.
 func (s *Handlers) provider(ctx context.Context, r *http.Request, p *fsm.IdentityProvider) (*oidc.Provider, *oauth2.Config, error) {
 	found, err := oidc.NewProvider(ctx, p.Issuer)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // their pending experiments. Running experiments continue, and the response lists them.
 func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
-	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not keep a user from being removed
+	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not block the removal
 	before := s.Cluster.State().View()
 	stopped := before.ActivityOf(name, s.Cluster.Now())
 	stepwise := before.Version() < fsm.VersionOfIdentity
@@ -39,8 +39,8 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// stopStepwise does in several entries what SetRole does in one from fsm.VersionOfIdentity on.
-// After a failure, repeating the request does the rest.
+// stopStepwise uses several log entries to do what SetRole does in one since fsm.VersionOfIdentity.
+// After a failure, repeating the request completes the rest.
 func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
 	view := s.Cluster.State().View()
 	commands := view.ActivityOf(name, s.Cluster.Now()).Stop(name)
@@ -78,7 +78,7 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool) message.Mes
 	return message.All(said)
 }
 
-// ranges formats sorted experiment IDs as the command line reads them, such as "3 5-9".
+// ranges formats sorted experiment IDs in the CLI's syntax, such as "3 5-9".
 func ranges(ids []uint64) string {
 	var words []string
 	for len(ids) > 0 {

@@ -2,7 +2,10 @@ import { t } from "../i18n/i18n";
 import { allow, telling } from "../live/tell";
 import { toast } from "../parts/toast";
 
-/** Turns this browser's notifications on or off. Where the browser allows none, it says so and leads to the other ways to be told. */
+/**
+ * Toggles browser notifications. If the browser does not allow them, shows a message that links to
+ * the other notification channels.
+ */
 export async function toggleTelling(): Promise<void> {
   const instead = { wrong: true, link: { text: t("tell.other"), href: "/settings/notifications" } };
   if (telling.value) telling.value = false;

@@ -3,16 +3,22 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { t } from "../i18n/i18n";
 import { Dialog } from "../parts/dialog";
 
-/** What the list of results gets from the field above it. */
+/** Props that the search field passes to the result list. */
 export interface FinderProps {
   text: string;
   field: RefObject<HTMLInputElement | null>;
-  /** Whether Enter was pressed for this text. The list acts on it when it has its answers, so fast hands need not wait. */
+  /**
+   * Whether Enter was pressed for this text. The list acts on it once its results arrive, so fast
+   * typists need not wait.
+   */
   entered: boolean;
   close: () => void;
 }
 
-/** The dialog of Ctrl+K. Its field takes keys at once; the list, which knows where to search, is loaded on first use. */
+/**
+ * The Ctrl+K dialog. Its field accepts input immediately; the result list, which contains the
+ * search logic, is loaded on first use.
+ */
 export function Finder({ load, close }: { load: () => Promise<ComponentType<FinderProps>>; close: () => void }) {
   const field = useRef<HTMLInputElement>(null);
   const [text, write] = useState("");

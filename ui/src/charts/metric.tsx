@@ -12,7 +12,7 @@ import { setView, view } from "./settings";
 
 export const pinned = kept<readonly string[]>("pinned metrics", []);
 
-/** How many points of each line are asked for when so many runs are drawn. */
+/** The number of points to request per line for a given number of runs. */
 export const pointsFor = (runs: number) => Math.max(120, Math.min(1000, Math.round(8000 / runs)));
 
 export async function ask(ids: string, attempt: number | undefined, query: string, signal: AbortSignal): Promise<readonly Metrics[]> {
@@ -20,7 +20,7 @@ export async function ask(ids: string, attempt: number | undefined, query: strin
   return (await get<Comparison>(`/api/metrics?id=${ids}&${query}`, signal)).runs ?? [];
 }
 
-/** Whether the page has brought the points of a series for all runs that have it. */
+/** Whether the page has preloaded the points of a series for all runs that have it. */
 function brought(p: Props, name: string): boolean {
   return p.first?.smoothing === view.peek().smoothing && p.runs.every((r) => {
     const m = p.first!.runs.find((x) => x.experiment === r.id);
@@ -28,7 +28,10 @@ function brought(p: Props, name: string): boolean {
   });
 }
 
-/** One metric of some runs, or several series of one run. It asks for its points once it is near the window, and again when there are more. */
+/**
+ * A chart of one metric across runs, or of several series of one run. It fetches its points once it
+ * is near the viewport, and again when there are more.
+ */
 export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[]; p: Props; ids: string; epochs: string | undefined; count: number }) {
   const name = keys.join(" · ");
   const box = useRef<HTMLDivElement>(null);
@@ -56,7 +59,8 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
   useEffect(() => {
     if (!near || have.current === wanted) return;
     const stop = new AbortController();
-    ask(ids, p.attempt, query, stop.signal).then((runs) => ((have.current = wanted), setWhole(runs)), () => {}); // the list of metrics says what is wrong
+    // The metrics list shows the error.
+    ask(ids, p.attempt, query, stop.signal).then((runs) => ((have.current = wanted), setWhole(runs)), () => {});
     return () => stop.abort();
   }, [near, wanted]);
   const zoom = v.zoom?.join();

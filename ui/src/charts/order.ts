@@ -3,35 +3,38 @@ export interface Panel {
   keys: readonly string[];
 }
 
-/** Charts that are shown together. The first section has no name and is always open; the others are folds. */
+/**
+ * A group of charts. The first section has no name and is always open; the others are collapsible.
+ */
 export interface Section {
   name: string;
   panels: readonly Panel[];
 }
 
-/** Whether a metric says how a run was driven, not what came of it. */
+/** Whether a metric is a training parameter or counter rather than a result. */
 export function driven(metric: string): boolean {
   return /^(.*[/:._-])?(lr|learning_rate|epoch|step|time|momentum)$/i.test(metric);
 }
 
 const splits = /(^|[/:._ -])(train|training|val|valid|validation|eval|dev|test)($|[/:._ -])/i;
 
-/** The name of a metric without the data that it was measured on: "val/loss" and "loss_train" give "loss". */
+/** The name of a metric without its data split: "val/loss" and "loss_train" both become "loss". */
 const base = (key: string) => key.replace(splits, (_, before: string, __: string, after: string) => (before && after ? before : "")).toLowerCase() || key;
 
-/** Held-out data first, then what names no data, then training. */
+/** Sorts held-out splits first, then metrics without a split, then training. */
 function splitRank(key: string): number {
   const split = splits.exec(key)?.[2]?.toLowerCase();
   return !split ? 2 : split.startsWith("train") ? 3 : split === "test" ? 1 : 0;
 }
 
-/** With so many charts or fewer, nothing is folded. */
+/** With this many charts or fewer, no section is collapsed. */
 const few = 6;
 const collator = new Intl.Collator("en", { numeric: true });
 
 /**
- * Orders metrics: the pinned ones, the goal, what was validated, the rest, and last how the run was driven. Families such as per_class/… go into folds.
- * Series of one metric follow each other, and share a chart where `together` says so.
+ * Orders metrics: pinned ones, the goal, validation metrics, the rest, and finally training
+ * parameters. Families such as per_class/… go into collapsible sections. Series of one metric are
+ * adjacent, and share a chart if `together` returns true.
  */
 export function arrange(keys: readonly string[], goal: string, pinned: readonly string[], together: (a: string, b: string) => boolean): Section[] {
   const rank = (key: string) => (pinned.includes(key) ? -2 : key === goal ? -1 : driven(key) ? 4 : splitRank(key));
@@ -48,5 +51,5 @@ export function arrange(keys: readonly string[], goal: string, pinned: readonly 
   return [...sections].map(([name, panels]) => ({ name, panels }));
 }
 
-/** "per_class/acc_bike" is of the family "per_class", and "ap_bike" of "ap". */
+/** The family of "per_class/acc_bike" is "per_class", and that of "ap_bike" is "ap". */
 const family = (name: string) => (name.includes("/") ? name.slice(0, name.lastIndexOf("/")) : name.split(/[_.-]/)[0]!);

@@ -15,7 +15,7 @@ import { reports } from "./en/reports";
 import { sweeps } from "./en/sweeps";
 import { search } from "./en/search";
 
-/** All texts of the pages. Each area has a file of its own in en/ and in ko/. */
+/** All strings of the web UI. Each area has its own file in en/ and in ko/. */
 export const texts = {
   ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
   ...home, ...media, ...reports, ...sweeps, ...search,

@@ -16,7 +16,7 @@ import { reports } from "./ko/reports";
 import { sweeps } from "./ko/sweeps";
 import { search } from "./ko/search";
 
-/** English is the type: a Korean text that is missing does not compile. */
+/** The English strings define the type, so a missing Korean string is a compile error. */
 export const texts = {
   ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
   ...home, ...media, ...reports, ...sweeps, ...search,

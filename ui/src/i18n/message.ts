@@ -1,24 +1,29 @@
 import type { Message } from "../api.gen";
 
-// What the cluster says is a code with arguments. Answers have the English text; the Korean is made here, with the templates of
-// fsm/message/ko and by the rules of fsm/message. A test compares both.
+// A cluster message is a code with arguments. Responses contain the English text; the Korean text
+// is rendered here, with the templates of fsm/message/ko and the rules of fsm/message. A test
+// compares the two implementations.
 
 type Coded = Exclude<Message, string>;
 
-/** Korean texts by code with places for arguments: {name}, {name;} for a list with semicolons, {name~} for a duration, {name|이|가} for what follows a final consonant or a vowel. */
+/**
+ * Korean texts by code with places for arguments: {name}, {name;} for a list with semicolons,
+ * {name~} for a duration, {name|이|가} for what follows a final consonant or a vowel.
+ */
 export type Templates = Readonly<Record<string, string>>;
 
-/** A part of a text; English is marked, so that it is read aloud as such. */
+/** A part of a text. English parts are marked, so that screen readers pronounce them correctly. */
 export interface Piece { text: string; english: boolean }
 
-const place = /\{([a-z0-9_]+)(?:([,;~]?)|(\|)([^|}]*)\|?([^}]*))\}/; // any other brace means itself
+const place = /\{([a-z0-9_]+)(?:([,;~]?)|(\|)([^|}]*)\|?([^}]*))\}/; // any other brace is literal
 
-/** The Korean of a message. */
+/** Renders a message in Korean. */
 export function render(m: Coded, templates: Templates): Piece[] {
   const template = templates[m.code];
-  if (template === undefined) return [{ text: [m.code, m.args && JSON.stringify(m.args)].filter(Boolean).join(" "), english: true }]; // said by a newer program
+  // A code from a newer version.
+  if (template === undefined) return [{ text: [m.code, m.args && JSON.stringify(m.args)].filter(Boolean).join(" "), english: true }];
   const out: Piece[] = [];
-  const parts = template.split(place); // text, then the five groups of a place, and text again
+  const parts = template.split(place); // text, a placeholder's five groups, text, and so on
   for (let i = 0; i < parts.length; i += 6) {
     if (i) {
       const [name, mark, chooses, one, other] = parts.slice(i - 5, i);
@@ -38,10 +43,14 @@ function argument(v: unknown, templates: Templates, mark = ","): Piece[] {
   const { word, code } = Object(v) as { word?: string; code?: string };
   if (code) return render(v as Coded, templates);
   const text = word ? templates[`words.${word}`] || word : String(v ?? "");
-  return [{ text, english: /[a-z]+ [a-z]+/i.test(text) && !hangul.test(text) }]; // a name alone is read well in any language
+  // A single name needs no language tag.
+  return [{ text, english: /[a-z]+ [a-z]+/i.test(text) && !hangul.test(text) }];
 }
 
-/** Formats a Go duration string in Korean units, without seconds from five minutes up. Returns undefined for any other text. */
+/**
+ * Formats a Go duration string in Korean units, without seconds from five minutes up. Returns
+ * undefined for any other text.
+ */
 function duration(text: string): string | undefined {
   const match = text ? /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text) : null;
   if (!match) return undefined;
@@ -53,7 +62,7 @@ export const hangul = /[가-힣]/;
 
 export const plain = (pieces: readonly Piece[]): string => pieces.map((x) => x.text).join("");
 
-/** Digits are read as Korean numbers, Latin letters by their names. */
+/** Digits are pronounced as Korean numbers, and Latin letters by their names. */
 function endsInConsonant(text: string): boolean {
   const last = text.charCodeAt(text.length - 1);
   return last >= 0xac00 && last <= 0xd7a3 ? (last - 0xac00) % 28 !== 0 : /[013678lmnrLMNR]$/.test(text);

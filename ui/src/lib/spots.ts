@@ -1,6 +1,9 @@
 import { entry } from "./router";
 
-/** Where somebody was in a list: how far it was scrolled, and which row had the focus at how many pixels from the top. */
+/**
+ * The user's position in a list: the scroll offset, the focused row, and that row's distance from
+ * the top in pixels.
+ */
 export interface Spot { top: number; row: number | string | null; offset: number }
 
 const name = "spots";
@@ -16,17 +19,17 @@ function stored(): [string, Spot][] {
 
 const spots = new Map(stored());
 
-// A reload, or a visit to another site, keeps the history and so must keep these.
+// The history survives a reload or a visit to another site, so these positions must too.
 addEventListener("pagehide", () => {
   try {
     sessionStorage.setItem(name, JSON.stringify([...spots].slice(-most)));
   } catch { /* full or forbidden */ }
 });
 
-/** Where somebody left a list at this entry of the browser's history. */
+/** The saved position in a list for the current history entry. */
 export const spotOf = (list: string): Spot | undefined => spots.get(`${entry()} ${list}`);
 
-/** Notes where somebody is in a list, for when Back leads here again. */
+/** Saves the position in a list, to be restored when the user navigates back. */
 export function keepSpot(list: string, spot: Spot): void {
   spots.set(`${entry()} ${list}`, spot);
 }

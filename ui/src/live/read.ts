@@ -2,8 +2,8 @@ import { useEffect, useState } from "preact/hooks";
 import { get } from "../lib/http";
 
 /**
- * Reads what changes without an event, such as a forecast: now, when one of `after` changes, and every `pace` milliseconds while somebody
- * looks. A pace of 0 does not repeat.
+ * Fetches data that changes without an event, such as a forecast: immediately, when one of `after`
+ * changes, and every `pace` milliseconds while the page is visible. A pace of 0 disables polling.
  */
 export function useRead<T>(path: string, pace: number, after: readonly unknown[] = []): { answer: T | null; error: unknown; again: () => void } {
   const [got, set] = useState<{ path: string; answer: T } | null>(null);

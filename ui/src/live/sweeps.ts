@@ -3,12 +3,18 @@ import { useEffect } from "preact/hooks";
 import type { Sweep } from "../api.gen";
 import { get } from "../lib/http";
 
-/** One sweep for all parts of a page that show it. The last answer stays, so a row that scrolls back into view is complete at once. */
+/**
+ * One sweep, shared by all components that show it. The last response is cached, so a row that
+ * scrolls back into view renders immediately.
+ */
 interface Watched { answer: Signal<Sweep | undefined>; readers: number; changed: number; stop: () => void }
 
 const watched = new Map<number, Watched>();
 
-/** How often a sweep is read at most when its experiments change, and at least until it has ended; milliseconds. */
+/**
+ * Fetch intervals in milliseconds: the minimum while a sweep's experiments change, and the maximum
+ * until it has finished.
+ */
 const soonest = 1000;
 const latest = 15_000;
 
@@ -31,7 +37,10 @@ function watch(id: number, w: Watched): () => void {
   };
 }
 
-/** The summary of a sweep, read again whenever `changed` grows; undefined until it has come. An id of 0 reads nothing. */
+/**
+ * The summary of a sweep, refetched whenever `changed` increases, or undefined until it has loaded.
+ * An id of 0 fetches nothing.
+ */
 export function useSweep(id: number, changed: number): Sweep | undefined {
   const w = watched.get(id) ?? { answer: signal<Sweep>(), readers: 0, changed, stop: () => {} };
   watched.set(id, w);
@@ -44,8 +53,8 @@ export function useSweep(id: number, changed: number): Sweep | undefined {
   return w.answer.value;
 }
 
-/** By which metric a sweep is ranked, if some part of the page has read that. */
+/** The ranking metric of a sweep, if some component has loaded its summary. */
 export const rankedBy = (id: number | null): string | undefined => watched.get(id ?? 0)?.answer.value?.ranking?.metric;
 
-/** The address of a sweep's results. */
+/** The URL of a sweep's results. */
 export const sweepPage = (project: string, id: number): string => `/projects/${encodeURIComponent(project)}?sweep=${id}`;

@@ -8,18 +8,21 @@ import { go } from "../lib/router";
 import { experiments, heard, me } from "./live";
 import { sweepPage } from "./sweeps";
 
-/** Whether this browser shows a notification when one of its user's experiments has ended. */
+/** Whether this browser shows a notification when one of the user's experiments finishes. */
 export const telling = kept("cvlab.telling", false);
 
-/** How many of one's own experiments have completed or failed while this tab was hidden. Its title shows that, also where notifications are not allowed. */
+/**
+ * The number of the user's experiments that completed or failed while this tab was hidden. The tab
+ * title shows it, even if notifications are not allowed.
+ */
 export const missed = signal(0);
 
-/** Asks the browser for leave to show notifications. */
+/** Requests permission to show notifications. */
 export async function allow(): Promise<boolean> {
   return "Notification" in window && (await Notification.requestPermission()) === "granted";
 }
 
-/** Tabs that tell of the same thing use the same tag, and the browser shows one notification. */
+/** Tabs that report the same event use the same tag, so the browser shows only one notification. */
 function show(title: string, body: string, tag: string, href: string): void {
   try {
     const shown = new Notification(title, { body, tag: `cvlab ${tag}` });
@@ -31,10 +34,13 @@ function show(title: string, body: string, tag: string, href: string): void {
   } catch { /* browsers of phones show them only for installed pages */ }
 }
 
-/** Of each sweep whose summary is being read, whether another of its experiments has ended since that was asked for. */
+/**
+ * For each sweep whose summary is being fetched, whether another of its experiments has finished
+ * since the request.
+ */
 const asking = new Map<number, boolean>();
 
-/** Tells of a sweep once, when all of it has ended. */
+/** Shows one notification for a sweep, when all its experiments have finished. */
 async function tellSweep(id: number): Promise<void> {
   if (asking.has(id)) return void asking.set(id, true);
   let sweep: Sweep | null;
@@ -50,7 +56,7 @@ async function tellSweep(id: number): Promise<void> {
   show(t("tell.sweep", { id, name: sweep.name }), body, `sweep ${id} ${sweep.ended_at}`, sweepPage(sweep.project, id));
 }
 
-/** Shows the ends of one's own experiments, also while the page is hidden. Called once. */
+/** Notifies the user when their experiments finish, even while the page is hidden. Call it once. */
 export function tell(): void {
   const ends = new Map<number, Experiment["ended_at"]>();
   const failing = new Set<number>();
@@ -60,14 +66,16 @@ export function tell(): void {
   document.addEventListener("visibilitychange", () => (missed.value = 0));
   heard.add((e) => {
     if (e.user !== me.value?.user) return;
-    // A note on an old experiment is no end. Of one that this page has never seen, only the time tells.
+    // A note on an old experiment is not a new end. For an experiment that this page has never
+    // seen, decide by its end time.
     const was = ends.has(e.id) ? ends.get(e.id) : experiments.value.get(e.id)?.ended_at;
     ends.set(e.id, e.ended_at);
     if (!e.ended_at || was === e.ended_at || (was === undefined && Date.parse(e.ended_at) < performance.timeOrigin)) return;
     if (document.hidden && e.status !== "cancelled") missed.value++;
     if (!telling.value) return;
     if (e.sweep !== null && (e.status !== "cancelled" || e.stopped_early)) void tellSweep(e.sweep);
-    if (e.status === "cancelled" || (e.sweep !== null && (e.status !== "failed" || failing.has(e.sweep)))) return; // of a sweep, only its first failure
+    // Only the first failure of a sweep.
+    if (e.status === "cancelled" || (e.sweep !== null && (e.status !== "failed" || failing.has(e.sweep)))) return;
     if (e.sweep !== null) failing.add(e.sweep);
     show(`#${e.id} ${e.name} · ${t(`status.${e.status}`)}`, said(e, "message") || e.project, `${e.id} ${e.ended_at}`, `/runs/${e.id}${e.status === "failed" ? "#error" : ""}`);
   });

@@ -3,10 +3,12 @@ import { t } from "../i18n/i18n";
 import { plain, spans } from "./line";
 import { Source } from "./source";
 
-/** As many as log.css has room for. */
+/** The number of lines that fit the height in log.css. */
 const shown = 10;
 
-/** The last lines of an attempt's output: live, or from the text that a failed experiment keeps. */
+/**
+ * The last lines of an attempt's output: live, or from the tail stored with a failed experiment.
+ */
 export function LastLines({ id, attempt, ended }: { id: number; attempt: number; ended: string | null }) {
   const source = useMemo(() => (ended === null ? new Source({ id, attempt, rank: 0 }) : null), [id, attempt, ended === null]);
   useEffect(() => () => source?.close(), [source]);

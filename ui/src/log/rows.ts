@@ -1,15 +1,18 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { Search, type Source } from "./source";
 
-/** Which lines are shown: all, those of a level and above, or all with each finished epoch folded into its last line. */
+/**
+ * Which lines are shown: all, those at or above a level, or all with each finished epoch collapsed
+ * to its last line.
+ */
 export type Mode = "" | "warnings" | "errors" | "epochs";
 
-/** Lines that are shown one after another, from a row on. */
+/** A run of consecutive lines, starting at a row. */
 interface Stretch { row: number; from: number; fold?: Fold }
 
 export interface Fold { epoch: number; from: number; to: number; open: boolean }
 
-/** The rows of the view, and the lines of the output that they show. */
+/** Maps the rows of the view to lines of the output. */
 export class Rows {
   count = 0;
   #stretches: Stretch[] = [];
@@ -20,7 +23,7 @@ export class Rows {
     this.count += to - from;
   }
 
-  /** The line of a row, and the fold that begins there. */
+  /** The line of a row, and the fold that starts there. */
   at(row: number): { line: number; fold: Fold | undefined } {
     let [low, high] = [0, this.#stretches.length - 1];
     while (low < high) {
@@ -32,20 +35,23 @@ export class Rows {
     return { line: s.from + row - s.row, fold: row === s.row ? s.fold : undefined };
   }
 
-  /** The row of a line; -1 when it is hidden. */
+  /** The row of a line, or -1 if it is hidden. */
   rowOf(line: number): number {
     const i = this.#stretches.findLastIndex((s) => s.from <= line);
     const row = i < 0 ? -1 : this.#stretches[i]!.row + line - this.#stretches[i]!.from;
     return row < (this.#stretches[i + 1]?.row ?? this.count) ? row : -1;
   }
 
-  /** The fold that holds a line. */
+  /** The fold that contains a line. */
   foldOf(line: number): Fold | undefined {
     return this.#stretches.find((s) => s.fold && s.fold.from <= line && line < s.fold.to)?.fold;
   }
 }
 
-/** Lays out so many lines. found are those of the mode; flipped are the first lines of the folds that somebody has opened or closed. */
+/**
+ * Lays out the given number of lines. found lists the lines that match the mode; flipped holds the
+ * first lines of the folds that the user has toggled.
+ */
 export function layOut(mode: Mode, lines: number, found: readonly number[], epochs: readonly number[], flipped: ReadonlySet<number>): Rows {
   const rows = new Rows();
   const known = found.filter((n) => n < lines);
@@ -62,10 +68,10 @@ export function layOut(mode: Mode, lines: number, found: readonly number[], epoc
   return rows;
 }
 
-/** Milliseconds between two looks through what was written meanwhile. */
+/** Milliseconds between two scans of new output. */
 const pace = 1500;
 
-/** The rows of an output in a mode. found is null in the mode of all lines. */
+/** The rows of an output in a mode. found is null when all lines are shown. */
 export function useRows(source: Source, mode: Mode): { rows: Rows; found: Search | null; flip: (fold: Fold) => void } {
   const found = useMemo(() => (mode ? new Search(source, "", mode) : null), [source, mode]);
   const [told, tell] = useState(0);

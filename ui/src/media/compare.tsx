@@ -12,15 +12,21 @@ import { Pager, Viewer } from "./viewer";
 
 interface Run { id: number; name: string }
 
-/** Experiments side by side on one page. */
+/** The number of experiments shown side by side on one page. */
 const perPage = 8;
 
-/** The same sample of several experiments side by side, with one slider for the step. Without pictures it renders nothing. */
+/**
+ * The same sample of several experiments side by side, with one slider for the step. It renders
+ * nothing if there are no images.
+ */
 export function SampleComparison({ runs }: { runs: readonly Run[] }) {
   return runs.length > 0 ? <Comparison runs={runs} /> : null;
 }
 
-/** The series of another experiment that means the same. Directories often begin with the experiment's name or time, so their ends count. */
+/**
+ * The corresponding series of another experiment. Directories often start with the experiment's
+ * name or time, so they are compared from the end.
+ */
 export function counterpart(of: MediaSeries, among: readonly MediaSeries[]): MediaSeries | undefined {
   const alike = among.filter((s) => s.kind === of.kind && s.axis === of.axis);
   const mine = of.dir.split("/").reverse();
@@ -30,7 +36,8 @@ export function counterpart(of: MediaSeries, among: readonly MediaSeries[]): Med
   };
   const best = alike.toSorted((a, b) => score(b) - score(a))[0];
   if (!best || score(best) > 0) return best;
-  // The directory itself is named after the experiment: it lies in the same place and has the same samples.
+  // The directory itself may be named after the experiment. Match one with the same parent and the
+  // same samples.
   const parent = (s: MediaSeries) => s.dir.slice(0, s.dir.lastIndexOf("/") + 1);
   const twins = alike.filter((s) => parent(s) === parent(of) && s.samples?.some((name) => of.samples?.includes(name)));
   return twins.length === 1 ? twins[0] : undefined;
@@ -43,7 +50,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
   const runs = all.slice(page * perPage, (page + 1) * perPage);
   const ids = runs.map((r) => r.id);
   const { answer } = useGrowing<MediaComparison>(`/api/media?id=${ids.join()}`, ids, (c) => !!c.runs?.some((r) => r.listing));
-  const [found, keep] = useState(answer); // stays while other experiments are asked for, so that the page does not jump
+  const [found, keep] = useState(answer); // retained while loading, so the page does not jump
   useEffect(() => void (answer && keep(answer)), [answer]);
   const query = place.value.searchParams;
   const [step, choose] = useState<number | null>(query.get("at") && !isNaN(Number(query.get("at"))) ? Number(query.get("at")) : null);
@@ -59,7 +66,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
   if (!first && page === 0) return null;
   const series = choices.find((s) => s.id === query.get("media")) ?? first;
   const each = runs.map((r) => series && counterpart(series, mediaOf(r)?.series ?? []));
-  // An experiment with a single sample shows it under any name: the name may hold its seed.
+  // An experiment with a single sample shows it regardless of its name, which may contain the seed.
   const single = each.every((s) => !s || s.sample_count === 1);
   const samples = single ? [] : [...new Set(each.flatMap((s) => s?.samples ?? []))];
   const at = Math.max(0, samples.indexOf(query.get("sample") ?? ""));
@@ -107,13 +114,16 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
   );
 }
 
-/** What tells a series from the others. The beginning of its directory is often one experiment's name, which would mislead here. */
+/**
+ * A short name that distinguishes a series from the others. Its directory often starts with one
+ * experiment's name, which would be misleading here.
+ */
 function shortName(s: MediaSeries, all: readonly MediaSeries[]): string {
   const short = (x: MediaSeries) => (x.sample_count === 1 && x.newest.sample) || baseName(seriesName(x));
   return all.some((x) => x !== s && x.kind === s.kind && short(x) === short(s)) ? seriesName(s) : short(s);
 }
 
-/** Some pages have put the number into the name already. */
+/** Some pages already include the ID in the name. */
 const label = (run: Run) => (`${run.name} `.startsWith(`#${run.id} `) ? run.name : `#${run.id} ${run.name}`);
 
 function Name({ run }: { run: Run }) {
@@ -133,7 +143,10 @@ interface SampleProps {
   viewer: { at: number; count: number; go: (to: number) => void; close: () => void } | undefined;
 }
 
-/** The sample of one experiment at the chosen step, or at the last step before it; the caption then says so. */
+/**
+ * The sample of one experiment at the chosen step, or else at the last step before it, which the
+ * caption then points out.
+ */
 function Sample({ run, series, sample, steps, open, viewer }: SampleProps) {
   const from = { id: run.id };
   const { answer, error } = useFiles(from, series, { sample, limit: 10_000 });

@@ -4,12 +4,15 @@ import { looks, resolve } from "../charts/colors";
 import { t } from "../i18n/i18n";
 import { number, percent } from "../lib/format";
 
-/** With more classes the cells are too small for numbers, and the matrix is a picture. */
+/** With more classes the cells are too small for numbers, and the matrix is drawn as a heatmap. */
 const mostWithNumbers = 24;
 
 interface Matrix { classes: readonly string[]; cells: readonly ConfusionCell[]; totals: readonly number[] }
 
-/** Rows are what a sample is, columns what it was taken for. Colour shows the share of the row, so rare classes can be read too. */
+/**
+ * Rows are the actual classes, and columns the predicted ones. Color shows the share of the row, so
+ * that rare classes are readable too.
+ */
 export function ConfusionMatrix({ of, name }: { of: Confusion; name: string }) {
   const [shares, toggle] = useState(false);
   const m = useMemo((): Matrix => {
@@ -62,7 +65,7 @@ function Numbers({ m, shares, name }: { m: Matrix; shares: boolean; name: string
   );
 }
 
-/** One pixel for each cell, and the most frequent mistakes in words. */
+/** One pixel per cell, and a list of the most frequent misclassifications. */
 function Heatmap({ m }: { m: Matrix }) {
   const canvas = useRef<HTMLCanvasElement>(null);
   const n = m.classes.length;

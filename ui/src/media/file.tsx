@@ -10,14 +10,14 @@ import { TableView } from "./table";
 
 interface Props { from: Source; file: Shown }
 
-/** An image: with a size its thumbnail, else the file itself. */
+/** An image: its thumbnail if a size is given, or else the file itself. */
 export function Picture({ from, file, size }: Props & { size?: number | undefined }) {
   const src = fileAddress(from, "view", file, { size });
   const [broken, fail] = useState("");
   if (broken === src) return <span class="picture none muted small">{t(size ? "media.nothumbnail" : "run.nopicture")}</span>;
   return (
     <img class="picture" src={src} alt={file.path} loading={size ? "lazy" : "eager"} onError={() => fail(src)} onLoad={({ currentTarget: img }) => {
-      // Digits and masks are a few pixels wide: show those pixels instead of a blur.
+      // Digits and masks are only a few pixels wide, so scale them without blurring.
       img.style.imageRendering = !/\.svg$/i.test(file.path) && img.naturalWidth * 2 <= img.clientWidth && img.naturalHeight * 2 <= img.clientHeight ? "pixelated" : "";
     }} />
   );
@@ -32,14 +32,17 @@ function Player({ from, file, kind }: Props & { kind: "video" | "audio" }) {
     : <audio src={src} aria-label={file.path} controls preload="metadata" onError={() => fail(src)} />;
 }
 
-/** An HTML file with its scripts. The frame has no origin, so they cannot act as the viewer. */
+/**
+ * An HTML file with its scripts. The frame has an opaque origin, so the scripts cannot act as the
+ * viewer.
+ */
 function Page({ from, file }: Props) {
   const { answer, error } = useRead<Sandbox>(fileAddress(from, "sandbox", file), 0);
   if (error) return <p class="bad" role="alert"><Refusal error={error} silent={t("media.away")} /></p>;
   return answer ? <iframe class="sandbox" sandbox="allow-scripts" referrerpolicy="no-referrer" title={file.path} src={answer.url} /> : <div class="sandbox" aria-busy="true" />;
 }
 
-/** Bytes of a text that are shown. */
+/** The number of bytes shown of a text file. */
 const textBytes = 64 * 1024;
 
 function Text({ from, file }: Props) {
@@ -65,7 +68,10 @@ function Text({ from, file }: Props) {
   );
 }
 
-/** A file as what it is. With a size it is one of many on a page: an image is a thumbnail, a table only its chart or first rows. */
+/**
+ * Displays a file according to its kind. With a size, it is one of many on a page: an image becomes
+ * a thumbnail, and a table shows only its chart or first rows.
+ */
 export function FileView({ kind, size, ...p }: Props & { kind: string; size?: number }) {
   switch (kind) {
     case "image": return <Picture {...p} size={size} />;

@@ -10,10 +10,10 @@ import { placeOf, StepSlider, type Steps } from "./slider";
 import { Tile } from "./tile";
 import { Pager, Viewer } from "./viewer";
 
-/** Series that are shown at first, and with each click on "more". */
+/** The number of series shown initially, and added by each click on "more". */
 const atOnce = 8;
 
-/** All that an experiment has written to be looked at. */
+/** All the media that an experiment has written. */
 export function Gallery({ from }: { from: Source }) {
   const { answer, error } = useMedia(from);
   const [shown, show] = useState(atOnce);
@@ -37,10 +37,10 @@ export function Gallery({ from }: { from: Source }) {
   );
 }
 
-/** Tiles on one page; players and tables cost more than thumbnails. */
+/** Tiles per page. Players and tables cost more than thumbnails. */
 const pageOf = (kind: string) => ({ image: 48, video: 6, table: 4 })[kind] ?? 12;
 
-/** The samples of a series at one step, and the chosen sample over all steps. */
+/** The samples of a series at one step, and the chosen sample across all steps. */
 function Series({ from, series }: { from: Source; series: MediaSeries }) {
   const [step, choose] = useState<number | null>(null);
   const [chosen, go] = useState(0);
@@ -81,7 +81,7 @@ function Series({ from, series }: { from: Source; series: MediaSeries }) {
 
 const inStrip = 10;
 
-/** One sample from the first step to the last, at even distances. */
+/** One sample at evenly spaced steps, from the first to the last. */
 function Strip({ from, series, sample, steps }: { from: Source; series: MediaSeries; sample: string; steps: Steps }) {
   const all = useFiles(from, series, { sample, limit: 10_000 }).answer?.files ?? [];
   const some = all.length <= inStrip ? all : Array.from({ length: inStrip }, (_, i) => all[Math.round(i * (all.length - 1) / (inStrip - 1))]!);

@@ -5,13 +5,16 @@ import { Sign } from "../charts/readout";
 import { t } from "../i18n/i18n";
 import { number } from "../lib/format";
 
-/** The plot within a picture of 320 × 250. */
+/** The plot area within a 320 × 250 image. */
 const box = { left: 44, top: 8, width: 266, height: 204 };
 const x = (recall: number) => box.left + recall * box.width;
 const y = (precision: number) => box.top + (1 - precision) * box.height;
 const marks = [0, 0.25, 0.5, 0.75, 1];
 
-/** Precision over recall, one line for each class. The steps are those whose area is the average precision. */
+/**
+ * Precision over recall, with one line per class. The lines are step functions whose area is the
+ * average precision.
+ */
 export function PRCurves({ curves, mean }: { curves: readonly PRCurve[]; mean: number | null }) {
   const [lit, light] = useState(-1);
   const summary = t(curves.length > 1 ? "media.map" : "media.ap", { value: number(mean ?? 0, 3) });

@@ -3,21 +3,21 @@ import { stepName } from "./data";
 
 export interface Steps {
   axis: string;
-  /** Ascending. */
+  /** In ascending order. */
   steps: readonly number[];
-  /** The step that is shown; null follows the newest. */
+  /** The displayed step, or null to follow the newest. */
   step: number | null;
   choose: (step: number | null) => void;
-  /** Called when the slider is let go. */
+  /** Called when the slider is released. */
   done?: (step: number | null) => void;
 }
 
-/** The index of the step that is shown: the last one that is not after the chosen one. */
+/** The index of the displayed step: the last one at or before the chosen step. */
 export function placeOf({ steps, step }: Pick<Steps, "steps" | "step">): number {
   return step === null ? steps.length - 1 : Math.max(0, steps.findLastIndex((s) => s <= step));
 }
 
-/** The choice for an index. The end of the slider means the newest step, also when more come. */
+/** The step value for an index. The end of the slider follows the newest step as more arrive. */
 function choiceAt(steps: readonly number[], at: number): number | null {
   return at >= steps.length - 1 ? null : steps[Math.max(0, at)]!;
 }
@@ -28,7 +28,7 @@ export function moveStep(p: Steps, by: number): void {
   p.done?.(step);
 }
 
-/** Chooses one of the steps at which files were written. */
+/** A slider over the steps at which files were written. */
 export function StepSlider(p: Steps) {
   if (p.steps.length === 0) return null;
   const at = placeOf(p);

@@ -8,10 +8,13 @@ import { ConfusionMatrix } from "./confusion";
 import { fileAddress, type Shown, type Source } from "./data";
 import { PRCurves } from "./pr";
 
-/** Rows on a page of the viewer, and in a tile. */
+/** Rows per page in the viewer, and rows in a tile. */
 const rowsOf = { page: 100, tile: 6 };
 
-/** A CSV or TSV file: its charts and its rows. Brief, it has rows only where there is no chart. */
+/**
+ * The charts and rows of a CSV or TSV file. If brief is set, rows are shown only when there is no
+ * chart.
+ */
 export function TableView({ from, file, brief }: { from: Source; file: Shown; brief: boolean }) {
   const [place, turn] = useState({ path: "", offset: 0 });
   const offset = place.path === file.path ? place.offset : 0;

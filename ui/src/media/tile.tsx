@@ -7,14 +7,14 @@ interface Props {
   from: Source;
   file: Shown;
   kind: string;
-  /** Pixels of the thumbnail each way. */
+  /** The thumbnail size in pixels per side. */
   size: number;
   open: () => void;
   /** The caption. */
   children: ComponentChildren;
 }
 
-/** One file among others, which opens in the viewer. */
+/** A tile for one file, which opens it in the viewer. */
 export function Tile({ from, file, kind, size, open, children }: Props) {
   const label = t("run.preview.of", { name: file.path });
   return (

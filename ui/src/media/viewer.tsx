@@ -11,7 +11,7 @@ interface Props {
   file: Shown;
   kind: string;
   title?: string;
-  /** Which of how many it is, counted from 0. */
+  /** The 0-based index of the file among count files. */
   at: number;
   count: number;
   go: (to: number) => void;
@@ -19,7 +19,10 @@ interface Props {
   close: () => void;
 }
 
-/** One file, large. Left and right go to its neighbours, up and down through the steps. */
+/**
+ * An enlarged view of one file. The left and right arrow keys switch files; up and down change the
+ * step.
+ */
 export function Viewer(p: Props) {
   const [actual, zoom] = useState(false);
   const move = (by: number) => (p.count > 1 ? p.go((p.at + by + p.count) % p.count) : p.steps && moveStep(p.steps, by));
@@ -28,7 +31,7 @@ export function Viewer(p: Props) {
   useLayoutEffect(() => {
     const hear = (e: KeyboardEvent) => {
       const run = keys.current[e.key];
-      // Sliders, players and what scrolls have their own use for arrows.
+      // Sliders, players and scrollable elements handle the arrow keys themselves.
       if (!run || e.altKey || e.ctrlKey || e.metaKey || (e.target as Element).matches("input, select, video, audio, [tabindex='0']")) return;
       e.preventDefault();
       run();
@@ -55,7 +58,7 @@ export function Viewer(p: Props) {
   );
 }
 
-/** Arrows with "3 of 12" between them. */
+/** Previous and next buttons with "3 of 12" between them. */
 export function Pager({ at, count, move, of = "file" }: { at: number; count: number; move: (by: number) => void; of?: "file" | "page" | "sample" }) {
   const text = (n: number) => t("media.of", { at: number(n), count: number(count) });
   return (

@@ -5,7 +5,10 @@ import { Said } from "./said";
 const formats = new Map<string, Intl.DateTimeFormat>();
 const near = (at: string | number) => Math.abs(+new Date(at) - Date.now()) < 600_000;
 
-/** A time in the reader's zone: with its day unless that is today, and with seconds when it is near. */
+/**
+ * Formats a time in the user's time zone, with the day unless it is today, and with seconds if it
+ * is close to now.
+ */
 export function clock(at: string | number, seconds = near(at)): string {
   const d = new Date(at);
   const today = new Date();
@@ -20,9 +23,10 @@ export function clock(at: string | number, seconds = near(at)): string {
   return days === 1 ? t("forecast.tomorrow", { time }) : time;
 }
 
-/** An estimate with its spread: about 14:20 (13:50–15:30). */
+/** Formats an estimate with its range: about 14:20 (13:50–15:30). */
 export function about(e: Estimate): string {
-  const text = t("forecast.about", { time: clock(Date.parse(e.at) > 0 ? e.at : Date.now() + e.seconds * 1000) }); // an older leader gives only seconds
+  // An older leader sends only seconds.
+  const text = t("forecast.about", { time: clock(Date.parse(e.at) > 0 ? e.at : Date.now() + e.seconds * 1000) });
   if (!e.earliest) return text;
   const earliest = clock(e.earliest, near(e.at));
   if (!e.latest) return `${text} (${t("forecast.later", { time: earliest })})`;
@@ -30,7 +34,7 @@ export function about(e: Estimate): string {
   return earliest === latest ? text : `${text} (${earliest}–${latest})`;
 }
 
-/** For whom a GPU is kept, and until when. */
+/** Describes for whom a GPU is reserved, and until when. */
 export function keptFor(k: Kept): string {
   const when = [
     k.from && Date.parse(k.from) > Date.now() && t("kept.from", { time: clock(k.from) }),
@@ -41,10 +45,10 @@ export function keptFor(k: Kept): string {
 
 const ordinal = (n: number) => n + ((Math.floor(n / 10) % 10 !== 1 && ["", "st", "nd", "rd"][n % 10]) || "th");
 
-/** A place in the queue: 2nd in line. */
+/** Formats a queue position: 2nd in line. */
 export const inLine = (n: number): string => t("forecast.line", { n: language.value === "en" ? ordinal(n) : n });
 
-/** The first line of why an experiment waits, and what it was promised. */
+/** The summary of why an experiment is waiting, and its promised start time. */
 export function Headline({ of: x }: { of: Explanation }) {
   return (
     <>
@@ -58,7 +62,7 @@ export function Headline({ of: x }: { of: Explanation }) {
   );
 }
 
-/** What would start an experiment now, or why it has waited. */
+/** Lists the changes that would start an experiment now, or the reasons that it has waited. */
 export function Points({ of: x, field }: { of: Explanation; field: "hints" | "waited" }) {
   return x[field]?.length ? <ul class="findings">{x[field]!.map((text, i) => <li key={text}><Said of={x} field={`${field}.${i}`} /></li>)}</ul> : null;
 }

@@ -26,7 +26,7 @@ function stopText(s: Search): string {
   return s.stop === "halving" ? t("trials.stop.halving", { factor: s.factor }) : t("trials.stop.median");
 }
 
-/** What a search does: how it chooses, from what, and when it stops a trial. */
+/** A search's configuration: its sampling method, its ranges, and its early stopping rule. */
 function Plan({ of: s }: { of: Search }) {
   const method = s.random_trials < s.trials ? t("trials.method.tpe", { n: s.random_trials }) : t("trials.method.random");
   return (
@@ -58,7 +58,10 @@ function Checks({ of: s }: { of: Search }) {
   );
 }
 
-/** How far the search of a sweep is, in one line that opens to its plan. A grid shows nothing. */
+/**
+ * The progress of a sweep's search, in one line that expands to its plan. It renders nothing for a
+ * grid.
+ */
 export function SearchStatus({ sweep }: { sweep: number }) {
   const s = useRead<SearchAnswer>(`/api/queue/${sweep}/search`, pace).answer?.search;
   if (!s) return null;
@@ -86,7 +89,10 @@ export function SearchStatus({ sweep }: { sweep: number }) {
   );
 }
 
-/** The search that a submission would make, above the first trials of its preview. A grid shows nothing. */
+/**
+ * The search that a submission would create, shown above the first trials of its preview. It
+ * renders nothing for a grid.
+ */
 export function SearchPreview({ preview: { search: s } }: { preview: Preview }) {
   if (!s) return null;
   return (

@@ -9,7 +9,10 @@ type Counts = Partial<Record<State, number>>;
 const ended: State[] = ["completed", "stopped", "failed", "cancelled"];
 const inOrder: State[] = [...ended, "running", "held", "pending"];
 
-/** How many experiments are in each state. Trials that a search stopped early are counted apart from the cancelled. */
+/**
+ * The number of experiments in each state. Trials that a search stopped early are counted
+ * separately from cancelled ones.
+ */
 export function countsOf(list: Iterable<Experiment>): Counts {
   const counts: Counts = {};
   for (const e of list) {
@@ -19,12 +22,12 @@ export function countsOf(list: Iterable<Experiment>): Counts {
   return counts;
 }
 
-/** Counts in words, such as "12 completed · 2 failed"; states without experiments are left out. */
+/** Formats counts, such as "12 completed · 2 failed". States without experiments are omitted. */
 export function countsText(counts: Counts, states: readonly State[] = inOrder): string {
   return states.filter((s) => counts[s]).map((s) => t(`count.${s}`, { n: number(counts[s]!) })).join(" · ");
 }
 
-/** A bar with a part for each state, and how many have ended of all. */
+/** A bar with one segment per state, and the finished and total counts. */
 export function StateBar({ counts }: { counts: Counts }) {
   const sum = (states: readonly State[]) => states.reduce((n, s) => n + (counts[s] ?? 0), 0);
   const text = countsText(counts);
@@ -36,16 +39,16 @@ export function StateBar({ counts }: { counts: Counts }) {
   );
 }
 
-/** The best value of a sweep so far, with a link to the experiment that has it. */
+/** The best value of a sweep so far, with a link to its experiment. */
 export function SweepBest({ sweep: { best, ranking } }: { sweep: Sweep }) {
   return best && ranking && <a href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b></a>;
 }
 
-/** The failure that most experiments of a list share; the newest of them. */
+/** The newest experiment with the most common failure in a list. */
 export function commonFailure(list: readonly Experiment[]): Experiment | undefined {
   const alike = Map.groupBy(list.filter((e) => e.status === "failed"), (e) => e.message.replace(/\d+/g, ""));
   return [...alike.values()].sort((a, b) => b.length - a.length)[0]?.reduce((a, b) => (b.index > a.index ? b : a));
 }
 
-/** The place in the log of the newest change to any of these experiments. */
+/** The log index of the newest change to any of these experiments. */
 export const lastChange = (list: readonly Experiment[]): number => list.reduce((n, e) => Math.max(n, e.index), 0);

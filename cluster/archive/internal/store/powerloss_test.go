@@ -13,13 +13,13 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
-// promises are single chunks, and the moments from which each must survive.
+// promises maps single chunks to the moment from which each must survive a power cut.
 type promises map[string]powerloss.Moment
 
 const never = powerloss.Moment(1 << 30)
 
-// check opens a store after a power cut. Promised chunks must be there, and the store must never
-// claim a chunk that it cannot read, because nobody would send that one again.
+// check opens a store after a power cut. Promised chunks must exist, and the store must never claim
+// a chunk that it cannot read, because no peer would send that chunk again.
 func (all promises) check(c powerloss.Crash) error {
 	s, err := Open(filepath.Join(c.Dir, "archive", "packs"), slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -79,7 +79,7 @@ func TestPowerLossWhilePruning(t *testing.T) {
 			disk := powerloss.New(t)
 			s := open(t, filepath.Join(disk.Dir, "archive", "packs"))
 			s.limit = 4000
-			older := write(t, s, noise(0, 5000)) // fills a pack, which stays
+			older := write(t, s, noise(0, 5000)) // fills a pack that is retained
 			must(t, s.Sync())
 			small, large := noise(1, 100), noise(2, 3000)
 			used := write(t, s, small)
@@ -103,7 +103,7 @@ func TestPowerLossWhilePruning(t *testing.T) {
 	}
 }
 
-// A killed process leaves unsynced packs, with or without a table. Its successor relies on them.
+// A killed process leaves unsynced packs, with or without a table. The next process relies on them.
 func TestPowerLossAfterAKill(t *testing.T) {
 	for _, sealed := range []bool{true, false} {
 		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {

@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// Gone says whether somebody has removed the directory, or its index, while it was open: what is written then is never found again.
+// Gone reports whether the directory or its index was removed while the store was open. Data
+// written after that can never be found again.
 func (s *Store) Gone() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -20,7 +21,8 @@ func (s *Store) Gone() bool {
 	return err1 == nil && (errors.Is(err2, os.ErrNotExist) || err2 == nil && !os.SameFile(opened, now))
 }
 
-// Renew makes the directory again that somebody has removed, and takes up the packs that are there still. All else is missing from now on.
+// Renew recreates the directory after it was removed, and recovers the packs that still exist. All
+// other content counts as missing from then on.
 func (s *Store) Renew() error {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()
@@ -45,7 +47,7 @@ func (s *Store) Renew() error {
 	clear(s.fresh)
 	clear(s.here)
 	err = errors.Join(err, s.recover())
-	s.next = max(s.next, next) // who reads an old pack must not meet a new one under its name
+	s.next = max(s.next, next) // readers may still refer to old pack names
 	s.lost.Add(1)
 	return err
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// BenchmarkSaves says what it saves to keep content in chunks. It stores the files of the directories that CVLAB_FILES names, one after the other, separated by
-// colons, and reports of the last one how many percent of its bytes had to be stored, and how many would if only whole files were shared and nothing was
-// compressed.
+// BenchmarkSaves measures the space saved by chunking. It stores the files of the colon-separated
+// directories in CVLAB_FILES in order. For the last one, it reports the percentage of bytes that
+// had to be stored, and the percentage needed with whole-file deduplication and no compression.
 func BenchmarkSaves(b *testing.B) {
 	dirs := filepath.SplitList(os.Getenv("CVLAB_FILES"))
 	if len(dirs) == 0 {

@@ -9,13 +9,15 @@ import (
 
 const never = time.Duration(math.MaxInt64)
 
-// FCFS gives when each job ends if none may pass another.
+// FCFS returns the finish time of each job if no job may overtake another.
 func FCFS(t Trace, lab Lab) []time.Duration { return inOrder(t, lab, false) }
 
-// EASY gives when each job ends under EASY backfill: a job may pass the first in the queue if, by the time limits, that does not start later for it.
+// EASY returns the finish time of each job under EASY backfill: a job may overtake the head of the
+// queue if, judging by the time limits, this does not delay the head.
 func EASY(t Trace, lab Lab) []time.Duration { return inOrder(t, lab, true) }
 
-// machines is a lab under one of the two. Jobs go to the machines on which fewest GPUs are left over.
+// machines simulates a lab under FCFS or EASY. Jobs are placed on the machines with the fewest GPUs
+// left over.
 type machines struct {
 	Lab
 	free    []int
@@ -46,7 +48,7 @@ func (l Lab) bestFit(j Job, free []int) (placed, bool) {
 	return placed{nodes: nodes[:min(count, len(nodes))], each: each}, len(nodes) >= count
 }
 
-// shadow gives when a job can start at the latest, and the GPUs that are left over then.
+// shadow returns the latest start time of a job and the GPUs that are left over at that time.
 func (m *machines) shadow(j Job) (time.Duration, []int) {
 	spare := slices.Clone(m.free)
 	slices.SortStableFunc(m.running, func(a, b placed) int { return cmp.Compare(a.limit, b.limit) })

@@ -14,19 +14,24 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// Options say how cvlab is set up and what the jobs tell it. The zero value is a new cluster with jobs that give their time limit and nothing else.
+// Options specifies cvlab's configuration and the information that jobs provide. The zero value is
+// a new cluster whose jobs specify only their time limit.
 type Options struct {
 	Order   fsm.QueueOrder
 	Planner sched.Limits
-	// NoLimits leaves the time limits out. RoughLimits multiplies each by a random factor from 1 to 5, so that they do not give the run time away.
+	// NoLimits omits the time limits. RoughLimits multiplies each by a random factor from 1 to 5,
+	// so that it does not reveal the run time.
 	NoLimits, RoughLimits bool
-	// NoHistory gives each job a person and a project of its own, so that nothing is learned.
+	// NoHistory assigns each job its own user and project, so that the planner learns nothing from
+	// earlier jobs.
 	NoHistory bool
-	// Progress has jobs report how far they are, once, after reportAfter.
+	// Progress makes each job report its progress once, after reportAfter.
 	Progress bool
-	// Preemptible submits all jobs so. One that is preempted holds its GPUs for checkpointTime more, and later goes on where it was.
+	// Preemptible submits all jobs as preemptible. A preempted job holds its GPUs for another
+	// checkpointTime and later resumes where it stopped.
 	Preemptible bool
-	// Estimated is told what "cvlab why" says of the start of each single run that has to wait, right after its submission.
+	// Estimated is called with the start estimate of "cvlab why" for each single run that has to
+	// wait, right after its submission.
 	Estimated func(job int, earliest, latest time.Duration)
 }
 
@@ -35,8 +40,8 @@ const (
 	checkpointTime = time.Minute
 )
 
-// cluster stands in for the leader's loop and for the workers. The planner gets the state and nothing else, and no run time is in the state
-// before the run is over.
+// cluster simulates the leader's loop and the workers. The planner sees only the state, which
+// contains no run time until that run has finished.
 type cluster struct {
 	Options
 	trace  Trace
@@ -44,8 +49,8 @@ type cluster struct {
 	state  *fsm.State
 	health map[string]sched.Health
 	now    time.Duration
-	jobs   []int           // by experiment, from 1
-	left   []time.Duration // of each job, at the start of its next attempt
+	jobs   []int           // indexed by experiment ID, from 1
+	left   []time.Duration // per job: time left when its next attempt starts
 	ends   []time.Duration
 	active []*attempt
 	random *rand.Rand
@@ -59,7 +64,7 @@ type attempt struct {
 	class       fsm.Class
 }
 
-// Cvlab gives when each job ends under cvlab.
+// Cvlab returns the finish time of each job under cvlab.
 func Cvlab(ctx context.Context, t Trace, lab Lab, o Options) ([]time.Duration, error) {
 	c := &cluster{
 		Options: o, trace: t, lab: lab, state: fsm.New(), health: map[string]sched.Health{}, random: rand.New(rand.NewPCG(1, 1)),
@@ -98,7 +103,7 @@ func (c *cluster) input() sched.Input {
 	return sched.Input{View: c.state.View(), Now: epoch().Add(c.now), Health: c.health, Limits: c.Planner}
 }
 
-// do applies a command; the first one that fails ends the simulation.
+// do applies a command. The first failure stops the simulation.
 func (c *cluster) do(by string, command fsm.Command) (r fsm.Result) {
 	data, err := fsm.Encode(fsm.Entry{By: by, At: epoch().Add(c.now), Command: command})
 	if err == nil {
@@ -153,7 +158,7 @@ func (c *cluster) submit(jobs []int) {
 	}
 }
 
-// plan carries plans out until there is nothing more to do at this moment.
+// plan makes and executes plans until there is nothing left to do at the current time.
 func (c *cluster) plan() {
 	for c.err == nil {
 		p := sched.Make(c.input())
@@ -197,7 +202,8 @@ func (c *cluster) start(assigned *fsm.Attempt) {
 	c.active = append(c.active, a)
 }
 
-// advance reports what an attempt has to report now, and says whether it is over.
+// advance applies an attempt's finish or progress report if it is due, and reports whether the
+// attempt has finished.
 func (c *cluster) advance(a *attempt) bool {
 	switch {
 	case a.end <= c.now:

@@ -5,24 +5,27 @@ import (
 	"time"
 )
 
-// slowdownBound is how long a shorter job counts for its slowdown, so that jobs of seconds do not decide the mean.
+// slowdownBound is the minimum run time used to compute a job's slowdown, so that very short jobs
+// do not dominate the mean.
 const slowdownBound = 10 * time.Minute
 
-// Figures are what one policy made of one trace. Times are seconds. A job waits for all the time between its submission and its end that it does not run.
+// Figures holds the results of one policy on one trace. Times are in seconds. A job's wait is all
+// the time between its submission and its finish during which it is not running.
 type Figures struct {
 	MeanWait    float64 `json:"mean_wait"`
 	P95Wait     float64 `json:"p95_wait"`
 	LongestWait float64 `json:"longest_wait"`
 	Slowdown    float64 `json:"bounded_slowdown"`
-	// GPUUse is the GPU time of all jobs, as a part of what the lab has from the first submission to the last end.
+	// GPUUse is the GPU time of all jobs as a fraction of the lab's capacity from the first
+	// submission to the last finish.
 	GPUUse float64 `json:"gpu_use"`
-	// SingleWait is the mean wait of each person's runs that are in no sweep.
+	// SingleWait is each user's mean wait for runs that are not part of a sweep.
 	SingleWait map[string]float64 `json:"single_run_wait"`
-	// Ends has the second at which each job ended, in the order of the trace.
+	// Ends holds each job's finish time in seconds, in trace order.
 	Ends []float64 `json:"ends"`
 }
 
-// Measure makes the figures from the ends of a trace's jobs.
+// Measure computes the figures from the finish times of a trace's jobs.
 func Measure(t Trace, lab Lab, ends []time.Duration) Figures {
 	f, count, first := Figures{SingleWait: map[string]float64{}}, float64(len(t)), never
 	var waits []float64

@@ -9,24 +9,29 @@ import (
 	"time"
 )
 
-// runTimes are 1,000 evenly spaced quantiles of the run times of some 83,000 jobs of Microsoft's Philly cluster, in seconds. They were
-// published with msr-fiddle/philly-traces (Jeon et al., USENIX ATC 2019), and are taken from the copy in alibaba/clusterdata.
+// runTimes holds 1,000 evenly spaced quantiles of the run times, in seconds, of about 83,000 jobs
+// on Microsoft's Philly cluster. The data was published in msr-fiddle/philly-traces (Jeon et al.,
+// USENIX ATC 2019) and is taken from the copy in alibaba/clusterdata.
 //
 //go:embed philly-runtimes.csv
 var runTimes string
 
-// Workload says what a generated trace is like.
+// Workload describes a generated trace.
 type Workload struct {
 	Jobs int
-	// Load is the GPU time of all jobs, as a part of what the lab has between the first and the last submission.
+	// Load is the GPU time of all jobs as a fraction of the lab's capacity between the first and
+	// the last submission.
 	Load float64
-	// Longest cuts run times off. The longest real ones are longer than a whole trace, so that its load would mean nothing.
+	// Longest caps the run times. The longest real ones exceed the length of a trace, which would
+	// make its load meaningless.
 	Longest time.Duration
-	// Sweeps is the part of the submissions for one GPU that are sweeps of 8 to 40 runs of about one length.
+	// Sweeps is the fraction of single-GPU submissions that are sweeps of 8 to 40 runs of similar
+	// length.
 	Sweeps float64
 }
 
-// Generate makes a trace in which eight people submit at random times. Each time limit is twice the run time, in a sweep twice its middle.
+// Generate returns a trace in which eight users submit at random times. Each time limit is twice
+// the run time, or twice the central run time in a sweep.
 func (w Workload) Generate(lab Lab, seed uint64) Trace {
 	r, quantiles := rand.New(rand.NewPCG(seed, 1)), strings.Fields(runTimes)[1:]
 	sizes := []int{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 4, 4, 4, 8, 8}
@@ -35,7 +40,8 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 	var work float64
 	for len(trace) < w.Jobs {
 		at += time.Duration(r.ExpFloat64() * float64(time.Second))
-		seconds, _ := strconv.Atoi(quantiles[r.IntN(len(quantiles))]) // a test reads them all
+		// A test checks that all of them parse.
+		seconds, _ := strconv.Atoi(quantiles[r.IntN(len(quantiles))])
 		run := min(w.Longest, time.Duration(seconds)*time.Second)
 		j := Job{Submit: at, Run: run, Limit: 2 * run, GPUs: min(lab.GPUs, sizes[r.IntN(len(sizes))]), User: fmt.Sprint("user", 1+r.IntN(8))}
 		count := 1

@@ -33,12 +33,13 @@ func variant(name string, o Options) Policy {
 	return Policy{name, func(ctx context.Context, t Trace, lab Lab) ([]time.Duration, error) { return Cvlab(ctx, t, lab, o) }}
 }
 
-// Policies are the three that are always played. The first is the yardstick.
+// Policies returns the three policies that are always simulated. The first is the baseline.
 func Policies() []Policy {
 	return []Policy{baseline("easy", EASY), baseline("fcfs", FCFS), variant("cvlab", Options{})}
 }
 
-// Variants show what each mechanism contributes, and what happens when jobs tell more or less.
+// Variants returns policies that show the contribution of each mechanism, and the effect of jobs
+// providing more or less information.
 func Variants() []Policy {
 	return []Policy{
 		variant("cvlab, fair share off", Options{Order: fsm.OrderShortest}),
@@ -61,13 +62,13 @@ func Variants() []Policy {
 	}
 }
 
-// Row has the figures of one policy, for each trace.
+// Row holds one policy's figures for each trace.
 type Row struct {
 	Policy string
 	Traces []Figures
 }
 
-// Play plays all traces under all policies.
+// Play simulates every trace under every policy.
 func Play(ctx context.Context, traces []Trace, lab Lab, policies []Policy) ([]Row, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
@@ -88,7 +89,8 @@ func Play(ctx context.Context, traces []Trace, lab Lab, policies []Policy) ([]Ro
 	return rows, g.Wait()
 }
 
-// Mean is the geometric mean of a figure over the traces. A trace in which nobody waited does not make it zero.
+// Mean returns the geometric mean of a figure over the traces. A trace in which no job waited does
+// not make it zero.
 func (r Row) Mean(figure func(Figures) float64) float64 {
 	sum := 0.0
 	for _, f := range r.Traces {
@@ -97,7 +99,8 @@ func (r Row) Mean(figure func(Figures) float64) float64 {
 	return math.Exp(sum / float64(len(r.Traces)))
 }
 
-// RatioError is the standard error of the ratio of a figure's means, from its spread over the traces. It needs two traces at least.
+// RatioError returns the standard error of the ratio of a figure's means, based on its spread over
+// the traces. It requires at least two traces.
 func (r Row) RatioError(to Row, figure func(Figures) float64) float64 {
 	ratio, n, squares := r.Mean(figure)/to.Mean(figure), float64(len(r.Traces)), 0.0
 	for i, f := range r.Traces {
@@ -109,7 +112,7 @@ func (r Row) RatioError(to Row, figure func(Figures) float64) float64 {
 
 func positive(figure float64) float64 { return max(0.001, figure) }
 
-// Print writes the table of all policies, and that of each person's single runs.
+// Print writes a table of all policies and a table of each user's single runs.
 func Print(to io.Writer, rows []Row) error {
 	var b strings.Builder
 	b.WriteString("policy\tmean wait\tp95 wait\tlongest wait\tbounded slowdown\tGPU use\n")
@@ -145,7 +148,7 @@ func Print(to io.Writer, rows []Row) error {
 		b.WriteString("\t" + r.Policy)
 	}
 	for _, user := range slices.Sorted(maps.Keys(rows[0].Traces[0].SingleWait)) {
-		quoted := strconv.Quote(user) // no control character of a name reaches the terminal
+		quoted := strconv.Quote(user) // escape control characters for the terminal
 		b.WriteString("\n" + quoted[1:len(quoted)-1])
 		for _, r := range rows {
 			fmt.Fprintf(&b, "\t%.0f min", r.Mean(func(f Figures) float64 { return f.SingleWait[user] })/60)
@@ -156,7 +159,8 @@ func Print(to io.Writer, rows []Row) error {
 	return w.Flush()
 }
 
-// CheckEstimates counts the runs that started before, within and after the range that "cvlab why" gave at their submission, with rough limits.
+// CheckEstimates counts the runs that started before, within and after the range that "cvlab why"
+// estimated at submission. It uses rough limits.
 func CheckEstimates(ctx context.Context, t Trace, lab Lab) (before, within, after int, err error) {
 	ranges := map[int][2]time.Duration{}
 	ends, err := Cvlab(ctx, t, lab, Options{RoughLimits: true, Estimated: func(job int, earliest, latest time.Duration) { ranges[job] = [2]time.Duration{earliest, latest} }})

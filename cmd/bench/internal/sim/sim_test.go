@@ -19,7 +19,7 @@ func read(t *testing.T, text string) Trace {
 	return trace
 }
 
-// One GPU is kept for bob until second 100. Only kim's second job ends before that.
+// One GPU is reserved for bob until second 100. Only kim's second job finishes before that.
 func TestASmallTrace(t *testing.T) {
 	rows, err := Play(t.Context(), []Trace{read(t, small)}, Lab{1, 2}, Policies())
 	if err != nil {
@@ -56,7 +56,8 @@ func TestTracesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// possible checks that no job starts before its submission, and that never more GPUs are in use than there are.
+// possible checks that no job starts before its submission and that GPU use never exceeds the lab's
+// capacity.
 func possible(t *testing.T, trace Trace, lab Lab) {
 	t.Helper()
 	for _, p := range Policies() {
@@ -96,7 +97,8 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Whatever has not ended by some moment takes twice as long. Until then, nothing may be different.
+	// Double the run time of every job that is unfinished at some moment. The schedule up to that
+	// moment must not change.
 	moment, longer := trace[150].Submit, slices.Clone(trace)
 	for i := range longer {
 		if ends[i] > moment {
@@ -114,7 +116,8 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 	}
 }
 
-// Virtual time gives the same figures on every machine. Six traces vary more than the thirty of the manual, so the bounds have room.
+// Virtual time yields the same figures on every machine. Six traces vary more than the thirty used
+// in the manual, so the bounds are loose.
 func TestPeopleWaitLessThanWithEASY(t *testing.T) {
 	for _, text := range strings.Fields(runTimes)[1:] {
 		if n, err := strconv.Atoi(text); err != nil || n < 1 {
@@ -141,7 +144,7 @@ func TestTheErrorOfARatioComesFromItsSpread(t *testing.T) {
 	if got := (Row{Traces: []Figures{{MeanWait: 5}, {MeanWait: 50}}}).RatioError(easy, wait); got > 1e-9 {
 		t.Errorf("half in each trace: error %v", got)
 	}
-	// The ratios 1/4 and 1 have the mean 1/2, and each lies ln 2 from it.
+	// The ratios 1/4 and 1 have the geometric mean 1/2, and each is ln 2 away from it.
 	if got := (Row{Traces: []Figures{{MeanWait: 2.5}, {MeanWait: 100}}}).RatioError(easy, wait); got < 0.346 || got > 0.347 {
 		t.Errorf("a quarter and the same: error %v, want ln 2 / 2", got)
 	}

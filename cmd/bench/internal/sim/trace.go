@@ -1,5 +1,5 @@
-// Package sim plays traces of jobs in virtual time: through cvlab's own state machine and planner, and through first come, first served
-// and EASY backfill for comparison.
+// Package sim replays job traces in virtual time through cvlab's own state machine and planner,
+// and, for comparison, through first come, first served and EASY backfill.
 package sim
 
 import (
@@ -20,20 +20,21 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Job is one line of a trace. Run is never longer than Limit, which is 0 for none.
+// Job is one line of a trace. Run never exceeds Limit, which is 0 for no limit.
 type Job struct {
 	Submit, Run, Limit time.Duration
 	GPUs               int
 	User               string
 }
 
-// Trace has its jobs in the order of its lines, which need not be that of their submission.
+// Trace lists jobs in file order, which need not be submission order.
 type Trace []Job
 
-// Lab is so many equal machines.
+// Lab describes a set of identical machines.
 type Lab struct{ Nodes, GPUs int }
 
-// split says on how many machines a job runs, and with how many GPUs of each; 0 machines if it does not fit.
+// split returns the number of machines that a job runs on and the number of GPUs on each. It
+// returns 0 machines if the job does not fit.
 func (l Lab) split(gpus int) (nodes, each int) {
 	for nodes = 1; nodes <= min(l.Nodes, fsm.MaxGang); nodes++ {
 		if gpus%nodes == 0 && gpus/nodes <= l.GPUs {
@@ -43,7 +44,8 @@ func (l Lab) split(gpus int) (nodes, each int) {
 	return 0, 0
 }
 
-// submissions gives the jobs' indexes in the order of submission. Neighbours that differ only in their run time are one sweep.
+// submissions returns the job indexes in submission order. Adjacent jobs that differ only in run
+// time form one sweep.
 func (t Trace) submissions() (all [][]int) {
 	order := make([]int, len(t))
 	for i := range order {
@@ -63,11 +65,12 @@ func (t Trace) submissions() (all [][]int) {
 
 const (
 	columns = "submit_s,run_s,gpus,user,limit_s"
-	// maxSeconds has room for submissions that are dated in seconds since 1970.
+	// maxSeconds is large enough for submission times given as Unix timestamps.
 	maxSeconds = 3e9
 )
 
-// ReadTrace reads CSV as programs and spreadsheets write it. The columns may stand in any order, and others are ignored.
+// ReadTrace reads CSV as written by programs and spreadsheets. The columns may be in any order, and
+// unknown columns are ignored.
 func ReadTrace(r io.Reader, lab Lab) (Trace, error) {
 	data, err := io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
 	if err != nil {

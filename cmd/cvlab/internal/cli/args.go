@@ -12,10 +12,11 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// maxRange is how many experiments one range may name; larger selections are made by --project and --status.
+// maxRange is the maximum number of experiments in one range. Larger selections use --project and
+// --status.
 const maxRange = 10_000
 
-// ParseIDs reads experiment numbers and ranges such as 3 5-9 or 3,5-9.
+// ParseIDs parses experiment IDs and ranges, such as 3 5-9 or 3,5-9.
 func ParseIDs(args []string) ([]uint64, error) {
 	var list []uint64
 	for _, arg := range args {
@@ -51,7 +52,7 @@ func ParseID(word string) (uint64, error) {
 	return id, nil
 }
 
-// ParseStatuses reads status words, comma-separated.
+// ParseStatuses parses comma-separated status names.
 func ParseStatuses(list []string) ([]fsm.Status, error) {
 	var found []fsm.Status
 	for _, arg := range list {
@@ -102,7 +103,7 @@ func UsageError(cmd *cobra.Command, problem string) error {
 	return exitcode.Usagef("%s. Usage: %s", problem, synopsis)
 }
 
-// ParsePairs reads key=value flags.
+// ParsePairs parses key=value flags.
 func ParsePairs(flag string, list []string) (map[string]string, error) {
 	if len(list) == 0 {
 		return nil, nil

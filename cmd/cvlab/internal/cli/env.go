@@ -16,8 +16,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// Env holds what the commands of one invocation share: the streams, the global flags, and the
-// state of the connection to the cluster.
+// Env holds what the commands of one invocation share: the streams, the global flags, and the state
+// of the connection to the cluster.
 type Env struct {
 	*term.IO
 	// Server and Data are the values of --server and --data.
@@ -25,7 +25,7 @@ type Env struct {
 	Data   string
 
 	old *staleness
-	// signedIn is the client that has used a login, nil for none.
+	// signedIn is the client that was created from a saved login, or nil.
 	signedIn  *client.Client
 	usedLogin config.Login
 }
@@ -36,7 +36,8 @@ func NewEnv(ios *term.IO) *Env { return &Env{IO: ios, old: &staleness{out: ios.S
 // ExitCode returns the exit code for a command's result, which may be nil.
 func (env *Env) ExitCode(err error) int { return env.old.code(err) }
 
-// DataDir gives the node's directory and whether somebody named it. The service that keeps this machine's node running knows it, too.
+// DataDir returns the node's data directory and reports whether the user specified it. If not, it
+// prefers the directory of the installed service.
 func (env *Env) DataDir(s config.Settings) (dir string, named bool) {
 	for _, d := range []string{env.Data, os.Getenv("CVLAB_DATA_DIR"), s.DataDir} {
 		if d != "" {
@@ -59,7 +60,7 @@ func (env *Env) DataDir(s config.Settings) (dir string, named bool) {
 	return filepath.Join(home, ".local", "share", "cvlab"), false
 }
 
-// Version is the module's version, with the commit where the build knows it, and the tags it was built with.
+// Version returns the module version, with the commit if the build recorded it, and the build tags.
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -82,7 +83,7 @@ func Version() string {
 	return v
 }
 
-// Language is that of the terminal.
+// Language returns the language of the user's locale.
 func Language() message.Language {
 	if strings.HasPrefix(cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LC_MESSAGES"), os.Getenv("LANG")), "ko") {
 		return message.Korean

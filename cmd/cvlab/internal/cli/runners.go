@@ -13,7 +13,7 @@ import (
 // RunE is the function that runs a cobra command.
 type RunE = func(cmd *cobra.Command, args []string) error
 
-// Connected runs a command that talks to the cluster.
+// Connected wraps a command that needs a connection to the cluster.
 func (env *Env) Connected(do func(ctx context.Context, c *client.Client, args []string) error) RunE {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := env.Connect()
@@ -24,7 +24,8 @@ func (env *Env) Connected(do func(ctx context.Context, c *client.Client, args []
 	}
 }
 
-// Request runs a command that asks the cluster for something, and prints the answer: as JSON for programs, else in words.
+// Request wraps a command that sends a request to the cluster and prints the response, as JSON with
+// --json and as text otherwise.
 func Request[T any](env *Env, ask func(ctx context.Context, c *client.Client, args []string) (T, error), render func(*term.IO, T) error) RunE {
 	return env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 		answer, err := ask(ctx, c, args)
@@ -38,7 +39,7 @@ func Request[T any](env *Env, ask func(ctx context.Context, c *client.Client, ar
 	})
 }
 
-// WithID runs a command whose first argument is the number of an experiment.
+// WithID wraps a command whose first argument is an experiment ID.
 func WithID(do func(cmd *cobra.Command, id uint64, args []string) error) RunE {
 	return func(cmd *cobra.Command, args []string) error {
 		id, err := ParseID(args[0])
@@ -49,7 +50,7 @@ func WithID(do func(cmd *cobra.Command, id uint64, args []string) error) RunE {
 	}
 }
 
-// ExperimentCommand makes a command that asks for something of one experiment.
+// ExperimentCommand returns a command that requests information about one experiment.
 func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.Context, c *client.Client, id uint64) (T, error), render func(ios *term.IO, id uint64, answer T) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use + " ID",
@@ -62,5 +63,5 @@ func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.
 	}
 }
 
-// PrintMessage prints what the server says of something it has done.
+// PrintMessage prints the server's confirmation message.
 func PrintMessage(ios *term.IO, a api.MessageAnswer) error { return ios.Done(a, "%s", a.Message) }

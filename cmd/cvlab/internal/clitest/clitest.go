@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// AtHome gives the test a home of its own, without any setting, and a way to write files below it.
+// AtHome sets up a temporary home directory with no settings, and returns a function that writes
+// files under it.
 func AtHome(t *testing.T) (write func(file, text string) string) {
 	t.Helper()
 	home := t.TempDir()
@@ -31,7 +32,8 @@ func AtHome(t *testing.T) (write func(file, text string) string) {
 	}
 }
 
-// GitTree makes a repository with everything that a working tree has at times.
+// GitTree creates a repository whose working tree has modified, deleted, untracked and ignored
+// files, symlinks and a nested repository.
 func GitTree(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

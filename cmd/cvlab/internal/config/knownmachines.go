@@ -13,16 +13,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// KnownMachines are all machines of the cluster that this user has signed in to, so that commands go on when one is dead. They have a file
-// of their own beside the login, because older programs refuse a login with fields that they do not know.
+// KnownMachines lists all machines of the cluster that the user has signed in to, so that commands
+// keep working when one is down. It is stored in a separate file next to the login, because older
+// binaries reject a login with unknown fields.
 type KnownMachines struct {
-	// ServerURL is that of the login which they belong to.
+	// ServerURL identifies the login that the list belongs to.
 	ServerURL string         `yaml:"server_url"`
 	ReadAt    time.Time      `yaml:"read_at"`
 	Machines  []knownMachine `yaml:"machines"`
 }
 
-// knownMachine is where a machine answers, and the ID by which it is known.
+// knownMachine is a machine's address and the fingerprint that identifies it.
 type knownMachine struct {
 	Name        string `yaml:"name"`
 	URL         string `yaml:"url"`
@@ -34,7 +35,8 @@ func machinesPath() (string, error) {
 	return filepath.Join(filepath.Dir(path), "machines.yaml"), err
 }
 
-// LoadMachines gives the machines that belong to a login. Nothing depends on them, so what cannot be read is nothing.
+// LoadMachines returns the machines that belong to a login. The list is optional, so an unreadable
+// file is treated as empty.
 func LoadMachines(l Login) KnownMachines {
 	var k KnownMachines
 	path, err := machinesPath()
@@ -48,7 +50,7 @@ func LoadMachines(l Login) KnownMachines {
 	return k
 }
 
-// Fallback gives the machines to ask when that of the login is dead.
+// Fallback returns the machines to try when the login's machine is down.
 func (k KnownMachines) Fallback(l Login) []client.Address {
 	var list []client.Address
 	for _, m := range k.Machines {
@@ -59,7 +61,7 @@ func (k KnownMachines) Fallback(l Login) []client.Address {
 	return list
 }
 
-// FetchMachines asks for the machines of the cluster and keeps them.
+// FetchMachines fetches the cluster's machines and saves the list.
 func FetchMachines(ctx context.Context, c *client.Client, l Login) (KnownMachines, error) {
 	status, err := c.Cluster(ctx)
 	if err != nil {

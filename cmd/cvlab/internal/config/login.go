@@ -13,10 +13,11 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// Login is what cvlab login keeps for this user, in ~/.config/cvlab/config.yaml.
+// Login holds the credentials that cvlab login stores for this user in ~/.config/cvlab/config.yaml.
 type Login struct {
 	ServerURL string `yaml:"server_url"`
-	// Fingerprint is the ID of the node that must answer; empty where an authority vouches for the server, or nobody can.
+	// Fingerprint is the ID of the node that must respond. It is empty if a certificate authority
+	// vouches for the server, or if the server cannot be verified.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
 	Token       string `yaml:"token"`
 }
@@ -30,12 +31,12 @@ func LoginPath() (string, error) {
 	return filepath.Join(dir, "cvlab", "config.yaml"), nil
 }
 
-// LoadLogin reads what login has kept; nothing is no error.
+// LoadLogin reads the saved login. A missing login is not an error.
 func LoadLogin() (Login, error) {
 	var l Login
 	path, err := LoginPath()
 	if err != nil {
-		return l, nil // no home, no login: a service, for example
+		return l, nil // no home directory, as for a service, so no login
 	}
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -52,7 +53,7 @@ func LoadLogin() (Login, error) {
 	return l, nil
 }
 
-// Save writes the login where only this user reads it, as a whole or not at all.
+// Save atomically writes the login to a file that only this user can read.
 func (l Login) Save() (string, error) {
 	path, err := LoginPath()
 	if err != nil {

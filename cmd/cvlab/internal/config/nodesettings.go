@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// NodeFlags are the settings of a node. To add one, add a field, a row in settings and what it does, setting.KEY, to the catalogue of messages.
+// NodeFlags holds the settings of a node. A new setting needs a field, a row in settings, and a
+// description, setting.KEY, in the message catalog.
 type NodeFlags struct {
 	Name, HTTP, Mesh, Gossip, Advertise, ClusterName, Accounts string
 	KitDir, KitCommand                                         string
@@ -27,26 +28,28 @@ type NodeFlags struct {
 	TLSCert, TLSKey                                            string
 	MirrorCopies                                               int
 
-	// flags are those that were defined for them.
+	// flags is the flag set in which the settings were defined.
 	flags *pflag.FlagSet
 
 	Token, TokenFile string // join only
 	AsNew, Yes       bool   // join only
 }
 
-// Setting is something that a machine's administrator or a user decides.
+// Setting is an option that a machine's administrator or a user can set.
 type Setting struct {
-	// to is where the value is kept.
+	// to points to the value.
 	to any
-	// Key is its key in cvlab.yaml, flag its flag; the variable is stronger than the file, and a flag stronger than both.
+	// Key is the key in cvlab.yaml and flag is the flag name. The environment variable overrides
+	// the file, and the flag overrides both.
 	Key, Flag, Variable string
-	// path says that it names a file or a directory.
+	// path is set if the value names a file or directory.
 	path bool
-	// join says that "cvlab join" has it, too.
+	// join is set if "cvlab join" also accepts the setting.
 	join bool
 }
 
-// settings is the table of what may be said of a node: by a flag of up, join and install, and in cvlab.yaml.
+// settings returns the table of node settings, which are available as flags of up, join and
+// install, and in cvlab.yaml.
 func (f *NodeFlags) settings() []Setting {
 	return []Setting{
 		{to: &f.Name, Key: "device_id", Flag: "name", Variable: "CVLAB_DEVICE_ID", join: true},
@@ -76,12 +79,12 @@ func (f *NodeFlags) settings() []Setting {
 	}
 }
 
-// Meaning says what a setting does.
+// Meaning returns the description of a setting.
 func (s Setting) Meaning() message.Message {
 	return message.New("setting." + strings.ReplaceAll(s.Key, ".", "_"))
 }
 
-// Help is the text of its flag.
+// Help returns the help text of the setting's flag.
 func (s Setting) Help() string {
 	text := s.Meaning().String()
 	if s.Variable != "" {
@@ -90,7 +93,7 @@ func (s Setting) Help() string {
 	return text
 }
 
-// Define makes the flags of join, or those of up and install.
+// Define registers the flags of join, or those of up and install.
 func (f *NodeFlags) Define(flags *pflag.FlagSet, join bool) {
 	f.flags = flags
 	for _, s := range f.settings() {
@@ -121,7 +124,7 @@ func (f *NodeFlags) Define(flags *pflag.FlagSet, join bool) {
 // WithParentFlag is the hidden flag that stops a node when its parent process exits.
 const WithParentFlag = "end-with-parent"
 
-// Complete takes from the environment and from the file what no flag has said.
+// Complete fills in the settings that no flag has set from the environment and the file.
 func (f *NodeFlags) Complete(file *NodeFlags) {
 	in := file.settings()
 	for i, s := range f.settings() {
@@ -136,7 +139,8 @@ func (f *NodeFlags) Complete(file *NodeFlags) {
 	}
 }
 
-// UnmarshalYAML reads a cvlab.yaml by the table. What another file has said before stays, unless this one says it too.
+// UnmarshalYAML parses a cvlab.yaml using the settings table. Values from an earlier file are kept
+// unless this one overrides them.
 func (s *Settings) UnmarshalYAML(file *yaml.Node) error {
 	if file.Kind != yaml.MappingNode {
 		return fmt.Errorf("line %d: expected key: value", file.Line)
@@ -172,7 +176,7 @@ func (s *Settings) read(file *yaml.Node, above string) error {
 	return nil
 }
 
-// AbsolutePaths makes paths in flags good for a service, which begins in another directory.
+// AbsolutePaths makes the paths in flags absolute, because a service starts in another directory.
 func AbsolutePaths(flags *pflag.FlagSet, cwd string) error {
 	whole := func(path string) string {
 		if path == "" || filepath.IsAbs(path) {

@@ -16,11 +16,12 @@ import (
 	"github.com/deveronica/cvlab/node"
 )
 
-// printBanner prints what a person wants to know once the node answers. A journal is kept, and read by others: it gets no secrets.
+// printBanner prints startup information once the node is ready. It omits secrets when writing to
+// the journal, which is persistent and readable by others.
 func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) error {
 	err := n.WaitForLeader(ctx, func(m message.Message) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.String())) })
 	if err != nil {
-		return nil // the node ends before it was ready, and says why itself
+		return nil // the node is exiting and reports the cause itself
 	}
 	invited := joinUses
 	if inJournal(ios.Stdout) {
@@ -51,10 +52,11 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	return err
 }
 
-// joinUses is how many machines may join with the token that a node shows when it has come up: a room full.
+// joinUses is the number of machines that may join with the token that a node prints at startup. It
+// is enough for a room of machines.
 const joinUses = 10
 
-// inJournal says whether what is written there is kept by systemd.
+// inJournal reports whether output to w goes to the systemd journal.
 func inJournal(w io.Writer) bool {
 	if term.IsTerminal(w) {
 		return false
@@ -71,10 +73,11 @@ func inJournal(w io.Writer) bool {
 		return false
 	}
 	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino) // systemd.exec(5)
+	// systemd.exec(5).
+	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-// tellWhatGoesOn reminds whoever has ended a node of what it leaves behind.
+// tellWhatGoesOn lists the experiments that keep running after the user has stopped the node.
 func tellWhatGoesOn(ios *term.IO, n *node.Node) {
 	running := n.OwnExperiments()
 	if len(running) == 0 {

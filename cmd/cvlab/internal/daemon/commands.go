@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/node/upgrade"
 )
 
-// guardUpgradeCommand is what a node starts beside itself while its program is replaced.
+// guardUpgradeCommand returns the command that a node starts as a separate process while its binary
+// is replaced.
 func guardUpgradeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: upgrade.GuardCommand, Short: "Supervise an upgrade of this machine's node (started automatically)", Hidden: true, Args: cli.NoArgs,

@@ -59,7 +59,8 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 		NoExec: f.ServerOnly, NoUI: f.ClientOnly, PlainHTTP: f.PlainHTTP, TLSCert: f.TLSCert, TLSKey: f.TLSKey, Version: cli.Version(),
 		Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level})),
 	}
-	// A service starts all the same: nobody is there to renew a certificate in the night of a power cut. The node says what is wrong with it.
+	// A service starts even with a bad certificate, because it must recover from a power loss
+	// unattended. The node reports the problem.
 	if given := o.TLSCert + o.TLSKey; given != "" && os.Getenv("NOTIFY_SOCKET") == "" {
 		if _, err := tlscert.Read(o.TLSCert, o.TLSKey); err != nil {
 			return o, exitcode.Usagef("%w", err)
@@ -78,7 +79,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.Disk, err = testDisk(os.Getenv("CVLAB_TEST_DISK")); err != nil {
 		return o, err
 	}
-	// Faults of disks are tested on FUSE.
+	// Disk faults are tested on FUSE.
 	o.AnyFilesystem = f.AnyFilesystem || os.Getenv("CVLAB_TEST_ANY_FILESYSTEM") == "1"
 	if o.Lease, err = testLease(os.Getenv("CVLAB_TEST_LEASE")); err != nil {
 		return o, err
@@ -109,7 +110,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 		return o, exitcode.Usagef("--kit-command: %w", err)
 	}
 	if len(o.Kit.Command) > 0 && o.Kit.Command[0] == "cvlab" {
-		// This program, even where it is not on the PATH of a run.
+		// Use this binary even if it is not on a run's PATH.
 		if o.Kit.Command[0], err = os.Executable(); err != nil {
 			return o, fmt.Errorf("--kit-command: %w", err)
 		}
@@ -117,7 +118,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	return o, nil
 }
 
-// testDuration reads a hidden setting that is a time; 0 when it is not there.
+// testDuration parses a hidden setting that is a duration. It returns 0 if the variable is unset.
 func testDuration(variable string) (time.Duration, error) {
 	text := cmp.Or(os.Getenv(variable), "0s")
 	d, err := time.ParseDuration(text)
@@ -127,8 +128,8 @@ func testDuration(variable string) (time.Duration, error) {
 	return d, nil
 }
 
-// testLease reads the hidden setting by which tests make leases short: their length and the margin for stopping a process, such
-// as "6s,1s". All machines of a cluster must have the same.
+// testLease parses the hidden setting with which tests shorten leases: the lease length and the
+// margin for stopping a process, such as "6s,1s". It must be the same on all machines of a cluster.
 func testLease(text string) (node.LeaseTimes, error) {
 	if text == "" {
 		return node.LeaseTimes{}, nil
@@ -142,8 +143,8 @@ func testLease(text string) (node.LeaseTimes, error) {
 	return node.LeaseTimes{Length: f, Margin: k}, nil
 }
 
-// testDisk reads the hidden setting by which tests fit a node on a small file system: the size of its reserve and the free
-// space below which its disk is low, such as "8MiB,16MiB".
+// testDisk parses the hidden setting with which tests fit a node on a small file system: the size
+// of its reserve and its low-disk threshold, such as "8MiB,16MiB".
 func testDisk(text string) (raftlog.DiskLimits, error) {
 	if text == "" {
 		return raftlog.DiskLimits{}, nil
@@ -157,7 +158,7 @@ func testDisk(text string) (raftlog.DiskLimits, error) {
 	return raftlog.DiskLimits{Reserve: r, Floor: f}, nil
 }
 
-// sizeFlag reads a size that may be left out.
+// sizeFlag parses an optional size.
 func sizeFlag(name, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
@@ -169,7 +170,7 @@ func sizeFlag(name, text string) (int64, error) {
 	return n, nil
 }
 
-// bytesOf reads a size as configs have it, or a number of bytes.
+// bytesOf parses a size in config syntax, or a number of bytes.
 func bytesOf(text string) (int64, error) {
 	if n, err := strconv.ParseInt(strings.TrimSuffix(text, "B"), 10, 64); err == nil && n > 0 {
 		return n, nil
@@ -177,7 +178,7 @@ func bytesOf(text string) (int64, error) {
 	return spec.Size(text)
 }
 
-// environmentFlags reads the Python environments that a machine offers: those of its settings, and over them those of its flags.
+// environmentFlags returns the Python environments that a machine offers. Flags override settings.
 func environmentFlags(flags []string, settings map[string]string) (map[string]string, error) {
 	all := maps.Clone(settings)
 	if all == nil {
@@ -203,9 +204,10 @@ func environmentFlags(flags []string, settings map[string]string) (map[string]st
 	return all, nil
 }
 
-// testFailpoint reads the hidden setting by which tests let a node die at a step, such as "committed:3": when it is reached
-// the third time. A file may follow, as in "ended:1:/tmp/armed": steps count only while it exists. See the Steps of packages
-// cluster and worker. Empty gives nil.
+// testFailpoint parses the hidden setting with which tests crash a node at a step. For example,
+// "committed:3" triggers the third time that step is reached. If a file follows, as in
+// "ended:1:/tmp/armed", steps count only while it exists. See the Steps of packages cluster and
+// worker. An empty setting returns nil.
 func testFailpoint(text string, die func()) (func(step string), error) {
 	if text == "" {
 		return nil, nil
@@ -230,8 +232,8 @@ func testFailpoint(text string, die func()) (func(step string), error) {
 	}, nil
 }
 
-// killSelf ends this process as kill -9 does, and lets nothing happen until it has.
+// killSelf sends SIGKILL to this process and blocks until it takes effect.
 func killSelf() {
-	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // it cannot fail for oneself
+	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process can always signal itself
 	select {}
 }

@@ -3,7 +3,7 @@ package exitcode
 
 import "fmt"
 
-// Exit codes, as promised to scripts.
+// Exit codes. Scripts may rely on them.
 const (
 	Failed      = 1
 	Usage       = 2
@@ -11,21 +11,22 @@ const (
 	NotAllowed  = 4
 	Unknown     = 5
 
-	Partial = 8   // not all of it: an experiment has not completed, or one that was named does not exist
-	Timeout = 124 // the time was over, as with timeout(1)
+	Partial = 8   // an experiment did not complete, or a named one does not exist
+	Timeout = 124 // timed out, as with timeout(1)
 
-	// Of a node only; the unit of systemd names both, so that it does not start the node again.
-	Left    = 6 // it has left its cluster, under systemd; elsewhere that is 0
-	Removed = 7 // it was removed from its cluster, or left behind when that was recovered, or, under systemd, is a copy of another
+	// Only a node exits with these codes. The systemd unit lists both, so that systemd does not
+	// restart the node.
+	Left    = 6 // left its cluster (under systemd; otherwise 0)
+	Removed = 7 // removed, missed a recovery, or (under systemd) is a copy of another node
 )
 
-// Error ends the program with a code of its own; without err nothing is printed.
+// Error makes cvlab exit with Code. If Err is nil, nothing is printed.
 type Error struct {
 	Code int
 	Err  error
 }
 
-// Error gives the message of the error inside.
+// Error returns the message of the wrapped error.
 func (e *Error) Error() string {
 	if e.Err == nil {
 		return fmt.Sprintf("exit code %d", e.Code)
@@ -33,7 +34,7 @@ func (e *Error) Error() string {
 	return e.Err.Error()
 }
 
-// Unwrap gives the error inside.
+// Unwrap returns the wrapped error.
 func (e *Error) Unwrap() error { return e.Err }
 
 // Usagef returns a formatted error with the exit code Usage.

@@ -50,12 +50,14 @@ func Examine(ctx context.Context, dir string) []Finding {
 	return doctor.Examine(ctx, dir, executor.OwnSupervisor())
 }
 
-// PortInUseMessage is what somebody has to know who wants a node on a machine where another account runs one.
+// PortInUseMessage returns the advice for a user who tries to start a node on a machine where
+// another account already runs one.
 func PortInUseMessage(port, uid int) string {
 	return fmt.Sprintf("port %d is in use by a process of user %s. If that is this machine's node, sign in to it instead of starting another: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
 }
 
-// ExplainPortInUse says whose node it probably is that has the port of one that cannot start.
+// ExplainPortInUse annotates an address-in-use error with the account whose node probably holds the
+// port.
 func ExplainPortInUse(err error, addr string) error {
 	_, text, _ := net.SplitHostPort(cmp.Or(addr, ":8000"))
 	port, perr := strconv.Atoi(text)
@@ -68,7 +70,7 @@ func ExplainPortInUse(err error, addr string) error {
 	return err
 }
 
-// AccountName gives an account's name, or its number where the name is not known.
+// AccountName returns an account's name, or its UID if the name is unknown.
 func AccountName(uid int) string {
 	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
 		return u.Username
@@ -76,7 +78,8 @@ func AccountName(uid int) string {
 	return strconv.Itoa(uid)
 }
 
-// InstalledDataDir gives the data directory of the service that keeps this account's node running, "" for none.
+// InstalledDataDir returns the data directory of the service that runs this account's node, or ""
+// if there is none.
 func InstalledDataDir() string {
 	u, err := systemd.FindUnit(os.Geteuid() != 0)
 	if err != nil {
@@ -85,7 +88,7 @@ func InstalledDataDir() string {
 	return systemd.InstalledData(u.Path)
 }
 
-// Client speaks to the node that runs on a data directory, with that node's own rights.
+// Client returns a client for the node running on dir, authenticated with that node's own token.
 func Client(dir string) (*client.Client, error) {
 	here, err := datadir.ReadRunning(dir)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // Supported reports whether nodes can run on this operating system.
 const Supported = false
 
-// Running is what is known of a node on this machine: nothing.
+// Running is a stub, since there is no local node on this system.
 type Running struct {
 	PID  int
 	HTTP string

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// nodeCommands are those that run a node, or change what it keeps.
+// nodeCommands returns the commands that run a node or modify its data.
 func nodeCommands(env *cli.Env) []*cobra.Command {
 	return append(daemon.Commands(env), service.InstallCommand(env), service.UninstallCommand(env.IO))
 }
@@ -22,7 +22,7 @@ func nodeCommands(env *cli.Env) []*cobra.Command {
 // Supervise runs the supervisor of one attempt and returns its exit code.
 func Supervise(args []string, stderr io.Writer) int { return supervisor.Command(args, stderr) }
 
-// ckptDoneCommand talks to no node, which may be away.
+// ckptDoneCommand does not contact the node, which may be down.
 func ckptDoneCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "done PATH",

@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Nodes run on Linux: see here_linux.go. On people's laptops the other commands work, with a cluster elsewhere.
+// Nodes run only on Linux; see here_linux.go. On other systems the remaining commands work against
+// a remote cluster.
 
 func nodeCommands(*cli.Env) []*cobra.Command {
 	var list []*cobra.Command
@@ -26,7 +27,7 @@ func nodeCommands(*cli.Env) []*cobra.Command {
 
 func ckptDoneCommand() *cobra.Command { return linuxOnly("done") }
 
-// linuxOnly stands for a command that is about this machine's node.
+// linuxOnly returns a stub for a command that operates on the local node.
 func linuxOnly(name string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: "Available only on Linux", Hidden: true, DisableFlagParsing: true,
@@ -41,6 +42,6 @@ func onlyOnLinux() string {
 
 // Supervise reports that supervisors run only on Linux.
 func Supervise(_ []string, stderr io.Writer) int {
-	_, _ = io.WriteString(stderr, onlyOnLinux()+"\n") // the exit code says it, too
+	_, _ = io.WriteString(stderr, onlyOnLinux()+"\n") // the exit code also reports the failure
 	return exitcode.Failed
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/ui/docs"
 )
 
-// helpCommand prints what --help does, and the pages of the manual, which are part of the program.
+// helpCommand prints the --help text of a command or a page of the embedded manual.
 func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND | TOPIC]",
@@ -51,7 +51,7 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 	}
 }
 
-// printContents names the topics of the manual.
+// printContents lists the topics of the manual.
 func printContents(ios *term.IO) error {
 	manual, err := docs.Manual(cli.Language())
 	if err != nil {
@@ -136,7 +136,7 @@ func (w manualWriter) list(list docs.Node, indent string) {
 		}
 		below := indent + strings.Repeat(" ", len(mark))
 		w.paragraph(said(item.Inside[:inside]), indent+mark, below)
-		// A list in a list, or code, cannot fail: only tables can, and they stand in no list.
+		// Only tables can fail, and a list contains only nested lists and code.
 		_ = w.blocks(item.Inside[inside:], below)
 	}
 }
@@ -151,7 +151,7 @@ func (w manualWriter) table(n docs.Node) error {
 					cells = append(cells, said(cell.Inside))
 				}
 			}
-			if strings.Join(cells, "") != "" { // a table without a head has an empty one
+			if strings.Join(cells, "") != "" { // skip the empty header of a headerless table
 				t.Row(cells...)
 			}
 		}
@@ -165,7 +165,7 @@ func (w manualWriter) paragraph(text, first, rest string) {
 	}
 }
 
-// said gives text as a paragraph has it, with where its links lead.
+// said renders nodes as paragraph text, including link targets.
 func said(nodes []docs.Node) string {
 	var b strings.Builder
 	for _, n := range nodes {
@@ -186,7 +186,7 @@ func said(nodes []docs.Node) string {
 	return b.String()
 }
 
-// raw gives text as it is written.
+// raw returns the text of nodes verbatim.
 func raw(nodes []docs.Node) string {
 	var b strings.Builder
 	for _, n := range nodes {

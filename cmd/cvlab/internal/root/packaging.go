@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/node/upgrade"
 )
 
-// packagingCommands is in a program that is only built while packages are made: see cmd/release.
+// packagingCommands returns commands that exist only in the binary that is built for packaging; see
+// cmd/release.
 func packagingCommands() []*cobra.Command {
 	return []*cobra.Command{{
 		Use: "package-files DIR", Short: "Write the man pages, shell completions and systemd unit for packages", Hidden: true, Args: cli.ExactArgs(1, "directory"),
@@ -23,13 +24,13 @@ func packagingCommands() []*cobra.Command {
 	}}
 }
 
-// packageFiles writes the manual pages, what makes shells complete, and the unit of systemd.
+// packageFiles writes the man pages, the shell completions and the systemd unit.
 func packageFiles(root *cobra.Command, dir string) error {
 	man := filepath.Join(dir, "man")
 	if err := os.MkdirAll(man, 0o755); err != nil {
 		return fmt.Errorf("create the directory: %w", err)
 	}
-	root.DisableAutoGenTag = true // it has the date
+	root.DisableAutoGenTag = true // the tag contains the date
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "cvlab", Manual: "cvlab"}, man); err != nil {
 		return fmt.Errorf("write the man pages: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// Each command says what it is for, stands in a group, and takes --help.
+// Each command has a description, belongs to a group, and accepts --help.
 func TestCommands(t *testing.T) {
 	var out bytes.Buffer
 	env := &cli.Env{IO: &term.IO{Stdout: &out, Stderr: &out}}

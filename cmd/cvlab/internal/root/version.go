@@ -18,7 +18,7 @@ func versionCommand(ios *term.IO) *cobra.Command {
 		Args:  cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if ios.JSON {
-				// Nodes read this when they are given another program.
+				// Nodes parse this output when they receive a new binary.
 				return ios.PrintJSON(map[string]any{
 					"version": cli.Version(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "oldest": fsm.Oldest, "newest": fsm.Newest,
 				})

@@ -20,7 +20,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// Every option of up is one of install, and comes to the node as it was given, also from the node or the unit that was there before.
+// Install accepts every flag of up and passes it to the node unchanged, including flags carried
+// over from the previous node or unit.
 func TestInstallTakesWhatUpTakes(t *testing.T) {
 	env := &cli.Env{IO: &term.IO{}}
 	install := InstallCommand(env).Flags()

@@ -22,8 +22,9 @@ import (
 	"github.com/deveronica/cvlab/node/procinfo"
 )
 
-// nodeHere finds the data directory that is meant, and the node that runs on it. A second node beside the first would found a second, empty
-// cluster; so the one that has the port is meant, whoever has started it.
+// nodeHere returns the data directory to use and the node running on it. A second node on the
+// machine would create a second, empty cluster, so the node that listens on the port is chosen,
+// regardless of which account started it.
 func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, here *procinfo.Process, err error) {
 	dir, named := env.DataDir(s)
 	if dir, err = filepath.Abs(dir); err != nil {
@@ -35,7 +36,7 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	_, text, _ := net.SplitHostPort(cmp.Or(f.node.HTTP, s.Node.HTTP, ":8000"))
 	port, err := strconv.Atoi(text)
 	if err != nil {
-		return dir, nil, nil // the node says better what is wrong with it
+		return dir, nil, nil // the node reports a better error
 	}
 	other := procinfo.Listening(port)
 	switch {
@@ -57,7 +58,8 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	return "", nil, errors.New(local.PortInUseMessage(port, other.UID))
 }
 
-// invokersData is where a node that was started without sudo has its data, "" when this is no sudo.
+// invokersData returns the default data directory of the user who invoked sudo, or "" if not
+// running under sudo.
 func invokersData() string {
 	name := os.Getenv("SUDO_USER")
 	if name == "" || os.Geteuid() != 0 {
@@ -70,7 +72,7 @@ func invokersData() string {
 	return filepath.Join(u.HomeDir, ".local", "share", "cvlab")
 }
 
-// chooseAccount says whose rights the node has: those of who owns its data.
+// chooseAccount selects the account that the node runs as: the owner of its data.
 func (i *installation) chooseAccount(f *installFlags) error {
 	if f.user {
 		if f.account != "" {
@@ -94,7 +96,7 @@ func (i *installation) chooseAccount(f *installFlags) error {
 	return nil
 }
 
-// mayKeep refuses to take a node away from whoever keeps it running already.
+// mayKeep returns an error if another account or service already manages the running node.
 func (i *installation) mayKeep() error {
 	h := i.here
 	switch {
@@ -110,7 +112,7 @@ func (i *installation) mayKeep() error {
 	return fmt.Errorf("this node is managed by the service %s\nDisable it first: sudo systemctl disable --now %[1]s", h.Unit)
 }
 
-// prepareData makes the data directory, in which the service may then found a cluster.
+// prepareData creates the data directory, in which the service may then create a cluster.
 func (i *installation) prepareData() error {
 	if i.began {
 		return nil

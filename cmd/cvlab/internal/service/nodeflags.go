@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 )
 
-// commandWords writes the flags that were given as words of a command line.
+// commandWords returns the flags that were set as command-line arguments.
 func commandWords(flags *pflag.FlagSet) []string {
 	var words []string
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -31,10 +31,11 @@ func commandWords(flags *pflag.FlagSet) []string {
 	return words
 }
 
-// carryOver takes the options that a running node was started with, except for those that are given anew.
+// carryOver copies the options that a running node was started with, except those that are already
+// set in flags.
 func carryOver(flags *pflag.FlagSet, words []string, cwd string) error {
 	was := pflag.NewFlagSet("up", pflag.ContinueOnError)
-	was.ParseErrorsAllowlist.UnknownFlags = true // of another version, or of every command
+	was.ParseErrorsAllowlist.UnknownFlags = true // global flags, or those of another version
 	(&config.NodeFlags{}).Define(was, false)
 	if err := was.Parse(words); err != nil {
 		return fmt.Errorf("read the running node's options: %w", err)
@@ -55,7 +56,7 @@ func carryOver(flags *pflag.FlagSet, words []string, cwd string) error {
 	})
 }
 
-// each visits the flags that were given, with their values.
+// each calls visit for every flag that was set, with its values.
 func each(flags *pflag.FlagSet, visit func(f *pflag.Flag, values []string) error) error {
 	var err error
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// service is how a unit is started, stopped and asked about.
+// service starts, stops and queries a systemd unit.
 type service struct {
 	ios  *term.IO
 	user bool
@@ -37,7 +37,8 @@ func (s service) command(args ...string) []string {
 	return append([]string{"systemctl"}, args...)
 }
 
-// startCommands ends with restart, and not with enable --now: it also makes a node that runs already follow the new unit.
+// startCommands uses restart rather than enable --now, so that a node that is already running picks
+// up the new unit.
 func (s service) startCommands() [][]string {
 	return [][]string{s.command("daemon-reload"), s.command("enable", s.name), s.command("restart", s.name)}
 }
@@ -46,7 +47,7 @@ func (s service) run(ctx context.Context, args ...string) error {
 	return s.execute(ctx, s.command(args...))
 }
 
-// execute runs a command; what it prints matters only when it fails.
+// execute runs a command. Its output is reported only on failure.
 func (s service) execute(ctx context.Context, command []string) error {
 	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
 	if err != nil {
@@ -55,9 +56,9 @@ func (s service) execute(ctx context.Context, command []string) error {
 	return nil
 }
 
-// available says why there is no systemd that could keep a node running.
+// available returns an error if no systemd instance can manage the node.
 func (s service) available(ctx context.Context) error {
-	if s.user && os.Getenv("XDG_RUNTIME_DIR") == "" { // as after su
+	if s.user && os.Getenv("XDG_RUNTIME_DIR") == "" { // for example after su
 		dir := filepath.Join("/run/user", strconv.Itoa(os.Geteuid()))
 		if _, err := os.Stat(dir); err == nil {
 			if err := os.Setenv("XDG_RUNTIME_DIR", dir); err != nil {
@@ -82,7 +83,7 @@ func (s service) active(ctx context.Context) bool {
 	return s.run(ctx, "is-active", "--quiet", s.name) == nil
 }
 
-// reason finds in the journal why the service has ended since it was started.
+// reason searches the journal for the reason why the service exited after it was started.
 func (s service) reason(ctx context.Context, since time.Time) string {
 	args := []string{"--unit=" + s.name, "--since=@" + strconv.FormatInt(since.Unix(), 10), "--output=cat", "--no-pager"}
 	if s.user {
@@ -95,7 +96,7 @@ func (s service) reason(ctx context.Context, since time.Time) string {
 	return reasonIn(string(out))
 }
 
-// reasonIn gives the last sentence with which a node has ended, or else what systemd says about it.
+// reasonIn returns the node's last exit message in the journal, or else systemd's message.
 func reasonIn(journal string) string {
 	own, systemd := "", ""
 	inOwn := false
@@ -117,7 +118,8 @@ func reasonIn(journal string) string {
 	return cmp.Or(own, systemd)
 }
 
-// linger lets a user's services run while that user is not signed in. Without it the experiments end with the last session.
+// linger lets a user's services keep running while the user is logged out. Otherwise experiments
+// are killed when the last session closes.
 func (s service) linger(ctx context.Context) {
 	name := local.AccountName(os.Geteuid())
 	out, err := exec.CommandContext(ctx, "loginctl", "show-user", name, "--property=Linger").Output()

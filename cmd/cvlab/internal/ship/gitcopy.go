@@ -12,12 +12,13 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// repository ships as much of the repository as a run needs to say what it is: the commit with its trees, and the old content of what differs
-// from it. So git status, diff, describe and log -1 work there; the history stays here.
+// repository ships enough of the Git repository for a run to identify its code: the commit with its
+// trees, and the committed content of modified files. git status, diff, describe and log -1 then
+// work in the run. The history is not shipped.
 func (s *Snapshot) repository(ctx context.Context) error {
 	top, err := ask(ctx, s.dir, "rev-parse", "--show-prefix")
 	if s.Commit == "" || err != nil || strings.TrimSpace(top) != "" {
-		return nil // no commit, or only a part of the repository
+		return nil // no commit, or only a subdirectory of the repository
 	}
 	at := filepath.Join(s.made, filepath.FromSlash(fsm.CodeGitDir))
 	if err := os.MkdirAll(filepath.Join(at, "objects", "pack"), 0o755); err != nil {
@@ -38,7 +39,7 @@ func (s *Snapshot) repository(ctx context.Context) error {
 		"HEAD": s.Commit, "shallow": s.Commit,
 		"config": "[core]\n\trepositoryformatversion = 0\n\tbare = false\n" + s.remote(ctx),
 	}
-	exclude := "/.cvlab/" // what cvlab and links in place of ignored directories add is no change of the user's
+	exclude := "/.cvlab/" // hide cvlab's files and links to ignored directories
 	for _, f := range s.Files {
 		if f.Link != "" {
 			exclude += "\n/" + strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
@@ -66,8 +67,9 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	return s.add(ctx, s.made, ".")
 }
 
-// pack writes the objects. Without reuse of what lies in the repository, the same commit gives the same bytes, which are shipped once. It gives
-// the tracked files whose content is withheld.
+// pack writes the objects and returns the tracked files whose content is withheld. It does not
+// reuse the repository's packed data, so the same commit yields the same bytes, which are shipped
+// only once.
 func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err error) {
 	tree, err := ask(ctx, s.dir, "ls-tree", "-r", "-t", "-z", s.Commit)
 	if err != nil {
@@ -102,7 +104,7 @@ func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err 
 	return withheld, err
 }
 
-// remote names where the repository comes from, without what signs in there.
+// remote returns the Git config section for the origin remote, with credentials removed.
 func (s *Snapshot) remote(ctx context.Context) string {
 	at, err := ask(ctx, s.dir, "remote", "get-url", "origin")
 	if at = strings.TrimSpace(at); err != nil || at == "" {

@@ -19,20 +19,21 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Snapshot is a working tree as it is shipped: the files that belong to the code, and what a run needs besides to find the directory as it is
-// here.
+// Snapshot is a working tree as it is shipped: the code files, plus everything else a run needs to
+// see the directory as it is locally.
 type Snapshot struct {
 	api.CodeSnapshot
 	dir string
-	// made has files that are not in the tree, below the same paths.
+	// made is a directory of generated files that are not in the tree, under their shipped paths.
 	made string
-	// Notes tell what a run will not find, or finds elsewhere.
+	// Notes describe files that a run will not find, or will find elsewhere.
 	Notes []string
-	// withheld are files that are not shipped since they hold credentials.
+	// withheld lists the files that are not shipped because they contain credentials.
 	withheld []string
 }
 
-// Take reads a directory. mentioned are words that a run is given: what they name is needed, whatever git thinks of it.
+// Take reads a directory. mentioned holds the run's arguments; paths that they name are included
+// even if Git ignores them.
 func Take(ctx context.Context, dir string, mentioned, with []string) (*Snapshot, error) {
 	code, err := readWorktree(ctx, dir)
 	if err != nil {
@@ -68,7 +69,7 @@ func Take(ctx context.Context, dir string, mentioned, with []string) (*Snapshot,
 // Close removes the snapshot's temporary files.
 func (s *Snapshot) Close() error { return os.RemoveAll(s.made) }
 
-// Open gives the content of one of the files.
+// Open opens one of the snapshot's files.
 func (s *Snapshot) Open(f api.CodeFile) (*os.File, error) {
 	if path.Base(f.Path) == fsm.CodeEmptyFile {
 		return os.Open(os.DevNull)
@@ -89,19 +90,21 @@ func (s *Snapshot) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// has says whether anything is shipped at or below a path.
+// has reports whether anything is shipped at or below a path.
 func (s *Snapshot) has(name string) bool {
 	return slices.ContainsFunc(s.Files, func(f api.CodeFile) bool { return f.Path == name || strings.HasPrefix(f.Path, name+"/") })
 }
 
 func (s *Snapshot) link(name, to string) {
-	if volume := filepath.VolumeName(to); volume != "" { // C:/data of Windows is a path below / on the machines
+	// Windows C:/data becomes /C/data on the machines.
+	if volume := filepath.VolumeName(to); volume != "" {
 		to = "/" + strings.Trim(volume, ":/") + strings.TrimPrefix(to, volume)
 	}
 	s.Files = append(s.Files, api.CodeFile{Path: name, Link: to})
 }
 
-// links has those that lead out of the tree lead to the same place from a run's copy, and names the broken ones.
+// links rewrites symlinks that point outside the tree so that they resolve from a run's copy, and
+// adds a note for each broken one.
 func (s *Snapshot) links() {
 	for i := range s.Files {
 		f := &s.Files[i]
@@ -117,10 +120,10 @@ func (s *Snapshot) links() {
 	}
 }
 
-// pointerSize is more than any pointer of Git LFS has.
+// pointerSize is an upper bound on the size of a Git LFS pointer.
 const pointerSize = 1024
 
-// pointers names files that are only pointers of Git LFS.
+// pointers adds a note for each file that is only a Git LFS pointer.
 func (s *Snapshot) pointers() {
 	for _, f := range s.Files {
 		if f.Link != "" || f.Size > pointerSize || f.Size == 0 {
@@ -133,11 +136,13 @@ func (s *Snapshot) pointers() {
 	}
 }
 
-// mostIgnored is how large an ignored file may be that is shipped because the command names it. A larger one is read where it lies.
+// mostIgnored is the maximum size of an ignored file that is shipped because the command names it.
+// A larger file is read in place.
 const mostIgnored = 100 << 20
 
-// leftOut looks at what git ignores. What the run names, and data, is there: small files as copies, the rest as links to where it lies. Other
-// directories are there, but empty, since programs write results into them.
+// leftOut handles the paths that Git ignores. Data and paths that the run names are made available:
+// small files as copies, the rest as links to the originals. Other directories are shipped empty,
+// since programs write results into them.
 func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error {
 	entries, err := listDirectories(ctx, s.dir, "--ignored")
 	if err != nil {
@@ -180,10 +185,10 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error 
 	return nil
 }
 
-// maxNoted is how many names a note has.
+// maxNoted is the maximum number of names in a note.
 const maxNoted = 5
 
-// add adds a file, or all files of a directory, that lies below a root.
+// add adds a file, or all files of a directory, under root.
 func (s *Snapshot) add(ctx context.Context, root, name string) error {
 	return filepath.WalkDir(filepath.Join(root, filepath.FromSlash(name)), func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -205,7 +210,7 @@ func (s *Snapshot) add(ctx context.Context, root, name string) error {
 	})
 }
 
-// names says whether one of the words names a path or something below it.
+// names reports whether one of words refers to the path name or to something below it.
 func names(words []string, name string) bool {
 	return slices.ContainsFunc(words, func(w string) bool {
 		w = path.Clean(filepath.ToSlash(w))
@@ -213,19 +218,19 @@ func names(words []string, name string) bool {
 	})
 }
 
-// isLitter says whether no run needs a file that git ignores.
+// isLitter reports whether a Git-ignored file is one that no run needs.
 func isLitter(name string) bool {
 	base := path.Base(name)
 	return slices.Contains(unwanted(), base) || strings.HasSuffix(base, ".pyc") || strings.HasSuffix(base, ".egg-info") || base == ".git" || base == ".cvlab"
 }
 
-// emptyFile makes a directory appear that has no files.
+// emptyFile returns the placeholder that represents an empty directory.
 func emptyFile(dir string) api.CodeFile {
 	const sha256OfNothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	return api.CodeFile{Path: path.Join(dir, fsm.CodeEmptyFile), SHA256: sha256OfNothing}
 }
 
-// emptyDirectories ships those that are neither tracked nor ignored.
+// emptyDirectories ships the empty directories that are neither tracked nor ignored.
 func (s *Snapshot) emptyDirectories(ctx context.Context) error {
 	entries, err := listDirectories(ctx, s.dir)
 	if err != nil {
@@ -254,7 +259,8 @@ func (s *Snapshot) emptyBelow(name string) {
 	}
 }
 
-// listDirectories lists what git does not track, with directories as one entry that ends in a slash; nothing without git.
+// listDirectories lists untracked paths, with each directory as one entry that ends in a slash. It
+// returns nil if Git is not installed.
 func listDirectories(ctx context.Context, dir string, args ...string) ([]string, error) {
 	args = append([]string{"ls-files", "-z", "--others", "--exclude-standard", "--directory"}, args...)
 	listed, err := ask(ctx, dir, args...)
@@ -270,18 +276,20 @@ func listDirectories(ctx context.Context, dir string, args ...string) ([]string,
 	return slices.DeleteFunc(strings.Split(listed, "\x00"), func(name string) bool { return name == "" }), nil
 }
 
-// parent finds what a text names beside the project, such as ../datasets/coco128.
+// parent matches references to siblings of the project directory, such as ../datasets/coco128.
 var parent = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)(?:^|[\s"'=(\[:,])\.\./([A-Za-z0-9_][A-Za-z0-9_.-]*)`)
 })
 
 const (
-	// readForParents is how much of one file, and of all, is read to find such names.
+	// readForParents and readAllForParents limit the bytes scanned for such references, per file
+	// and in total.
 	readForParents    = 256 << 10
 	readAllForParents = 64 << 20
 )
 
-// beside has runs find what lies beside the project, where the code or the command asks for it.
+// beside makes siblings of the project directory available to runs if the code or the command
+// refers to them.
 func (s *Snapshot) beside(mentioned []string) {
 	var found []string
 	look := func(text string) {

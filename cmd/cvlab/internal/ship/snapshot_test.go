@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
 )
 
-// What a program finds in its directory, it finds in the copy that a run gets, or the submission says what will be missing.
+// A run's copy contains everything that the program finds in its directory, or the submission
+// reports what will be missing.
 func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 	dir := clitest.GitTree(t)
 	write := func(name, text string) {
@@ -92,7 +93,8 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 	}
 }
 
-// Nobody's keys reach the lab unless they are named: not in a file, not in what git in the run knows, not in a patch.
+// Credentials are not shipped unless they are named: not as files, not in the run's Git data, and
+// not in a patch.
 func TestCredentialsAreNotShipped(t *testing.T) {
 	dir := clitest.GitTree(t)
 	git := func(args ...string) string {
@@ -155,8 +157,10 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	if said, want := strings.Join(s.Notes, "\n"), "not uploaded (credentials detected): .env, id_ed25519, server.pem; include one with --with FILE"; !strings.Contains(said, want) {
 		t.Errorf("nobody says %q:\n%s", want, said)
 	}
-	// git in the run does not miss them, and its objects do not have them. It first looks at the times of the files, as each run has it do.
-	_ = exec.Command("git", "-C", run, "update-index", "-q", "--refresh").Run() // it ends with 1 where a file was changed
+	// Git in the run neither reports the files as deleted nor has them in its objects. Refresh the
+	// index first, as every run does.
+	// Exits with 1 if a file was changed.
+	_ = exec.Command("git", "-C", run, "update-index", "-q", "--refresh").Run()
 	for _, args := range [][]string{{"status", "--porcelain"}, {"diff", "HEAD"}, {"cat-file", "--batch-all-objects", "--batch"}} {
 		out, err := exec.Command("git", append([]string{"-C", run}, args...)...).CombinedOutput()
 		if err != nil || bytes.Contains(out, []byte("canary")) || bytes.Contains(out, []byte(".netrc")) && args[0] != "cat-file" {

@@ -13,8 +13,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// withhold leaves out files with credentials that nobody has named, since everybody in the lab can read shipped code. asked are paths that
-// were named: a directory does not name the files in it.
+// withhold omits files with credentials unless they were named explicitly, since every user in the
+// lab can read shipped code. asked lists the named paths; naming a directory does not name the
+// files in it.
 func (s *Snapshot) withhold(asked []string) {
 	s.Files = slices.DeleteFunc(s.Files, func(f api.CodeFile) bool {
 		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !s.hasCredentials(f) {
@@ -37,10 +38,12 @@ func (s *Snapshot) withhold(asked []string) {
 	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
 }
 
-// maxWithheld is how many names are told. More are test data of a project about keys.
+// maxWithheld is the maximum number of names to print. More than that usually means test data of a
+// project that handles keys.
 const maxWithheld = 20
 
-// isWithheld says whether a file of the repository must not reach a run in any form, also when it was deleted here.
+// isWithheld reports whether a repository file must not reach a run in any form, even if it was
+// deleted locally.
 func (s *Snapshot) isWithheld(name string) bool {
 	return slices.Contains(s.withheld, name) || credential.IsFile(name) && !s.has(name)
 }
@@ -54,14 +57,14 @@ func (s *Snapshot) hasCredentials(f api.CodeFile) bool {
 	}
 	file, err := os.Open(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
 	if err != nil {
-		return false // shipping it will say so
+		return false // the upload will report the error
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, credential.MostRead))
 	return err == nil && credential.InFile(f.Path, text)
 }
 
-// hideInIndex has git in a run take files for unchanged that are not there.
+// hideInIndex makes Git in a run treat the named missing files as unchanged.
 func (s *Snapshot) hideInIndex(ctx context.Context, env []string, names []string) error {
 	if len(names) == 0 {
 		return nil

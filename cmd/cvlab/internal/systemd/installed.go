@@ -10,12 +10,13 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// InstalledWords gives the command in an installed unit, nil if there is none.
+// InstalledWords returns the command line of an installed unit, or nil if there is none.
 func InstalledWords(path string) []string {
 	return unitLine(path, "ExecStart=", strings.NewReplacer("%%", "%", "$$", "$"))
 }
 
-// unitLine gives the words of a line in an installed unit, nil if there is no such line.
+// unitLine returns the words of the line that starts with begin in an installed unit, or nil if
+// there is no such line.
 func unitLine(path, begin string, plain *strings.Replacer) []string {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -30,7 +31,7 @@ func unitLine(path, begin string, plain *strings.Replacer) []string {
 	return nil
 }
 
-// InstalledData gives the data directory of an installed unit, "" if it is not known.
+// InstalledData returns the data directory of an installed unit, or "" if it is unknown.
 func InstalledData(path string) string {
 	list := InstalledWords(path)
 	if i := slices.Index(list, "--data") + 1; i > 0 && i < len(list) {
@@ -39,7 +40,7 @@ func InstalledData(path string) string {
 	return ""
 }
 
-// InstalledMount gives the disk that an installed unit expects, "" for none.
+// InstalledMount returns the mount that an installed unit expects, or "" if there is none.
 func InstalledMount(path string) string {
 	disk, _ := strings.CutPrefix(strings.Join(unitLine(path, "Environment=", strings.NewReplacer("%%", "%")), ""), DataMountVariable+"=")
 	return disk

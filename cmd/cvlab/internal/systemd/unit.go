@@ -22,27 +22,29 @@ import (
 //go:embed cvlab.service.tmpl
 var unitTemplate string
 
-// DataMountVariable is the variable by which a unit tells its node that data exist, and on which disk. Programs of older versions pass over a
-// variable, and would not start with a flag that they do not know.
+// DataMountVariable is the environment variable with which a unit tells its node that data exists,
+// and on which disk. Older binaries ignore an unknown variable, but would not start with an unknown
+// flag.
 const DataMountVariable = "CVLAB_DATA_MOUNT"
 
-// Unit is a service of systemd that keeps a node running.
+// Unit is a systemd service that keeps a node running.
 type Unit struct {
-	// User makes it a user's own and not the system's.
+	// User makes it a user unit instead of a system unit.
 	User bool
-	// Name and Path are those of its file.
+	// Name and Path identify the unit file.
 	Name, Path string
-	// Machine is the ID of the one machine that it is for, where several have the same home.
+	// Machine restricts the unit to the machine with this ID, for machines that share a home
+	// directory.
 	Machine string
-	// Account is whose rights the node has, "" for the user's own.
+	// Account is the account that the node runs as, or "" for the user's own.
 	Account string
-	// Mount is where the disk with the data is mounted; "" for a node that may have none yet.
+	// Mount is the mount point of the data disk, or "" for a node that may have no data yet.
 	Mount string
-	// Words are the node's command.
+	// Words is the node's command line.
 	Words []string
 }
 
-// FindUnit gives the name and the place of the unit for this machine.
+// FindUnit returns the name and path of the unit for this machine.
 func FindUnit(user bool) (Unit, error) {
 	if !user {
 		return Unit{Name: upgrade.Unit, Path: filepath.Join("/etc/systemd/system", upgrade.Unit)}, nil
@@ -68,7 +70,7 @@ func FindUnit(user bool) (Unit, error) {
 	return u, nil
 }
 
-// Text gives the unit's file.
+// Text returns the contents of the unit file.
 func (u Unit) Text() (string, error) {
 	t, err := template.New(u.Name).Parse(unitTemplate)
 	if err != nil {
@@ -85,7 +87,7 @@ func (u Unit) Text() (string, error) {
 	return text.String(), nil
 }
 
-// mountUnit is what mounts the disk, if the system's own manager does.
+// mountUnit returns the unit that mounts the data disk. It applies only to system services.
 func (u Unit) mountUnit() string {
 	if u.User || u.Mount == "/" || u.Mount == "" {
 		return ""
@@ -93,7 +95,7 @@ func (u Unit) mountUnit() string {
 	return escape.UnitNamePathEscape(u.Mount) + ".mount"
 }
 
-// commandLine quotes words as systemd reads them (systemd.service(5), "Command lines").
+// commandLine quotes words for systemd (systemd.service(5), "Command lines").
 func commandLine(words []string) string {
 	quoted := make([]string, len(words))
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, `%`, `%%`, `$`, `$$`, "\n", `\n`)
@@ -106,7 +108,7 @@ func commandLine(words []string) string {
 	return strings.Join(quoted, " ")
 }
 
-// Write puts the unit's file in place and gives what brings back the one before.
+// Write installs the unit file and returns a function that restores the previous one.
 func (u Unit) Write() (undo func() error, err error) {
 	text, err := u.Text()
 	if err != nil {
@@ -130,7 +132,8 @@ func (u Unit) Write() (undo func() error, err error) {
 	return undo, u.leaveShared()
 }
 
-// leaveShared keeps a unit that older versions have written for all machines with this home from starting a second node on this one.
+// leaveShared prevents the unit that older versions wrote for all machines sharing this home
+// directory from starting a second node on this machine.
 func (u Unit) leaveShared() error {
 	shared := filepath.Join(filepath.Dir(u.Path), upgrade.Unit)
 	if _, err := os.Stat(shared); err != nil || u.Machine == "" {

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// units are the ways to be installed.
+// units returns a unit for each kind of installation.
 func units() map[string]Unit {
 	return map[string]Unit{
 		"system":       {Name: upgrade.Unit, Account: "root", Mount: "/", Words: []string{"up", "--data", "/var/lib/cvlab"}},
@@ -60,7 +60,8 @@ func TestUnits(t *testing.T) {
 					t.Errorf("the line %s is missing", line)
 				}
 			}
-			// What was installed is read again by the next install, and by commands that look for the data.
+			// The installed unit is read back by the next install, and by commands that look for
+			// the data directory.
 			path := filepath.Join(t.TempDir(), u.Name)
 			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 				t.Fatal(err)
@@ -72,7 +73,7 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// systemd itself reads the units without a complaint.
+// The units pass systemd's own verification.
 func TestUnitsVerified(t *testing.T) {
 	analyze := needs.Program(t, "systemd-analyze", "systemd")
 	for name, u := range units() {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Ago writes a time as people say it.
+// Ago formats t relative to now, such as "5s ago".
 func Ago(t, now time.Time) string {
 	d := now.Sub(t)
 	switch {
@@ -19,7 +19,7 @@ func Ago(t, now time.Time) string {
 	return Duration(d) + " ago"
 }
 
-// Duration writes a duration in its two greatest units.
+// Duration formats a duration in its two largest units.
 func Duration(d time.Duration) string {
 	d = d.Round(time.Second)
 	switch {
@@ -33,7 +33,7 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 }
 
-// Size writes bytes in binary units.
+// Size formats a byte count in binary units.
 func Size(n uint64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	v, i := float64(n), 0
@@ -47,7 +47,7 @@ func Size(n uint64) string {
 	return fmt.Sprintf("%.1f %s", v, units[i])
 }
 
-// Count writes a number of things.
+// Count formats n with the singular or plural of thing.
 func Count(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing
@@ -58,7 +58,7 @@ func Count(n int, thing string) string {
 // ID formats an ID in decimal.
 func ID(id uint64) string { return strconv.FormatUint(id, 10) }
 
-// Bar draws a percentage in ten places.
+// Bar renders a percentage as a bar ten characters wide.
 func Bar(percent float64) string {
 	full := min(max(int(percent/10+0.5), 0), 10)
 	return strings.Repeat("█", full) + strings.Repeat("░", 10-full)

@@ -25,7 +25,7 @@ type IO struct {
 	JSON bool
 }
 
-// PrintJSON prints a value for scripts.
+// PrintJSON prints v as indented JSON.
 func (ios *IO) PrintJSON(v any) error {
 	out := json.NewEncoder(ios.Stdout)
 	out.SetIndent("", "  ")
@@ -35,12 +35,12 @@ func (ios *IO) PrintJSON(v any) error {
 	return nil
 }
 
-// Done says that something was done: in a sentence, or for programs.
+// Done reports a completed action as a message, or prints v with --json.
 func (ios *IO) Done(v any, format string, args ...any) error {
 	return ios.DoneLines(v, Plain(fmt.Sprintf(format, args...)))
 }
 
-// DoneLines is done for more than one line.
+// DoneLines is like done for multi-line text.
 func (ios *IO) DoneLines(v any, text string) error {
 	if ios.JSON {
 		return ios.PrintJSON(v)
@@ -49,14 +49,14 @@ func (ios *IO) DoneLines(v any, text string) error {
 	return err
 }
 
-// Hint prints the command that comes next most often.
+// Hint suggests the most common follow-up command.
 func (ios *IO) Hint(format string, args ...any) {
 	if IsTerminal(ios.Stdout) {
 		fmt.Fprintf(ios.Stdout, "\n"+format+"\n", args...)
 	}
 }
 
-// Confirm asks for a yes at a terminal; without one the answer is no.
+// Confirm prompts for confirmation on a terminal. Without a terminal it returns false.
 func (ios *IO) Confirm(ctx context.Context, question string) (bool, error) {
 	if !IsTerminal(ios.Stdin) {
 		return false, nil
@@ -71,14 +71,15 @@ func (ios *IO) Confirm(ctx context.Context, question string) (bool, error) {
 	return err == nil && strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y"), nil
 }
 
-// ReadSecret asks at the terminal without showing the answer; where there is none, it says what else to do.
+// ReadSecret prompts on the terminal without echoing the input. If there is no terminal, it returns
+// a usage error with the hint in otherwise.
 func (ios *IO) ReadSecret(ctx context.Context, prompt, otherwise string) (string, error) {
 	f, ok := ios.Stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return "", exitcode.Usagef("%s (%w)", otherwise, ErrNoTerminal)
 	}
 	fd := int(f.Fd())
-	// Silent before the prompt: what is pasted at once must not show either.
+	// Disable echo before prompting, so that input pasted immediately is hidden too.
 	restore, err := disableEcho(fd)
 	if err != nil {
 		return "", fmt.Errorf("read the token: %w", err)
@@ -96,7 +97,7 @@ func (ios *IO) ReadSecret(ctx context.Context, prompt, otherwise string) (string
 	return strings.TrimSpace(string(text)), nil
 }
 
-// IsTerminal says whether a stream is a terminal that wants colour.
+// IsTerminal reports whether w is a terminal.
 func IsTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

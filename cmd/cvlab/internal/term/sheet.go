@@ -13,12 +13,12 @@ type Sheet struct{ out *csv.Writer }
 // NewSheet returns a Sheet that writes to w.
 func NewSheet(w io.Writer) Sheet { return Sheet{csv.NewWriter(w)} }
 
-// Row writes cells as they are. What people have written goes through asText.
+// Row writes cells verbatim. User-supplied text must go through asText.
 func (s Sheet) Row(cells ...string) {
-	_ = s.out.Write(cells) // flush tells
+	_ = s.out.Write(cells) // flush reports the error
 }
 
-// Texts writes a row of what people have written.
+// Texts writes a row of user-supplied text.
 func (s Sheet) Texts(cells ...string) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
@@ -27,7 +27,7 @@ func (s Sheet) Texts(cells ...string) {
 	s.Row(row...)
 }
 
-// Flush ends the sheet, and says whether all of it was written.
+// Flush finishes the sheet and returns any write error.
 func (s Sheet) Flush() error {
 	s.out.Flush()
 	if err := s.out.Error(); err != nil {
@@ -36,7 +36,8 @@ func (s Sheet) Flush() error {
 	return nil
 }
 
-// AsText keeps a spreadsheet from taking somebody's text for a formula, as csv in ui/src/charts/save.ts does.
+// AsText prevents a spreadsheet from interpreting user text as a formula, like csv in
+// ui/src/charts/save.ts.
 func AsText(s string) string {
 	if s != "" && strings.ContainsRune("=+-@\t\r", rune(s[0])) {
 		return "'" + s

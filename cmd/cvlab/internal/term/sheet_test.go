@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What people have written stays text in a spreadsheet, and numbers stay numbers.
+// User-supplied text stays text in a spreadsheet, and numbers stay numbers.
 func TestSheet(t *testing.T) {
 	var b bytes.Buffer
 	s := NewSheet(&b)

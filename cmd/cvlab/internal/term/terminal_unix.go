@@ -13,10 +13,10 @@ import (
 	"golang.org/x/term"
 )
 
-// EnableColors is for terminals that print escape sequences as text until they are told not to.
+// EnableColors enables escape sequences on terminals that print them as text by default.
 func EnableColors() {}
 
-// disableEcho lets a terminal no longer show what is typed, until restore is called.
+// disableEcho disables terminal echo until restore is called.
 func disableEcho(fd int) (restore func(), err error) {
 	before, err := unix.IoctlGetTermios(fd, getTermios)
 	if err != nil {
@@ -27,10 +27,12 @@ func disableEcho(fd int) (restore func(), err error) {
 	if err := unix.IoctlSetTermios(fd, setTermios, &silent); err != nil {
 		return nil, err
 	}
-	return func() { _ = unix.IoctlSetTermios(fd, setTermios, before) }, nil // there is nobody left to tell
+	// Nowhere to report the error.
+	return func() { _ = unix.IoctlSetTermios(fd, setTermios, before) }, nil
 }
 
-// WaitForLine waits until a line was typed. A read cannot be interrupted, and Ctrl-C at a question has to work.
+// WaitForLine waits until a line has been typed. A read cannot be interrupted, and Ctrl-C must work
+// at a prompt.
 func WaitForLine(ctx context.Context, f *os.File) error {
 	for {
 		ready, err := readable(f, 100*time.Millisecond)
@@ -43,16 +45,17 @@ func WaitForLine(ctx context.Context, f *os.File) error {
 	}
 }
 
-// RawKeys has each key come by itself and unseen, until restore is called.
+// RawKeys makes the terminal deliver each key immediately and without echo, until restore is
+// called.
 func RawKeys(in *os.File) (restore func(), err error) {
 	before, err := term.MakeRaw(int(in.Fd()))
 	if err != nil {
 		return nil, err
 	}
-	return func() { _ = term.Restore(int(in.Fd()), before) }, nil // there is nobody left to tell
+	return func() { _ = term.Restore(int(in.Fd()), before) }, nil // nowhere to report the error
 }
 
-// ReadKeys waits for keys; "" means that none came, or that a signal did.
+// ReadKeys waits for key presses. It returns "" on timeout or if a signal arrives.
 func ReadKeys(in *os.File, wait time.Duration) (string, error) {
 	key, n := make([]byte, 16), 0
 	ready, err := readable(in, max(0, wait)+time.Millisecond)
@@ -65,7 +68,8 @@ func ReadKeys(in *os.File, wait time.Duration) (string, error) {
 	return string(key[:n]), nil
 }
 
-// readable waits until there is something to read. It uses select, since poll knows no terminals on macOS.
+// readable waits until f is readable. It uses select, since poll does not support terminals on
+// macOS.
 func readable(f *os.File, wait time.Duration) (bool, error) {
 	var set unix.FdSet
 	set.Set(int(f.Fd()))

@@ -8,17 +8,18 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// EnableColors is for terminals that print escape sequences as text until they are told not to.
+// EnableColors enables escape sequences on terminals that print them as text by default.
 func EnableColors() {
 	for _, f := range []*os.File{os.Stdout, os.Stderr} {
 		var mode uint32
 		if console := windows.Handle(f.Fd()); windows.GetConsoleMode(console, &mode) == nil {
-			_ = windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) // an old one shows them as text
+			// An old console prints them as text.
+			_ = windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING)
 		}
 	}
 }
 
-// disableEcho lets a terminal no longer show what is typed, until restore is called.
+// disableEcho disables terminal echo until restore is called.
 func disableEcho(fd int) (restore func(), err error) {
 	var before uint32
 	if err := windows.GetConsoleMode(windows.Handle(fd), &before); err != nil {
@@ -27,13 +28,15 @@ func disableEcho(fd int) (restore func(), err error) {
 	if err := windows.SetConsoleMode(windows.Handle(fd), before&^windows.ENABLE_ECHO_INPUT); err != nil {
 		return nil, err
 	}
-	return func() { _ = windows.SetConsoleMode(windows.Handle(fd), before) }, nil // there is nobody left to tell
+	// Nowhere to report the error.
+	return func() { _ = windows.SetConsoleMode(windows.Handle(fd), before) }, nil
 }
 
-// WaitForLine has nothing to wait for: Ctrl-C ends a read here.
+// WaitForLine does not need to wait, because Ctrl-C interrupts a read on Windows.
 func WaitForLine(ctx context.Context, _ *os.File) error { return context.Cause(ctx) }
 
-// RawKeys leaves the terminal as it is: whether a key was pressed cannot be asked here without waiting for one. Ctrl-C ends top.
+// RawKeys leaves the terminal unchanged, because key presses cannot be polled without blocking on
+// Windows. Ctrl-C exits top.
 func RawKeys(*os.File) (restore func(), err error) { return func() {}, nil }
 
 // ReadKeys only waits, for 100 ms at most; see RawKeys.

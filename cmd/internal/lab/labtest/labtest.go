@@ -26,7 +26,7 @@ func Harness(t *testing.T) *lab.Harness {
 	return h
 }
 
-// Processes lists the processes whose command line names a directory.
+// Processes lists the processes whose command line contains dir.
 func Processes(t *testing.T, dir string) []string {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")

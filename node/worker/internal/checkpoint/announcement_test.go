@@ -24,7 +24,8 @@ func TestAnnounceSaysWhatIsWrong(t *testing.T) {
 	if err := Announce(dir, ckpt("nowhere"), ckpt("e1")); err == nil {
 		t.Error("announced into a directory that is not there")
 	}
-	if err := Announce(dir, ckpt(""), ckpt("latest")); err != nil { // a link of its own is resolved by the job, who may
+	// The job may resolve its own symlink.
+	if err := Announce(dir, ckpt(""), ckpt("latest")); err != nil {
 		t.Fatal(err)
 	}
 	files, err := filepath.Glob(ckpt(".done-*"))

@@ -12,11 +12,12 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// journal is what has been dealt with, over restarts of the daemon. It lies among the records, where no job writes.
+// journal records the checkpoints already handled, across daemon restarts. It is stored with the
+// records, where no job writes.
 type journal struct {
-	Handled uint64 `json:"handled"` // renames, as the supervisor counts them
-	Seq     uint64 `json:"seq"`     // of the newest publication that was asked for
-	Path    string `json:"path"`    // and what it was
+	Handled uint64 `json:"handled"` // renames handled, by the supervisor's count
+	Seq     uint64 `json:"seq"`     // number of the last requested publication
+	Path    string `json:"path"`    // path of that publication
 	Digest  string `json:"digest"`
 }
 
@@ -28,7 +29,7 @@ func (p *publisher) readJournal(ctx context.Context) {
 		err = json.Unmarshal(data, &p.journal)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// What is there is read and published once more under greater numbers.
+		// The existing checkpoints are read and published again with higher numbers.
 		p.journal = journal{}
 		p.complain(ctx, JournalFile, err)
 	}

@@ -13,40 +13,47 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The reason of a failure is the line of its output that a colleague would point at. Mostly that is not the last one: launchers put a frame and a summary
-// behind it, shells and progress bars say something, and Python tells of each exception that another one led to.
+// The reason for a failure is the output line that best explains it, which is usually not the last
+// one. Launchers append a frame and a summary, shells and progress bars print more, and Python
+// prints every exception in a chain.
 
 var (
-	// exception is the last line of a traceback: "ModuleNotFoundError: No module named 'x'", "torch.cuda.OutOfMemoryError: …", "KeyboardInterrupt".
+	// exception matches the last line of a traceback: "ModuleNotFoundError: No module named 'x'",
+	// "torch.cuda.OutOfMemoryError: …", "KeyboardInterrupt".
 	exception = pattern(`^(?:[A-Za-z_][\w.]*\.)?[A-Z]\w*(?:Error|Exception|Interrupt|Exit|Warning|Failure|Timeout|Expired|Refused|NotFound|OutOfMemory|Stop\w*)(?::\s.*|:)?$`)
-	// anyException is that line of an exception whose name says nothing; only right below a traceback.
+	// anyException matches that line for an exception with an arbitrary name. It applies only
+	// directly after a traceback.
 	anyException = pattern(`^[A-Za-z_][\w.]*(?::\s.*)?$`)
-	// rankPrefix is what launchers put before the lines of their ranks: "[rank1]: ", "[0]:", "[default0]:", "1: ".
+	// rankPrefix matches the prefixes that launchers add to the lines of their ranks, such as
+	// "[rank1]: ", "[0]:" and "[default0]:".
 	rankPrefix = pattern(`^(?:\[(?:rank|default|worker)?\d+\]:? ?|\(\w+ pid=\d+(?:, ip=[^)]*)?\) )`)
-	// notable are lines of programs other than Python.
+	// notable matches error messages of programs other than Python.
 	notable = pattern(`(?i)^(?:\S*(?:sh|bash): .*(?:not found|no such file|syntax error|permission denied|cannot open|illegal option|unbound variable)|.*: command not found|.*(?:bus error|segmentation fault).*|(?:fatal|error|panic)(?: error)?: .+|.*\berror: .+|.*: (?:no such file or directory|permission denied|no space left on device)$|terminate called .*|.*assertion .* failed.*)`)
-	// empty are lines that say nothing by themselves: frames, progress bars, summaries of launchers.
+	// empty matches lines that are uninformative on their own: frames, progress bars and launcher
+	// summaries.
 	empty = pattern(`^[\W_]*$|\d+%\|.*\||^\s*\d+%|^(?:traceback: ?)?.*to enable traceback see: |^Root Cause|^Failures:|^\s*<(?:NO_OTHER_FAILURES|no_other_failures)>|^\s*(?:time|host|rank|exitcode|error_file|traceback)\s*: `)
-	// consequence are exceptions of those who only suffered: a launcher, a rank whose peer has gone, a parent of the process that failed.
+	// consequence matches secondary exceptions, raised by a launcher, a rank whose peer is gone, or
+	// a parent of the process that failed.
 	consequence = pattern(`ChildFailedError|ProcessRaisedException|ProcessExitedException|CalledProcessError|Connection (?:closed|reset) by peer|Connection refused|Broken pipe|NCCL.*(?:timeout|remote process exited|unhandled system error)|DistBackendError|DistNetworkError|Watchdog caught collective|SignalException|DataLoader worker .* (?:exited|killed)`)
-	// rootSignal is torchrun's summary of a rank that a signal ended before any other failed. Such a rank leaves no traceback.
+	// rootSignal matches torchrun's summary of a rank that was killed by a signal before any other
+	// rank failed. Such a rank leaves no traceback.
 	rootSignal = pattern(`(?s)\nRoot Cause .*?\n\s*rank\s*: (\d+) .*?\n\s*traceback\s*: (Signal \d+ \((\w+)\)) received`)
-	// sharedMemory is what PyTorch and others say when /dev/shm is full.
+	// sharedMemory matches the errors that PyTorch and others print when /dev/shm is full.
 	sharedMemory = pattern(`(?i)shared memory|/dev/shm|\bshm\b`)
 )
 
-// These begin what an exception follows from: the one before it is what went wrong.
+// These lines link chained exceptions. The exception before them is the cause.
 const (
 	during = "During handling of the above exception, another exception occurred:"
 	direct = "The above exception was the direct cause of the following exception:"
 )
 
-// pattern makes an expression when it is first needed.
+// pattern compiles a regular expression on first use.
 func pattern(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
 
-// reasonOf gives the line of an output that says why it failed, or at least the last one that says anything.
+// reasonOf returns the output line that explains a failure, or else the last informative line.
 func reasonOf(tail []byte) string {
 	lines := shownLines(tail)
 	if found := complaint(lines); found != "" {
@@ -60,7 +67,7 @@ func reasonOf(tail []byte) string {
 	return LastLine(tail)
 }
 
-// complaint gives the line that says what went wrong; "" if there is none.
+// complaint returns the line that describes the error, or "" if there is none.
 func complaint(lines []string) string {
 	found := causeOf(exceptions(lines))
 	if consequence().MatchString(found) {
@@ -77,14 +84,15 @@ func complaint(lines []string) string {
 	return ""
 }
 
-// signalledRank names the rank of torchrun that a signal ended, and the signal; "" if there is none.
+// signalledRank names the torchrun rank that was killed by a signal, and the signal. It returns ""
+// if there is none.
 func signalledRank(lines []string) string {
 	summary := rootSignal().FindStringSubmatch(strings.Join(lines, "\n"))
 	if summary == nil {
 		return ""
 	}
 	rank, signal, name := summary[1], summary[2], summary[3]
-	if name == "SIGABRT" { // NCCL and gloo abort a rank whose peer has gone
+	if name == "SIGABRT" { // NCCL and gloo abort a rank whose peer is gone
 		for _, line := range lines {
 			if !strings.Contains(line, "ChildFailedError") && !exception().MatchString(line) && consequence().MatchString(line) {
 				return strings.TrimSpace(line)
@@ -94,7 +102,8 @@ func signalledRank(lines []string) string {
 	return "rank " + rank + ": " + signal
 }
 
-// killed says by what signal a program ended, and what it complained of before.
+// killed returns a message with the signal that killed a program and the error that it printed
+// before.
 func killed(sig unix.Signal, tail []byte) message.Message {
 	said, name := complaint(shownLines(tail)), unix.SignalName(sig)
 	switch {
@@ -106,7 +115,7 @@ func killed(sig unix.Signal, tail []byte) message.Message {
 	return message.New("job.killed_by_signal", "signal", int(sig), "name", name)
 }
 
-// shownLines gives the lines as a terminal would show them, without what launchers put before them.
+// shownLines returns the lines as a terminal would show them, without launcher prefixes.
 func shownLines(tail []byte) []string {
 	lines := terminalLines(tail)
 	for i, text := range lines {
@@ -115,13 +124,13 @@ func shownLines(tail []byte) []string {
 	return lines
 }
 
-// raised is one exception of an output.
+// raised is one exception found in the output.
 type raised struct {
 	text string
-	led  bool // to the next one
+	led  bool // it led to the next exception
 }
 
-// exceptions gives what tracebacks end with, in order.
+// exceptions returns the final exception of each traceback, in order.
 func exceptions(lines []string) (found []raised) {
 	inside := false
 	for i, line := range lines {
@@ -140,7 +149,8 @@ func exceptions(lines []string) (found []raised) {
 	return found
 }
 
-// sentence adds what an exception says on the lines below: YAML errors say first where they are looking, then what is wrong, and where.
+// sentence joins an exception with its continuation lines. YAML errors print the context first,
+// then the problem and its location.
 func sentence(lines []string) string {
 	text := lines[0]
 	name, _, _ := strings.Cut(text, ":")
@@ -159,7 +169,8 @@ func sentence(lines []string) string {
 	return text
 }
 
-// causeOf chooses among exceptions: the newest chain that is no consequence, and of a chain the first one.
+// causeOf selects the root cause: the first non-secondary exception in the newest chain that has
+// one.
 func causeOf(all []raised) string {
 	var chains [][]raised
 	for i, r := range all {
@@ -175,7 +186,8 @@ func causeOf(all []raised) string {
 		if i < 0 {
 			continue
 		}
-		// What was caught and handled stands alone before a later failure; ranks fail together, and the first of them is the cause.
+		// In a single process, an earlier exception was caught and handled, so the last one counts.
+		// Ranks fail together, and the first of them is the cause.
 		if first == "" || !consequenceFollows(all) {
 			first = chain[i].text
 		}
@@ -186,7 +198,8 @@ func causeOf(all []raised) string {
 	return first
 }
 
-// consequenceFollows says whether the output is of several processes, of which the first that failed took the others down.
+// consequenceFollows reports whether the output comes from multiple processes, where the first
+// failure caused the others.
 func consequenceFollows(all []raised) bool {
 	return slices.ContainsFunc(all, func(r raised) bool { return consequence().MatchString(r.text) })
 }

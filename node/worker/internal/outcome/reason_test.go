@@ -2,7 +2,8 @@ package outcome
 
 import "testing"
 
-// torchrunSummary is what torchrun prints when a signal has ended rank 3, and it has ended rank 2 itself.
+// torchrunSummary returns torchrun's output after a signal killed rank 3 and torchrun itself
+// terminated rank 2.
 func torchrunSummary(signal string) string {
 	return `Traceback (most recent call last):
   File "/usr/bin/torchrun", line 33, in <module>

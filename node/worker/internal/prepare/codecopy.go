@@ -18,7 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// codeList is what is read here of CodeList.
+// codeList is the part of the CodeList file that this package reads.
 type codeList struct {
 	Commit string `json:"commit"`
 	Files  []struct {
@@ -39,7 +39,8 @@ func readCodeList(dir string) (codeList, error) {
 	return list, nil
 }
 
-// removeLinks takes the links out of a copy, and out of the run directory beside it, that were made for it.
+// removeLinks removes the symlinks that were created for a copy, from the copy and from the run
+// directory that contains it.
 func (l codeList) removeLinks(run, copied *os.Root) {
 	for _, f := range l.Files {
 		in, at := copied, strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
@@ -47,13 +48,14 @@ func (l codeList) removeLinks(run, copied *os.Root) {
 			in, at = run, path.Base(name)
 		}
 		if info, err := in.Lstat(at); f.Link != "" && err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			_ = in.Remove(at) // else it is listed as a link
+			_ = in.Remove(at) // on failure it is listed as a link
 		}
 	}
 }
 
-// complete turns a copy of a tree into the directory that its owner has: with the links that lead out of it, such as data -> /mnt/data, since
-// the run is the user's own and may go there, with empty directories, and with git.
+// complete makes a copy of a tree match its owner's directory by adding empty directories, git
+// data, and symlinks that point outside the tree, such as data -> /mnt/data. The run belongs to the
+// user, so it may follow them.
 func complete(dir string, reach reach) error {
 	list, err := readCodeList(dir)
 	if err != nil {
@@ -90,8 +92,9 @@ func complete(dir string, reach reach) error {
 	return root.Rename(fsm.CodeGitDir, ".git")
 }
 
-// refreshGit tells git's index the times of the files in a run's copy. Without them git would want to read the old content of all of them, which is
-// not here. What the index belongs to may name programs for git to start, so they get the rights of the run.
+// refreshGit updates the file times in the git index of a run's copy. Otherwise git would try to
+// read the old content of every file, which is not available here. The repository can configure
+// programs for git to start, so git runs under the run's account.
 func refreshGit(ctx context.Context, o Request, res *Result) error {
 	job := &res.Job
 	dir := asMap(job.Env)["CVLAB_CODE_DIR"]
@@ -102,8 +105,8 @@ func refreshGit(ctx context.Context, o Request, res *Result) error {
 	c := exec.CommandContext(ctx, "git", "-C", dir, "-c", "safe.directory=*", "-c", "core.fsmonitor=false", "update-index", "-q", "--refresh")
 	c.Env = job.Env
 	if job.Account.Start(c) == nil {
-		_ = c.Wait() // it ends with 1 where a file was changed
-	} // a machine without git has nobody who would ask
+		_ = c.Wait() // exits with 1 if a file was changed
+	} // without git, nothing reads the index
 	return asPerson(job.Account, func() error { return os.Chtimes(index, fsm.CodeTime(), fsm.CodeTime()) })
 }
 
@@ -111,7 +114,8 @@ func linkIn(root *os.Root, name, to string) error {
 	return errors.Join(root.MkdirAll(path.Dir(name), 0o755), root.Symlink(to, name))
 }
 
-// linkBeside makes a link in the run directory, which is what lies above the copy. What a run has there by itself stays.
+// linkBeside creates a symlink in the run directory, which is the parent of the copy. An existing
+// entry is left in place.
 func linkBeside(at, to string, reach reach) error {
 	to, err := reach(to)
 	if err != nil {
@@ -123,11 +127,11 @@ func linkBeside(at, to string, reach reach) error {
 	return nil
 }
 
-// reach gives where a link leads on this machine.
+// reach maps a symlink's target to its location on this machine.
 type reach func(to string) (string, error)
 
-// reachAs is reach for an account, nil for the node's own. A directory for data that is not here is made once for all its runs, so that what one of
-// them downloads is there for the others.
+// reachAs returns the reach for an account; nil means the node's account. A missing data directory
+// is created once for all runs of the account, so that they share their downloads.
 func (l *Layout) reachAs(as *account.Account) reach {
 	return func(to string) (string, error) {
 		there := asPerson(as, func() error { _, err := os.Stat(to); return err }) == nil

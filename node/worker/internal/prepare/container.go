@@ -13,10 +13,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// contain has the command run in a container, with its GPUs, its run directory and people's files under the names that they have outside.
+// contain wraps the command to run in a container with its GPUs. The run directory and users' files
+// have the same paths as on the host.
 func (p *Preparer) contain(s *fsm.Spec, job *executor.Job, env map[string]string) error {
 	c := container{image: s.Image, job: job, env: env, runs: []string{filepath.Dir(p.cfg.RunsDir)}, uid: os.Geteuid(), gid: os.Getegid()}
-	if as := job.Account; as != nil { // what is theirs, and nothing of the node
+	if as := job.Account; as != nil { // only the user's files, none of the node's
 		c.runs = []string{filepath.Dir(env["CVLAB_RUN_DIR"]), p.dirs.ownDir(as.UID), p.dirs.pythonDir(), p.dirs.dataDir()}
 		c.uid, c.gid = int(as.UID), int(as.GID)
 	}
@@ -28,7 +29,8 @@ func (p *Preparer) contain(s *fsm.Spec, job *executor.Job, env map[string]string
 			continue
 		}
 		if program := findProgram(kind.program, env["PATH"], job.Dir); program != "" {
-			if kind.program == "docker" && job.Terminal != nil { // nothing would end the container when its client is killed
+			// The container would outlive a killed client.
+			if kind.program == "docker" && job.Terminal != nil {
 				return message.Err("job.no_terminal_in_docker", "image", s.Image)
 			}
 			job.Argv = kind.argv(program)
@@ -41,7 +43,7 @@ func (p *Preparer) contain(s *fsm.Spec, job *executor.Job, env map[string]string
 	return message.Err("job.no_container_runtime", "image", s.Image)
 }
 
-// isFileOfApptainer says whether an image is a file or a directory that only Apptainer can run.
+// isFileOfApptainer reports whether an image is a file or a directory that only Apptainer can run.
 func isFileOfApptainer(image string) bool {
 	return strings.HasSuffix(image, ".sif") || strings.HasPrefix(image, "/") || strings.HasPrefix(image, "./") || strings.Contains(image, "://")
 }
@@ -51,11 +53,12 @@ type container struct {
 	job   *executor.Job
 	env   map[string]string
 	runs  []string // the directories of runs and their data
-	// The program's rights.
+	// The user and group that the program runs as.
 	uid, gid int
 }
 
-// apptainer runs as an ordinary child, hands the environment on, and mounts the home directory by itself.
+// apptainer returns the Apptainer command line. Apptainer runs as an ordinary child, passes on the
+// environment, and mounts the home directory itself.
 func (c *container) apptainer(program string) []string {
 	argv := []string{program, "exec", "--pwd", c.job.Dir}
 	if len(c.job.GPUs) > 0 {
@@ -71,7 +74,9 @@ func (c *container) apptainer(program string) []string {
 	return append(append(argv, image), c.job.Argv...)
 }
 
-// podman runs as a child too. With the machine's process numbers a program ends at SIGTERM as it does outside: process 1 would ignore it.
+// podman returns the Podman command line. Podman also runs as a child. The host's PID namespace is
+// used so that a program exits on SIGTERM as it does outside a container; PID 1 would ignore the
+// signal.
 func (c *container) podman(program string) []string {
 	argv := []string{program, "run", "--pid", "host"}
 	for _, uuid := range c.job.GPUs {
@@ -86,15 +91,17 @@ func (c *container) podman(program string) []string {
 	return slices.Concat(argv, c.common(), []string{c.image}, c.job.Argv)
 }
 
-// The processes of Docker belong to its daemon. So that they end with the run however it ends, the client holds both ends of a pipe, and a
-// watcher in the container kills the program when that pipe is gone, which ends the container.
+// Docker's processes belong to its daemon. To make them exit however the run ends, the client holds
+// both ends of a pipe, and a watcher in the container kills the program when the pipe closes, which
+// stops the container.
 const (
 	holdPipe  = `p=$(mktemp -u) && mkfifo "$p" && exec 3<>"$p" && exec 0<"$p" && rm "$p" && exec "$@"`
 	watchPipe = `exec 3<&0; (cat <&3 >/dev/null; kill -9 $$) & exec "$@" 3<&- </dev/null`
 )
 
 func (c *container) docker(program string) []string {
-	// Nobody can freeze what belongs to another daemon: without word from the cluster it has to end.
+	// Another daemon's processes cannot be frozen, so the job is killed if contact with the cluster
+	// is lost.
 	if c.job.ContactLoss == "freeze" {
 		c.job.ContactLoss = "kill"
 	}
@@ -108,13 +115,14 @@ func (c *container) docker(program string) []string {
 	return slices.Concat(argv, c.common(), []string{c.image, "sh", "-c", watchPipe, "sh"}, c.job.Argv)
 }
 
-// common are the arguments that Podman and Docker share. Variables are named only: their values are nobody's business who lists processes.
+// common returns the arguments that Podman and Docker share. Variables are passed by name only, to
+// keep their values out of process listings.
 func (c *container) common() []string {
 	argv := []string{"--rm", "--name", "cvlab-" + c.job.Token, "--network", "host", "--ipc", "host", "--entrypoint", "", "--workdir", c.job.Dir}
 	for _, dir := range c.mounts() {
 		argv = append(argv, "--volume", dir+":"+dir)
 	}
-	if cards := len(c.job.GPUs); cards > 0 { // only these are in the container, counted from 0
+	if cards := len(c.job.GPUs); cards > 0 { // the container sees only these, numbered from 0
 		numbers := make([]string, cards)
 		for i := range numbers {
 			numbers[i] = strconv.Itoa(i)
@@ -129,7 +137,7 @@ func (c *container) common() []string {
 	return argv
 }
 
-// ofTheMachine says whether a variable tells where things are outside of the container.
+// ofTheMachine reports whether a variable refers to locations on the host, outside the container.
 func ofTheMachine(name string) bool {
 	switch name {
 	case "PATH", "SHELL", "TMPDIR", "LD_LIBRARY_PATH", "LD_PRELOAD", "LIBRARY_PATH", "CPATH", "PYTHONHOME", "VIRTUAL_ENV", "BASH_ENV", "ENV", "MANPATH", "DBUS_SESSION_BUS_ADDRESS", "HOSTNAME":
@@ -143,14 +151,15 @@ func ofTheMachine(name string) bool {
 	return strings.ContainsAny(name, " %()")
 }
 
-// mounts are the directories that a run may need: the runs and their data, the home directory, and what the machine has beside its system.
+// mounts returns the directories that a run may need: the runs and their data, the home directory,
+// and the host's non-system top-level directories.
 func (c *container) mounts() []string {
 	system := []string{"bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "lost+found", "opt", "proc", "root", "run", "sbin", "sys", "tmp", "usr", "var"}
 	dirs := slices.Clone(c.runs)
 	if home := c.env["HOME"]; isDir(home) && home != "/" {
 		dirs = append(dirs, home)
 	}
-	entries, _ := os.ReadDir("/") // without them there are the others
+	entries, _ := os.ReadDir("/") // on error, mount only the others
 	for _, e := range entries {
 		if e.IsDir() && !slices.Contains(system, e.Name()) {
 			dirs = append(dirs, "/"+e.Name())

@@ -22,21 +22,22 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 )
 
-// Directories below the node's own through which people pass to what is theirs, when experiments run under their accounts. They cannot list them.
+// Subdirectories of the data directory that users traverse to reach their own files when
+// experiments run under their accounts. Users cannot list them.
 const (
 	RunsDir   = "runs"
 	PeopleDir = "people"
 )
 
-// passed is the mode of such a directory.
+// passed is the mode of a directory that users may traverse but not list.
 const passed = 0o711
 
 // Layout locates and creates the directories that runs use below the node's data directory.
 type Layout struct {
 	runs string
 
-	waysLock   sync.Mutex // held while directories are opened for people to pass
-	nodeClosed bool       // the rest of the node's directory is closed to them
+	waysLock   sync.Mutex // held while granting users directory traversal
+	nodeClosed bool       // the rest of the node's directory is closed to users
 }
 
 // Runs returns the directory that contains all run directories.
@@ -47,12 +48,13 @@ func (l *Layout) RunDir(experiment uint64, attempt int) string {
 	return filepath.Join(l.runs, strconv.FormatUint(experiment, 10), strconv.Itoa(attempt))
 }
 
-// ownDir is what a person has on this machine beside their runs: what runs of theirs download and install, and a home if they have no other.
+// ownDir returns a user's directory on this machine for everything but runs: their runs' downloads
+// and installed packages, and a home if they have no other.
 func (l *Layout) ownDir(uid uint32) string {
 	return filepath.Join(filepath.Dir(l.runs), PeopleDir, strconv.FormatUint(uint64(uid), 10))
 }
 
-// dataDir holds what runs download, for all of them.
+// dataDir returns the directory for downloads that all runs share.
 func (l *Layout) dataDir() string { return filepath.Join(filepath.Dir(l.runs), "data") }
 
 func (l *Layout) pythonDir() string { return filepath.Join(filepath.Dir(l.runs), PythonDir) }
@@ -64,7 +66,8 @@ func (l *Layout) Recreate(experiment uint64, attempt int, owner *account.Account
 	return errors.Join(os.MkdirAll(filepath.Join(dir, checkpoint.Dir), ModeOfRuns(l.runs)), handOver(dir, owner))
 }
 
-// makeRunDir makes the directory of an attempt. That of a person is root's, and closed, until handOver.
+// makeRunDir creates an attempt's directory. If the attempt runs under a user's account, the
+// directory is private to root until handOver.
 func (l *Layout) makeRunDir(o Request) (string, error) {
 	dir := l.RunDir(o.Attempt.Experiment, o.Attempt.Number)
 	if o.person != nil {
@@ -75,7 +78,8 @@ func (l *Layout) makeRunDir(o Request) (string, error) {
 			return "", err
 		}
 	}
-	// A start that was broken off has given it away already. Root writes nothing into what a person can change.
+	// An interrupted start has already handed the directory over. Root never writes into a
+	// directory that a user can modify.
 	if info, err := os.Lstat(dir); os.Geteuid() == 0 && err == nil && info.Sys().(*syscall.Stat_t).Uid != 0 {
 		if err := os.Rename(dir, dir+".before-"+o.Attempt.Token.String()); err != nil {
 			return "", fmt.Errorf("create the run directory: %w", err)
@@ -87,7 +91,8 @@ func (l *Layout) makeRunDir(o Request) (string, error) {
 	return dir, nil
 }
 
-// ModeOfRuns is the mode of new directories in that of all runs: closed when people pass through it.
+// ModeOfRuns returns the mode for new directories under the runs directory. They are private if
+// users may traverse the runs directory.
 func ModeOfRuns(runs string) fs.FileMode {
 	if info, err := os.Stat(runs); err == nil && info.Mode().Perm() == passed {
 		return 0o700
@@ -95,11 +100,12 @@ func ModeOfRuns(runs string) fs.FileMode {
 	return 0o755
 }
 
-// openRuns lets people pass to the attempts of an experiment. Runs that have the node's account were closed by the directory above them until now.
+// openRuns lets users traverse to the attempts of an experiment. Until now, runs under the node's
+// account were protected only by the parent directory.
 func (l *Layout) openRuns(experiment string) error {
 	l.waysLock.Lock()
 	defer l.waysLock.Unlock()
-	if !l.nodeClosed { // its owner may have opened the directory to others
+	if !l.nodeClosed { // its owner may have made it accessible to others
 		if err := closeAll(filepath.Dir(l.runs), "data", RunsDir, PeopleDir, PythonDir); err != nil {
 			return err
 		}
@@ -126,7 +132,8 @@ func (l *Layout) openRuns(experiment string) error {
 	return nil
 }
 
-// closeAll closes what is in a directory to other accounts, but for some entries.
+// closeAll removes other accounts' access to the entries of a directory, except for those named in
+// but.
 func closeAll(dir string, but ...string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -144,9 +151,11 @@ func closeAll(dir string, but ...string) error {
 	return nil
 }
 
-// handOver gives a run directory, with all that was put there, to the person. The top comes last: before that nobody else can enter.
+// handOver transfers ownership of a run directory and its contents to the user. The directory
+// itself is changed last, so that no other account can enter it earlier.
 func handOver(dir string, to *account.Account) error {
-	if to == nil || !ownedBy(dir, &account.Account{}) { // root changes nothing in what is given away: the person could put links there
+	// Already handed over: the user could plant symlinks.
+	if to == nil || !ownedBy(dir, &account.Account{}) {
 		return nil
 	}
 	err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
@@ -164,7 +173,8 @@ func handOver(dir string, to *account.Account) error {
 	return nil
 }
 
-// reachable says which directory keeps a person from one of the node's.
+// reachable returns an error that names the blocking directory if a user cannot enter one of the
+// node's directories.
 func reachable(dir string, a *account.Account) error {
 	if asPerson(a, func() error { return enterable(dir) }) == nil {
 		return nil
@@ -178,7 +188,8 @@ func reachable(dir string, a *account.Account) error {
 	return notHere{message.Err("job.way_closed", "dir", closed)}
 }
 
-// readSmall reads a file of a run directory that the node has written, and a person may have changed since.
+// readSmall reads a file that the node wrote in a run directory and that the user may have changed
+// since.
 func readSmall(name string) ([]byte, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
 	if err != nil {
@@ -191,13 +202,15 @@ func readSmall(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, 64<<10))
 }
 
-// ownedBy says whether a directory belongs to an account; nil stands for root, to whom all are open.
+// ownedBy reports whether an account owns a directory. A nil account means root, which can access
+// every directory.
 func ownedBy(dir string, a *account.Account) bool {
 	info, err := os.Lstat(dir)
 	return err == nil && (a == nil || info.Sys().(*syscall.Stat_t).Uid == a.UID)
 }
 
-// makeOwnDir makes the directory of a person on this machine, and a home in it for one who has no other.
+// makeOwnDir creates a user's directory on this machine, with a home directory inside it if the
+// user has no other.
 func (l *Layout) makeOwnDir(a *account.Account, home string) error {
 	dir := l.ownDir(a.UID)
 	err := os.MkdirAll(dir, 0o700)
@@ -218,8 +231,9 @@ func (l *Layout) makeOwnDir(a *account.Account, home string) error {
 	return nil
 }
 
-// dataFor gives the directory in which runs find and download data sets: a common one of the machine, or for a person one of their own, which has
-// all that is in the common one.
+// dataFor returns the directory in which runs find and download datasets: the machine's common
+// directory or, for a user's account, a per-user directory that includes everything in the common
+// one.
 func (l *Layout) dataFor(a *account.Account, common string) (string, error) {
 	if a == nil {
 		if err := os.MkdirAll(common, 0o755); err != nil {
@@ -235,7 +249,7 @@ func (l *Layout) dataFor(a *account.Account, common string) (string, error) {
 		}
 		entries, err := os.ReadDir(common)
 		if err != nil {
-			return nil // it is not there, or not for everybody
+			return nil // missing or not world-readable
 		}
 		for _, e := range entries {
 			if err := os.Symlink(filepath.Join(common, e.Name()), filepath.Join(own, e.Name())); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -250,7 +264,8 @@ func (l *Layout) dataFor(a *account.Account, common string) (string, error) {
 	return own, nil
 }
 
-// writeNote leaves something in a run directory for a daemon that finds the attempt prepared.
+// writeNote writes v as JSON to a run directory, for a restarted daemon that finds the attempt
+// already prepared.
 func writeNote(dir, name string, v any) error {
 	data, err := json.Marshal(v)
 	if err == nil {
@@ -262,7 +277,8 @@ func writeNote(dir, name string, v any) error {
 	return nil
 }
 
-// readNote reads it. The job has not run, but the person may have changed the file; one that cannot be read says nothing.
+// readNote reads a file written by writeNote and reports whether it succeeded. The job has not run
+// yet, but the user may have changed the file; an unreadable file is treated as missing.
 func (l *Layout) readNote(experiment uint64, attempt int, name string, v any) bool {
 	data, err := readSmall(filepath.Join(l.RunDir(experiment, attempt), name))
 	return err == nil && json.Unmarshal(data, v) == nil

@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// A start that was broken off after the directory was given away begins in a new one: root writes nothing where the person could have put a link.
+// If a start was interrupted after the directory was handed over, the next start uses a new
+// directory. Root never writes where the user could have placed a symlink.
 func TestRootWritesNothingIntoWhatIsGivenAway(t *testing.T) {
 	needs.Root(t)
 	data, err := os.MkdirTemp("", "cvlab")

@@ -17,11 +17,13 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// Earlier brings files that earlier runs have written to this machine, from wherever they or copies of them are.
+// Earlier fetches the files of earlier runs to this machine, from any machine that has the
+// originals or copies.
 type Earlier interface {
-	// Bring copies a file, or all that is below a directory, of an attempt to a name below root, and checks what it has copied. Every file has the
-	// time of change fsm.CodeTime. The error wraps fs.ErrNotExist if the attempt has written nothing of that path.
-	// Files are copied as user may read them; the error wraps runaccess.ErrDenied if not at all.
+	// Bring copies a file or a directory tree of an attempt to name under root, and verifies the
+	// copy. Every file gets the modification time fsm.CodeTime. The error wraps fs.ErrNotExist if
+	// the attempt wrote nothing at path. Files are copied with the read access of user; the error
+	// wraps runaccess.ErrDenied if user may not read them at all.
 	Bring(ctx context.Context, user string, of *fsm.Attempt, path string, root *os.Root, name string) error
 }
 
@@ -33,7 +35,8 @@ type earlierFiles struct {
 	logger  *slog.Logger
 }
 
-// bringEarlier puts the files of earlier runs that an experiment names to where its program starts.
+// bringEarlier copies the files of earlier runs that an experiment requests into its working
+// directory.
 func (e *earlierFiles) bringEarlier(ctx context.Context, o Request, res *Result) error {
 	if len(o.Spec.Files) == 0 {
 		return nil
@@ -56,7 +59,7 @@ func (e *earlierFiles) bringEarlier(ctx context.Context, o Request, res *Result)
 	})
 }
 
-// bringOne takes a file from the newest attempt that has it.
+// bringOne copies a file from the newest attempt that has it.
 func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
 	attempts := slices.Collect(e.replica.View().Attempts(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
@@ -76,7 +79,8 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 	return message.Err("start.earlier_file_missing", "experiment", f.Experiment, "path", f.Path)
 }
 
-// dropEarlier removes what was brought for an attempt that has ended, if it has not changed: it is no result, and the original is elsewhere.
+// dropEarlier removes the unchanged files that were copied in for an attempt that has ended. They
+// are not results, and the originals are stored elsewhere.
 func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token) {
 	a, s := e.replica.SpecOf(token)
 	if a == nil || len(s.Files) == 0 {
@@ -88,7 +92,8 @@ func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token) {
 	}
 	defer root.Close()
 	if s.Code != "" && !s.NeedsKit() {
-		if root, err = root.OpenRoot(codeDir + onlyDir); err != nil { // a link that leads out of the run is not followed
+		// Does not follow a symlink out of the run.
+		if root, err = root.OpenRoot(codeDir + onlyDir); err != nil {
 			return
 		}
 		defer root.Close()
@@ -109,12 +114,14 @@ func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token) {
 	}
 }
 
-// previousDir is where a run has the files of the attempt before it, when they come from another machine.
+// previousDir is the directory in a run that holds the previous attempt's files when they come from
+// another machine.
 const previousDir = ".cvlab-previous"
 
-// bringPrevious tells an attempt where the files of the one before it are, for programs that keep checkpoints in their own way and not in
-// CVLAB_CKPT_DIR. On the same machine they are where they were written; else they are copied from whoever has them. Without them the attempt
-// begins all the same.
+// bringPrevious passes the location of the previous attempt's files to an attempt, for programs
+// that store checkpoints outside CVLAB_CKPT_DIR. On the same machine they are used in place;
+// otherwise they are copied from any machine that has them. The attempt starts even if they are
+// unavailable.
 func (e *earlierFiles) bringPrevious(ctx context.Context, o Request, res *Result) error {
 	job, old := &res.Job, e.before(o)
 	if old == nil || old.FilesDeleted || res.Resumed != nil || o.Spec.NeedsKit() {
@@ -147,7 +154,7 @@ func (e *earlierFiles) bringPrevious(ctx context.Context, o Request, res *Result
 	})
 }
 
-// before gives the newest attempt of the same experiment that has run before this one, nil for none.
+// before returns the most recent earlier attempt of the same experiment that started, or nil.
 func (e *earlierFiles) before(o Request) *fsm.Attempt {
 	attempts := slices.Collect(e.replica.View().Attempts(o.Attempt.Experiment))
 	for _, a := range slices.Backward(attempts) {
@@ -170,7 +177,7 @@ func (e *earlierFiles) copyPrevious(ctx context.Context, user string, old *fsm.A
 	return e.source.Bring(ctx, user, old, from, root, ".")
 }
 
-// dropPrevious removes the copies when the attempt has ended: they are no results of it.
+// dropPrevious removes the copies when the attempt has ended, because they are not its results.
 func (e *earlierFiles) dropPrevious(ctx context.Context, token fsm.Token, dir string) {
 	if err := os.RemoveAll(filepath.Join(dir, previousDir)); err != nil {
 		e.logger.InfoContext(ctx, "failed to remove the files copied from the previous attempt", "token", token.String(), "error", err)

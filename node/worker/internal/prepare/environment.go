@@ -18,11 +18,12 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 )
 
-// noBytecode keeps Python from writing __pycache__ beside what it imports.
+// noBytecode is the variable that stops Python from writing __pycache__ next to the modules it
+// imports.
 const noBytecode = "PYTHONDONTWRITEBYTECODE"
 
-// environment is what the process finds: what a login on this machine has, without what belongs to the daemon, then the
-// experiment's own, then ours.
+// environment builds a job's environment: a login environment of this machine without the daemon's
+// private variables, then the experiment's variables, then cvlab's own.
 func (p *Preparer) environment(ctx context.Context, o Request, dir string, meeting *Rendezvous) map[string]string {
 	var env map[string]string
 	if o.person != nil {
@@ -35,7 +36,7 @@ func (p *Preparer) environment(ctx context.Context, o Request, dir string, meeti
 	}
 	maps.Copy(env, o.Spec.Env)
 	if o.Spec.NeedsKit() && !p.cfg.Kit.UV && env[noBytecode] == "" {
-		env[noBytecode] = "1" // else Python writes into the kit; packages have theirs since they were installed
+		env[noBytecode] = "1" // keep the kit clean; packages were compiled on install
 	}
 	maps.Copy(env, map[string]string{
 		"CVLAB_EXPERIMENT": strconv.FormatUint(o.Attempt.Experiment, 10), "CVLAB_ATTEMPT": strconv.Itoa(o.Attempt.Number),
@@ -61,8 +62,9 @@ func (p *Preparer) environment(ctx context.Context, o Request, dir string, meeti
 	return env
 }
 
-// groupReports has W&B show the runs of several processes as one group. Each process of a script that calls wandb.init() without a look at its
-// rank reports a run. Only the script knows whether that is meant, so nothing is turned off; launch.py does that for a kit's, which never mean it.
+// groupReports makes W&B show the runs of multiple processes as one group. If a script calls
+// wandb.init() without checking its rank, each process reports a run. That may be intended, so
+// nothing is disabled here. launch.py does disable it for kit runs, where it is never intended.
 func groupReports(env map[string]string, o Request) {
 	const group = "WANDB_RUN_GROUP"
 	if several := len(o.Attempt.GPUs) > 1 || len(o.Attempt.Gang) > 0; several && !o.Spec.NeedsKit() && env[group] == "" {
@@ -70,7 +72,7 @@ func groupReports(env map[string]string, o Request) {
 	}
 }
 
-// gpus are this machine's cards as the cluster knows them.
+// gpus returns this machine's GPUs as recorded in the cluster state.
 func (p *Preparer) gpus() []fsm.GPU {
 	if p.replica.Cluster == nil {
 		return nil
@@ -81,7 +83,7 @@ func (p *Preparer) gpus() []fsm.GPU {
 	return nil
 }
 
-// asList writes an environment as a process takes it.
+// asList converts an environment to a list of NAME=value strings.
 func asList(env map[string]string) []string {
 	list := make([]string, 0, len(env))
 	for k, v := range env {
@@ -91,7 +93,7 @@ func asList(env map[string]string) []string {
 	return list
 }
 
-// own is the daemon's environment without what is the daemon's business.
+// own returns the daemon's environment without its private variables.
 func own() map[string]string {
 	env := map[string]string{}
 	for _, kv := range os.Environ() {
@@ -102,16 +104,17 @@ func own() map[string]string {
 	return env
 }
 
-// isCredential reports whether a variable of the daemon looks like a key, a token or a password, or
-// is an address with one, as that of a proxy can be.
+// isCredential reports whether a variable of the daemon looks like a key, token or password, or is
+// an address that contains one, as a proxy URL can.
 func isCredential(name, value string) bool {
-	if strings.HasSuffix(strings.ToLower(name), "_proxy") { // the scheme is optional there
+	if strings.HasSuffix(strings.ToLower(name), "_proxy") { // proxy addresses may omit the scheme
 		return strings.Contains(value, "@")
 	}
 	return name != "PATH" && (credential.IsVariable(name, value) || credential.IsName(name) && len(value) >= credential.LeastMasked && !filepath.IsAbs(value))
 }
 
-// daemonsOwn says whether a variable is the daemon's business: its settings and secrets, and what systemd gave it.
+// daemonsOwn reports whether a variable is private to the daemon: one of its settings or secrets,
+// or a variable set by systemd.
 func daemonsOwn(name string) bool {
 	switch name {
 	case "NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES",
@@ -122,7 +125,8 @@ func daemonsOwn(name string) bool {
 	return strings.HasPrefix(name, "CVLAB_")
 }
 
-// terminalOf gives what an interactive experiment works in; nil for others.
+// terminalOf returns the terminal settings of an interactive experiment, and nil for other
+// experiments.
 func terminalOf(s *fsm.Spec) *supervisor.Terminal {
 	if !s.Interactive {
 		return nil
@@ -130,7 +134,8 @@ func terminalOf(s *fsm.Spec) *supervisor.Terminal {
 	return &supervisor.Terminal{IdleLimit: time.Duration(s.IdleLimit)}
 }
 
-// describeTerminal tells programs of a terminal that shows colours and every language, where the environment is that of a service.
+// describeTerminal sets defaults for a terminal with color and UTF-8 support, which a service's
+// environment lacks.
 func describeTerminal(env, asked map[string]string) {
 	if asked["TERM"] == "" {
 		env["TERM"] = "xterm-256color"

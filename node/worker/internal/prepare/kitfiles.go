@@ -10,14 +10,15 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// How much of a checkout is read for its inventory.
+// Limits on how much of a checkout is read for its inventory.
 const (
-	maxKitSources = 500     // agents, and components
-	maxKitSource  = 1 << 20 // bytes of each agent
-	maxKitFiles   = 5000    // files beside the code
+	maxKitSources = 500     // for agents and for components
+	maxKitSource  = 1 << 20 // bytes per agent
+	maxKitFiles   = 5000    // non-code files
 )
 
-// Inventory reads what the checkout offers to configs; nil without one that has agents.
+// Inventory reads the agents, components and files that the checkout offers to configs. It returns
+// nil if there is no checkout with agents.
 func (k Kit) Inventory() *spec.Inventory {
 	if k.Dir == "" {
 		return nil
@@ -43,16 +44,17 @@ func (k Kit) Inventory() *spec.Inventory {
 	return i
 }
 
-// sources gives the modules of a pattern, sorted.
+// sources returns the sorted module files that match a pattern.
 func sources(pattern string) []string {
-	files, _ := filepath.Glob(pattern) // the pattern is well formed
+	files, _ := filepath.Glob(pattern) // the pattern is valid
 	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasPrefix(filepath.Base(f), "_") })
 	return files[:min(len(files), maxKitSources)]
 }
 
 func moduleOf(file string) string { return strings.TrimSuffix(filepath.Base(file), ".py") }
 
-// looseFiles gives the files beside code and data, by their paths in the checkout: configs that name one work there, and not in a run.
+// looseFiles returns the checkout's files other than code and data, as relative paths. A config
+// that refers to one works in the checkout but not in a run.
 func (k Kit) looseFiles() []string {
 	var files []string
 	_ = filepath.WalkDir(k.Dir, func(path string, d fs.DirEntry, err error) error {
@@ -61,7 +63,7 @@ func (k Kit) looseFiles() []string {
 		case len(files) >= maxKitFiles:
 			return fs.SkipAll
 		case err != nil:
-			return nil // what cannot be read cannot be named either
+			return nil // a config cannot use an unreadable file either
 		case d.IsDir() && below != "." && (strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "cvlabkit", "web_helper", "docs", "node_modules", "__pycache__"}, name)):
 			return fs.SkipDir
 		case d.Type().IsRegular() && strings.Contains(below, "/") && !strings.HasSuffix(name, ".py"):

@@ -24,18 +24,20 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
-// kitTry imports what a kit's program imports. It is handed over as an argument, so nothing is written anywhere.
+// kitTry is a script that performs the same imports as a kit's program. It is passed as an
+// argument, so no file is written.
 //
 //go:embed kittry.py
 var kitTry string
 
-// kitTryLimit bounds a try: with uv it may install all packages first.
+// kitTryLimit is the timeout for trying a kit. uv may have to install all packages first.
 const kitTryLimit = 10 * time.Minute
 
 var isPython = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^python[0-9.]*$`) })
 
-// trial is the command that finds out whether the kit starts; nil when there is nothing to try but whether its program is there.
-// It starts Python as a training does, so it finds the same packages.
+// trial returns the command that checks whether the kit starts, or nil if only the existence of its
+// program can be checked. The command starts Python the same way as a training run, so it finds the
+// same packages.
 func (k Kit) trial() []string {
 	words := k.Command
 	if len(words) == 0 {
@@ -61,22 +63,25 @@ func (k Kit) trial() []string {
 	case filepath.Base(begin[0]) == "uv" && slices.Contains(begin, "run") && isScript(words[at]):
 		begin = append(begin, "python")
 	default:
-		return nil // a launcher with options of its own, such as torchrun or docker
+		return nil // a launcher with its own options, such as torchrun or docker
 	}
 	return append(append(begin, "-c", kitTry), what...)
 }
 
-// Try starts Python as a config's training would, with the imports of the kit's program and nothing else, and says why that fails;
-// nothing when all is well. env is the environment of a job, and as its account.
+// Try starts Python the same way as a config's training run, but performs only the imports of the
+// kit's program. It returns the reason for a failure, or zero on success. env is a job's
+// environment, and the parameter as is the job's account.
 func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message.Message {
 	if len(k.Command) == 0 {
 		if _, err := os.Stat(filepath.Join(k.Dir, "main.py")); err != nil {
 			return message.New("kit.no_main", "dir", k.Dir)
 		}
 	}
-	argv, path, home := k.trial(), asMap(env)["PATH"], cmp.Or(k.Dir, "/") // Python may import from where it is started
+	// Python may import from its working directory.
+	argv, path, home := k.trial(), asMap(env)["PATH"], cmp.Or(k.Dir, "/")
 	find := func(program string) (found string) {
-		_ = as.Do(func() { found = findProgram(program, path, home) }) // an account that cannot be used finds nothing
+		// An unusable account finds nothing.
+		_ = as.Do(func() { found = findProgram(program, path, home) })
 		return found
 	}
 	if argv == nil {
@@ -93,7 +98,7 @@ func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message
 	var said bytes.Buffer
 	cmd := exec.CommandContext(limited, argv[0], argv[1:]...)
 	cmd.Env, cmd.Dir, cmd.Stderr = env, home, &said
-	// uv and conda start Python as a child, which must not stay behind.
+	// uv and conda start Python as a child process, which must be killed too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
@@ -111,7 +116,7 @@ func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message
 	return k.fails(message.Of(err), argv[0])
 }
 
-// fails says why the kit does not start, and how to mend it.
+// fails returns a message that explains why the kit does not start and how to fix it.
 func (k Kit) fails(output message.Message, program string) message.Message {
 	remedy := message.New("kit.sync", "dir", k.Dir)
 	if _, err := os.Stat(filepath.Join(k.Dir, "uv.lock")); k.Dir == "" || len(k.Command) > 0 || err != nil {
@@ -120,7 +125,7 @@ func (k Kit) fails(output message.Message, program string) message.Message {
 	return message.New("kit.no_start", "output", output, "remedy", remedy)
 }
 
-// TryKit finds out whether the machine's kit starts in the environment that jobs have; see Kit.Try.
+// TryKit checks whether the machine's kit starts in the environment of a job. See Kit.Try.
 func (p *Preparer) TryKit(ctx context.Context) message.Message {
 	person := p.kitAccount(ctx)
 	var env map[string]string
@@ -149,10 +154,12 @@ func (p *Preparer) TryKit(ctx context.Context) message.Message {
 	return p.cfg.Kit.Try(ctx, rightsOf(person), asList(env))
 }
 
-// kitAccount says as whom the node runs what is in the kit; nil for the node's own account. Its imports and its git configuration start
-// programs, so where experiments do not get root's rights, these do not either. They get those of the checkout's owner, or nobody's if that is root.
+// kitAccount returns the account under which the node runs the kit's code, or nil for the node's
+// own account. The kit's imports and git configuration can start programs, so they must not run as
+// root unless experiments do. They run as the checkout's owner, or as the "nobody" account if the
+// owner is root.
 //
-// Home is empty for an account that is no person's.
+// Home is empty for an account that does not belong to a user.
 func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
 	if os.Geteuid() != 0 || p.replica.View().Accounts().Rule != fsm.AccountOfPerson {
 		return nil
@@ -163,14 +170,14 @@ func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
 		return person
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	if owner.Gid != 0 { // the checkout may be open to the lab's group only
+	if owner.Gid != 0 { // the checkout may be readable only by the lab's group
 		person.Groups = []uint32{owner.Gid}
 	}
 	if owner.Uid == 0 {
 		return person
 	}
 	person.UID = owner.Uid
-	ctx, cancel := context.WithTimeout(ctx, gitTime) // a start waits for this, too
+	ctx, cancel := context.WithTimeout(ctx, gitTime) // starting an attempt also waits for this
 	defer cancel()
 	if name, err := account.HasID(ctx, person.UID); err == nil && name != "" {
 		person.Name = name
@@ -181,7 +188,8 @@ func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
 	return person
 }
 
-// temporaryHome makes a home for an account that has none: uv and many packages write caches there when they start.
+// temporaryHome creates a home directory for an account that has none, because uv and many packages
+// write caches there on startup.
 func temporaryHome(a *account.Account) (string, error) {
 	dir, err := os.MkdirTemp("", "cvlab-kit-")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// A kit is tried by its own program's imports, in its own environment, and none of it runs.
+// Trying a kit performs its program's imports in its own environment, without running the program.
 func TestTryAKit(t *testing.T) {
 	python := needs.Python(t, "sys")
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func TestTryAKit(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		kit  Kit
-		want string // part of what is said; "" when it starts
+		want string // substring of the message; "" if it starts
 	}{
 		{"a checkout without a package", Kit{Dir: dir}, "No module named 'no_such_package'; on that machine, run: cd " + dir + " && uv sync"},
 		{"no checkout", Kit{Dir: filepath.Join(dir, "gone")}, "gone has no main.py"},
@@ -53,7 +53,7 @@ func TestTryAKit(t *testing.T) {
 	}
 }
 
-// Python is started as a training starts it, by uv too.
+// Python is started the same way as for a training run, including through uv.
 func TestTheTrialFitsTheKit(t *testing.T) {
 	for want, kit := range map[string]Kit{
 		"uv run --project /kit python -c TRY /kit/main.py": {Dir: "/kit", UV: true},

@@ -20,14 +20,15 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 )
 
-// loginTime is how long a login shell may take: some ask the network for packages or mail.
+// loginTime is the timeout for a login shell. Some check the network for packages or mail.
 const loginTime = 10 * time.Second
 
-// endOfGreeting separates what a login shell says by itself from the environment that it was asked for.
+// endOfGreeting separates a login shell's own output from the requested environment.
 const endOfGreeting = "cvlab-environment-begins"
 
-// Login gives the environment in which jobs of this machine begin: the daemon's own, completed by what its account has at a login. A daemon
-// that was started in a terminal has all of that. A service manager starts it without HOME, USER and the PATH on which people's tools are.
+// Login returns the base environment for jobs on this machine: the daemon's environment, completed
+// with its account's login environment. A daemon started from a terminal already has all of it, but
+// a service manager starts it without HOME, USER and the PATH entries for users' tools.
 func Login(ctx context.Context, log *slog.Logger) map[string]string {
 	env := own()
 	fillAccount(env)
@@ -36,7 +37,8 @@ func Login(ctx context.Context, log *slog.Logger) map[string]string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTime)
 	defer cancel()
-	// What installers such as conda's write for interactive shells counts too; some of those scripts wait for a person, though.
+	// Include the setup that installers such as conda's add for interactive shells. Some of those
+	// scripts wait for input, so fall back to a non-interactive shell.
 	for _, how := range []string{"-lic", "-lc"} {
 		shown, err := askShell(ctx, env, how, nil)
 		if err == nil {
@@ -48,13 +50,13 @@ func Login(ctx context.Context, log *slog.Logger) map[string]string {
 	return env
 }
 
-// fillAccount fills in what the user database says.
+// fillAccount fills in missing variables from the user database.
 func fillAccount(env map[string]string) {
 	home, name, shell := "", "", ""
 	if u, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
 		home, name = u.HomeDir, u.Username
 	}
-	// The shell is only here, and so are accounts of LDAP for a program without cgo.
+	// Only getent provides the shell and, in a binary without cgo, LDAP accounts.
 	if out, err := exec.Command("getent", "passwd", strconv.Itoa(os.Geteuid())).Output(); err == nil {
 		if f := strings.Split(strings.TrimSpace(string(out)), ":"); len(f) == 7 {
 			name, home, shell = f[0], f[5], f[6]
@@ -67,10 +69,11 @@ func fillAccount(env map[string]string) {
 	}
 }
 
-// umaskTold is under which name askShell gives the umask. No variable can have it.
+// umaskTold is the key under which askShell returns the umask. It is not a valid variable name.
 const umaskTold = "the umask"
 
-// askShell has the shell of an account log in and tell its environment and umask; nil is the daemon's own account.
+// askShell runs an account's login shell and returns its environment and umask. A nil account means
+// the daemon's own.
 func askShell(ctx context.Context, env map[string]string, how string, as *account.Account) (map[string]string, error) {
 	shell := env["SHELL"]
 	if name := filepath.Base(shell); shell == "" || name == "nologin" || name == "false" {
@@ -94,7 +97,7 @@ func askShell(ctx context.Context, env map[string]string, how string, as *accoun
 	c.Stdout = &out
 	err := as.Run(c)
 	_, told, found := bytes.Cut(out.Bytes(), []byte(endOfGreeting+"\n"))
-	if !found { // an agent that the shell has started may hold its output open: then there is an error, and all was told
+	if !found { // ignore err if found: an agent may hold the output open
 		if err == nil {
 			err = exec.ErrNotFound
 		}
@@ -110,7 +113,7 @@ func askShell(ctx context.Context, env map[string]string, how string, as *accoun
 	return shown, nil
 }
 
-// enterable says why a directory cannot be entered.
+// enterable returns an error if a directory cannot be entered.
 func enterable(dir string) error {
 	if dir == "" {
 		return os.ErrNotExist
@@ -118,11 +121,11 @@ func enterable(dir string) error {
 	return unix.Faccessat(unix.AT_FDCWD, dir+"/.", unix.X_OK, unix.AT_EACCESS)
 }
 
-// mergeLogin lays the daemon's variables, which an administrator may have set for it, over those of a login. The search paths of both count,
-// people's first.
+// mergeLogin overlays the daemon's variables, which an administrator may have set, on a login
+// environment. The two PATH values are merged, with the login's entries first.
 func mergeLogin(daemon, login map[string]string, daemonsPath string) map[string]string {
 	env := maps.Clone(login)
-	for _, k := range []string{"SHLVL", "_", "PWD", "OLDPWD", "TERM"} { // of that one shell
+	for _, k := range []string{"SHLVL", "_", "PWD", "OLDPWD", "TERM"} { // specific to that shell
 		delete(env, k)
 	}
 	maps.Copy(env, daemon)

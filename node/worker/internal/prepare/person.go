@@ -20,7 +20,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// accounts are those whose experiments run here under accounts of their own.
+// accounts caches the accounts and logins of users whose experiments run here under their own
+// accounts.
 type accounts struct {
 	nodeLogin func(ctx context.Context) map[string]string // Config.Login
 	dirs      *Layout
@@ -41,13 +42,15 @@ type knownPerson struct {
 }
 
 const (
-	// knownFor is how long the machine is not asked again about an account: directory services are asked over the network.
+	// knownFor is how long an account lookup is cached, because directory services are queried over
+	// the network.
 	knownFor = time.Minute
-	// loginFor is how long a login shell is not asked again.
+	// loginFor is how long the environment of a login shell is cached.
 	loginFor = 10 * time.Minute
 )
 
-// personOf gives the account under which an attempt runs here; nil for the node's own. An ordinary user's node has no other.
+// personOf returns the account under which an attempt runs here, or nil for the node's own account.
+// An unprivileged node always uses its own.
 func (a *accounts) personOf(ctx context.Context, o Request) (*account.Person, error) {
 	as := o.Attempt.RunAs
 	if as == nil || os.Geteuid() != 0 {
@@ -60,14 +63,15 @@ func (a *accounts) personOf(ctx context.Context, o Request) (*account.Person, er
 		p, err = a.find(ctx, name)
 	}
 	switch {
-	case err == nil && (as.Account != "" || p.Name == name): // a directory service that takes Ana for ana decides nothing
+	case err == nil && (as.Account != "" || p.Name == name):
+		// Ignore a case-insensitive match, such as Ana for ana.
 	case errors.Is(err, account.ErrSilent):
 		return nil, notHere{message.Err("job.accounts_silent", "account", name, "error", err)}
 	case as.Account != "" && errors.Is(err, account.ErrSystem):
 		return nil, message.Err("job.account_of_system", "account", name, "user", o.Experiment.User)
 	case as.Account != "":
 		return nil, notHere{message.Err("job.account_missing", "account", name, "user", o.Experiment.User)}
-	default: // nobody here has the name, the system has it, or it selects no account
+	default: // unknown name, system account, or no lookup by name
 		if p, err = a.withoutAccount(ctx, o.Experiment.User, as.ID); err != nil {
 			return nil, err
 		}
@@ -77,7 +81,7 @@ func (a *accounts) personOf(ctx context.Context, o Request) (*account.Person, er
 	return &mine, nil
 }
 
-// find looks an account up, unless that was done a moment ago.
+// find looks up an account, using the cache if it is recent.
 func (a *accounts) find(ctx context.Context, name string) (*account.Person, error) {
 	a.mu.Lock()
 	found, known := a.known[name]
@@ -85,7 +89,7 @@ func (a *accounts) find(ctx context.Context, name string) (*account.Person, erro
 	if known && time.Since(found.at) < knownFor {
 		return found.Person, found.err
 	}
-	p, err := account.Find(ctx, name) // without the lock: one that takes long holds up nobody else
+	p, err := account.Find(ctx, name) // unlocked, so a slow lookup blocks no others
 	if !errors.Is(err, account.ErrSilent) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -97,7 +101,8 @@ func (a *accounts) find(ctx context.Context, name string) (*account.Person, erro
 	return p, err
 }
 
-// withoutAccount is somebody whom this machine does not know: with a user ID and a home of their own, and the way to the GPUs.
+// withoutAccount builds an account for a user that this machine does not know, with its own user ID
+// and home, and access to the GPUs.
 func (a *accounts) withoutAccount(ctx context.Context, name string, id uint32) (*account.Person, error) {
 	if id == 0 {
 		return nil, message.Err("job.no_user_id", "user", name)
@@ -117,11 +122,11 @@ func (a *accounts) withoutAccount(ctx context.Context, name string, id uint32) (
 	return p, nil
 }
 
-// gpuGroups are the groups that open GPUs where these are not open to all.
+// gpuGroups returns the groups that grant access to GPU devices that are not world-accessible.
 func gpuGroups() []uint32 {
 	var groups []uint32
 	for _, pattern := range []string{"/dev/nvidia*", "/dev/nvidia-caps/*", "/dev/kfd", "/dev/dri/renderD*"} {
-		devices, _ := filepath.Glob(pattern) // the pattern is right
+		devices, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, device := range devices {
 			info, err := os.Stat(device)
 			if err != nil || info.Mode()&os.ModeCharDevice == 0 || info.Mode()&0o006 == 0o006 || info.Mode()&0o060 != 0o060 {
@@ -136,14 +141,15 @@ func gpuGroups() []uint32 {
 	return slices.Compact(groups)
 }
 
-// login is what a login gives a person.
+// login is the environment and umask of a user's login shell.
 type login struct {
 	env   map[string]string
 	umask uint32
 	at    time.Time
 }
 
-// loginOf has the person's shell log in, and gives the environment in which their experiments begin. It sets the umask, too.
+// loginOf runs the user's login shell and returns the base environment for their experiments. It
+// also sets the umask.
 func (a *accounts) loginOf(ctx context.Context, p *account.Person) map[string]string {
 	a.mu.Lock()
 	l, known := a.logins[p.UID]
@@ -188,7 +194,8 @@ func (a *accounts) askLogin(ctx context.Context, p *account.Person) map[string]s
 	return mergeLogin(map[string]string{}, env, daemon["PATH"])
 }
 
-// ofTheLab says whether a variable of the daemon is for everybody's programs: its other ones may be secrets of root's.
+// ofTheLab reports whether a variable of the daemon is passed to all users' programs. Other
+// variables may contain root's secrets.
 func ofTheLab(name string) bool {
 	switch strings.ToLower(name) {
 	case "lang", "tz", "http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy":
@@ -202,7 +209,7 @@ func ofTheLab(name string) bool {
 	return false
 }
 
-// rightsOf gives the rights under which an order's files and processes are, nil for the node's own.
+// rightsOf returns the account that owns an order's files and processes, or nil for the node's own.
 func rightsOf(p *account.Person) *account.Account {
 	if p == nil {
 		return nil
@@ -210,7 +217,8 @@ func rightsOf(p *account.Person) *account.Account {
 	return &p.Account
 }
 
-// asPerson does something with the person's rights to files, and gives its error or why that cannot be.
+// asPerson calls do with the user's file permissions. It returns the error from do, or an error if
+// it cannot switch accounts.
 func asPerson(a *account.Account, do func() error) error {
 	var err error
 	if as := a.Do(func() { err = do() }); as != nil {
@@ -219,7 +227,7 @@ func asPerson(a *account.Account, do func() error) error {
 	return err
 }
 
-// login is what Config.Login gives, asked once.
+// login returns the result of Config.Login, which is cached after the first call.
 func (a *accounts) login(ctx context.Context) map[string]string {
 	a.baseLock.Lock()
 	defer a.baseLock.Unlock()

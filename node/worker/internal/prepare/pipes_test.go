@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// What is cleaned up after a run belongs to its person. A pipe in its place must not keep the run from ending, and its GPU from others.
+// The user controls the files that are cleaned up after a run. Replacing one with a pipe must not
+// prevent the run from ending and releasing its GPU.
 func TestCleaningUpWaitsForNoPipe(t *testing.T) {
 	w := preparerIn(filepath.Join(t.TempDir(), RunsDir), Kit{})
 	code := filepath.Join(w.dirs.RunDir(1, 1), codeDir)

@@ -26,24 +26,27 @@ import (
 type Config struct {
 	// RunsDir holds the working directory of every attempt.
 	RunsDir string
-	// NodeName is told to jobs.
+	// NodeName is the node name that is passed to jobs.
 	NodeName string
-	// NodeUser is the user who runs the node. Only their jobs inherit its credentials.
+	// NodeUser is the user who runs the node. Only that user's jobs inherit the node's credentials.
 	NodeUser string
-	// ServerURL is where jobs reach this node, and AccessToken makes the token with which an attempt does so; nil for none.
+	// ServerURL is the URL at which jobs reach this node. AccessToken creates an attempt's token
+	// for it, and may be nil.
 	ServerURL   string
 	AccessToken func(attempt fsm.Token) (string, error)
 	Kit         Kit
-	// Login gives the environment in which jobs begin; nil: the daemon's own.
+	// Login returns the base environment of jobs. If nil, the daemon's environment is used.
 	Login func(ctx context.Context) map[string]string
-	// Environments are the Python environments that people may name, each with its directory; DefaultEnvironment is for commands that name none.
+	// Environments maps the Python environments that users may select to their directories.
+	// DefaultEnvironment applies to commands that select none.
 	Environments map[string]string
-	// Secrets gives the variables that a person's runs in a project get besides those that were asked for; nil for none.
+	// Secrets returns the variables that a user's runs in a project receive in addition to the
+	// requested ones. It may be nil.
 	Secrets func(user, project string) (map[string]string, error)
-	// Code brings shipped code here, which is unpacked below CodeDir, once for all runs of it.
+	// Code fetches shipped code, which is unpacked under CodeDir once for all runs that use it.
 	Code    Code
 	CodeDir string
-	// Earlier brings files of earlier runs here.
+	// Earlier fetches files of earlier runs.
 	Earlier Earlier
 }
 
@@ -57,7 +60,7 @@ type Request struct {
 	// HoldLease starts the renewal of the attempt's lease. It is called before every slow transfer.
 	HoldLease func()
 
-	person *account.Person // whose account it has on this machine; nil: the node's own
+	person *account.Person // local account to run as; nil means the node's
 }
 
 // Result is a prepared job, with the details that its fsm.Start reports.
@@ -100,8 +103,8 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 // Dirs returns the layout of the run directories.
 func (p *Preparer) Dirs() *Layout { return p.dirs }
 
-// Prepare creates everything that an attempt needs on this machine, and reports its progress through
-// archive.Progress. The error wraps ErrUnavailable if another machine may succeed, and
+// Prepare creates everything that an attempt needs on this machine, and reports its progress
+// through archive.Progress. The error wraps ErrUnavailable if another machine may succeed, and
 // replica.ErrClosed if the attempt was closed in the meantime.
 func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err error) {
 	archive.Progress(ctx, 0)
@@ -141,8 +144,8 @@ func (p *Preparer) wrapCommand(_ context.Context, o Request, res *Result) error 
 	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job) })
 }
 
-// Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and the
-// rendezvous port if this machine is rank 0 of a gang.
+// Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and
+// the rendezvous port if this machine is rank 0 of a gang.
 func (p *Preparer) Recover(ctx context.Context, token fsm.Token, experiment uint64, attempt int) (res Result, port int) {
 	res = Result{Resumed: p.dirs.resumedFrom(experiment, attempt), KitCode: p.kitCodeOf(ctx, token)}
 	return res, p.dirs.portOf(experiment, attempt)
@@ -163,12 +166,13 @@ func (p *Preparer) DropResumeCopy(ctx context.Context, token fsm.Token) {
 	p.resumer.dropCopy(ctx, token)
 }
 
-// PruneCode deletes unpacked code that no unfinished experiment needs. held returns the code digests
-// of the attempts that the worker still holds.
+// PruneCode deletes unpacked code that no unfinished experiment needs. held returns the code
+// digests of the attempts that the worker still holds.
 func (p *Preparer) PruneCode(ctx context.Context, held func() []string) { p.code.dropCode(ctx, held) }
 
-// whileWanted brings something for an attempt, and fails as soon as that is closed. It may take long, and the leader takes back what says nothing, so
-// the attempt is under its lease from here on.
+// whileWanted calls bring to fetch data for an attempt, and fails as soon as the attempt is closed.
+// The transfer may be slow and the leader reclaims attempts that do not report, so the attempt's
+// lease is renewed from here on.
 func (o Request) whileWanted(ctx context.Context, r *replica.Replica, bring func(context.Context) error) error {
 	o.HoldLease()
 	g, ctx := errgroup.WithContext(ctx)
@@ -186,14 +190,15 @@ func (o Request) whileWanted(ctx context.Context, r *replica.Replica, bring func
 	return g.Wait()
 }
 
-// ErrUnavailable is why a part of a gang does not start while the others could.
+// ErrUnavailable means that an attempt, or its part of a gang, cannot start on this machine
+// although it could on others.
 var ErrUnavailable = errors.New("not available on this machine")
 
-// notHere says that this machine lacks something that another one may have.
+// notHere is an error meaning that this machine lacks something that another machine may have.
 type notHere struct{ error }
 
 // Is implements errors.Is for ErrUnavailable.
 func (notHere) Is(target error) bool { return target == ErrUnavailable }
 
-// Said gives the message.
+// Said returns the message.
 func (e notHere) Said() message.Message { return message.Of(e.error) }

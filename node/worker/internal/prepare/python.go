@@ -18,7 +18,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// pythonFiles are read by every Python of a run, at its start. They keep runs that download one data set at once from destroying it.
+// pythonFiles are loaded by every Python process of a run at startup. They prevent concurrent
+// downloads of a dataset from corrupting it.
 //
 //go:embed python/*.py
 var pythonFiles embed.FS
@@ -28,13 +29,14 @@ type pythonHooks struct {
 	dir    string
 	logger *slog.Logger
 
-	mu   sync.Mutex      // held while the files are written that Python reads
+	mu   sync.Mutex      // held while writing the files that Python reads
 	seen []archive.Stamp // of the files when they were last found intact; guarded by mu
 }
 
-// writePython puts those files where runs find them, and gives their directory. They are replaced as a whole, since runs may be reading them.
+// writePython installs pythonFiles and returns their directory. Each file is replaced atomically,
+// since runs may be reading it.
 func (h *pythonHooks) writePython() (string, error) {
-	h.mu.Lock() // runs of a sweep begin at the same time
+	h.mu.Lock() // runs of a sweep start concurrently
 	defer h.mu.Unlock()
 	dir := h.dir
 	entries, err := pythonFiles.ReadDir("python")
@@ -44,7 +46,8 @@ func (h *pythonHooks) writePython() (string, error) {
 	if h.seen != nil && slices.Equal(h.seen, stampsOf(dir, entries)) {
 		return dir, nil
 	}
-	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // for the runs of all people
+	// Readable by all users' runs.
+	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
 		return "", fmt.Errorf("create the directory for Python helpers: %w", err)
 	}
 	for _, e := range entries {
@@ -65,7 +68,8 @@ func (h *pythonHooks) writePython() (string, error) {
 	return dir, nil
 }
 
-// stampsOf changes when anything is done to a directory or to the files named; nil if one is missing.
+// stampsOf returns stamps that change whenever a directory or the named files are modified. It
+// returns nil if one is missing.
 func stampsOf(dir string, files []fs.DirEntry) (stamps []archive.Stamp) {
 	paths := []string{dir}
 	for _, f := range files {
@@ -81,10 +85,11 @@ func stampsOf(dir string, files []fs.DirEntry) (stamps []archive.Stamp) {
 	return stamps
 }
 
-// PythonDir is the directory of those files, below the node's own.
+// PythonDir is the subdirectory of the data directory that holds pythonFiles.
 const PythonDir = "python"
 
-// guideDownloads has the Python programs of a run wait for each other where they download. A run goes without where that cannot be.
+// guideDownloads makes the Python programs of a run serialize their downloads. If that cannot be
+// set up, the run proceeds without it.
 func (h *pythonHooks) guideDownloads(ctx context.Context, env map[string]string) {
 	dir, err := h.writePython()
 	if err != nil {
@@ -92,10 +97,10 @@ func (h *pythonHooks) guideDownloads(ctx context.Context, env map[string]string)
 		return
 	}
 	if strings.ContainsRune(dir, filepath.ListSeparator) {
-		return // the variable cannot hold such a name
+		return // PYTHONPATH cannot contain this path
 	}
 	path := dir
-	if own := env["PYTHONPATH"]; own != "" { // an empty entry would be the current directory
+	if own := env["PYTHONPATH"]; own != "" { // an empty entry means the current directory
 		path += string(filepath.ListSeparator) + own
 	}
 	env["PYTHONPATH"] = path

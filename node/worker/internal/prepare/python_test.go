@@ -25,7 +25,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// pythonOfARun starts Python with the environment that the worker gives to a run, and gives what it prints.
+// pythonOfARun runs Python in the environment that the worker builds for a run, and returns its
+// output.
 func pythonOfARun(t *testing.T, w *Preparer, python, dir, script string, env map[string]string) (string, error) {
 	t.Helper()
 	j, err := w.job(t.Context(), order(fsm.Spec{Command: []string{python, "-B", "-c", script}, Env: env}), nil)
@@ -39,17 +40,17 @@ func pythonOfARun(t *testing.T, w *Preparer, python, dir, script string, env map
 	return string(out), err
 }
 
-// shop is a server of data sets on this machine, which takes its time.
+// shop is a slow local dataset server.
 type shop struct {
 	*httptest.Server
-	sold atomic.Int32 // archives that were sent
+	sold atomic.Int32 // number of archives sent
 }
 
 func openShop(t *testing.T, archive []byte) *shop {
 	s := &shop{}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", fmt.Sprint(len(archive)))
-		if r.Header.Get("Method") == http.MethodHead { // torchvision's way to ask for redirects
+		if r.Header.Get("Method") == http.MethodHead { // torchvision's probe for redirects
 			return
 		}
 		s.sold.Add(1)
@@ -58,7 +59,7 @@ func openShop(t *testing.T, archive []byte) *shop {
 				return
 			}
 			w.(http.Flusher).Flush()
-			select { // a line that is not fast: others come while this one is at it
+			select { // a slow link, so that downloads overlap
 			case <-r.Context().Done():
 				return
 			case <-time.After(10 * time.Millisecond):
@@ -69,7 +70,8 @@ func openShop(t *testing.T, archive []byte) *shop {
 	return s
 }
 
-// pack makes an archive of a directory, with the sums that torchvision compares: of the archive, and of its files by name.
+// pack archives a directory and returns the checksums that torchvision verifies: that of the
+// archive, and those of its files by name.
 func pack(t *testing.T, dir string) (archive []byte, sums map[string]string) {
 	t.Helper()
 	var out bytes.Buffer
@@ -82,7 +84,7 @@ func pack(t *testing.T, dir string) (archive []byte, sums map[string]string) {
 	files, err := filepath.Glob(filepath.Join(dir, "*", "*"))
 	must(t, err)
 	for _, f := range files {
-		if text, err := os.ReadFile(f); err == nil { // else it is a directory
+		if text, err := os.ReadFile(f); err == nil { // fails for directories
 			sums[filepath.Base(f)] = sum(text)
 		}
 	}
@@ -94,7 +96,8 @@ func sum(text []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
-// Three runs with a GPU each begin at once on a machine that does not have CIFAR-10 yet. One downloads it, and all train with all of it.
+// Three runs with one GPU each start concurrently on a machine that does not have CIFAR-10 yet. One
+// downloads it, and all three train on the complete dataset.
 func TestRunsDownloadADataSetOnce(t *testing.T) {
 	python := needs.Python(t, "torchvision")
 	made := t.TempDir()
@@ -115,7 +118,8 @@ CIFAR10.meta = {**CIFAR10.meta, "md5": sums["batches.meta"]}
 print("samples:", len(CIFAR10("data", download=True)) + len(CIFAR10("data", train=False, download=True)))
 `, told, server.URL)
 	w, dir := barePreparer(t, Kit{}), t.TempDir()
-	other := preparerIn(filepath.Join(t.TempDir(), "runs"), Kit{}) // whose run has submitted these, with its PYTHONPATH
+	// Its run submitted these, passing its PYTHONPATH.
+	other := preparerIn(filepath.Join(t.TempDir(), "runs"), Kit{})
 	path, err := other.python.writePython()
 	must(t, err)
 	var runs sync.WaitGroup
@@ -145,7 +149,8 @@ func TestRunsThatBeginTogetherFindWhatPythonReads(t *testing.T) {
 	runs.Wait()
 }
 
-// torchvision unpacks VOC each time that a run asks for it, over the pictures that other runs are reading.
+// torchvision unpacks VOC every time a run requests it, overwriting images that other runs are
+// reading.
 func TestWhatOthersReadIsNotUnpackedAgain(t *testing.T) {
 	python := needs.Python(t, "torchvision")
 	made := t.TempDir()
@@ -177,14 +182,15 @@ print("changed:", os.stat("data/VOCdevkit/VOC2012/JPEGImages/1.jpg").st_ctime_ns
 	if second := changed(); second != first {
 		t.Error("the second run has written the picture again")
 	}
-	must(t, os.Truncate(picture, 3)) // as after a machine that went down
+	must(t, os.Truncate(picture, 3)) // as after a machine crash
 	changed()
 	if text, err := os.ReadFile(picture); err != nil || string(text) != "a picture" {
 		t.Errorf("half a picture stays: %q, %v", text, err)
 	}
 }
 
-// People have a sitecustomize of their own, in their environment or by PYTHONPATH. All is as it is without cvlab.
+// Users may have their own sitecustomize, in their environment or on PYTHONPATH. It behaves as it
+// does without cvlab.
 func TestPythonStartsAsItDoesElsewhere(t *testing.T) {
 	w := barePreparer(t, Kit{})
 	venv := filepath.Join(t.TempDir(), "venv")

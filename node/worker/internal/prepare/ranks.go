@@ -5,19 +5,20 @@ import (
 	"strings"
 )
 
-// Rendezvous says where this machine stands among those that run an attempt together, and where they meet. It is what the job finds
-// in its environment. An attempt on one machine is a gang of one, whose processes meet there.
+// Rendezvous describes this machine's rank among the machines that run an attempt together, and the
+// address at which they meet. The job receives it in its environment. A single-machine attempt is a
+// gang of one, whose processes meet locally.
 type Rendezvous struct {
 	Nodes   int    `json:"nodes"`
 	Rank    int    `json:"rank"`
 	Address string `json:"address"` // of rank 0's machine
-	Port    int    `json:"port"`    // there
+	Port    int    `json:"port"`    // on rank 0's machine
 
-	Device string `json:"-"` // the network interface of this machine that leads to the others; empty if it is not known
+	Device string `json:"-"` // local network interface to the others; empty if unknown
 }
 
-// gangFile keeps it in the run directory until the launch: rank 0 must tell the port again if its daemon is restarted before
-// it has heard that it was taken.
+// gangFile stores the Rendezvous in the run directory until the launch. Rank 0 must report the port
+// again if its daemon restarts before the report is acknowledged.
 const gangFile = "gang.json"
 
 func (g *Rendezvous) write(dir string) error {
@@ -27,8 +28,8 @@ func (g *Rendezvous) write(dir string) error {
 	return writeNote(dir, gangFile, g)
 }
 
-// portOf is what a prepared attempt has to tell with its Start, for a daemon that has not prepared it itself: 0 for all but
-// rank 0 of a gang.
+// portOf returns the port that a prepared attempt reports in its Start, for a daemon that did not
+// prepare the attempt itself. It returns 0 except for rank 0 of a gang.
 func (l *Layout) portOf(experiment uint64, attempt int) int {
 	var g Rendezvous
 	if !l.readNote(experiment, attempt, gangFile, &g) || g.Rank != 0 {
@@ -37,9 +38,10 @@ func (l *Layout) portOf(experiment uint64, attempt int) int {
 	return g.Port
 }
 
-// tell adds what training programs read to find the other processes of their run. torchrun and all that is built on it take their
-// defaults from PET_*, Lightning takes NODE_RANK, and init_process_group() takes RANK and WORLD_SIZE. What the user has set stays,
-// and so do arguments of a launcher, which go before PET_*.
+// tell adds the variables that training programs use to find the other processes of their run.
+// torchrun and the tools built on it take their defaults from PET_*, Lightning reads NODE_RANK, and
+// init_process_group() reads RANK and WORLD_SIZE. Variables that the user has set are preserved,
+// and a launcher's arguments take precedence over PET_*.
 func (g *Rendezvous) tell(env map[string]string, gpus int) {
 	if g == nil {
 		return
@@ -52,17 +54,19 @@ func (g *Rendezvous) tell(env map[string]string, gpus int) {
 	unless := map[string]string{
 		"PET_NNODES": strconv.Itoa(g.Nodes), "PET_NODE_RANK": strconv.Itoa(g.Rank), "PET_NPROC_PER_NODE": strconv.Itoa(processes),
 	}
-	if g.Port != 0 { // else the programs' own defaults are as good
+	if g.Port != 0 { // otherwise the programs' defaults suffice
 		unless["MASTER_ADDR"], unless["MASTER_PORT"] = g.Address, port
 		unless["PET_MASTER_ADDR"], unless["PET_MASTER_PORT"] = bracketed(g.Address), port
 	}
 	if g.Nodes > 1 && processes == 1 {
-		// The program itself is the one process of this machine. With more, something has to start them first, and a program that
-		// does so by itself would take these for a sign that it was done.
+		// The program itself is the only process on this machine. With more processes, a launcher
+		// must start them first, and a program that launches them itself would take these variables
+		// to mean that this was already done.
 		unless["RANK"], unless["WORLD_SIZE"], unless["LOCAL_RANK"] = strconv.Itoa(g.Rank), strconv.Itoa(g.Nodes), "0"
 	}
 	if g.Device != "" {
-		// Else gloo takes the address that the host's own name has, which is 127.0.1.1 on most, and NCCL the first interface.
+		// Otherwise gloo uses the address of the host name, which is 127.0.1.1 on most hosts, and
+		// NCCL uses the first interface.
 		unless["GLOO_SOCKET_IFNAME"], unless["NCCL_SOCKET_IFNAME"] = g.Device, "="+g.Device
 	}
 	for name, value := range unless {
@@ -72,7 +76,7 @@ func (g *Rendezvous) tell(env map[string]string, gpus int) {
 	}
 }
 
-// bracketed is an address as torchrun wants it before a colon and a port.
+// bracketed formats an address for use in torchrun's host:port syntax.
 func bracketed(address string) string {
 	if strings.Contains(address, ":") {
 		return "[" + address + "]"

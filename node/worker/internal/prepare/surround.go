@@ -11,10 +11,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// DefaultEnvironment is the name of the environment that a machine gives to commands that name none.
+// DefaultEnvironment is the name of the environment that a machine uses for commands that specify
+// none.
 const DefaultEnvironment = "default"
 
-// surround puts the command of an experiment into its container or its Python environment. It comes last, when directory and variables are known.
+// surround wraps an experiment's command in its container or Python environment. It runs last, when
+// the directory and variables are known.
 func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
 	if s.NeedsKit() {
 		return nil
@@ -45,7 +47,7 @@ func asMap(list []string) map[string]string {
 	return env
 }
 
-// activate does what activating a Python environment does in a shell.
+// activate has the same effect as activating a Python environment in a shell.
 func (p *Preparer) activate(named string, job *executor.Job, env map[string]string) error {
 	if named == fsm.EnvironmentNone {
 		return nil
@@ -82,7 +84,7 @@ func expandHome(dir, home string) string {
 	return dir
 }
 
-// condaNamed looks for an environment of conda by its name, as "conda activate NAME" does.
+// condaNamed finds a conda environment by name, as "conda activate NAME" does.
 func condaNamed(name string, env map[string]string) string {
 	var places []string
 	if exe := env["CONDA_EXE"]; exe != "" {
@@ -103,13 +105,13 @@ func condaNamed(name string, env map[string]string) string {
 	return ""
 }
 
-// pythonEnvironment is a directory made by venv, uv, virtualenv or conda.
+// pythonEnvironment is a directory created by venv, uv, virtualenv or conda.
 type pythonEnvironment struct {
 	dir   string
 	conda bool
 }
 
-// openEnvironment looks at a directory: the environment itself, or a project with one in .venv.
+// openEnvironment opens a directory that is either an environment or a project with one in .venv.
 func openEnvironment(dir string) (pythonEnvironment, error) {
 	if isDir(filepath.Join(dir, "conda-meta")) {
 		return pythonEnvironment{dir, true}, nil
@@ -135,7 +137,8 @@ func (e pythonEnvironment) enter(env map[string]string) {
 	env["CONDA_PREFIX"], env["CONDA_DEFAULT_ENV"], env["CONDA_SHLVL"] = e.dir, filepath.Base(e.dir), "1"
 }
 
-// withScripts has the scripts run that packages of a conda environment have for its activation: compilers and CUDA set their variables there.
+// withScripts wraps argv to run the activation scripts of a conda environment's packages. Compilers
+// and CUDA set their variables in them.
 func (e pythonEnvironment) withScripts(argv []string) []string {
 	if scripts, err := filepath.Glob(filepath.Join(e.dir, "etc/conda/activate.d/*.sh")); err != nil || len(scripts) == 0 {
 		return argv
@@ -149,10 +152,10 @@ func isDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// findProgram gives where a program is that a job would start by its name, "" for nowhere.
+// findProgram returns the path that a job would execute for a program name, or "" if there is none.
 func findProgram(name, path, dir string) string {
 	places := filepath.SplitList(path)
-	if strings.Contains(name, "/") { // it says by itself where it is, seen from the directory
+	if strings.Contains(name, "/") { // a path, resolved relative to dir
 		places = []string{dir}
 	}
 	for _, at := range places {

@@ -25,7 +25,7 @@ func program(t *testing.T, path, text string) string {
 
 func TestAServiceHasWhatItsAccountHasAtALogin(t *testing.T) {
 	dir := t.TempDir()
-	// A shell whose start-up files greet, and put people's tools in front.
+	// A shell whose startup files print a greeting and prepend the user's tools to PATH.
 	shell := program(t, dir+"/shell", `echo welcome; export PATH=/home/ana/miniconda3/bin:/usr/bin LANG=ko_KR.UTF-8 HIDDEN=login CVLAB_TOKEN=secret; shift; exec sh -c "$@"`)
 	for k, v := range map[string]string{"INVOCATION_ID": "x", "SHELL": shell, "HOME": dir, "PATH": "/usr/sbin:/usr/bin", "HIDDEN": "unit"} {
 		t.Setenv(k, v)
@@ -109,7 +109,7 @@ func TestShellCommandsRunInBash(t *testing.T) {
 	if got, err := runIn(t, w, fsm.Spec{Shell: script}, "bash", "-c", script); err != nil || !strings.HasSuffix(got, "bash") {
 		t.Errorf("%q, %v", got, err)
 	}
-	// A machine without bash has sh.
+	// A machine without bash falls back to sh.
 	dir := t.TempDir()
 	job := executor.Job{Argv: []string{"bash", "-c", "true"}, Env: []string{"PATH=" + dir}, Dir: dir}
 	if err := w.surround(&fsm.Spec{Shell: "true"}, &job); err != nil || job.Argv[0] != "sh" {

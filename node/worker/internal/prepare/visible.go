@@ -8,13 +8,15 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// visibleDevices is the variable by which CUDA, and ROCm as well, knows which cards a program may use; hipDevices is ROCm's own, which it takes first.
+// visibleDevices is the variable that restricts the GPUs a CUDA or ROCm program may use. hipDevices
+// is ROCm's own variable, which takes precedence.
 const (
 	visibleDevices = "CUDA_VISIBLE_DEVICES"
 	hipDevices     = "HIP_VISIBLE_DEVICES"
 )
 
-// show puts the variables into env that let a program see only the GPUs that it was given, by their UUIDs. known are the machine's.
+// show sets the variables in env that restrict a program to its assigned GPUs. given holds their
+// UUIDs, and known lists the machine's GPUs.
 func show(env map[string]string, known []fsm.GPU, given []string, asked string) {
 	env[visibleDevices] = visible(known, given, asked)
 	if !slices.ContainsFunc(known, func(g fsm.GPU) bool { return strings.HasPrefix(g.UUID, "AMD-") }) {
@@ -22,16 +24,19 @@ func show(env map[string]string, known []fsm.GPU, given []string, asked string) 
 	}
 	env[hipDevices] = env[visibleDevices]
 	if len(given) == 0 {
-		env[hipDevices] = "-1" // an empty one hides nothing
+		env[hipDevices] = "-1" // an empty value hides nothing
 	}
-	// These choose before or after the other, so that its numbers would mean other cards, or none.
+	// These filters apply before or after hipDevices, so its indexes would refer to other GPUs, or
+	// to none.
 	delete(env, "ROCR_VISIBLE_DEVICES")
 	delete(env, "GPU_DEVICE_ORDINAL")
 }
 
-// visible names GPUs for a program: by number, since many programs read the variable as numbers, in the order of the bus, which is the driver's.
-// The experiment may ask for "uuid". An instance of a card (MIG) only has its UUID, and numbers beside one mean others. A card that is not known only
-// has its UUID, too; a Jetson's, and AMD's, are none that programs know.
+// visible returns the list of GPUs for a program. It uses indexes, in the driver's bus order,
+// because many programs parse the variable as numbers. It uses UUIDs if the experiment requests
+// "uuid", if the machine has MIG instances (which have only UUIDs and make other indexes
+// ambiguous), or if a GPU is unknown. Programs do not recognize the UUIDs of Jetson and AMD GPUs,
+// so these use indexes when known.
 func visible(known []fsm.GPU, given []string, asked string) string {
 	byUUID := asked == "uuid" || slices.ContainsFunc(known, func(g fsm.GPU) bool { return strings.HasPrefix(g.UUID, "MIG-") })
 	numbers := make([]string, 0, len(given))

@@ -13,14 +13,15 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// ErrRejected marks a command that the cluster will not accept however often it is proposed.
+// ErrRejected marks a command that the cluster will never accept, no matter how often it is
+// proposed.
 var ErrRejected = errors.New("the cluster cannot accept the command")
 
 // warnEvery is how often a command that is still not committed is logged as a warning.
 const warnEvery = time.Minute
 
-// Propose proposes a command until the cluster responds; Start and Finish are safe to repeat. It fails
-// when ctx ends, or with ErrRejected.
+// Propose proposes a command until the cluster responds; Start and Finish are idempotent. It fails
+// when ctx is done, or with errRejected.
 func (r *Replica) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	warnAt := time.Now().Add(warnEvery)
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
@@ -52,7 +53,7 @@ func permanent(entry fsm.Entry, err error) bool {
 	if errors.Is(err, consensus.ErrNotUnderstood) || errors.Is(err, fsm.ErrNotYet) {
 		return true
 	}
-	_, err = fsm.Encode(entry) // Commit returns the same error for this as for a busy cluster
+	_, err = fsm.Encode(entry) // Commit's error does not distinguish this from a busy cluster
 	return err != nil
 }
 

@@ -1,5 +1,6 @@
-// Package replica gives the parts of a worker their access to the cluster: it queries and waits for
-// this machine's copy of the replicated state, and proposes commands until the cluster responds.
+// Package replica provides the parts of a worker with access to the cluster: it queries and waits
+// for this machine's copy of the replicated state, and proposes commands until the cluster
+// responds.
 package replica
 
 import (
@@ -11,11 +12,12 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// Cluster is what the worker needs of this node's membership.
+// Cluster is the subset of this node's cluster member that the worker needs.
 type Cluster interface {
 	ID() string
 	State() *fsm.State
-	// Commit proposes and returns once the entry is committed, without waiting for this machine's own replica.
+	// Commit proposes e and returns once it is committed, without waiting for the local replica to
+	// apply it.
 	Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 }
 
@@ -31,7 +33,7 @@ var ErrClosed = errors.New("the attempt was closed before it started")
 // View returns the current state.
 func (r *Replica) View() fsm.View { return r.State().View() }
 
-// Await waits until this machine's replica shows something, and says whether it does.
+// Await waits until the local replica satisfies shows. It returns false if ctx is done first.
 func (r *Replica) Await(ctx context.Context, shows func(fsm.View) bool) bool {
 	for {
 		changed := r.State().Changed()
@@ -46,24 +48,26 @@ func (r *Replica) Await(ctx context.Context, shows func(fsm.View) bool) bool {
 	}
 }
 
-// AwaitAttempt waits until this machine's replica knows an attempt. A short job may end before that, and its checkpoints, results and secrets
-// are found by the state.
+// AwaitAttempt waits until the local replica has the attempt. A short job may finish before that,
+// and its checkpoints, results and secrets are looked up in the state.
 func (r *Replica) AwaitAttempt(ctx context.Context, token fsm.Token) {
 	ctx, cancel := context.WithTimeout(ctx, LagTimeout)
 	defer cancel()
 	r.Await(ctx, func(v fsm.View) bool { return v.Index() >= token.Index || v.Attempt(token) != nil })
 }
 
-// LagTimeout is well above how far a replica is behind that gets its entries.
+// LagTimeout is well above the lag of a replica that is receiving entries.
 const LagTimeout = 2 * time.Second
 
-// CatchUp waits until this machine's replica has an entry. An attempt stays in hand until the replica knows of its end,
-// or the worker would take it for new work.
+// CatchUp waits until the local replica has applied the entry at index. The worker must keep
+// tracking an attempt until the replica shows it as finished, or it would mistake the attempt for
+// new work.
 func (r *Replica) CatchUp(ctx context.Context, index uint64) {
 	r.Await(ctx, func(v fsm.View) bool { return v.Index() >= index })
 }
 
-// Ended says that this machine's replica knows the attempt, or this machine's part of it, as ended.
+// Ended reports whether the local replica shows the attempt, or this machine's part of it, as
+// finished.
 func (r *Replica) Ended(token fsm.Token) bool {
 	a := r.View().Attempt(token)
 	if a == nil {
@@ -73,7 +77,7 @@ func (r *Replica) Ended(token fsm.Token) bool {
 	return p == nil || !p.Open()
 }
 
-// SpecOf gives an attempt with what was submitted; nil if this machine's replica does not know it.
+// SpecOf returns an attempt and its submitted spec, or nil if the local replica does not have it.
 func (r *Replica) SpecOf(token fsm.Token) (*fsm.Attempt, *fsm.Spec) {
 	v := r.View()
 	if a := v.Attempt(token); a != nil {
@@ -84,7 +88,8 @@ func (r *Replica) SpecOf(token fsm.Token) (*fsm.Attempt, *fsm.Spec) {
 	return nil, nil
 }
 
-// Cancelled says whether this machine's replica knows that the attempt is to stop, other than to go on elsewhere.
+// Cancelled reports whether the local replica shows that the attempt must stop for a reason other
+// than preemption.
 func (r *Replica) Cancelled(token fsm.Token) bool {
 	v := r.View()
 	a := v.Attempt(token)
@@ -95,7 +100,8 @@ func (r *Replica) Cancelled(token fsm.Token) bool {
 	return as == fsm.ClassCancelled
 }
 
-// LastPublished gives the number of the attempt's newest checkpoint that this machine's replica knows, 0 for none.
+// LastPublished returns the sequence number of the attempt's newest checkpoint in the local
+// replica, or 0 if there is none.
 func (r *Replica) LastPublished(token fsm.Token, experiment uint64) uint64 {
 	for _, c := range r.View().Checkpoints(experiment) {
 		if c.Token == token {

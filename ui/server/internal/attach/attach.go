@@ -22,11 +22,14 @@ type Handlers struct {
 	Attachments Attachments // nil if the node cannot attach
 }
 
-// Attachments lead people to what runs on any machine. They answer with a WebSocket, or give an error before they have answered.
+// Attachments connects users to attempts running on any machine. Its methods either respond with a
+// WebSocket or return an error without writing a response.
 type Attachments interface {
-	// Terminal leads to the terminal of an interactive attempt. The visitor is who looks on beside its owner, "" for the owner.
+	// Terminal connects to the terminal of an interactive attempt. visitor is the name of a user
+	// who joins the owner, or "" for the owner.
 	Terminal(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, visitor string) error
-	// Port leads to a server of an attempt. A request without an upgrade asks whether there is one.
+	// Port connects to a server of an attempt. A request without an upgrade only checks whether the
+	// server exists.
 	Port(w http.ResponseWriter, r *http.Request, node string, attempt fsm.Token, port uint16) error
 }
 
@@ -54,9 +57,11 @@ func (s *Handlers) Port(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// attach finds the attempt to which somebody wants to be led, and leads them there for as long as they have the right.
+// attach finds the requested attempt and keeps the caller connected to it for as long as the caller
+// is authorized.
 func (s *Handlers) attach(w http.ResponseWriter, r *http.Request, lead func(r *http.Request, e *fsm.Experiment, a *fsm.Attempt) error) error {
-	// Browsers send the cookie with a WebSocket that any website opens, and ask nobody. They never send this header by themselves.
+	// Browsers send the cookie with a WebSocket opened by any website, without a preflight. They
+	// never send this header on their own.
 	if r.Header.Get("Authorization") == "" {
 		return api.NewError(http.StatusForbidden, message.New("api.attach_needs_token"), message.New("api.attach_by_command"))
 	}
@@ -71,7 +76,7 @@ func (s *Handlers) attach(w http.ResponseWriter, r *http.Request, lead func(r *h
 		return api.NewError(http.StatusNotImplemented, message.New("api.attach_not_yet"))
 	}
 	wait := startWait
-	if r.Header.Get("Upgrade") == "" { // it only asks
+	if r.Header.Get("Upgrade") == "" { // only a probe
 		wait = 0
 	}
 	a, err := s.awaitStart(r.Context(), e.ID, wait)
@@ -95,10 +100,11 @@ func (s *Handlers) attach(w http.ResponseWriter, r *http.Request, lead func(r *h
 	return nil
 }
 
-// startWait is how long a request waits for the start of an experiment. Then it says that there is none yet, and the client can tell why.
+// startWait is how long a request waits for an experiment to start. After that it reports that the
+// experiment has not started, and the client can show why.
 const startWait = 5 * time.Second
 
-// awaitStart gives the attempt that runs.
+// awaitStart waits for the experiment to start and returns the running attempt.
 func (s *Handlers) awaitStart(ctx context.Context, id uint64, wait time.Duration) (*fsm.Attempt, error) {
 	limit := time.After(wait)
 	for state := s.Cluster.State(); ; {

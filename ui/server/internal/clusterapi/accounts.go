@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// SetAccounts changes as whom experiments run.
+// SetAccounts configures the OS accounts under which experiments run.
 func (s *Handlers) SetAccounts(w http.ResponseWriter, r *http.Request) error {
 	var q api.AccountsPatch
 	if err := handler.ReadBody(r, &q, false); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Audit tells who did what. Names of nodes take the place of their IDs.
+// Audit serves the audit log, with node names in place of node IDs.
 func (s *Handlers) Audit(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	limit, err := handler.BoundedInt(q, "limit", 100, 1, present.MaxLimit)
@@ -48,7 +48,8 @@ func (s *Handlers) Audit(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// auditCursor gives the last line of the page before. A cursor is a log index, followed by a position if the page ended within a group.
+// auditCursor returns the last entry of the previous page. A cursor is a log index, followed by a
+// position if the page ended within a group.
 func auditCursor(text string) (last *fsm.Audited, err error) {
 	if last = new(fsm.Audited); text == "" {
 		return last, nil

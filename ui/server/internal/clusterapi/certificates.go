@@ -10,7 +10,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Certificates gives one file for all machines, which curl, Python and Prometheus take as that of an authority.
+// Certificates serves the certificates of all machines as one file, which curl, Python and
+// Prometheus accept as a CA bundle.
 func (s *Handlers) Certificates(w http.ResponseWriter, _ *http.Request) error {
 	var text strings.Builder
 	for n := range s.Cluster.State().View().Nodes() {
@@ -23,6 +24,6 @@ func (s *Handlers) Certificates(w http.ResponseWriter, _ *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
 	w.Header().Set("Content-Disposition", `attachment; filename="cvlab.pem"`)
-	_, _ = io.WriteString(w, text.String()) // the reader is gone; nobody is left to be told
+	_, _ = io.WriteString(w, text.String()) // fails only if the client has disconnected
 	return nil
 }

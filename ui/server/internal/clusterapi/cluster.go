@@ -30,7 +30,7 @@ type Handlers struct {
 	NodeName string
 }
 
-// Backup gives the whole state as it is now, as lines of JSON that end with a checksum.
+// Backup serves the complete current state as JSON lines, followed by a checksum.
 func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Cluster.Barrier(r.Context()); err != nil {
 		return err
@@ -38,7 +38,8 @@ func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	out := &handler.PatientWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
 	if err := s.Cluster.State().View().Write(out); err != nil {
-		s.Log.DebugContext(r.Context(), "backup interrupted", "error", err) // the reader sees that the checksum is not there
+		// The client detects the missing checksum.
+		s.Log.DebugContext(r.Context(), "backup interrupted", "error", err)
 	}
 	return nil
 }
@@ -56,7 +57,7 @@ func (s *Handlers) Join(w http.ResponseWriter, r *http.Request) error {
 	for range s.Cluster.State().View().Nodes() {
 		members++
 	}
-	if q.Peer == "" || q.Token == "" && members <= 1 { // a member of the own cluster needs none
+	if q.Peer == "" || q.Token == "" && members <= 1 { // a member of this cluster needs no token
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.join_incomplete"), message.Plain("cvlab join PEER"))
 	}
 	if err := s.Joins.JoinOther(r.Context(), q.Peer, q.Token); err != nil {
@@ -77,7 +78,7 @@ func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.left_cluster"))
 }
 
-// refusalOf gives what an error around ErrConflict says beside that.
+// refusalOf returns the message of an error that wraps ErrConflict, without the ErrConflict prefix.
 func refusalOf(err error) message.Message {
 	if said, ok := errors.AsType[*message.Error](err); ok {
 		return said.Message
@@ -95,7 +96,7 @@ func (s *Handlers) Replica(w http.ResponseWriter, _ *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Replica{Index: v.Index(), Digest: hex.EncodeToString(digest[:]), Goroutines: runtime.NumGoroutine()})
 }
 
-// RaiseVersion brings the cluster to the newest common state version without waiting ten minutes.
+// RaiseVersion raises the cluster to the newest common state version without waiting ten minutes.
 func (s *Handlers) RaiseVersion(w http.ResponseWriter, r *http.Request) error {
 	key, err := handler.RequestKey(r)
 	if err != nil {
@@ -116,11 +117,11 @@ func (s *Handlers) Healthz(w http.ResponseWriter, _ *http.Request) error {
 	return handler.Answer(w, http.StatusOK, json.RawMessage(`{"status":"ok"}`))
 }
 
-// readyAge is how long a replica may be out of touch with the leader and still count as caught up.
+// readyAge is how long a replica may go without leader contact and still count as caught up.
 const readyAge = 3 * time.Second
 
 func (s *Handlers) Readyz(w http.ResponseWriter, r *http.Request) error {
-	switch status := s.Cluster.Status(r.Context()); { // anybody may ask, so no machine is named here
+	switch status := s.Cluster.Status(r.Context()); { // unauthenticated, so do not name machines
 	case status.Leader == nil:
 		return handler.Unavailable(message.New("api.not_ready_leader"))
 	case status.Trouble != "":

@@ -32,27 +32,31 @@ type Service struct {
 	Gate  *runaccess.Gate // finds the owner's secrets in shipped files
 }
 
-// Store keeps snapshots of people's working trees.
+// Store stores snapshots of users' working trees.
 type Store interface {
-	// Lacks gives the files of a snapshot whose content is not here yet, each once, with how many bytes of it are.
+	// Lacks returns the files of a snapshot whose content is incomplete on this node, each once,
+	// with the number of bytes already stored.
 	Lacks(ctx context.Context, s api.CodeSnapshot) ([]api.CodeGap, error)
-	// Take takes the content of a file from an offset on, to its end. What has come before an error is kept. Content that is not what its
-	// name says gives an error that wraps runs.ErrChanged, and is dropped.
+	// Take stores the content of a file from an offset to its end. Data received before an error is
+	// retained. Content that does not match its hash is dropped, with an error that wraps
+	// runs.ErrChanged.
 	Take(ctx context.Context, sha256 string, from int64, content io.Reader) error
-	// Keep keeps a snapshot of which nothing is lacking, and gives its name.
+	// Keep stores a snapshot whose files are all present, and returns its digest.
 	Keep(ctx context.Context, s api.CodeSnapshot) (digest string, err error)
-	// Snapshot gives what was kept under a name; if nobody has it, the error wraps fs.ErrNotExist.
+	// Snapshot returns the snapshot with a digest. If no node has it, the error wraps
+	// fs.ErrNotExist.
 	Snapshot(ctx context.Context, digest string) (*api.CodeSnapshot, error)
-	// File gives the content of one of its files.
+	// File returns the content of one file of a snapshot.
 	File(ctx context.Context, digest, path string) (io.ReadCloser, error)
 }
 
 // Limits of a snapshot.
 const (
-	MaxList = 64 << 20 // bytes of a snapshot without its files' content
+	MaxList = 64 << 20 // bytes of a snapshot, excluding file content
 )
 
-// Put takes a snapshot: it answers what is lacking, or the name under which it is kept.
+// Put receives a snapshot and responds with the missing files, or with the digest under which it is
+// stored.
 func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(api.CodeTime))
@@ -79,8 +83,8 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 	if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
 		return err
 	}
-	// A private project or another user's secrets may restrict the same tree. The caller has shipped
-	// it too, and an owner gives it another digest.
+	// A private project or another user's secrets may restrict the same tree. The caller has
+	// shipped it too, so set an owner to get a different digest.
 	if _, left, err := s.Readable(r, out.Digest); err != nil || len(left) > 0 {
 		c.Owner = handler.CallerOf(r).User
 		if out.Digest, err = s.Store.Keep(r.Context(), c); err != nil {
@@ -91,8 +95,8 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// PutFiles takes contents as a tar archive. Each entry is named by its SHA-256, and by the offset at which it begins when the first
-// part is here already: SHA256@OFFSET.
+// PutFiles receives file contents as a tar archive. Each entry is named by its SHA-256, or
+// SHA256@OFFSET if the bytes before the offset are already stored.
 func (s *Service) PutFiles(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
 	body := &handler.PatientReader{Body: r.Body, Control: control}
@@ -152,7 +156,8 @@ func (s *Service) Get(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, c)
 }
 
-// Snapshot finds the code that a request or an experiment names. Knowing its digest is not enough for that of a private project.
+// Snapshot finds the code that a request or an experiment refers to. Knowing the digest does not
+// grant access to a private project's code.
 func (s *Service) Snapshot(r *http.Request, digest string) (*api.CodeSnapshot, error) {
 	c, err := s.Store.Snapshot(r.Context(), digest)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && c.Owner != handler.CallerOf(r).User && s.View(r).HidesCode(digest) {

@@ -19,10 +19,10 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// Limits of what is told of code.
+// Limits of a code diff.
 const (
 	maxChanges   = 1000
-	maxPatchFile = 256 << 10 // bytes of a file whose lines are compared
+	maxPatchFile = 256 << 10 // bytes of a file compared line by line
 	maxPatches   = 1 << 20   // bytes of all patches
 )
 
@@ -72,7 +72,8 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 	return out, nil
 }
 
-// codeOf says what code an experiment has, as far as the caller may read it: shipped, or the kit's of the node that ran it.
+// codeOf describes an experiment's code, as far as the caller may read it: shipped code, or the kit
+// on the node that ran it.
 func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.Experiment) (message.Message, *api.CodeSnapshot, error) {
 	if digest := presenter.View.Spec(e).Code; digest != "" {
 		c, _, err := s.Readable(r, digest)
@@ -87,7 +88,8 @@ func (s *Service) codeOf(r *http.Request, presenter *present.Presenter, e *fsm.E
 	return message.Message{}, nil, nil
 }
 
-// changes pairs the files that two sorted lists have differently; one side is empty where there is no such file.
+// changes pairs the files that differ between two sorted lists. One side is empty if the file is
+// missing there.
 func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 	var out [][2]api.CodeFile
 	for len(a) > 0 || len(b) > 0 {
@@ -106,7 +108,7 @@ func changes(a, b []api.CodeFile) [][2]api.CodeFile {
 	return out
 }
 
-// compareLines compares the lines of one file, unless it is large or no text.
+// compareLines compares one file line by line, unless it is large or binary.
 func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, digestA, digestB string, files [2]api.CodeFile) error {
 	var texts [2]string
 	for i, digest := range []string{digestA, digestB} {
@@ -136,7 +138,7 @@ func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, diges
 	shown.Patch = udiff.Unified("a/"+shown.Path, "b/"+shown.Path, texts[0], texts[1])
 	for i, line := range strings.Split(shown.Patch, "\n") {
 		switch {
-		case i < 2: // the names
+		case i < 2: // the file name headers
 		case strings.HasPrefix(line, "+"):
 			shown.Added++
 		case strings.HasPrefix(line, "-"):

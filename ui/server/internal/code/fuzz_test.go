@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The name of an uploaded content is a checksum and an offset, and nothing that could name another file.
+// An upload's name is a checksum and an offset, and cannot refer to another file.
 func FuzzUploadName(f *testing.F) {
 	for _, s := range []string{strings.Repeat("a", 64), strings.Repeat("0", 64) + "@12", "../x", strings.Repeat("A", 64), "@", strings.Repeat("0", 64) + "@+1"} {
 		f.Add(s)

@@ -18,11 +18,12 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// maxScanned is the size of the largest shipped file that is searched for secrets. Larger files
-// are data.
+// maxScanned is the size of the largest shipped file that is scanned for secrets. Larger files are
+// assumed to be data.
 const maxScanned = 1 << 20
 
-// credentialsIn returns the files of shipped code that hold credentials or one of the masks' values.
+// credentialsIn returns the files of shipped code that contain credentials or one of the masks'
+// values.
 func (s *Service) credentialsIn(ctx context.Context, digest string, c *api.CodeSnapshot, masks []credential.Mask) ([]string, error) {
 	var names []string
 	for _, f := range c.Files {
@@ -61,8 +62,8 @@ func (s *Service) codeFile(ctx context.Context, digest, name string) ([]byte, er
 	return text, nil
 }
 
-// Readable returns the part of shipped code that the caller may read, and the names of the files that
-// are left out because they hold another user's credentials.
+// Readable returns the part of shipped code that the caller may read, and the names of the files
+// omitted because they contain another user's credentials.
 func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot, left []string, err error) {
 	caller := handler.CallerOf(r)
 	whole, err := s.Snapshot(r, digest)
@@ -70,7 +71,8 @@ func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot,
 		return whole, nil, err
 	}
 	users := s.Cluster.State().View().SubmissionsOfCode(digest)
-	// Where no owner was noted, the code belongs to its first user. Later ones may only have rerun it.
+	// If no owner was recorded, the code belongs to its first user. Later users may only have rerun
+	// it.
 	if whole.Owner == "" && (len(users) == 0 || users[0].User == caller.User) {
 		return whole, nil, nil
 	}
@@ -96,13 +98,14 @@ func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot,
 	}
 	part := *whole
 	part.Files = slices.DeleteFunc(slices.Clone(whole.Files), func(f api.CodeFile) bool {
-		return slices.Contains(names, f.Path) || strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") // which may have their earlier content
+		// May contain their earlier content.
+		return slices.Contains(names, f.Path) || strings.HasPrefix(f.Path, fsm.CodeGitDir+"/")
 	})
 	part.Owner = ""
 	part.Diff = credential.WithoutFiles(whole.Diff, func(name, patch string) bool {
 		return slices.Contains(names, name) || credential.IsFile(name) || containsAny(masks, []byte(patch))
 	})
-	if len(names) == 0 { // only removed lines have a secret
+	if len(names) == 0 { // only removed lines contain a secret
 		names = []string{".git"}
 	}
 	for i := range names {
@@ -113,7 +116,8 @@ func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot,
 	return &part, names, nil
 }
 
-// ToRun gives the name of the code that a caller's experiment runs when it asks for that of a digest, and warns of what it lacks.
+// ToRun returns the digest of the code that the caller's experiment actually runs for a requested
+// digest, with warnings about omitted files.
 func (s *Service) ToRun(r *http.Request, digest string) (string, []api.Problem, error) {
 	if digest == "" {
 		return "", nil, nil
@@ -142,7 +146,7 @@ func (s *Service) ToRun(r *http.Request, digest string) (string, []api.Problem, 
 	return kept, []api.Problem{api.NewProblem("", message.New("api.code_private", "files", left))}, err
 }
 
-// copyCode puts a file of kept code beside those that were just uploaded.
+// copyCode copies a file of stored code to the newly uploaded files.
 func (s *Service) copyCode(ctx context.Context, digest, name, sum string) error {
 	f, err := s.Store.File(ctx, digest, name)
 	if err != nil {

@@ -35,27 +35,29 @@ func New(base *handler.Base, status *live.Status, nodeName, version string) *Han
 	return s
 }
 
-// PerEvent is how many experiments one event carries at most, so that no event grows with the size of a sweep.
+// PerEvent is the maximum number of experiments in one event, so that events do not grow with the
+// size of a sweep.
 const PerEvent = 200
 
-// eventGap is the shortest time between two looks at the state: a burst of commits becomes one event.
+// eventGap is the minimum interval between two checks of the state, so that a burst of commits
+// becomes one event.
 const eventGap = 50 * time.Millisecond
 
-// watcher is one reader of events.
+// watcher is one client of the event stream.
 type watcher struct {
 	s       *Handler
 	r       *http.Request
 	out     *handler.Stream
 	wants   interests
-	sent    uint64              // log index up to which the reader is informed
-	devices map[string][32]byte // what it was told last, by node
+	sent    uint64              // last log index sent to the client
+	devices map[string][32]byte // digest of the last event sent, by node
 	cluster [32]byte
-	lines   []string            // of the queue; nil before the first
-	told    map[uint64][32]byte // what it was told last of those that run and wait
+	lines   []string            // queue order; nil before the first event
+	told    map[uint64][32]byte // last digests of running and pending experiments
 }
 
-// Stream tells changes until the reader goes. What a reader has seen is a log index, which is the same on every node, so
-// it can go on anywhere.
+// Stream streams changes until the client disconnects. The client's position is a log index, which
+// is the same on every node, so it can resume on any node.
 func (s *Handler) Stream(w http.ResponseWriter, r *http.Request) error {
 	x := &watcher{s: s, r: r, devices: map[string][32]byte{}}
 	state := s.Cluster.State()
@@ -96,7 +98,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 	if err := x.machines(ctx); err != nil {
 		return err
 	}
-	// First the order of the queue: what the rest says of places may be a moment old.
+	// Send the queue order first, because the positions in other events may be slightly stale.
 	if err := x.queue(x.s.View(x.r)); err != nil {
 		return err
 	}
@@ -104,7 +106,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 		return err
 	}
 	for {
-		changed := state.Changed() // taken before the view, or a change between the two is missed
+		changed := state.Changed() // before the view, so that no change is missed
 		if err := x.experiments(ctx, x.s.View(x.r)); err != nil {
 			return err
 		}
@@ -132,10 +134,11 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 	}
 }
 
-// experiments tells what changed since the index the reader has: first what has ended, then how everything is now. One entry may change thousands;
-// the reader's index moves only with the last event of the view, since to resume in the middle of an entry would lose the rest.
+// experiments sends the changes since the client's index: first the finished attempts, then the
+// current state. One entry may change thousands of experiments. The client's index advances only
+// with the last event of the view, since resuming in the middle of an entry would lose the rest.
 func (x *watcher) experiments(ctx context.Context, view fsm.View) error {
-	if err := x.queue(view); err != nil { // who hears of a new experiment knows its place already
+	if err := x.queue(view); err != nil { // send positions before new experiments
 		return err
 	}
 	presenter := present.New(view)
@@ -182,7 +185,7 @@ func (x *watcher) experiments(ctx context.Context, view fsm.View) error {
 	return nil
 }
 
-// queue tells the order of the queue, if it is another one than before.
+// queue sends the queue order if it has changed.
 func (x *watcher) queue(view fsm.View) error {
 	if !x.wants.topics[api.TopicQueue] {
 		return nil
@@ -198,7 +201,8 @@ func (x *watcher) queue(view fsm.View) error {
 	return nil
 }
 
-// machines tells nodes whose health changed, and the cluster when its leader or members did.
+// machines sends the nodes whose health changed, and the cluster status if its leader or members
+// changed.
 func (x *watcher) machines(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, handler.Timeout)
 	defer cancel()
@@ -219,12 +223,12 @@ func (x *watcher) machines(ctx context.Context) error {
 	return x.out.Send("", api.TopicCluster, status)
 }
 
-// health tells how machines are of which something has changed.
+// health sends the status of each machine that has changed.
 func (x *watcher) health(ctx context.Context) error {
 	for _, d := range x.s.live.RecentDevices(ctx) {
 		d = present.RedactDevice(x.s.View(x.r), d)
 		plain := d
-		plain.LastHeard = nil // it grows by itself
+		plain.LastHeard = nil // changes constantly
 		changed, err := differs(plain, x.devices[d.ID])
 		if err != nil {
 			return err
@@ -240,7 +244,8 @@ func (x *watcher) health(ctx context.Context) error {
 	return nil
 }
 
-// clusterShape is what must change for a cluster event: not the indexes and times, which always do.
+// clusterShape returns the fields whose change triggers a cluster event. It omits indexes and
+// times, which always change.
 func clusterShape(s api.ClusterStatus) []string {
 	shape := []string{fmt.Sprint(s.Term, s.Voters, s.Tolerates), s.Health, s.Trouble, s.NoRoom, fmt.Sprint(s.Problems, s.Advice)}
 	if s.Leader != nil {
@@ -252,7 +257,7 @@ func clusterShape(s api.ClusterStatus) []string {
 	return shape
 }
 
-// differs gives the new digest of a value when it is not the old one.
+// differs returns the digest of v if it differs from old, and nil otherwise.
 func differs(v any, old [32]byte) (*[32]byte, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -265,8 +270,8 @@ func differs(v any, old [32]byte) (*[32]byte, error) {
 	return &sum, nil
 }
 
-// living tells the reader what is new about experiments that no commit has changed. It has no place in the log, so a reader who
-// comes back is told all of it again.
+// living sends the changes to experiments that happen without a commit. They have no log index, so
+// a client that reconnects receives all of them again.
 func (x *watcher) living(ctx context.Context) error {
 	if !x.wants.topics[api.TopicExperiment] {
 		return nil
@@ -277,7 +282,7 @@ func (x *watcher) living(ctx context.Context) error {
 	told := make(map[uint64][32]byte, len(shown))
 	var some []api.Experiment
 	presenter := present.New(x.s.View(x.r))
-	for _, e := range shown { // made once for all readers, with nothing hidden
+	for _, e := range shown { // shared by all clients, so not yet redacted
 		if v := presenter.View; v.Hides(e.ID) {
 			hidden := []api.Experiment{presenter.Experiment(v.Experiment(e.ID))}
 			x.s.live.FillAlerts(ctx, v, hidden)
@@ -286,7 +291,7 @@ func (x *watcher) living(ctx context.Context) error {
 			present.RedactText(v, &e.Codes, "reason", &e.Reason)
 		}
 		if e.Index > x.sent || !x.wants.about(e.Project, e.User) {
-			continue // the first: its own event comes before
+			continue // if newer than sent, its own event comes first
 		}
 		old := x.told[e.ID]
 		if changed, err := differs(live.WithoutUsage(e), old); err != nil {
@@ -308,7 +313,7 @@ func (x *watcher) living(ctx context.Context) error {
 	return nil
 }
 
-// hello tells a page where it is, and where else it could be when this node is gone.
+// hello tells the web UI which node it is connected to, and which other nodes it can fail over to.
 func (s *Handler) hello(ctx context.Context) api.Hello {
 	x := s.live.ClusterStatus(ctx)
 	h := api.Hello{Node: s.nodeName, Version: s.version, Term: x.Term, Health: x.Health, Peers: []api.Peer{}, Now: time.Now().UTC()}
@@ -318,7 +323,8 @@ func (s *Handler) hello(ctx context.Context) api.Hello {
 	}
 	for _, n := range x.Nodes {
 		if n.ID != x.Answered.ID && !n.NoUI && n.HTTP != "" {
-			h.Peers = append(h.Peers, api.Peer{Name: n.Name, URL: "http://" + n.HTTP}) // sent on to TLS where that is needed
+			// Redirected to TLS where required.
+			h.Peers = append(h.Peers, api.Peer{Name: n.Name, URL: "http://" + n.HTTP})
 		}
 	}
 	return h

@@ -10,13 +10,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// interests are what a reader of events wants to hear.
+// interests selects the events that a client receives.
 type interests struct {
 	topics          map[string]bool
-	projects, users []string // none: all
+	projects, users []string // empty means all
 }
 
-// interestsOf reads them. Whoever names a project or a person hears of experiments only.
+// interestsOf parses interests from a query. A client that specifies a project or a user receives
+// only experiment events.
 func interestsOf(query url.Values, caller string) (interests, error) {
 	x := interests{topics: map[string]bool{}, projects: query["project"]}
 	for _, user := range query["user"] {
@@ -47,7 +48,7 @@ func interestsOf(query url.Values, caller string) (interests, error) {
 	return x, nil
 }
 
-// about says whether the reader wants to hear of this project's and person's experiments.
+// about reports whether the client is interested in experiments of this project and user.
 func (x *interests) about(project, user string) bool {
 	return (len(x.projects) == 0 || slices.Contains(x.projects, project)) && (len(x.users) == 0 || slices.Contains(x.users, user))
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Limits of what people may write about an experiment, in bytes.
+// Limits of user-supplied text about an experiment, in bytes.
 const (
-	maxReason = 1000 // a reason of the state may name machines, and an undo gives it back
+	maxReason = 1000 // a generated reason may list machines, and undo resends it
 	maxBulk   = fsm.MaxBatch
 )
 
-// Act does one thing to the experiment of the path.
+// Act returns a handler that applies an action to the experiment in the request path.
 func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		b := api.BulkRequest{Action: action}
@@ -96,7 +96,7 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 	return handler.Answer(w, http.StatusOK, api.Moved{Changed: changed, Overtaken: api.NonNil(res.Overtaken), Count: res.Behind})
 }
 
-// unchanged gives those of the experiments that somebody has named which are not among the changed ones.
+// unchanged returns the named experiments that are not in changed.
 func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
 	was := make(map[uint64]bool, len(changed))
 	for _, id := range changed {
@@ -116,7 +116,7 @@ func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
 	return left
 }
 
-// command makes the command of an action.
+// command builds the command for an action.
 func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error) {
 	if err := handler.CheckText("reason", b.Reason.Encode(), maxReason); err != nil {
 		return nil, err
@@ -145,8 +145,9 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 	return nil, api.NewError(http.StatusBadRequest, message.New("api.action_unknown", "action", message.Clip(b.Action, 50)), message.New("api.actions"))
 }
 
-// selected gives the numbers a bulk request means; the caller must be allowed to change each that is named one by one,
-// and a selection finds only what the caller may change.
+// selected returns the IDs that a bulk request applies to. The caller must be allowed to change
+// every explicitly listed experiment; a selection matches only experiments that the caller may
+// change.
 func (s *Handlers) selected(r *http.Request, b api.BulkRequest) ([]uint64, error) {
 	view, who := s.View(r), handler.CallerOf(r)
 	if len(b.IDs) > 0 == (b.Select != nil) {
@@ -188,8 +189,9 @@ func (s *Handlers) selected(r *http.Request, b api.BulkRequest) ([]uint64, error
 	return ids, nil
 }
 
-// editForOlder lets this node decide what a cluster of an older state version cannot: it compares and works out the tags by what it knows. Two
-// changes at the very same moment may still miss each other there. A change of many is left as it is, and refused with the reason.
+// editForOlder emulates an edit for a cluster with an older state version: this node checks the
+// ETag and computes the tags from its own replica. Two concurrent changes can still race there. A
+// change to several experiments is left as is, and is rejected with the reason.
 func (s *Handlers) editForOlder(c *fsm.Annotate) error {
 	v := s.Cluster.State().View()
 	if v.Version() >= fsm.VersionOfEdits || len(c.Experiments) != 1 {
@@ -207,7 +209,7 @@ func (s *Handlers) editForOlder(c *fsm.Annotate) error {
 	return nil
 }
 
-// withinRights keeps a change of order to what its caller may do to other people's experiments.
+// withinRights restricts a reordering to what the caller may do to other users' experiments.
 func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
 	if handler.MayPassOthers(v, handler.CallerOf(r)) {
 		return nil
@@ -222,7 +224,8 @@ func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
 				return api.NewError(http.StatusForbidden, message.New("api.urgent_refused"), message.New("api.urgent_rule"))
 			}
 			if i < len(c.Places) {
-				c.Places[i] = max(c.Places[i], (&fsm.Experiment{ID: id}).Order()) // no further to the front than where it was submitted
+				// Not ahead of its original position.
+				c.Places[i] = max(c.Places[i], (&fsm.Experiment{ID: id}).Order())
 			}
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// keptNamed is how many of the runs that keep their files an answer names.
+// keptNamed is the maximum number of runs that a response lists as keeping their files.
 const keptNamed = 5
 
-// DeleteFiles deletes what runs have written, on all machines; what is known of the runs stays.
+// DeleteFiles deletes the files of runs on all machines. The runs' records remain.
 func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 	var q api.DeleteRequest
 	if err := handler.ReadBody(r, &q, false); err != nil {
@@ -24,7 +24,7 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	view := s.View(r)
-	if q.Select != nil { // nobody means by "all of this project" what runs, or has no files any more
+	if q.Select != nil { // a selection skips active runs and runs without files
 		ids = slices.DeleteFunc(ids, func(id uint64) bool { return !view.Experiment(id).HasFiles() })
 		if len(ids) == 0 {
 			return api.NewError(http.StatusNotFound, message.New("api.no_files_selected"))

@@ -85,7 +85,8 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
 	default:
 		x.Sentence = x.Codes.Say("sentence", s.Live.Condition(r.Context(), presenter, e))
-		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil { // how it runs or ended is worth telling without this
+		// Optional: the status is useful without it.
+		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil {
 			x.Left, x.Waited = got.Left, got.Waited
 			for i := range got.Waited {
 				field := fmt.Sprintf("waited.%d", i)
@@ -129,7 +130,7 @@ func (s *Handlers) Config(w http.ResponseWriter, r *http.Request) error {
 	asked := presenter.Spec(e)
 	cpu := asked.Device.Kind == fsm.DeviceCPU
 	if a := presenter.View.Attempt(e.Token); a != nil {
-		cpu = len(a.GPUs) == 0 // as the newest attempt was handed it
+		cpu = len(a.GPUs) == 0 // as passed to the newest attempt
 	}
 	text, err := present.Config(asked, e.Ordinal, cpu)
 	if v := r.URL.Query(); v.Has("copy") && (v.Get("copy") == "" || handler.Flag(r, "copy")) {
@@ -140,7 +141,7 @@ func (s *Handlers) Config(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(http.StatusOK)
-	_, _ = w.Write([]byte(text)) // the reader is gone; nobody is left to be told
+	_, _ = w.Write([]byte(text)) // fails only if the client has disconnected
 	return nil
 }
 
@@ -153,8 +154,8 @@ func (s *Handlers) Search(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.SearchAnswer{Search: presenter.SearchOf(e)})
 }
 
-// NewsOfList looks for changes of experiments that a list may have. What it asks for by words or machines may come to an experiment and go again, so
-// only project, person and sweep count.
+// NewsOfList checks for changes to experiments that a list may contain. An experiment can start and
+// stop matching a text or machine filter, so only the project, user and sweep filters are applied.
 func (s *Handlers) NewsOfList(r *http.Request) (handler.News, error) {
 	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
 	if err != nil {
@@ -170,7 +171,7 @@ func (s *Handlers) NewsOfList(r *http.Request) (handler.News, error) {
 	}, nil
 }
 
-// NewsOfExperiment looks for a change of the experiment that the path names.
+// NewsOfExperiment checks for a change to the experiment in the request path.
 func (s *Handlers) NewsOfExperiment(r *http.Request) (handler.News, error) {
 	e, err := handler.ExperimentOf(s.View(r), r)
 	if err != nil {

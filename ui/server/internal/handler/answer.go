@@ -18,14 +18,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Done answers an action that has nothing else to tell.
+// Done responds to an action that has no result other than a message.
 func Done(w http.ResponseWriter, m message.Message) error {
 	var out api.MessageAnswer
 	out.Message = out.Codes.Say("message", m)
 	return Answer(w, http.StatusOK, out)
 }
 
-// Answer writes JSON. Encoding happens before the first byte, so that an error can still be told.
+// Answer writes a JSON response. It encodes v before writing, so that an encoding error can still
+// be reported.
 func Answer(w http.ResponseWriter, status int, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -35,11 +36,11 @@ func Answer(w http.ResponseWriter, status int, v any) error {
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(data)+1))
 	w.WriteHeader(status)
-	_, _ = w.Write(append(data, '\n')) // the reader is gone; nobody is left to be told
+	_, _ = w.Write(append(data, '\n')) // fails only if the client has disconnected
 	return nil
 }
 
-// SetAge says in an answer's header how old it is.
+// SetAge sets the header that reports the age of a response's data.
 func SetAge(w http.ResponseWriter, age time.Duration) {
 	w.Header().Set(api.HeaderAge, strconv.FormatInt(age.Milliseconds(), 10))
 }
@@ -65,7 +66,8 @@ func (s *Base) Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	_, _ = w.Write(append(data, '\n'))
 }
 
-// AsProblem gives every error its status; what is not known is a 500 whose cause goes to the log only.
+// AsProblem maps an error to an API error with a status. An unknown error becomes a 500 whose cause
+// is only logged.
 func (s *Base) AsProblem(r *http.Request, err error) *api.Error {
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		return e
@@ -97,7 +99,8 @@ func (s *Base) AsProblem(r *http.Request, err error) *api.Error {
 	return api.NewError(http.StatusInternalServerError, message.New("api.internal_error"), message.New("api.see_log"))
 }
 
-// troubled answers in the cluster's own words, which name the machines that are the reason.
+// troubled converts a cluster error to a response with the cluster's own message, which names the
+// responsible machines.
 func troubled(e *cluster.TroubleError, key string) *api.Error {
 	switch {
 	case errors.Is(e, cluster.ErrUnknown):
@@ -108,19 +111,19 @@ func troubled(e *cluster.TroubleError, key string) *api.Error {
 	return unchanged(e.Sentence)
 }
 
-// unchanged refuses a write that was certainly not done.
+// unchanged returns the error for a write that was definitely not applied.
 func unchanged(reason message.Message) *api.Error {
 	return Unavailable(message.New("api.unchanged", "reason", reason))
 }
 
-// Unavailable is the answer of whoever can only be asked again.
+// Unavailable returns a 503 error, which the client can only retry.
 func Unavailable(detail message.Message) *api.Error {
 	e := api.NewError(http.StatusServiceUnavailable, detail, message.New("api.try_again"))
 	e.RetryAfter = 1
 	return e
 }
 
-// refusal turns a refusal by the state into an answer.
+// refusal converts a rejection by the state machine to an API error.
 func refusal(res fsm.Result) *api.Error {
 	status := map[fsm.Code]int{
 		fsm.NotFound: http.StatusNotFound, fsm.Conflict: http.StatusConflict, fsm.Invalid: http.StatusUnprocessableEntity, fsm.Forbidden: http.StatusForbidden,
@@ -129,7 +132,7 @@ func refusal(res fsm.Result) *api.Error {
 	return api.NewError(cmp.Or(status, http.StatusInternalServerError), res.Message)
 }
 
-// whereListed says how to find what a command was meant for.
+// whereListed returns a hint on how to list the possible targets of a command.
 func whereListed(c fsm.Command) message.Message {
 	switch c.Kind() {
 	case "cancel", "retry", "hold", "release", "annotate", "move":
@@ -140,7 +143,7 @@ func whereListed(c fsm.Command) message.Message {
 	return message.Message{}
 }
 
-// Commit proposes a command in the caller's name and answers a refusal as an error.
+// Commit proposes a command on behalf of the caller and returns a rejection as an error.
 func (s *Base) Commit(w http.ResponseWriter, r *http.Request, c fsm.Command) (fsm.Result, error) {
 	key, err := RequestKey(r)
 	if err != nil {
@@ -161,7 +164,8 @@ func (s *Base) CommitAndApply(w http.ResponseWriter, r *http.Request, c fsm.Comm
 	return res, err
 }
 
-// assistantOf names the coding assistant through which a person asks, as it calls itself; "" for none.
+// assistantOf returns the self-reported name of the coding assistant that sent a request, or "" if
+// there is none.
 func assistantOf(r *http.Request) string {
 	name, err := url.QueryUnescape(r.Header.Get(api.HeaderAssistant))
 	if err != nil || CheckText("assistant", name, 60) != nil {
@@ -170,7 +174,7 @@ func assistantOf(r *http.Request) string {
 	return name
 }
 
-// Propose commits an entry, and answers a refusal as an error.
+// Propose commits an entry and returns a rejection as an error.
 func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm.Result, error) {
 	if err := mayPropose(s.View(r), e.Command); err != nil {
 		return fsm.Result{}, err
@@ -200,14 +204,14 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 	return res, nil
 }
 
-// NotReady is the answer of a node that cannot say yet what is asked of it.
+// NotReady returns the error for a request that this node cannot serve yet.
 func NotReady(why message.Message) *api.Error {
 	e := Unavailable(why)
 	e.Type, e.Title = api.TypeNotReady, e.Codes.Say("title", message.New("api.not_ready"))
 	return e
 }
 
-// NotNow answers for another node that did not: the caller can only try again.
+// NotNow returns the error for a failed request to another node. The client can only retry.
 func (s *Base) NotNow(r *http.Request, err error, detail message.Message) error {
 	if _, ok := errors.AsType[*api.Error](err); ok {
 		return err
@@ -216,10 +220,10 @@ func (s *Base) NotNow(r *http.Request, err error, detail message.Message) error 
 	return Unavailable(detail)
 }
 
-// Timeout bounds every answer that is not a stream.
+// Timeout limits every request that is not a stream.
 const Timeout = 10 * time.Second
 
-// SpecProblem answers what is wrong with a submission, place by place.
+// SpecProblem converts a spec error to a response that lists each problem with its position.
 func SpecProblem(status int, err error) error {
 	bad, ok := errors.AsType[*spec.Error](err)
 	if !ok {

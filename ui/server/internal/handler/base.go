@@ -12,61 +12,68 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Cluster is what the server needs of this node's part in the cluster.
+// Cluster is the server's interface to this node's cluster member.
 type Cluster interface {
-	// State is this node's replica of the state.
+	// State returns this node's replica of the state.
 	State() *fsm.State
-	// Propose commits an entry through the leader and waits a few seconds for this replica to apply it;
-	// a lagging replica may still lack it afterwards. Errors are those of
-	// package cluster: ErrNotApplied, ErrUnknown, ErrNoLeader, ErrBusy. A refusal is a Result, not an error.
+	// Propose commits an entry through the leader and waits a few seconds for this replica to apply
+	// it; a lagging replica may still lack it afterwards. Errors are those of package cluster:
+	// ErrNotApplied, ErrUnknown, ErrNoLeader, ErrBusy. A rejection is a Result, not an error.
 	Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error)
-	// Barrier returns when this replica has everything the leader had committed at the call.
+	// Barrier blocks until this replica has everything that the leader had committed at the time of
+	// the call.
 	Barrier(ctx context.Context) error
-	// Freshness says how far State can be believed now, and gives a channel that is closed when that changes.
+	// Freshness reports how current State is, and returns a channel that is closed when that
+	// changes.
 	Freshness() (cluster.Freshness, <-chan struct{})
-	// WaitsFor names the machines without which there is no leader.
+	// WaitsFor names the machines that are needed to elect a leader.
 	WaitsFor() message.Message
-	// Now is the cluster's time, Ends when something ends that is good for a time from now on. A wrong clock of this machine moves neither.
+	// Now returns the cluster's time, and Ends the expiry time for a lifetime that starts now.
+	// Neither is affected by a wrong local clock.
 	Now() time.Time
 	Ends(life time.Duration) time.Time
-	// Age is how long ago this replica last heard from the leader; 0 on the leader itself.
+	// Age returns the time since this replica's last contact with the leader, or 0 on the leader.
 	Age() time.Duration
-	// Status is the answer of GET /api/cluster.
+	// Status returns the response to GET /api/cluster.
 	Status(ctx context.Context) api.ClusterStatus
-	// RaiseVersion brings the state to the newest version that all members support. A *message.Error says why it cannot.
+	// RaiseVersion raises the state to the newest version that all members support. A
+	// *message.Error explains why it cannot.
 	RaiseVersion(ctx context.Context, by, key string) (int, error)
-	// Reach tries the ports of all other members from this node.
+	// Reach probes the ports of all other members from this node.
 	Reach(ctx context.Context) []api.ReachTo
 }
 
-// Base is what all handlers share: this node's part in the cluster, and its log.
+// Base holds the dependencies of all handlers: this node's cluster member and its logger.
 type Base struct {
 	Cluster Cluster
 	Log     *slog.Logger
-	// Local is the token of this machine's own programs, good before it was granted by a commit; nil for none.
+	// Local is the token of local programs, or nil. It is valid even before a commit has granted
+	// it.
 	Local *fsm.Access
 }
 
-// Caller is who a request comes from; the zero value is nobody.
+// Caller identifies the sender of a request. The zero value is unauthenticated.
 type Caller struct {
 	User   string
 	Role   fsm.Role
 	Access *fsm.Access
-	// Experiment is the one whose program asks in the name of User, 0 for people themselves.
+	// Experiment is the ID of the experiment whose program acts on behalf of User, or 0 for a
+	// direct request.
 	Experiment uint64
 	running    Running
-	// Refused is why the credentials that came were not taken; nil without credentials.
+	// Refused is the reason that the request's credentials were rejected. It is nil if there were
+	// none.
 	Refused *api.Error
 }
 
 type callerKey struct{}
 
-// WithCaller gives a request that is known to come from somebody.
+// WithCaller returns a copy of r with c as its caller.
 func WithCaller(r *http.Request, c Caller) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
 }
 
-// CallerOf says who a request comes from.
+// CallerOf returns the caller of a request.
 func CallerOf(r *http.Request) Caller { return CallerIn(r.Context()) }
 
 // CallerIn returns the caller of the request from whose context ctx is derived.
@@ -75,11 +82,12 @@ func CallerIn(ctx context.Context) Caller {
 	return c
 }
 
-// StillSignedIn says whether the caller of a long stream may go on: its token may have been revoked meanwhile.
+// StillSignedIn reports whether the caller of a long stream may continue. The token may have been
+// revoked in the meantime.
 func (s *Base) StillSignedIn(r *http.Request) bool { return s.CallerNow(r).Access != nil }
 
 // CallerNow returns the caller of a long request with their current role, or the zero Caller if
-// their token has ended.
+// their token is no longer valid.
 func (s *Base) CallerNow(r *http.Request) Caller {
 	c := CallerOf(r)
 	if c.Access == nil {
@@ -99,7 +107,8 @@ func (s *Base) CallerNow(r *http.Request) Caller {
 	return Caller{User: a.User, Role: a.Role, Access: a}
 }
 
-// MayChange says whether the caller may change this person's experiments: an administrator everybody's, others their own.
+// MayChange returns an error unless the caller may change e. Administrators may change all
+// experiments, other users only their own.
 func MayChange(c Caller, e *fsm.Experiment) error {
 	if c.Role.Allows(fsm.Admin) || c.User == e.User {
 		return nil
@@ -107,19 +116,22 @@ func MayChange(c Caller, e *fsm.Experiment) error {
 	return api.NewError(http.StatusForbidden, message.New("api.not_owner", "experiment", e.ID, "user", e.User), message.New("api.owner_or_admin"))
 }
 
-// MayPassOthers says whether the caller may use the priority urgent, and move experiments past those of other people.
+// MayPassOthers reports whether the caller may use the priority urgent and move experiments ahead
+// of other users'.
 func MayPassOthers(v fsm.View, c Caller) bool {
 	return c.Role.Allows(fsm.Admin) || v.LimitsOf(fsm.Subject{User: c.User}).Urgent
 }
 
-// ErrSignedOut ends a stream whose caller is not signed in any more.
+// ErrSignedOut stops a stream whose caller is no longer signed in.
 var ErrSignedOut = message.Err("api.token_expired")
 
-// freshWait is how long a request waits for its node to catch up before it is told to come again. After a start that takes 1 to 6 s.
+// freshWait is how long a request waits for its node to catch up before the client is told to
+// retry. Catching up takes 1 to 6 s after a start.
 const freshWait = 2 * time.Second
 
-// WaitUntilFresh waits until the replica can be answered from: it has caught up with its leader, or there is none and it is the last known
-// state. Before that it would lack tokens and experiments that everybody else knows.
+// WaitUntilFresh waits until the replica can serve reads: it has caught up with the leader, or
+// there is no leader and it has the last known state. Before that it would lack tokens and
+// experiments that the other nodes know.
 func (s *Base) WaitUntilFresh(ctx context.Context) *api.Error {
 	var limit <-chan time.Time
 	for {
@@ -145,10 +157,11 @@ func (s *Base) WaitUntilFresh(ctx context.Context) *api.Error {
 	}
 }
 
-// catchUpTime is how long a read waits for a change that its caller has made on another node. Entries arrive within 100 ms.
+// catchUpTime is how long a read waits for a change that its caller made on another node. Entries
+// arrive within 100 ms.
 const catchUpTime = 2 * time.Second
 
-// CatchUp waits until this node has so much of the log.
+// CatchUp waits until this node has applied the log up to index.
 func (s *Base) CatchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
@@ -165,11 +178,12 @@ func (s *Base) CatchUp(ctx context.Context, index uint64) error {
 	}
 }
 
-// leaderWait is how long a request waits to hear whether something unknown is only new.
+// leaderWait is how long a request waits for the leader, to find out whether an unknown object is
+// merely new.
 const leaderWait = time.Second
 
-// CatchUpWithLeader waits until the replica has all that is committed by now. If it cannot, it
-// returns an error that clients retry: what the replica lacks may exist all the same.
+// CatchUpWithLeader waits until the replica has all entries committed so far. On failure it returns
+// a retryable error, because an object that the replica lacks may still exist.
 func (s *Base) CatchUpWithLeader(ctx context.Context) *api.Error {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -180,11 +194,12 @@ func (s *Base) CatchUpWithLeader(ctx context.Context) *api.Error {
 	return nil
 }
 
-// barrierTime is how long a reader may wait for the leader to say how long the log is.
+// barrierTime is how long a client may wait for the leader to report its commit index.
 const barrierTime = 2 * time.Second
 
-// InThisLog says whether a place in the log is one that this cluster has reached. After a restore from a backup the log is shorter than what readers
-// remember: to wait until it is as long again would be to hear nothing for days.
+// InThisLog reports whether this cluster's log has reached index. After a restore from a backup,
+// the log is shorter than the indexes that clients remember, and waiting for it to catch up would
+// suppress events for days.
 func (s *Base) InThisLog(ctx context.Context, index uint64) bool {
 	state := s.Cluster.State()
 	if index <= state.Index() {
@@ -195,7 +210,8 @@ func (s *Base) InThisLog(ctx context.Context, index uint64) bool {
 	return s.Cluster.Barrier(ctx) == nil && index <= state.Index()
 }
 
-// NowOf is never before the state's time, so a reservation that has just begun or ended is shown so by a node whose clock lags.
+// NowOf returns the current time, but never earlier than the state's time. A node with a lagging
+// clock thus correctly shows a reservation that has just started or ended.
 func (s *Base) NowOf(v fsm.View) time.Time {
 	if now := s.Cluster.Now(); now.After(v.Time()) {
 		return now

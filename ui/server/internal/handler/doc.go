@@ -1,3 +1,4 @@
-// Package handler has what the handlers of all routes share: how a request is read, who made it, how a change is committed in the caller's
-// name, and how an answer, an error or a stream of events is written.
+// Package handler contains the code shared by all route handlers: parsing requests, identifying the
+// caller, committing changes on the caller's behalf, and writing responses, errors and event
+// streams.
 package handler

@@ -15,12 +15,13 @@ import (
 // maxNotes is the size limit of an experiment's or project's notes, in bytes.
 const maxNotes = 2000
 
-// SetEditTag says in an answer's ETag what people had written of something, so that a change can be made to depend on it.
+// SetEditTag sets the response's ETag from the user-editable fields, so that a later change can be
+// conditional on them.
 func SetEditTag(w http.ResponseWriter, of interface{ EditTag() string }) {
 	w.Header().Set("ETag", `"`+of.EditTag()+`"`)
 }
 
-// SeenTag gives the ETag on which a change depends; none for a change that is made in any case.
+// SeenTag returns the ETag on which a change is conditional, or "" for an unconditional change.
 func SeenTag(r *http.Request) (string, error) {
 	text := strings.TrimSpace(r.Header.Get("If-Match"))
 	if text == "" || text == "*" {
@@ -33,7 +34,7 @@ func SeenTag(r *http.Request) (string, error) {
 	return tag, nil
 }
 
-// tagsOf reads tags as people write them; nil for none.
+// tagsOf validates and normalizes user-supplied tags. It returns nil if none are given.
 func tagsOf(given *[]string) ([]string, error) {
 	if given == nil {
 		return nil, nil
@@ -55,7 +56,7 @@ func ChangedMeanwhile() error {
 	return api.NewError(http.StatusPreconditionFailed, message.New("state.changed_meanwhile"), message.New("api.read_before_edit"))
 }
 
-// Retagged gives all tags after a change; nil if they stay as they are.
+// Retagged returns all tags after a change, or nil if they are unchanged.
 func Retagged(set *[]string, had, add, remove []string) *[]string {
 	if len(add)+len(remove) == 0 {
 		return set
@@ -67,7 +68,8 @@ func Retagged(set *[]string, had, add, remove []string) *[]string {
 	return &tags
 }
 
-// NFC writes a name as others do: macOS takes Hangul and accents apart, and two names that look the same would be two.
+// NFC normalizes a name to NFC. macOS decomposes Hangul and accents, so names that look identical
+// would otherwise differ.
 func NFC(name *string) *string {
 	if name == nil {
 		return nil

@@ -8,14 +8,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Running names an attempt whose program asks, and the node that has vouched for it.
+// Running identifies the attempt whose program sent a request, and the node that signed its token.
 type Running struct {
 	Attempt fsm.Token
 	Node    string
 }
 
-// ActsFor gives the caller that the program of an attempt is: the person who submitted it, while the attempt is open on that node. Nothing is
-// stored for that, so many short experiments cost the log nothing. The program may do what its person may do now, and never more than a member.
+// ActsFor returns the caller for an attempt's program: the user who submitted it, while the attempt
+// is open on that node. Nothing is stored for this, so many short experiments add nothing to the
+// log. The program has its user's current permissions, but never more than a member's.
 func (s *Base) ActsFor(p Running) Caller {
 	v := s.Cluster.State().View()
 	a := v.Attempt(p.Attempt)
@@ -33,7 +34,8 @@ func (s *Base) ActsFor(p Running) Caller {
 	return Caller{User: user, Role: role, Experiment: a.Experiment, running: p, Access: &fsm.Access{ID: "attempt-" + p.Attempt.String(), User: user, Role: role}}
 }
 
-// roleOf gives the greatest role that a person's tokens and browsers have now, none for whoever has neither.
+// roleOf returns the highest role among a user's current tokens and sessions, or "" if there are
+// none.
 func (s *Base) roleOf(v fsm.View, user string) (role fsm.Role) {
 	now := s.Cluster.Now()
 	if s.Local != nil && s.Local.User == user {

@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// View gives the state as the caller may read it. Whatever an answer says of runs and projects comes from here.
+// View returns the state as the caller may read it. All data about runs and projects in a response
+// comes from this view.
 func (s *Base) View(r *http.Request) fsm.View {
 	v, c := s.Cluster.State().View(), CallerOf(r)
 	if IsAdmin(v, c) {
@@ -17,7 +18,8 @@ func (s *Base) View(r *http.Request) fsm.View {
 	return v.For(c.User)
 }
 
-// IsAdmin reports whether the caller is an administrator now: a stream outlives a change of role.
+// IsAdmin reports whether the caller is currently an administrator. The role may change during a
+// stream.
 func IsAdmin(v fsm.View, c Caller) bool {
 	admin := c.Role.Allows(fsm.Admin)
 	if admin && c.Access != nil {
@@ -28,7 +30,8 @@ func IsAdmin(v fsm.View, c Caller) bool {
 	return admin
 }
 
-// Readable gives an experiment whose content may be read. Output, files and curves are not in the state, so the view alone does not hide them.
+// Readable returns an experiment if the caller may read its content. Output, files and curves are
+// not in the state, so the view alone does not hide them.
 func Readable(v fsm.View, id uint64) (*fsm.Experiment, error) {
 	switch e := v.Experiment(id); {
 	case e == nil:
@@ -40,7 +43,7 @@ func Readable(v fsm.View, id uint64) (*fsm.Experiment, error) {
 	}
 }
 
-// MayUse refuses a project that the caller does not read.
+// MayUse rejects a project that the caller may not read.
 func MayUse(v fsm.View, project string) error {
 	if v.HidesProject(project) {
 		return api.NewError(http.StatusForbidden, message.New("api.project_private", "project", project), message.New("api.ask_to_read"))
@@ -48,7 +51,8 @@ func MayUse(v fsm.View, project string) error {
 	return nil
 }
 
-// mayPropose keeps people from changing projects that they do not read, and from running there: a run gets the project's secrets.
+// mayPropose prevents users from changing projects that they may not read, and from running
+// experiments there, because a run gets the project's secrets.
 func mayPropose(v fsm.View, c fsm.Command) error {
 	var started []uint64
 	switch c := c.(type) {

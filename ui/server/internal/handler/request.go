@@ -23,12 +23,12 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// ExperimentOf gives the experiment that the path names.
+// ExperimentOf returns the experiment in the request path.
 func ExperimentOf(view fsm.View, r *http.Request) (*fsm.Experiment, error) {
 	return ExperimentNumbered(view, PathValue(r, "id"))
 }
 
-// ExperimentNumbered gives the experiment with a number that somebody wrote, if it is Readable.
+// ExperimentNumbered parses a user-supplied ID and returns the experiment if it is Readable.
 func ExperimentNumbered(view fsm.View, word string) (*fsm.Experiment, error) {
 	id, err := strconv.ParseUint(word, 10, 64)
 	if err == nil && view.Experiment(id) != nil {
@@ -37,12 +37,12 @@ func ExperimentNumbered(view fsm.View, word string) (*fsm.Experiment, error) {
 	return nil, NoExperiment(message.Clip(word, 20))
 }
 
-// NoExperiment is the answer when there is no experiment of that number.
+// NoExperiment returns the error for an unknown experiment ID.
 func NoExperiment(number any) *api.Error {
 	return api.NewError(http.StatusNotFound, message.New("state.experiment_not_found", "experiment", number), message.New("api.list_experiments"))
 }
 
-// CheckText refuses names that would break a line of a log, a table or a terminal.
+// CheckText rejects names that would corrupt a line in a log, a table or a terminal.
 func CheckText(what, text string, most int) error {
 	if len(text) > most {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.text_too_long", "field", message.Word(what), "bytes", len(text), "limit", most))
@@ -53,7 +53,7 @@ func CheckText(what, text string, most int) error {
 	return nil
 }
 
-// RequestKey gives the caller's idempotency key, or a fresh one that the answer tells.
+// RequestKey returns the caller's idempotency key, or a new one to be sent in the response.
 func RequestKey(r *http.Request) (string, error) {
 	key := r.Header.Get(api.HeaderKey)
 	if key == "" {
@@ -62,7 +62,7 @@ func RequestKey(r *http.Request) (string, error) {
 	return key, CheckKey(key)
 }
 
-// CheckKey refuses an idempotency key that could not be stored or shown.
+// CheckKey rejects an idempotency key that could not be stored or displayed.
 func CheckKey(key string) error {
 	if len(key) > fsm.MaxKey {
 		return api.NewError(http.StatusBadRequest, message.New("api.key_too_long", "bytes", len(key), "limit", fsm.MaxKey))
@@ -75,7 +75,8 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// ReadBody decodes a JSON body strictly into v. An empty body leaves v as it is when it may.
+// ReadBody strictly decodes a JSON body into v. If mayBeEmpty is set, an empty body leaves v
+// unchanged.
 func ReadBody(r *http.Request, v any, mayBeEmpty bool) error {
 	data, err := ReadJSON(r)
 	if err != nil {
@@ -87,7 +88,7 @@ func ReadBody(r *http.Request, v any, mayBeEmpty bool) error {
 	return DecodeJSON(data, v)
 }
 
-// ReadJSON gives the bytes of a request.
+// ReadJSON returns the raw body of a JSON request.
 func ReadJSON(r *http.Request) ([]byte, error) {
 	if err := wantJSON(r); err != nil {
 		return nil, err
@@ -105,10 +106,10 @@ func ReadJSON(r *http.Request) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// trustedLength is how much of a body's announced length is allocated before the bytes arrive.
+// trustedLength is the maximum number of bytes preallocated from a body's Content-Length.
 const trustedLength = 16 << 10
 
-// wantJSON refuses bodies that a form of another site could send, and compressed ones.
+// wantJSON rejects compressed bodies, and bodies that a cross-site form could send.
 func wantJSON(r *http.Request) error {
 	if r.Header.Get("Content-Encoding") != "" {
 		return api.NewError(http.StatusUnsupportedMediaType, message.New("api.request_compressed"), message.New("api.no_content_encoding"))
@@ -124,7 +125,7 @@ func wantJSON(r *http.Request) error {
 	return nil
 }
 
-// DecodeJSON decodes strictly, and says where the mistake is.
+// DecodeJSON decodes data strictly and reports the position of an error.
 func DecodeJSON(data []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
@@ -153,7 +154,7 @@ func DecodeJSON(data []byte, v any) error {
 	return e
 }
 
-// ProblemAt gives the line and column of an offset in a text.
+// ProblemAt returns a problem with the line and column of an offset in data.
 func ProblemAt(data []byte, offset int64, what message.Message) api.Problem {
 	before := data[:min(max(offset, 0), int64(len(data)))]
 	line := bytes.Count(before, []byte("\n")) + 1
@@ -163,7 +164,7 @@ func ProblemAt(data []byte, offset int64, what message.Message) api.Problem {
 	return p
 }
 
-// Node gives the member that the path names.
+// Node returns the member in the request path.
 func (s *Base) Node(r *http.Request) (*fsm.Node, error) {
 	word := mux.Vars(r)["node"]
 	n := s.Cluster.State().View().FindNode(word)
@@ -173,7 +174,7 @@ func (s *Base) Node(r *http.Request) (*fsm.Node, error) {
 	return n, nil
 }
 
-// ParseIDs reads numbers of experiments, separated by commas, each once.
+// ParseIDs parses comma-separated experiment IDs and removes duplicates.
 func ParseIDs(words []string, most int) ([]uint64, error) {
 	var ids []uint64
 	for _, word := range words {
@@ -193,17 +194,17 @@ func ParseIDs(words []string, most int) ([]uint64, error) {
 	return ids, nil
 }
 
-// NoProject is the answer when no experiment has that project.
+// NoProject returns the error for a project that no experiment belongs to.
 func NoProject(name string) error {
 	return api.NewError(http.StatusNotFound, message.New("api.project_not_found", "project", message.Clip(name, 100)), message.New("api.list_projects"))
 }
 
-// OutOfRange is the answer to a number that is too small or too large.
+// OutOfRange returns the error for a number that is too small or too large.
 func OutOfRange(status int, field string, least, most int) *api.Error {
 	return api.NewError(status, message.New("api.number_out_of_range", "field", field, "min", least, "max", most))
 }
 
-// BoundedInt reads a number of the query; missing is its value when it is not there.
+// BoundedInt parses an integer query parameter. It returns missing if the parameter is absent.
 func BoundedInt(v url.Values, name string, missing, least, most int) (int, error) {
 	text := v.Get(name)
 	if text == "" {
@@ -216,11 +217,11 @@ func BoundedInt(v url.Values, name string, missing, least, most int) (int, error
 	return n, nil
 }
 
-// Flag says whether a query has a parameter that is 1 or true.
+// Flag reports whether a query parameter is 1 or true.
 func Flag(r *http.Request, name string) bool {
 	on, err := strconv.ParseBool(r.URL.Query().Get(name))
 	return err == nil && on
 }
 
-// PathValue gives what stands in the place of a {name} of the route's path.
+// PathValue returns the value of the {name} variable in the route's path.
 func PathValue(r *http.Request, name string) string { return mux.Vars(r)[name] }

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// PatientReader gives each piece of a long request its own time.
+// PatientReader extends the read deadline before each read of a long request body.
 type PatientReader struct {
 	Body    io.Reader
 	Control *http.ResponseController
@@ -31,12 +31,12 @@ func (p *PatientReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// BadEventID is the answer to a Last-Event-ID that no server has given.
+// BadEventID returns the error for a Last-Event-ID that no server has issued.
 func BadEventID() *api.Error {
 	return api.NewError(http.StatusBadRequest, message.New("api.event_id_unknown"), message.New("api.begin_anew"))
 }
 
-// PatientWriter gives each piece of a long answer its own time.
+// PatientWriter extends the write deadline before each write of a long response.
 type PatientWriter struct {
 	http.ResponseWriter
 	Control *http.ResponseController
@@ -48,35 +48,35 @@ func (w *PatientWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// Times of a stream.
+// Stream timeouts and intervals.
 const (
 	keepAlive   = 15 * time.Second
-	WriteTime   = 30 * time.Second // a reader that takes nothing for so long is cut off
-	RecheckTime = time.Second      // how often a stream looks whether its token is still good
+	WriteTime   = 30 * time.Second // a client that stalls this long is disconnected
+	RecheckTime = time.Second      // how often a stream rechecks its token
 )
 
-// Stream writes one stream of server-sent events. Nothing is queued: a slow reader holds up only itself, and what it is told
-// next is what is true then.
+// Stream writes one stream of server-sent events. Nothing is queued: a slow client blocks only its
+// own stream, and its next event reflects the state at that time.
 type Stream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	last    time.Time // of the last byte
+	last    time.Time // time of the last write
 }
 
-// OpenStream begins a stream of events.
+// OpenStream starts an event stream.
 func OpenStream(w http.ResponseWriter) (*Stream, error) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // proxies that collect answers would hold events back
+	h.Set("X-Accel-Buffering", "no") // buffering proxies would delay events
 	e := &Stream{w: w, control: http.NewResponseController(w)}
-	// Where deadlines are not possible (a test's recorder), none are set either.
+	// Ignore the error from writers that do not support deadlines, such as a test recorder.
 	_ = e.control.SetReadDeadline(time.Time{})
 	w.WriteHeader(http.StatusOK)
 	return e, e.Comment("cvlab")
 }
 
-// Send writes an event; an empty id leaves the reader's last one as it is.
+// Send writes an event. An empty id leaves the client's last event ID unchanged.
 func (e *Stream) Send(id, name string, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -90,10 +90,10 @@ func (e *Stream) Send(id, name string, v any) error {
 	return e.write(b.Bytes())
 }
 
-// Comment writes a line that readers of events skip.
+// Comment writes a line that clients ignore.
 func (e *Stream) Comment(text string) error { return e.write([]byte(": " + text + "\n\n")) }
 
-// KeepAlive keeps the connection alive when nothing was sent for long.
+// KeepAlive writes a comment if the stream has been idle for too long.
 func (e *Stream) KeepAlive() error {
 	if time.Since(e.last) < keepAlive {
 		return nil
@@ -113,5 +113,6 @@ func (e *Stream) write(data []byte) error {
 	return nil
 }
 
-// News says whether an answer may be another one than at a place in the log. It may say so too often, and never too rarely.
+// News reports whether a response may have changed since a log index. It may have false positives,
+// but no false negatives.
 type News func(v fsm.View, after uint64) bool

@@ -1,2 +1,3 @@
-// Package kitapi answers scripts that were written for cvlab-kit's own server, in that server's shapes over the state of this cluster.
+// Package kitapi serves scripts written for cvlab-kit's own server. It presents this cluster's
+// state in that server's formats.
 package kitapi

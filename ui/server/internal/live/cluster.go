@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// ClusterStatus is the cluster as this node sees it, summed up in one word.
+// ClusterStatus returns this node's view of the cluster, with a one-word health summary.
 func (s *Status) ClusterStatus(ctx context.Context) api.ClusterStatus {
 	x := s.Cluster.Status(ctx)
 	x.Nodes, x.Versions = api.NonNil(x.Nodes), []string{}
@@ -33,10 +33,11 @@ func (s *Status) ClusterStatus(ctx context.Context) api.ClusterStatus {
 	return x
 }
 
-// alive is the state of a node that answers.
+// alive is the state of a reachable node.
 const alive = "alive"
 
-// CountVoters counts the voters that are heard, this node included if it votes, and whether any other is.
+// CountVoters counts all voters and the reachable ones, including this node if it is a voter. It
+// also reports whether any other voter is reachable.
 func CountVoters(s api.ClusterStatus) (voters, heard int, others bool) {
 	for _, n := range s.Nodes {
 		if n.Role == "learner" {

@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// What the header of every page says, from what a node sees.
+// The health summary in the header of every page is derived from the node's view of the cluster.
 func TestHealthInOneWord(t *testing.T) {
 	voters := func(states ...string) []api.ClusterNode {
 		var list []api.ClusterNode

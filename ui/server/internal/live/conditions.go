@@ -11,11 +11,12 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// alerts are what the machines say, or do not say any more, of running attempts.
+// alerts holds the problems of running attempts, derived from the machines' reports or their
+// absence.
 type alerts struct {
 	frozen map[fsm.Token]api.Frozen
-	silent map[string]string          // names of the machines that were heard and are not now, by ID
-	astray map[uint64]message.Message // of experiments that are on others' GPUs, and of those whose GPU it is
+	silent map[string]string          // names of unreachable machines, by ID
+	astray map[uint64]message.Message // for runs on another's GPU, and for that GPU's owner
 }
 
 func (s *Status) alerts(ctx context.Context) alerts {
@@ -37,7 +38,8 @@ func (s *Status) alerts(ctx context.Context) alerts {
 	return x
 }
 
-// of says why an open attempt stands still, with the time since when, cannot be heard, or shares a GPU by mistake.
+// of reports why an open attempt is frozen (and since when), is unreachable, or shares a GPU by
+// mistake.
 func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
 	if f, is := x.frozen[a.Token]; is {
 		return present.FrozenMessage(f, time.Local), &f.Since
@@ -48,7 +50,7 @@ func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
 	return x.astray[a.Experiment], nil
 }
 
-// FillAlerts fills in which of the running ones have alerts.
+// FillAlerts adds alerts to the running experiments in shown.
 func (s *Status) FillAlerts(ctx context.Context, view fsm.View, shown []api.Experiment) {
 	if !slices.ContainsFunc(shown, func(x api.Experiment) bool { return x.Status == fsm.Running }) {
 		return
@@ -66,7 +68,7 @@ func (s *Status) FillAlerts(ctx context.Context, view fsm.View, shown []api.Expe
 	}
 }
 
-// Condition says how an experiment does that neither waits nor is held.
+// Condition describes the state of an experiment that is neither pending nor held.
 func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) message.Message {
 	a := presenter.View.Attempt(e.Token)
 	switch {

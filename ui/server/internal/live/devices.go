@@ -15,8 +15,8 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// Devices joins the machines' health reports with the state: members nobody has heard of are there too, machines that are no
-// members are not.
+// Devices joins the machines' health reports with the state. It includes members without a report
+// and excludes non-members.
 func (s *Status) Devices(ctx context.Context) ([]api.Device, time.Duration) {
 	felt, age := s.machines.Devices(ctx)
 	byID := make(map[string]api.Device, len(felt))
@@ -46,7 +46,7 @@ func (s *Status) Devices(ctx context.Context) ([]api.Device, time.Duration) {
 // not modify it.
 func (s *Status) RecentDevices(ctx context.Context) []api.Device { return s.devices.Get(ctx) }
 
-// warn adds a warning; what it had belongs to others, too.
+// warn adds a warning. It copies the existing codes and warnings, which are shared.
 func warn(d *api.Device, m message.Message) {
 	d.Codes = maps.Clone(d.Codes)
 	d.Warnings = append(slices.Clone(d.Warnings), d.Codes.Say("warnings."+strconv.Itoa(len(d.Warnings)), m))

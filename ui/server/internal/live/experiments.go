@@ -9,14 +9,14 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// FillIn fills in what the replicated state does not have: why those wait that wait, and how far those are that run.
+// FillIn adds wait reasons and progress, which are not in the replicated state.
 func (s *Status) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	s.FillReasons(ctx, v, shown)
 	s.progress(ctx, shown)
 	s.FillAlerts(ctx, v, shown)
 }
 
-// FillReasons fills in why the waiting ones wait.
+// FillReasons adds wait reasons to the pending experiments.
 func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	var ids []uint64
 	for _, x := range shown {
@@ -43,7 +43,7 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 	}
 }
 
-// progress fills in how far the running ones of a list are.
+// progress adds progress to the running experiments in list.
 func (s *Status) progress(ctx context.Context, list []api.Experiment) {
 	var ids []uint64
 	for _, e := range list {
@@ -62,11 +62,11 @@ func (s *Status) progress(ctx context.Context, list []api.Experiment) {
 	}
 }
 
-// followed is how many waiting experiments, in the order of the planner, a stream tells new reasons of by itself. A list that is
-// asked for has them all.
+// followed is the number of pending experiments, in planner order, for which a stream pushes new
+// wait reasons. A list request returns the reasons for all.
 const followed = 200
 
-// Active is what changes without a commit: why those wait that wait, and how far those are that run.
+// Active returns wait reasons and progress, which change without a commit.
 func (s *Status) Active(ctx context.Context) []api.Experiment {
 	view := s.Cluster.State().View()
 	presenter := present.New(view)
@@ -82,7 +82,7 @@ func (s *Status) Active(ctx context.Context) []api.Experiment {
 	return shown
 }
 
-// WithoutUsage leaves out what grows by itself.
+// WithoutUsage clears the usage fields, which grow constantly.
 func WithoutUsage(e api.Experiment) api.Experiment {
 	e.GPUSeconds, e.IdleGPUSeconds, e.WaitedSeconds = 0, nil, 0
 	return e

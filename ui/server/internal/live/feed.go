@@ -9,7 +9,7 @@ import (
 // FeedInterval is how often a Feed fetches its value at most.
 const FeedInterval = time.Second
 
-// Feed lets all who ask, such as the event streams, share one look a second.
+// Feed caches the result of look for a second, shared by all callers such as the event streams.
 type Feed[T any] struct {
 	Fetch func(context.Context) T
 	mu    sync.Mutex
@@ -24,7 +24,7 @@ func (f *Feed[T]) Get(ctx context.Context) T {
 	if now := time.Now(); now.Sub(f.at) >= FeedInterval*9/10 {
 		seen := f.Fetch(ctx)
 		if ctx.Err() != nil {
-			return seen // it may be incomplete, so other readers must not get it
+			return seen // possibly incomplete, so do not cache it
 		}
 		f.seen, f.at = seen, now
 	}

@@ -12,7 +12,7 @@ func TestFeedDoesNotShareTheResultOfACancelledReader(t *testing.T) {
 		looks := 0
 		f := Feed[error]{Fetch: func(ctx context.Context) error {
 			looks++
-			cancel() // the first reader disconnects during its look
+			cancel() // the first client disconnects during its poll
 			return ctx.Err()
 		}}
 		if f.Get(gone) == nil {

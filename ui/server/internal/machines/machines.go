@@ -79,7 +79,8 @@ func (s *Handlers) setDrain(w http.ResponseWriter, r *http.Request, c fsm.Drain,
 	return handler.Done(w, message.New(code, "node", n.Name))
 }
 
-// KillOrphan ends an attempt that the state does not know. It changes nothing in the state, so it needs no leader.
+// KillOrphan kills an attempt that is unknown to the state. It does not change the state, so it
+// needs no leader.
 func (s *Handlers) KillOrphan(w http.ResponseWriter, r *http.Request) error {
 	n, err := s.Node(r)
 	if err != nil {

@@ -15,16 +15,18 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Programs gives machines another cvlab. A *message.Error says why something cannot be done; other errors mean that a machine did
-// not answer.
+// Programs upgrades the cvlab binary on machines. A *message.Error explains why an operation is not
+// possible; other errors mean that a machine did not respond.
 type Programs interface {
-	// Take takes a program, tries it on this machine, and keeps it here if it is good and wanted.
+	// Take receives a binary and tests it on this machine. It stores the binary if it works and
+	// keep is set.
 	Take(ctx context.Context, content io.Reader, keep bool) (api.Program, error)
-	// Of says what a machine runs, and what became of its last upgrade.
+	// Of returns the binary that a machine runs and the result of its last upgrade.
 	Of(ctx context.Context, node string) (api.ProgramOf, error)
-	// Prepare has a machine get a program from the one that has it, and try it.
+	// Prepare makes a machine download a binary from the machine that has it, and test it.
 	Prepare(ctx context.Context, node string, p api.Program) (api.ProgramOf, error)
-	// Replace has a machine go over to a program that was prepared. It returns before the node ends; Of tells how it went.
+	// Replace makes a machine switch to a prepared binary. It returns before the node exits; Of
+	// reports the result.
 	Replace(ctx context.Context, node string, p api.Program) (api.ProgramOf, error)
 }
 
@@ -32,7 +34,7 @@ const (
 	MaxProgram = 1 << 30 // bytes
 )
 
-// programError gives what Programs has refused as an answer.
+// programError converts an error from Programs to a response.
 func (s *Handlers) programError(r *http.Request, err error) error {
 	if no, ok := errors.AsType[*message.Error](err); ok {
 		return api.NewError(http.StatusUnprocessableEntity, no.Said())
@@ -40,7 +42,7 @@ func (s *Handlers) programError(r *http.Request, err error) error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return err
 	}
-	// Whoever waits for a machine asks again and again while it starts.
+	// Clients poll repeatedly while a machine restarts.
 	s.Log.DebugContext(r.Context(), "machine did not respond to an upgrade request", "path", r.URL.Path, "error", err)
 	e := api.NewError(http.StatusServiceUnavailable, message.Plain(err.Error()))
 	e.RetryAfter = 1
@@ -75,7 +77,8 @@ func (s *Handlers) ProgramOf(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, of)
 }
 
-// ReplaceProgram has a machine try a program, and go over to it. A repeat of what is done or under way changes nothing.
+// ReplaceProgram makes a machine test a binary and switch to it. Repeating a completed or ongoing
+// step has no effect.
 func (s *Handlers) ReplaceProgram(w http.ResponseWriter, r *http.Request) error {
 	n, err := s.Node(r)
 	if err != nil {
@@ -103,7 +106,7 @@ func (s *Handlers) ReplaceProgram(w http.ResponseWriter, r *http.Request) error 
 	if of.Obstacle != "" || of.Prepared == nil {
 		return api.NewError(http.StatusConflict, message.Plain(of.Obstacle))
 	}
-	// A state that does not know upgrades yet has no line of them.
+	// A state version that predates upgrade entries does not record them.
 	told := &fsm.Upgrade{Version: of.Prepared.Version, Nodes: []string{n.ID}}
 	if _, err := fsm.Fit(told, s.Cluster.State().View().Version()); err == nil {
 		if _, err := s.Commit(w, r, told); err != nil {

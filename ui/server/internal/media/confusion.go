@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// charts finds out what a table is: a list of predictions, a ready curve, a ready matrix, or none of them.
+// charts builds the charts of a table, which may be a list of predictions, a precomputed curve, a
+// precomputed matrix, or none of these.
 func (t *table) charts(out *api.Table) {
 	var curves []api.PRCurve
 	if p := t.predictions(); p != nil {
@@ -34,14 +35,15 @@ func (t *table) charts(out *api.Table) {
 	}
 }
 
-// namedConfusion says whether the file's path calls it a confusion matrix.
+// namedConfusion reports whether the file's path suggests a confusion matrix.
 func (t *table) namedConfusion() bool {
 	name := letters(t.file)
 	words := strings.FieldsFunc(strings.ToLower(path.Base(t.file)), func(r rune) bool { return r < 'a' || r > 'z' })
 	return strings.Contains(name, "confusion") || strings.Contains(name, "confmat") || strings.Contains(name, "혼동") || slices.Contains(words, "cm")
 }
 
-// class gives one spelling to the classes that are numbers: 1, 1.0 and tensor(1) are the same. It is false for a fraction.
+// class normalizes a numeric class name, so that 1, 1.0 and tensor(1) are equal. It returns false
+// for a fraction.
 func (t *table) class(cell string) (string, bool) {
 	v, is := t.number(cell)
 	if !is || strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false") {
@@ -53,17 +55,20 @@ func (t *table) class(cell string) (string, bool) {
 	return strconv.FormatFloat(v, 'f', -1, 64), v == math.Trunc(v)
 }
 
-// wholeNumber matches counts, also with separators of thousands. Where all cells are such, 1.500 is not one and a half.
+// wholeNumber matches counts, with optional thousands separators. If all cells match, 1.500 is not
+// read as one and a half.
 var wholeNumber = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(\d*|[1-9]\d{0,2}([.,' \x{a0}\x{202f}]\d{3})+)$`)
 })
 
-// readyMatrix reads a square of counts as pandas, numpy and spreadsheets write it: rows are the actual classes.
+// readyMatrix reads a square matrix of counts as pandas, numpy and spreadsheets write it. Rows are
+// the actual classes.
 func (t *table) readyMatrix() *api.Confusion {
 	header, rows := t.header, slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
 		return isTotal(r.cells[0]) || strings.HasPrefix(r.cells[0], "#") && len(r.cells) == 1
 	})
-	if len(rows) > 0 && header == nil && len(rows) == len(rows[0].cells)+1 { // the classes are numbers
+	// The classes are numbers.
+	if len(rows) > 0 && header == nil && len(rows) == len(rows[0].cells)+1 {
 		header, rows = rows[0].cells, rows[1:]
 	}
 	if len(rows) < 2 {
@@ -73,7 +78,7 @@ func (t *table) readyMatrix() *api.Confusion {
 	if len(header) > 0 && isTotal(header[len(header)-1]) {
 		header, width = header[:len(header)-1], width-1
 	}
-	if len(header) == width-1 { // R leaves out the corner
+	if len(header) == width-1 { // R omits the corner cell
 		header = append([]string{""}, header...)
 	}
 	if width < 2 || header != nil && len(header) != width || slices.ContainsFunc(rows, func(r row) bool { return len(r.cells) != len(rows[0].cells) }) {
@@ -86,17 +91,18 @@ func (t *table) readyMatrix() *api.Confusion {
 	m := &api.Confusion{Classes: slices.Clone(actual), Cells: []api.ConfusionCell{}}
 	predicted := make([]int, len(columns))
 	for j, name := range columns {
-		if predicted[j] = slices.Index(m.Classes, name); predicted[j] < 0 { // never the actual class
+		// Never occurs as an actual class.
+		if predicted[j] = slices.Index(m.Classes, name); predicted[j] < 0 {
 			predicted[j], m.Classes = len(m.Classes), append(m.Classes, name)
 		}
 	}
-	ones := true // on the diagonal, as in a matrix of correlations
+	ones := true // on the diagonal, as in a correlation matrix
 	grouped := !slices.ContainsFunc(rows, func(r row) bool {
 		return slices.ContainsFunc(r.cells[start:width], func(cell string) bool { return !wholeNumber().MatchString(cell) })
 	})
 	for i, r := range rows {
 		if !slices.ContainsFunc(r.cells[start:width], func(cell string) bool { return !strings.EqualFold(cell, "nan") }) {
-			continue // the shares of a class without samples
+			continue // normalized row of a class without samples
 		}
 		for j, cell := range r.cells[start:width] {
 			if grouped {
@@ -121,7 +127,8 @@ func (t *table) readyMatrix() *api.Confusion {
 	return withAccuracy(m)
 }
 
-// matrixNames gives the classes of the columns and of the rows, and the first column of counts; nil when the table is no matrix.
+// matrixNames returns the classes of the columns and of the rows, and the first column of counts.
+// It returns nil if the table is not a matrix.
 func (t *table) matrixNames(header []string, rows []row, width int) (columns, actual []string, start int) {
 	if len(rows) > maxClasses || width > maxClasses {
 		return nil, nil, 0
@@ -150,7 +157,8 @@ func (t *table) matrixNames(header []string, rows []row, width int) (columns, ac
 		return columns[1:], actual, 1
 	case named && len(rows) == width && numeric:
 		return columns, columns, 0
-	case named && len(rows) == width-1 && distinct && (!numeric || header != nil): // true_cat against pred_cat
+	case named && len(rows) == width-1 && distinct && (!numeric || header != nil):
+		// true_cat versus pred_cat.
 		return actual, actual, 1
 	}
 	return nil, nil, 0

@@ -8,13 +8,13 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// Limits of what is drawn.
+// Limits of a chart.
 const (
 	maxCurves = 100
 	maxPoints = 200
 )
 
-// guess is one row as a class sees it.
+// guess is one row's prediction for one class.
 type guess struct {
 	score, weight float64
 	right         bool
@@ -22,7 +22,8 @@ type guess struct {
 
 type point struct{ recall, precision float64 }
 
-// curveOf lowers the threshold from the highest score to the lowest. Equal scores pass it together.
+// curveOf computes a precision-recall curve by lowering the threshold from the highest score to the
+// lowest. Equal scores cross it together.
 func curveOf(class string, guesses []guess, positives float64) api.PRCurve {
 	slices.SortFunc(guesses, func(a, b guess) int { return cmp.Compare(b.score, a.score) })
 	var points []point
@@ -38,7 +39,8 @@ func curveOf(class string, guesses []guess, positives float64) api.PRCurve {
 	return thinned(class, points)
 }
 
-// thinned sums up the average precision of points by ascending recall, and keeps as many of them as a chart can show.
+// thinned computes the average precision of points sorted by ascending recall, and downsamples them
+// for a chart.
 func thinned(class string, points []point) api.PRCurve {
 	c := api.PRCurve{Class: class, Recall: []float64{}, Precision: []float64{}}
 	before, kept := 0.0, point{-1, -1}
@@ -53,8 +55,9 @@ func thinned(class string, points []point) api.PRCurve {
 	return c
 }
 
-// readyCurves reads a table with the columns precision and recall, and perhaps one that names a class; nil for any other. Metrics by epoch
-// and reports with one row for each class have those columns too, and are no curves.
+// readyCurves reads a table with precision and recall columns and an optional class column. It
+// returns nil for other tables. Per-epoch metrics and per-class reports have those columns too, but
+// are not curves.
 func (t *table) readyCurves() (curves []api.PRCurve) {
 	precision, recall, class := t.column("precision precisions prec 정밀도"), t.column("recall recalls rec 재현율"), t.column("class classname classid category label name model 클래스")
 	if precision < 0 || recall < 0 || slices.ContainsFunc(t.header, metrics.IsStep) || t.column("support fold seed") >= 0 {

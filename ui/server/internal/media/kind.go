@@ -1,4 +1,5 @@
-// Package media shows the files of a run as what they are: it groups them into series, makes thumbnails, and reads tables. See DESIGN.md.
+// Package media prepares the files of a run for display: it groups them into series, creates
+// thumbnails, and parses tables. See DESIGN.md.
 package media
 
 import (
@@ -12,8 +13,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// TypeOf gives the media type of a file that a browser can show, or that a page may load; "" for all others. It does not ask the
-// operating system's table, which differs between machines.
+// TypeOf returns the media type of a file that a browser can display or an HTML page may load, and
+// "" for other files. It does not use the operating system's MIME table, which differs between
+// machines.
 func TypeOf(name string) string {
 	switch ext := strings.ToLower(path.Ext(name)); ext {
 	case ".png", ".apng", ".gif", ".webp", ".avif", ".bmp":
@@ -22,7 +24,7 @@ func TypeOf(name string) string {
 		return "image/jpeg"
 	case ".svg":
 		return "image/svg+xml"
-	case ".mp4", ".m4v", ".mov": // browsers play QuickTime files only under this type
+	case ".mp4", ".m4v", ".mov": // browsers play QuickTime only with this type
 		return "video/mp4"
 	case ".webm":
 		return "video/webm"
@@ -48,13 +50,13 @@ func TypeOf(name string) string {
 		return "application/" + ext[1:]
 	case ".woff", ".woff2", ".ttf", ".otf":
 		return "font/" + ext[1:]
-	case ".glb", ".gltf", ".obj", ".ply": // what viewers of meshes and point clouds load
+	case ".glb", ".gltf", ".obj", ".ply": // loaded by mesh and point cloud viewers
 		return "application/octet-stream"
 	}
 	return ""
 }
 
-// KindOf says by its name what a file can be shown as; "" for nothing.
+// KindOf returns the media kind of a file based on its name, or "" if it cannot be displayed.
 func KindOf(name string) string {
 	if ext := strings.ToLower(path.Ext(name)); ext == ".csv" || ext == ".tsv" {
 		return api.MediaTable
@@ -68,7 +70,8 @@ func KindOf(name string) string {
 	return ""
 }
 
-// IsResult says whether a file is media that the run has made, and not a part of its code, its data or its libraries.
+// IsResult reports whether a file is media created by the run, rather than part of its code, data
+// or libraries.
 func IsResult(f runs.File) bool {
 	if f.Size == 0 || KindOf(f.Path) == "" || f.Modified.Equal(fsm.CodeTime()) || credential.IsFile(f.Path) {
 		return false

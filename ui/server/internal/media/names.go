@@ -11,32 +11,33 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// name is the path of a file, taken apart at its numbers.
+// name is a file path, split at its numbers.
 type name struct {
 	file    runs.File
 	stem    string // the path without extension and hash
 	numbers []span
 }
 
-// span is a part of a stem, in bytes.
+// span is a byte range in a stem.
 type span struct{ from, to int }
 
 func (n *name) text(slot int) string { return n.stem[n.numbers[slot].from:n.numbers[slot].to] }
 
-// value reads a number: 012, 1.5, or 20k.
+// value parses a number such as 012, 1.5 or 20k.
 func (n *name) value(slot int) float64 {
 	text, thousands := strings.CutSuffix(n.text(slot), "k")
-	v, _ := strconv.ParseFloat(text, 64) // parseName has seen only digits
+	v, _ := strconv.ParseFloat(text, 64) // validated by parseName
 	if thousands {
 		return v * 1000
 	}
 	return v
 }
 
-// maxDigits keeps steps exact as float64; a longer number is an ID.
+// maxDigits ensures that steps are exact as float64. A longer number is treated as an ID.
 const maxDigits = 15
 
-// parseName finds the numbers of a path. Files that differ only in their numbers get the same shape.
+// parseName finds the numbers of a path. Files that differ only in their numbers get the same
+// shape.
 func parseName(f runs.File) (n name, shape string) {
 	s := withoutHash(strings.TrimSuffix(f.Path, path.Ext(f.Path)))
 	n = name{file: f, stem: s}
@@ -73,7 +74,8 @@ func parseName(f runs.File) (n name, shape string) {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// withoutHash cuts off the checksum that W&B puts behind the step: examples_12_3fa9c0d1e2f3a4b5c6d7.
+// withoutHash removes the checksum that W&B appends after the step:
+// examples_12_3fa9c0d1e2f3a4b5c6d7.
 func withoutHash(stem string) string {
 	i := strings.LastIndexByte(stem, '_')
 	if hash := stem[i+1:]; i > 0 && isDigit(stem[i-1]) && len(hash) >= 16 && strings.Trim(hash, "0123456789abcdef") == "" && strings.ContainsAny(hash, "abcdef") {
@@ -82,14 +84,14 @@ func withoutHash(stem string) string {
 	return stem
 }
 
-// joiners stand between the words of a name.
+// joiners are the characters that separate the words of a name.
 const joiners = "_-=. "
 
 func leadingWord(s string) string {
 	return s[:len(s)-len(strings.TrimLeftFunc(s, unicode.IsLetter))]
 }
 
-// trailingWord gives the last word of a text, which in "valEpoch" is "Epoch".
+// trailingWord returns the last word of s, such as "Epoch" in "valEpoch".
 func trailingWord(s string) string {
 	word := s[len(strings.TrimRightFunc(s, unicode.IsLetter)):]
 	if i := strings.LastIndexFunc(word, unicode.IsUpper); i > 0 {
@@ -100,12 +102,12 @@ func trailingWord(s string) string {
 	return word
 }
 
-// label is what a name says about one of its numbers.
+// label is the meaning of a number in a name, inferred from the adjacent word.
 type label struct {
-	axis   string // epoch or step; "" when it is neither
-	sample bool   // it numbers images, batches or seeds
-	plural bool   // "epochs100" is more often a setting than a time
-	// before and after are the bytes of the label around the number.
+	axis   string // epoch, step, or "" for neither
+	sample bool   // numbers images, batches or seeds
+	plural bool   // "epochs100" is usually a setting, not a step
+	// before and after are the label's lengths in bytes on either side of the number.
 	before, after int
 }
 
@@ -115,7 +117,8 @@ func labelOf(n *name, slot int) label {
 	word := trailingWord(front)
 	front = front[:len(front)-len(word)]
 	l := meaning(word)
-	if exponent := strings.EqualFold(word, "e") && front != "" && isDigit(front[len(front)-1]); exponent { // lr1e-3
+	// Lr1e-3.
+	if exponent := strings.EqualFold(word, "e") && front != "" && isDigit(front[len(front)-1]); exponent {
 		return label{sample: true}
 	}
 	if l.axis != "" {
@@ -125,7 +128,7 @@ func labelOf(n *name, slot int) label {
 		l.before = len(head) - len(front)
 		return l
 	}
-	// The word may follow, as in 12ep or 1000_steps, unless it has a number of its own.
+	// The word may follow the number, as in 12ep or 1000_steps, unless it has its own number.
 	back := strings.TrimLeft(tail, joiners)
 	word = leadingWord(back)
 	back = back[len(word):]

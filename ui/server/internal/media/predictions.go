@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// The names that people give to columns, as table.column wants them.
+// Common column names, in the format that table.column expects.
 const (
 	actualNames    = "ytrue truelabel trueclass groundtruth gt gtlabel gtclass actual actuallabel actualclass truth true target targets label labels y class 정답 실제 레이블 라벨"
 	predictedNames = "ypred prediction predictions predicted predictedlabel predictedclass predlabel predclass pred preds yhat 예측"
@@ -20,21 +20,22 @@ const (
 	countNames     = "count counts npredictions n freq frequency 개수"
 )
 
-// predictions are the rows of a table that compares what a model said with the truth.
+// predictions holds the rows of a table that compares a model's predictions with the ground truth.
 type predictions struct {
 	classes []string
 	list    []prediction
-	// perClass says that there is a score for each class; else there is one score, or none.
+	// perClass is set if there is a score for each class. Otherwise there is at most one score.
 	perClass bool
 }
 
 type prediction struct {
-	actual, predicted int // indexes of classes; predicted is -1 when the table has none
+	actual, predicted int // class indexes; predicted is -1 if absent
 	weight            float64
 	scores            []float64
 }
 
-// predictions reads a table with labels and predictions or scores; nil for any other.
+// predictions reads a table with labels and either predictions or scores. It returns nil for other
+// tables.
 func (t *table) predictions() *predictions {
 	actual, predicted, score, weight := t.column(actualNames), t.column(predictedNames), t.column(scoreNames), t.column(countNames)
 	if actual < 0 {
@@ -81,7 +82,8 @@ func (t *table) predictions() *predictions {
 	return p
 }
 
-// classesIn gives the different values of a column, and whether they are classes and not measurements.
+// classesIn returns the distinct values of a column, and whether they are classes rather than
+// measurements.
 func (t *table) classesIn(column int) (map[string]bool, bool) {
 	cells, names := map[string]bool{}, map[string]bool{}
 	for _, r := range t.rows {
@@ -97,7 +99,8 @@ func (t *table) classesIn(column int) (map[string]bool, bool) {
 	return names, true
 }
 
-// scoreColumns finds a column of scores for each label, such as prob_cat, score_0, p0 or just cat; nil unless every label has one.
+// scoreColumns finds a score column for each label, such as prob_cat, score_0, p0 or just cat. It
+// returns nil unless every label has one.
 func (t *table) scoreColumns(labels map[string]bool) map[string]int {
 	for _, prefix := range []string{"probability", "proba", "prob", "score", "logit", "conf", "p", ""} {
 		columns := map[string]int{}
@@ -115,7 +118,7 @@ func (t *table) scoreColumns(labels map[string]bool) map[string]int {
 			_, found := columns[class]
 			missing = missing || !found
 		}
-		// Without a prefix, a ready matrix has the same header; it has one row for each class.
+		// Without a prefix, a precomputed matrix has the same header, but only one row per class.
 		if !missing && (prefix != "" || len(t.rows) > len(labels)+1) {
 			return columns
 		}
@@ -124,7 +127,7 @@ func (t *table) scoreColumns(labels map[string]bool) map[string]int {
 }
 
 func (p *predictions) read(t *table, actual, predicted, weight int, scores []int) {
-	index := map[string]int{} // by the text of a cell
+	index := map[string]int{} // by cell text
 	classAt := func(r row, column int) (int, bool) {
 		cell := r.cells[column]
 		if cell == "" {
@@ -163,10 +166,11 @@ func (p *predictions) read(t *table, actual, predicted, weight int, scores []int
 	}
 }
 
-// lastStep keeps the rows of the last epoch of a table to which each epoch appends its predictions, and says so.
+// lastStep returns the rows of the last epoch if each epoch appends its predictions to the table,
+// and adds a note about it.
 func (t *table) lastStep(rows []row) []row {
 	column := slices.IndexFunc(t.header, metrics.IsStep)
-	if i := t.column("epoch"); i >= 0 { // a step may count the batches of one validation
+	if i := t.column("epoch"); i >= 0 { // a step may count validation batches
 		column = i
 	}
 	if column < 0 || len(rows) == 0 {
@@ -174,7 +178,7 @@ func (t *table) lastStep(rows []row) []row {
 	}
 	last := rows[len(rows)-1].cells[column]
 	kept := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.cells[column] != last })
-	if len(kept) == 1 { // it numbers the rows
+	if len(kept) == 1 { // the column is a row number
 		return rows
 	}
 	if len(kept) < len(rows) {
@@ -199,8 +203,8 @@ func (p *predictions) confusion() *api.Confusion {
 	return withAccuracy(m)
 }
 
-// curves gives a curve for each class. A single score is that of the positive class where there are two classes, and else the confidence
-// in the predicted class, as detectors write it.
+// curves returns a curve for each class. With two classes, a single score belongs to the positive
+// class. Otherwise it is the confidence in the predicted class, as detectors write it.
 func (p *predictions) curves() (curves []api.PRCurve) {
 	if p.list[0].scores == nil {
 		return nil
@@ -229,7 +233,8 @@ func (p *predictions) curves() (curves []api.PRCurve) {
 	return curves
 }
 
-// positive gives the class of two that a single score stands for; -1 when the score is of whichever class was predicted.
+// positive returns which of two classes a single score refers to, or -1 if the score refers to the
+// predicted class.
 func (p *predictions) positive() int {
 	if p.perClass || len(p.classes) != 2 {
 		return -1
@@ -238,14 +243,15 @@ func (p *predictions) positive() int {
 		if slices.Contains([]string{"normal", "negative", "neg", "ok", "good", "healthy", "정상"}, strings.ToLower(p.classes[1])) {
 			return 0
 		}
-		return 1 // 1, true, yes and positive all come second
+		return 1 // 1, true, yes and positive all sort second
 	}
 	low, high := [2]float64{math.Inf(1), math.Inf(1)}, [2]float64{math.Inf(-1), math.Inf(-1)}
 	for _, x := range p.list {
 		low[x.predicted], high[x.predicted] = min(low[x.predicted], x.scores[0]), max(high[x.predicted], x.scores[0])
 	}
 	for _, class := range []int{1, 0} {
-		// A threshold separates the predictions, and a confidence in one of two classes is never below a half.
+		// A threshold separates the predictions, and the confidence in one of two classes is never
+		// below 0.5.
 		if high[1-class] <= low[class] && low[1-class] < 0.5 {
 			return class
 		}

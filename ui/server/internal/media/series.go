@@ -11,17 +11,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Series is the files of one kind in one directory. It is not changed once it is made.
+// Series holds the files of one kind in one directory. It is immutable.
 type Series struct {
 	api.MediaSeries
-	// All are its files, ordered by step and sample.
+	// All lists the files, ordered by step and sample.
 	All []api.MediaFile
 }
 
-// maxSamples is how many names of samples a series tells.
+// maxSamples is the maximum number of sample names that a series reports.
 const maxSamples = 1000
 
-// Group sorts the media files of one attempt into series, the most telling first.
+// Group groups the media files of one attempt into series, the most informative first.
 func Group(files []runs.File, attempt int) []*Series {
 	shapes := map[string][]name{}
 	for _, f := range files {
@@ -65,7 +65,8 @@ func sortFiles(list []api.MediaFile) {
 	})
 }
 
-// numberTwins gives different names to files of the same step and sample, such as a.png and a.svg, and says whether there were any.
+// numberTwins assigns distinct sample names to files with the same step and sample, such as a.png
+// and a.svg, and reports whether there were any.
 func numberTwins(list []api.MediaFile) (found bool) {
 	first := 0
 	for i := 1; i < len(list); i++ {
@@ -96,7 +97,7 @@ func newSeries(about api.MediaSeries, files []api.MediaFile) *Series {
 	return s
 }
 
-// sorted puts pictures before other kinds, and what changes over the training before what was written once.
+// sorted orders images before other kinds, and series with steps before files written once.
 func sorted(all []*Series) []*Series {
 	kinds := []string{api.MediaImage, api.MediaVideo, api.MediaAudio, api.MediaHTML, api.MediaTable}
 	slices.SortFunc(all, func(a, b *Series) int {
@@ -106,7 +107,7 @@ func sorted(all []*Series) []*Series {
 	return all
 }
 
-// plainTable is 1 for tables whose name promises no chart, and 0 for all other series.
+// plainTable returns 1 for tables whose name does not suggest a chart, and 0 for all other series.
 func plainTable(s *Series) int {
 	name := letters(s.Newest.Path[strings.LastIndexByte(s.Newest.Path, '/')+1:])
 	if s.Kind != api.MediaTable || strings.Contains(name, "conf") || strings.Contains(name, "pred") {
@@ -115,7 +116,8 @@ func plainTable(s *Series) int {
 	return 1
 }
 
-// Join adds to the series of an attempt what an earlier attempt wrote before their first steps, so that an interrupted run has one series.
+// Join prepends to an attempt's series the files that an earlier attempt wrote before their first
+// steps, so that an interrupted run has continuous series.
 func Join(later, earlier []*Series) []*Series {
 	all := map[string]*Series{}
 	for _, s := range later {
@@ -132,13 +134,13 @@ func Join(later, earlier []*Series) []*Series {
 	return sorted(slices.Collect(maps.Values(all)))
 }
 
-// firstAt gives the index of the first file at or after a step.
+// firstAt returns the index of the first file at or after a step.
 func (s *Series) firstAt(step float64) int {
 	i, _ := slices.BinarySearchFunc(s.All, step, func(f api.MediaFile, step float64) int { return cmp.Compare(f.Step, step) })
 	return i
 }
 
-// natural orders texts as people do: img_2 before img_10.
+// natural compares strings in natural order: img_2 before img_10.
 func natural(a, b string) int {
 	i, j := 0, 0
 	for i < len(a) && j < len(b) {
@@ -157,7 +159,7 @@ func natural(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a)-i, len(b)-j), strings.Compare(a, b))
 }
 
-// significant moves on over the digits at a place and gives them without leading zeros.
+// significant advances *at past a run of digits and returns them without leading zeros.
 func significant(s string, at *int) string {
 	for *at < len(s) && s[*at] == '0' {
 		*at++

@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// written gives files that were written one after another, so far apart.
+// written returns files whose modification times increase by apart.
 func written(paths []string, apart time.Duration) (files []runs.File) {
 	for i, path := range paths {
 		files = append(files, runs.File{Path: path, Size: 1, Modified: time.Unix(17e8, 0).Add(time.Duration(i) * apart)})
@@ -21,7 +21,7 @@ func written(paths []string, apart time.Duration) (files []runs.File) {
 	return files
 }
 
-// told writes series as "directory axis: step=sample …".
+// told formats series as "directory axis: step=sample …".
 func told(all []*Series) string {
 	var parts []string
 	for _, s := range all {
@@ -89,7 +89,8 @@ func TestWhatARunWasGivenIsNoResult(t *testing.T) {
 	}
 }
 
-// Whatever the names are, each file is in exactly one series, and no two of a series have the same step and sample.
+// For any names, each file is in exactly one series, and no two files of a series have the same
+// step and sample.
 func TestEveryFileHasOnePlace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		word := rapid.SampledFrom([]string{"epoch", "step", "e", "ep", "global_step", "steps", "img", "k", "에폭", "/", "/", "_", "-", ".", " ", "0", "1", "2", "10", "0.5", "#%"})

@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// shape is the files whose paths differ only in numbers. A slot is the place of one number in those paths.
+// shape is a set of files whose paths differ only in numbers. A slot is the position of one number
+// in those paths.
 type shape struct {
 	names  []name
 	labels []label
@@ -28,7 +29,7 @@ func newShape(names []name) *shape {
 	return s
 }
 
-// stepSlot finds the number that counts the training's time; -1 when there is none.
+// stepSlot finds the number that tracks training progress. It returns -1 if there is none.
 func (s *shape) stepSlot() (slot int, axis string) {
 	if slot := s.labelled(func(slot int) bool { return s.varies[slot] }); slot >= 0 {
 		return slot, s.labels[slot].axis
@@ -44,7 +45,8 @@ func (s *shape) stepSlot() (slot int, axis string) {
 	return -1, ""
 }
 
-// labelled chooses among the numbers that are called epoch or step. The step is finer, unless it begins again in each epoch.
+// labelled chooses among the numbers labeled epoch or step. It prefers the finer-grained step,
+// unless that restarts in each epoch.
 func (s *shape) labelled(allowed func(slot int) bool) int {
 	epoch, step := -1, -1
 	for slot, l := range s.labels {
@@ -62,7 +64,7 @@ func (s *shape) labelled(allowed func(slot int) bool) int {
 	return epoch
 }
 
-// determines says whether files that agree in one number also agree in the other.
+// determines reports whether files that agree in slot also agree in other.
 func (s *shape) determines(slot, other int) bool {
 	seen := map[string]string{}
 	for i := range s.names {
@@ -75,7 +77,8 @@ func (s *shape) determines(slot, other int) bool {
 	return true
 }
 
-// isSetting says whether a number that never changes is a hyperparameter in the name of a directory, as in lr0.1_ep50/.
+// isSetting reports whether a constant number is a hyperparameter in a directory name, as in
+// lr0.1_ep50/.
 func (s *shape) isSetting(slot int) bool {
 	n := &s.names[0]
 	if !strings.Contains(n.stem[n.numbers[slot].to:], "/") {
@@ -89,10 +92,11 @@ func (s *shape) isSetting(slot int) bool {
 	return s.labels[slot].plural
 }
 
-// depth is the number of directories above a number.
+// depth returns the number of directories above a number.
 func (n *name) depth(slot int) int { return strings.Count(n.stem[:n.numbers[slot].from], "/") }
 
-// repeatsInDirectories says whether a number is the whole name of directories that hold the same files: samples/12/cat.png.
+// repeatsInDirectories reports whether a number is the entire name of directories that contain the
+// same files, as in samples/12/cat.png.
 func (s *shape) repeatsInDirectories(slot int) bool {
 	first := &s.names[0]
 	if at := first.numbers[slot]; !strings.HasPrefix(first.stem[at.to:], "/") || at.from > 0 && first.stem[at.from-1] != '/' {
@@ -105,10 +109,11 @@ func (s *shape) repeatsInDirectories(slot int) bool {
 	return 3*len(below) <= 2*len(s.names)
 }
 
-// minStepTime tells the steps of a training from a loop that saves one image after another.
+// minStepTime distinguishes training steps from a loop that saves images in quick succession.
 const minStepTime = 2 * time.Second
 
-// looksLikeTime says whether a number without a label goes up in round strides (0, 400, 800), or slowly with the time of writing.
+// looksLikeTime reports whether an unlabeled number increases in round strides (0, 400, 800), or
+// slowly with the modification time.
 func (s *shape) looksLikeTime(slot int) bool {
 	written := map[float64]time.Time{}
 	for i := range s.names {
@@ -135,10 +140,10 @@ func (s *shape) looksLikeTime(slot int) bool {
 	return ordered && 2*slow >= len(values) || round >= 2 && 2*round >= len(values)
 }
 
-// place gives the directory of the series and the name of the sample for each file.
+// place calls each with the series directory and the sample name of every file.
 func (s *shape) place(step int, each func(n *name, dir, sample string)) {
 	depth := strings.Count(s.names[0].stem, "/")
-	timely := make([]bool, len(s.labels)) // numbers that change with the step, such as a loss in the name
+	timely := make([]bool, len(s.labels)) // varies with the step, such as a loss in the name
 	for slot := range s.labels {
 		if slot == step || s.varies[slot] {
 			depth = min(depth, s.names[0].depth(slot))
@@ -167,7 +172,7 @@ func (s *shape) place(step int, each func(n *name, dir, sample string)) {
 	}
 }
 
-// join puts together what stood before and after a number, without doubling what separated them from it.
+// join concatenates the text before and after a removed number without doubling the separator.
 func join(before, after string) string {
 	if strings.HasSuffix(before, "/") {
 		return before + strings.TrimLeft(after, joiners+"/")

@@ -19,11 +19,11 @@ import (
 const (
 	MaxTableBytes = 32 << 20
 	maxTableRows  = 1_000_000
-	maxColumns    = 200 // that are shown
-	maxCell       = 500 // bytes that are shown
+	maxColumns    = 200 // displayed
+	maxCell       = 500 // bytes displayed
 	maxClasses    = 2000
 	maxNotes      = 3
-	probedRows    = 60 // that tell the separator and the header
+	probedRows    = 60 // used to detect the separator and header
 )
 
 // table is a file of rows and columns.
@@ -33,7 +33,7 @@ type table struct {
 	rows         []row
 	decimalComma bool
 	notes        []api.MetricNote
-	leftOut      map[int]bool // lines that no chart has
+	leftOut      map[int]bool // lines excluded from the charts
 }
 
 type row struct {
@@ -41,7 +41,8 @@ type row struct {
 	cells []string
 }
 
-// ReadTable gives some rows of a CSV or TSV file, and its charts. Data longer than MaxTableBytes is taken as the beginning of the file.
+// ReadTable returns a range of rows of a CSV or TSV file, and its charts. Data longer than
+// MaxTableBytes is treated as a prefix of the file.
 func ReadTable(file string, data []byte, offset, limit int) api.Table {
 	whole := len(data) <= MaxTableBytes && max(bytes.Count(data, []byte{'\n'}), bytes.Count(data, []byte{'\r'})) <= maxTableRows+1
 	if !whole {
@@ -81,7 +82,7 @@ func (t *table) note(line int, m message.Message) {
 	t.notes = append(t.notes, n)
 }
 
-// leaveOut says why a row is in no chart; only the first few are named.
+// leaveOut excludes a row from the charts. Only the first few such rows get a note with the reason.
 func (t *table) leaveOut(r row, why message.Message) {
 	if !t.leftOut[r.line] && len(t.leftOut) < maxNotes {
 		t.note(r.line, why)
@@ -93,7 +94,8 @@ func parseTable(file string, data []byte) *table {
 	text := norm.NFC.Bytes(metrics.Text(data))
 	sep := separatorOf(text)
 	t := &table{file: file, decimalComma: sep != ',', leftOut: map[int]bool{}, rows: split(text, sep, math.MaxInt)}
-	// Titles and comments above the table have fewer cells than its rows; a spreadsheet fills them up with empty ones.
+	// Titles and comments above the table have fewer cells than its rows, although a spreadsheet
+	// pads them with empty cells.
 	width, _ := usualWidth(t.rows[:min(len(t.rows), probedRows)])
 	first := slices.IndexFunc(t.rows, func(r row) bool {
 		filled := len(r.cells) - count(r.cells, "")
@@ -110,7 +112,7 @@ func parseTable(file string, data []byte) *table {
 	return t
 }
 
-// trimColumns removes the empty columns that a spreadsheet, or a separator at the end of each line, has added.
+// trimColumns removes the empty columns added by a spreadsheet or by trailing separators.
 func (t *table) trimColumns() {
 	filled := func(cells []string) int {
 		n := len(cells)
@@ -135,7 +137,8 @@ func count(cells []string, text string) (n int) {
 	return n
 }
 
-// separatorOf chooses the separator that gives the most rows of one width. With a tie the comma loses, since it may be a decimal sign.
+// separatorOf chooses the separator that yields the most rows of equal width. The comma loses a
+// tie, since it may be a decimal separator.
 func separatorOf(text []byte) rune {
 	best, most := ',', 0
 	for _, sep := range "\t;|, " {
@@ -150,7 +153,7 @@ func separatorOf(text []byte) rune {
 	return best
 }
 
-// usualWidth gives the number of cells that most rows have, and how many have it.
+// usualWidth returns the most common number of cells in a row, and how many rows have it.
 func usualWidth(rows []row) (width, n int) {
 	widths := map[int]int{}
 	for _, r := range rows {
@@ -162,13 +165,13 @@ func usualWidth(rows []row) (width, n int) {
 	return width, n
 }
 
-// split reads up to limit rows that are not empty.
+// split reads up to limit non-empty rows.
 func split(text []byte, sep rune, limit int) (rows []row) {
 	r := csv.NewReader(bytes.NewReader(text))
 	r.Comma, r.LazyQuotes, r.FieldsPerRecord, r.TrimLeadingSpace = sep, true, -1, sep != '\t'
 	for len(rows) < limit {
 		cells, err := r.Read()
-		if err != nil { // with lazy quotes, only the end
+		if err != nil { // with lazy quotes, only EOF
 			break
 		}
 		for i, c := range cells {
@@ -181,7 +184,7 @@ func split(text []byte, sep rune, limit int) (rows []row) {
 	return rows
 }
 
-// number reads a cell as a finite number; 85% is 0.85.
+// number parses a cell as a finite number. 85% is 0.85.
 func (t *table) number(cell string) (float64, bool) {
 	text, percent := strings.CutSuffix(cell, "%")
 	v, ok := metrics.Number(text, t.decimalComma)
@@ -191,7 +194,7 @@ func (t *table) number(cell string) (float64, bool) {
 	return v, ok && math.Abs(v) < 1e100
 }
 
-// numberAt reads a cell that must be a number, and leaves its row out if it is none.
+// numberAt parses a cell that must be a number, and excludes its row if it is not.
 func (t *table) numberAt(r row, column int) (float64, bool) {
 	v, ok := t.number(r.cells[column])
 	if !ok {
@@ -202,7 +205,7 @@ func (t *table) numberAt(r row, column int) (float64, bool) {
 
 func (t *table) columnName(column int) string { return message.Clip(t.header[column], 40) }
 
-// fullRows gives the rows that have a cell for each column.
+// fullRows returns the rows that have a cell for each column.
 func (t *table) fullRows() (rows []row) {
 	for _, r := range t.rows {
 		if len(r.cells) == len(t.header) {
@@ -214,7 +217,8 @@ func (t *table) fullRows() (rows []row) {
 	return rows
 }
 
-// column finds the first of some names in the header, however they are spelled: y_true, "Y True", yTrue. -1 for none.
+// column returns the index of the first of names that occurs in the header, or -1. It ignores case
+// and punctuation: y_true, "Y True" and yTrue are equal.
 func (t *table) column(names string) int {
 	for want := range strings.FieldsSeq(names) {
 		if i := slices.IndexFunc(t.header, func(name string) bool { return letters(name) == want }); i >= 0 {
@@ -224,7 +228,7 @@ func (t *table) column(names string) int {
 	return -1
 }
 
-// letters gives the letters and digits of a name, in lower case.
+// letters returns the letters and digits of a name, in lowercase.
 func letters(name string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// drawn writes the charts of a table: the cells as actual>predicted:count, and the average precision of each class.
+// drawn formats the charts of a table: the cells as actual>predicted:count, and the average
+// precision of each class.
 func drawn(t api.Table) string {
 	var parts []string
 	if m := t.Confusion; m != nil {
@@ -42,7 +43,7 @@ func TestTablesBecomeCharts(t *testing.T) {
 		{"out.tsv", "Actual\tPredicted\tnPredictions\ncat\tcat\t5\ncat\tdog\t1\ndog\tdog\t7\ndog\tcat\t0\n", pets},
 		{"preds.csv", "id,y_true,y_pred\n1,tensor(0),0.0\n2,1,0\n", "0>0:1 1>0:1"},
 		{"preds.csv", "epoch,label,pred\n1,a,b\n1,b,a\n2,a,a\n2,b,b\n", "a>a:1 b>b:1"},
-		// The example of average_precision_score in the manual of scikit-learn.
+		// The example from scikit-learn's documentation of average_precision_score.
 		{"preds.csv", "label,score\n0,0.1\n0,0.4\n1,0.35\n1,0.8\n", "AP(1)=0.833"},
 		{"preds.csv", "label,pred,prob\n0,0,0.1\n0,0,0.4\n1,0,0.35\n1,1,0.8\n", "0>0:2 1>0:1 1>1:1 AP(1)=0.833"},
 		{"preds.csv", "label,pred,conf\n0,0,0.9\n0,0,0.6\n1,0,0.65\n1,1,0.8\n", "0>0:2 1>0:1 1>1:1 AP(0)=0.833 AP(1)=0.500"},

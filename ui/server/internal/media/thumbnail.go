@@ -18,37 +18,38 @@ import (
 
 // Limits of thumbnails.
 const (
-	MaxMegapixels = 64       // of the original; a decoder needs up to 8 bytes for each pixel
+	MaxMegapixels = 64       // of the original; decoding takes up to 8 B/pixel
 	MaxImageBytes = 64 << 20 // of the original
-	MaxThumbnail  = 1024     // pixels each way
+	MaxThumbnail  = 1024     // pixels per side
 
-	keptBytes  = 16 << 20 // of one generation of the cache
-	smallBytes = 4 << 20  // an animation up to this size stays one
+	keptBytes  = 16 << 20 // per cache generation
+	smallBytes = 4 << 20  // animations up to this size stay animated
 	headBytes  = 64 << 10
-	decoders   = 4 // small images that are decoded at once
+	decoders   = 4 // small images decoded concurrently
 )
 
-// ErrTooLarge refuses an image that would take too much memory or time.
+// ErrTooLarge is returned for an image that would take too much memory or time.
 var ErrTooLarge = errors.New("the image is too large for a thumbnail")
 
-// Thumbnail is a small copy of an image. Without Data the original is to be shown: it is small already, an animation, or of a format
-// that only browsers read.
+// Thumbnail is a small copy of an image. If Data is empty, the original should be shown: it is
+// already small, is an animation, or has a format that only browsers decode.
 type Thumbnail struct {
 	Type string
 	Data []byte
 }
 
-// Thumbnails makes thumbnails and keeps those that were asked for lately. The zero value is ready.
+// Thumbnails creates thumbnails and caches recently used ones. The zero value is ready to use.
 type Thumbnails struct {
 	once   sync.Once
-	pixels *semaphore.Weighted // being decoded
+	pixels *semaphore.Weighted // currently being decoded
 
 	mu           sync.Mutex
 	newer, older map[string]Thumbnail
-	size         int // of newer
+	size         int // bytes in newer
 }
 
-// Of gives an image with at most side pixels each way. The key must change with the file and the side.
+// Of returns a thumbnail of at most side pixels in each dimension. key must change whenever the
+// file or side does.
 func (t *Thumbnails) Of(ctx context.Context, key string, file io.ReaderAt, size int64, side int) (Thumbnail, error) {
 	t.once.Do(func() { t.pixels = semaphore.NewWeighted(MaxMegapixels * 1e6) })
 	if made, found := t.cached(key); found {
@@ -108,22 +109,22 @@ func (t *Thumbnails) make(ctx context.Context, file io.ReaderAt, size int64, sid
 		return Thumbnail{}, fmt.Errorf("wait for thumbnail: %w", err)
 	}
 	defer t.pixels.Release(weight)
-	data := make([]byte, size) // in one piece, since the file may lie on another machine
+	data := make([]byte, size) // one read, since the file may be remote
 	if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), data); err != nil {
 		return Thumbnail{}, fmt.Errorf("read image: %w", err)
 	}
-	// The run may have written another image meanwhile, whose size nobody has checked.
+	// The run may have replaced the image in the meantime with one whose size has not been checked.
 	if again, _, err := image.DecodeConfig(bytes.NewReader(data)); err != nil || again.Width != config.Width || again.Height != config.Height {
 		return Thumbnail{}, nil
 	}
 	whole, _, err := image.Decode(bytes.NewReader(data))
 	if err != nil || whole.Bounds().Empty() {
-		return Thumbnail{}, nil // half written, or beyond this decoder: browsers show what they can
+		return Thumbnail{}, nil // incomplete or unsupported: let the browser try
 	}
 	return encode(shrink(whole, side))
 }
 
-// losesInCopy says whether a thumbnail would lose the motion of an image, or the rotation that a camera has noted.
+// losesInCopy reports whether a thumbnail would lose an image's animation or its Exif rotation.
 func losesInCopy(format string, head []byte) bool {
 	before, _, _ := bytes.Cut(head, []byte("IDAT"))
 	return format == "gif" || format == "png" && bytes.Contains(before, []byte("acTL")) || format == "jpeg" && bytes.Contains(head[:min(len(head), 64)], []byte("Exif"))

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// striped is an image with alternating black and white columns.
+// striped returns an image with alternating black and white columns.
 func striped(t *testing.T, width, height int) []byte {
 	t.Helper()
 	m := image.NewGray(image.Rect(0, 0, width, height))
@@ -58,7 +58,7 @@ func TestThumbnails(t *testing.T) {
 		}
 	}
 
-	huge := bytes.Clone(large) // a few bytes that promise ten gigapixels
+	huge := bytes.Clone(large) // a small file that declares ten gigapixels
 	binary.BigEndian.PutUint32(huge[16:], 100_000)
 	binary.BigEndian.PutUint32(huge[20:], 100_000)
 	binary.BigEndian.PutUint32(huge[29:], crc32.ChecksumIEEE(huge[12:29]))

@@ -31,11 +31,12 @@ type Handlers struct {
 
 // Notifier sends notifications.
 type Notifier interface {
-	// Test sends one that says only that it arrives.
+	// Test sends a test notification.
 	Test(ctx context.Context, address, user string, language message.Language) error
 }
 
-// List lists who is notified: the caller, and the projects; an administrator sees everybody.
+// List lists the subscriptions of the caller and of projects. An administrator sees those of all
+// users.
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	view, caller := s.View(r), handler.CallerOf(r)
 	out := api.Notifications{Subscriptions: []api.Subscription{}}
@@ -65,7 +66,7 @@ func subscription(x *fsm.Subscription, mine bool) api.Subscription {
 	return out
 }
 
-// withoutUser takes the user name and password out of an address.
+// withoutUser removes the user name and password from a URL.
 func withoutUser(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -96,7 +97,7 @@ func (s *Handlers) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	caller := handler.CallerOf(r)
-	id := sha256.Sum256([]byte(caller.User + "\x00" + key)) // a repeat makes the same
+	id := sha256.Sum256([]byte(caller.User + "\x00" + key)) // a repeated request gets the same ID
 	x := fsm.Subscription{
 		ID: hex.EncodeToString(id[:4]), User: caller.User, Project: q.Project, URL: q.URL, On: q.On, Language: string(language(r, q.Language)),
 		Machines: q.Project == "" && caller.Role.Allows(fsm.Admin),
@@ -111,10 +112,10 @@ func (s *Handlers) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusCreated, subscription(&x, true))
 }
 
-// invalid answers what is wrong with an address that somebody has written.
+// invalid returns the error for an invalid user-supplied address.
 func invalid(err error) error { return api.NewError(http.StatusUnprocessableEntity, message.Of(err)) }
 
-// language is the one that somebody has chosen, or that of the browser.
+// language returns the chosen language, or else the browser's.
 func language(r *http.Request, chosen string) message.Language {
 	if strings.HasPrefix(strings.ToLower(strings.TrimSpace(cmp.Or(chosen, r.Header.Get("Accept-Language")))), "ko") {
 		return message.Korean
@@ -122,7 +123,7 @@ func language(r *http.Request, chosen string) message.Language {
 	return message.English
 }
 
-// theirSubscription gives the subscription that a request names, if its caller may change it.
+// theirSubscription returns the requested subscription if the caller may change it.
 func (s *Handlers) theirSubscription(r *http.Request, id string) (*fsm.Subscription, error) {
 	x := s.Cluster.State().View().Subscription(id)
 	if x == nil || !ownSubscription(handler.CallerOf(r), x) {
@@ -192,7 +193,8 @@ func (s *Handlers) PatchDelivery(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.MessageAnswer{})
 }
 
-// sealMailPassword keeps the password out of the log, unless an older machine may have to send e-mail with it.
+// sealMailPassword keeps the password out of the log, unless an older node may need it to send
+// email.
 func (s *Handlers) sealMailPassword(c *fsm.SetDelivery) (err error) {
 	if c.MailServer == nil || s.Cluster.State().View().Version() < fsm.VersionOfSealedMail {
 		return nil

@@ -16,7 +16,7 @@ import (
 // access reads the files of runs with the rights of a request's caller.
 type access struct {
 	*handler.Base
-	gate *runaccess.Gate // the only way to the files of runs
+	gate *runaccess.Gate // the only access path to the files of runs
 }
 
 // files returns the files of runs as the caller of ctx's request may read them.
@@ -25,13 +25,13 @@ func (s *access) files(ctx context.Context) runaccess.Files {
 	return s.gate.ForUser(c.User, handler.IsAdmin(s.Cluster.State().View(), c))
 }
 
-// output returns a part of what an attempt has printed.
+// output returns a part of an attempt's output.
 func (s *Logs) output(ctx context.Context, a *fsm.Attempt, part runs.Part) (runs.Chunk, error) {
 	return s.files(ctx).Output(ctx, runs.Of(a), part)
 }
 
-// Refusal returns the response for an error with which the gate withholds a file, or nil for any
-// other error.
+// Refusal returns the response for an error with which the gate denies a file, or nil for any other
+// error.
 func Refusal(err error) error {
 	if why, ok := errors.AsType[*message.Error](err); ok && errors.Is(why, runaccess.ErrDenied) {
 		return api.NewError(http.StatusForbidden, why.Message)

@@ -1,3 +1,3 @@
-// Package output answers the routes that give what runs have written, wherever it lies: their output as text or live, their files and their
-// metrics, and what their machines measured meanwhile.
+// Package output serves the data that runs produce, wherever it is stored: their output as text or
+// as a live stream, their files, their metrics, and the system metrics of their machines.
 package output

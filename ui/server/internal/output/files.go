@@ -25,7 +25,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// Limits of one question about files.
+// Limits of a file listing request.
 const (
 	defaultFiles = 1000
 	MaxFiles     = 10_000
@@ -45,12 +45,12 @@ func NewFiles(base *handler.Base, gate *runaccess.Gate) *Files {
 	return &Files{access: access{base, gate}}
 }
 
-// asked is which attempt a request means.
+// asked identifies the attempt that a request refers to.
 type asked struct {
 	presenter *present.Presenter
 	e         *fsm.Experiment
-	number    int          // of the attempt that was named; 0 for the newest
-	attempt   *fsm.Attempt // nil before the first
+	number    int          // requested attempt; 0 for the newest
+	attempt   *fsm.Attempt // nil before the first attempt
 	rank      int
 }
 
@@ -69,7 +69,7 @@ func askedAttempt(v fsm.View, r *http.Request) (asked, error) {
 	return q, nil
 }
 
-// askedFiles is asked for what one machine of a gang has written.
+// askedFiles is like asked, but also selects one machine of a gang by rank.
 func (s *Files) askedFiles(r *http.Request) (asked, error) {
 	q, err := askedAttempt(s.View(r), r)
 	if err == nil && q.attempt != nil {
@@ -80,13 +80,13 @@ func (s *Files) askedFiles(r *http.Request) (asked, error) {
 
 func (q asked) run() runs.Ref { return runs.OfRank(q.attempt, q.rank) }
 
-// node is the machine whose run directory is meant.
+// node returns the machine that has the requested run directory.
 func (q asked) node() (id, name string) {
 	id = q.run().Node
 	return id, q.presenter.NodeName(id)
 }
 
-// List lists what an attempt has written.
+// List lists the files of an attempt.
 func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -139,16 +139,16 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// deleted says that the files of an attempt were deleted.
+// deleted returns the message that an attempt's files were deleted.
 func deleted(v fsm.View, a *fsm.Attempt) message.Message {
 	e := *v.Experiment(a.Experiment)
 	if e.Token != a.Token {
-		e.FilesDeleted = nil // that is about the newest attempts
+		e.FilesDeleted = nil // it describes the newest attempts
 	}
 	return present.FilesDeleted(&e)
 }
 
-// kindOf guesses what a file is for.
+// kindOf guesses the purpose of a file.
 func kindOf(file string, published []*fsm.Checkpoint) string {
 	for _, k := range published {
 		if file == k.Path || strings.HasPrefix(file, k.Path+"/") {
@@ -169,7 +169,8 @@ func kindOf(file string, published []*fsm.Checkpoint) string {
 	return "other"
 }
 
-// Get gives one file. Whatever it is, a browser saves it and does not show it: runs write what they like, also pages with scripts.
+// Get serves one file, always as a download and never for display, because runs can write anything,
+// including HTML with scripts.
 func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -203,7 +204,8 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// filePath is the file's name from the request. A name that means different things to different programs is refused.
+// filePath returns the file name in the request. It rejects names that different programs would
+// interpret differently.
 func filePath(r *http.Request) (string, error) {
 	name := handler.PathValue(r, "path")
 	if len(name) > api.MaxFilePath || strings.ContainsRune(name, 0) || !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
@@ -254,10 +256,11 @@ func noAttempt(e *fsm.Experiment, number int) *api.Error {
 	return api.NewError(http.StatusNotFound, message.New("api.attempt_not_found", "experiment", e.ID, "attempt", number), message.New("api.attempts_made", "attempts", e.Attempts))
 }
 
-// followPause is how long a stream waits before it asks again for what is not there yet.
+// followPause is how long a stream waits before it polls again for data that does not exist yet.
 const followPause = time.Second
 
-// attemptOf gives the attempt with the number, the newest for 0, nil if there is none.
+// attemptOf returns the attempt with the given number, or the newest for 0. It returns nil if there
+// is none.
 func attemptOf(view fsm.View, e *fsm.Experiment, number int) *fsm.Attempt {
 	if number == 0 || number == e.Attempts {
 		return view.Attempt(e.Token)
@@ -270,7 +273,7 @@ func attemptOf(view fsm.View, e *fsm.Experiment, number int) *fsm.Attempt {
 	return nil
 }
 
-// partOf gives an attempt as its machine of that rank sees it.
+// partOf returns the part of an attempt that runs on the machine with the given rank.
 func partOf(a *fsm.Attempt, rank int) *fsm.Attempt {
 	if a == nil {
 		return nil

@@ -11,46 +11,50 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// Limits of the listings of media files.
+// Limits of media file listings.
 const (
-	maxMediaFiles = 200_000 // of one attempt
-	maxListed     = 400_000 // of all attempts that are remembered
-	// listingTime is how long one request lists files. The next request goes on from there.
+	maxMediaFiles = 200_000 // per attempt
+	maxListed     = 400_000 // across all cached attempts
+	// listingTime is how long one request spends listing files. The next request resumes from
+	// there.
 	listingTime = time.Second
-	// How long a listing is used while its attempt runs, and afterwards. Copies of an ended attempt may still be completed.
+	// How long a listing is cached while its attempt runs, and afterwards. Copies of a finished
+	// attempt may still be incomplete.
 	runningAge = 2 * time.Second
 	endedAge   = 5 * time.Minute
 )
 
-// listings remembers the media files of the attempts that people look at, since a slider asks for them at each step.
+// listings caches the media files of recently viewed attempts, since a slider requests them at
+// every step.
 type listings struct {
 	mu    sync.Mutex
 	byRun map[runs.Ref]*listing
 }
 
-// listing is the media of one attempt on one machine.
+// listing holds the media files of one attempt on one machine.
 type listing struct {
 	used time.Time // guarded by listings.mu, as are size and done
 	size int
 	done *grouped
 
-	turn   chan struct{} // held by the request that lists; guards the rest
+	turn   chan struct{} // held while listing; guards the fields below
 	files  []runs.File
 	cursor string
 	spent  time.Duration
-	open   bool // the attempt was running when this pass began
+	open   bool // the attempt was running when this pass started
 }
 
-// grouped is what a listing has found. It is not changed once it is made.
+// grouped is the result of a listing. It is immutable.
 type grouped struct {
 	series       []*media.Series
 	files        int
-	partial, cut bool // the first pass is not over; there were too many files
+	partial, cut bool // first pass unfinished; too many files
 	open         bool
 	until        time.Time
 }
 
-// of gives the listing of a run, and forgets those that were not used for the longest time when there are too many files.
+// of returns the listing of a run. It evicts the least recently used listings if too many files are
+// cached.
 func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -77,7 +81,8 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 	}
 }
 
-// get gives the media of an attempt. Without refresh any complete listing will do.
+// get returns the media of an attempt. Unless refresh is set, it accepts any complete cached
+// listing.
 func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Ref, open, refresh bool) (*grouped, error) {
 	good := func(g *grouped) bool {
 		return g != nil && !g.partial && (!refresh || g.open == open && time.Now().Before(g.until))
@@ -101,15 +106,17 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	}
 	if !over && done != nil && !done.partial {
 		stale := *done
-		stale.partial = !open // nobody would ask again for a run that has ended
+		stale.partial = !open // clients would not poll a finished run again
 		return &stale, nil
 	}
-	if !over && done != nil && len(l.files) < 2*done.files { // grouping after each page would take longer than the listing
+	// Regrouping per page would cost more than listing.
+	if !over && done != nil && len(l.files) < 2*done.files {
 		return done, nil
 	}
 	done = &grouped{files: len(l.files), series: media.Group(l.files, run.Attempt), partial: !over, cut: over && l.cursor != "", open: l.open, until: time.Now().Add(endedAge)}
 	if l.open {
-		done.until = time.Now().Add(max(runningAge, 10*l.spent)) // listing takes a tenth of the time at most
+		// Spend at most a tenth of the time listing.
+		done.until = time.Now().Add(max(runningAge, 10*l.spent))
 	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -120,7 +127,7 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	return done, nil
 }
 
-// list goes on through the files for a while, and says whether it has come to their end.
+// list continues listing files for a limited time and reports whether it reached the end.
 func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref, open bool) (over bool, err error) {
 	if l.cursor == "" {
 		l.open = open

@@ -17,8 +17,9 @@ var sayEpoch = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:\bepoch|에폭)(?:\(\w+\))?['"]?[\s:=\[(#]*(\d{1,9})\b`)
 })
 
-// finderOf tells the lines of a kind, which it gets in small letters; nil for a kind that is not known. For epochs it finds each line that
-// names another epoch than the one before, and notes that epoch in the answer.
+// finderOf returns a matcher for lowercased lines of the given kind, or nil for an unknown kind.
+// For epochs, it matches each line whose epoch differs from the previous one, and records that
+// epoch in out.
 func finderOf(kind string, out *api.LogFound) func(line []byte) bool {
 	switch kind {
 	case "errors":

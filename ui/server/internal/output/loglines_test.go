@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzLineLook: however output is cut into pieces, the same lines are found.
+// FuzzLineLook checks that the same lines are found however the output is split into chunks.
 func FuzzLineLook(f *testing.F) {
 	f.Add([]byte("one\nerror: two\r\n\x1b[31mthree"), 3)
 	f.Fuzz(func(t *testing.T, data []byte, cut int) {

@@ -18,14 +18,14 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// Limits of one question about media.
+// Limits of a media request.
 const (
 	maxSeries      = 200
 	joinedAttempts = 20
-	earlierTime    = 3 * time.Second // for all earlier attempts, whose machines may be gone
+	earlierTime    = 3 * time.Second // for all earlier attempts; machines may be offline
 )
 
-// Media lists the series of pictures, videos, sounds, pages and tables of an experiment.
+// Media lists an experiment's series of images, videos, audio files, HTML pages and tables.
 func (s *Files) Media(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -38,7 +38,8 @@ func (s *Files) Media(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// CompareMedia answers for several experiments at once. One whose machine does not answer costs only itself.
+// CompareMedia lists the media of several experiments. An unreachable machine affects only its own
+// experiments.
 func (s *Files) CompareMedia(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
 	ids, err := handler.ParseIDs(r.URL.Query()["id"], comparedAtOnce)
@@ -80,7 +81,8 @@ func (s *Files) mediaOf(r *http.Request, q asked) (api.Media, error) {
 	return out, err
 }
 
-// series gives those of the attempt that was named; else of the newest, joined with those before it. The answer lacks only the series.
+// series returns the series of the requested attempt, or else those of the newest attempt joined
+// with earlier ones. out is the response without its series.
 func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.Series, out api.Media, err error) {
 	out = api.Media{Experiment: q.e.ID, Series: []api.MediaSeries{}}
 	if q.attempt == nil {
@@ -118,7 +120,7 @@ func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.
 	return series, out, nil
 }
 
-// MediaFiles lists the files of one series: all, those of one step, or those of one sample.
+// MediaFiles lists the files of one series, optionally filtered by step or by sample.
 func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -153,7 +155,7 @@ func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// window reads which part of a list is wanted.
+// window parses the offset and limit of a list request.
 func window(r *http.Request, usual, most int) (offset, limit int, err error) {
 	if offset, err = handler.BoundedInt(r.URL.Query(), "offset", 0, 0, 1<<30); err != nil {
 		return 0, 0, err

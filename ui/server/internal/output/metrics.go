@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Limits of one question.
+// Limits of one request.
 const (
 	defaultPoints  = 500
 	maxCompared    = 100
@@ -32,7 +32,7 @@ type Metrics struct {
 	Charts curves.Charts
 }
 
-// Get gives the series of one experiment.
+// Get serves the series of one experiment.
 func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 	of, err := askedAttempt(s.View(r), r)
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	m := api.Metrics{Experiment: of.e.ID, Series: []api.MetricSeries{}}
-	if q.Attempt = of.attempt; q.Attempt == nil { // it has not begun
+	if q.Attempt = of.attempt; q.Attempt == nil { // not started yet
 		return handler.Answer(w, http.StatusOK, m)
 	}
 	m.Attempt = q.Attempt.Number
@@ -61,7 +61,8 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, m)
 }
 
-// curves asks for an attempt, joined with those before it unless one was named.
+// curves fetches the curves of an attempt, joined with earlier attempts unless a specific one was
+// requested.
 func (s *Metrics) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
 	if !whole {
 		got, err := s.Charts.Metrics(ctx, q)
@@ -75,7 +76,8 @@ func (s *Metrics) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curv
 	return got, err
 }
 
-// Compare answers for several experiments at once. One whose machine does not answer costs only itself.
+// Compare serves the metrics of several experiments. An unreachable machine affects only its own
+// experiments.
 func (s *Metrics) Compare(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
 	q, err := ParseMetrics(r.URL.Query())
@@ -95,7 +97,7 @@ func (s *Metrics) Compare(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Comparison{Runs: s.curvesOfAll(r.Context(), presenter, experiments, q, s.draw)})
 }
 
-// ParseMetrics reads the keys, points, range and smoothing that a query asks for.
+// ParseMetrics parses the keys, points, range and smoothing in a query.
 func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 	q := curves.MetricsRequest{From: math.Inf(-1), To: math.Inf(1), Points: defaultPoints}
 	for _, word := range v["keys"] {
@@ -105,7 +107,7 @@ func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 			}
 		}
 	}
-	q.Keys = append(q.Keys, v["key"]...) // as they are: a name may hold a comma
+	q.Keys = append(q.Keys, v["key"]...) // not split: a name may contain a comma
 	var err error
 	if text := v.Get("points"); text != "" {
 		if q.Points, err = strconv.Atoi(text); err != nil || q.Points < 0 || q.Points > curves.MaxPoints {

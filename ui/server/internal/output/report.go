@@ -16,13 +16,15 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// Sizes of a picture that is embedded in a report. A small file stays as it is, so an animation keeps moving.
+// Size limits of an image embedded in a report. A small file is embedded unchanged, which preserves
+// animation.
 const (
 	embeddedAsItIs = 1 << 20
 	maxEmbedded    = 16 << 20
 )
 
-// ReportSource reads curves and pictures for a report, with the rights of a request's caller. Its experiments must be readable for that caller.
+// ReportSource reads curves and images for a report with the permissions of a request's caller. The
+// experiments passed to it must be readable by that caller.
 type ReportSource struct {
 	files   *Files
 	charts  curves.Charts
@@ -30,7 +32,7 @@ type ReportSource struct {
 	view    fsm.View
 }
 
-// NewReportSource makes one; v is the caller's view.
+// NewReportSource returns a ReportSource for a request. v is the caller's view.
 func NewReportSource(files *Files, charts curves.Charts, r *http.Request, v fsm.View) ReportSource {
 	return ReportSource{files: files, charts: charts, request: r, view: v}
 }

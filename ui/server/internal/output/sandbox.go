@@ -22,17 +22,19 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// SandboxPath is followed by a ticket and the path of a file, so that the relative addresses in a page lead to the files beside it.
+// SandboxPath is followed by a ticket and a file path, so that relative URLs in an HTML page
+// resolve to the files next to it.
 const SandboxPath = "/api/sandbox/"
 
-// sandboxPolicy lets a page run its scripts without an origin. Browsers send no cookie for such a page, and it reads only answers that
-// allow all origins, which no other route does. It has no forms, popups or downloads, and loads nothing from other hosts.
+// sandboxPolicy lets an HTML page run its scripts in an opaque origin. Browsers send no cookies for
+// such a page, and it can read only responses that allow all origins, which no other route does. It
+// cannot use forms, popups or downloads, or load anything from other hosts.
 const sandboxPolicy = "sandbox allow-scripts; default-src 'self' data: blob:; script-src 'self' 'unsafe-inline' 'unsafe-eval' data: blob:; " +
 	"style-src 'self' 'unsafe-inline' data: blob:; object-src 'none'; form-action 'none'; frame-ancestors 'self'"
 
 const ticketLife = 8 * time.Hour
 
-// ticket stands in for the cookie of a viewer, for the files of one attempt only.
+// ticket replaces a viewer's cookie, for the files of one attempt only.
 type ticket struct {
 	Access     string `json:"a"`
 	Experiment uint64 `json:"e"`
@@ -41,7 +43,8 @@ type ticket struct {
 	Until      int64  `json:"u"`
 }
 
-// tickets signs with a key that only this process knows. The viewer's address is signed too, since scripts can read their ticket.
+// tickets signs tickets with a key known only to this process. The signature also covers the
+// viewer's IP address, since scripts can read their ticket.
 type tickets struct {
 	once sync.Once
 	key  string
@@ -62,7 +65,7 @@ func (t *tickets) read(r *http.Request, text string) (x ticket, ok bool) {
 	return x, ok
 }
 
-// WithoutTicket gives a path as it may be logged.
+// WithoutTicket redacts the ticket in a path for logging.
 func WithoutTicket(path string) string {
 	if rest, found := strings.CutPrefix(path, SandboxPath); found {
 		_, file, _ := strings.Cut(rest, "/")
@@ -71,7 +74,7 @@ func WithoutTicket(path string) string {
 	return path
 }
 
-// Sandbox gives the address at which a frame can show an HTML file.
+// Sandbox responds with the URL at which a frame can display an HTML file.
 func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -81,7 +84,7 @@ func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	_ = f.Close() // it was opened only to see that it can be
+	_ = f.Close() // opened only to check access
 	data, err := json.Marshal(ticket{handler.CallerOf(r).Access.ID, q.e.ID, q.attempt.Number, q.rank, time.Now().Add(ticketLife).Unix()})
 	if err != nil {
 		return fmt.Errorf("encode sandbox ticket: %w", err)
@@ -90,7 +93,8 @@ func (s *Files) Sandbox(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Sandbox{URL: at.EscapedPath()})
 }
 
-// Sandboxed gives a page, or what it loads, as the holder of the ticket may read it now.
+// Sandboxed serves an HTML page or one of its resources with the ticket holder's current
+// permissions.
 func (s *Files) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 	h := w.Header()
 	h.Set("Content-Security-Policy", sandboxPolicy)
@@ -98,7 +102,8 @@ func (s *Files) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// In a frame, the policy of the page around it keeps a script from going to another site. A tab of its own has no such page.
+	// In a frame, the parent page's policy prevents a script from navigating to another site. A
+	// top-level tab has no such parent.
 	if r.Header.Get("Sec-Fetch-Dest") == "document" {
 		return api.NewError(http.StatusForbidden, message.New("media.sandbox_only"))
 	}
@@ -108,13 +113,14 @@ func (s *Files) Sandboxed(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer func() { _ = f.Close() }()
 	h.Set("Access-Control-Allow-Origin", "*")
-	h.Set("Connection-Allowlist", "(response-origin)") // also WebRTC, in the browsers that know it
+	h.Set("Connection-Allowlist", "(response-origin)") // also covers WebRTC, where supported
 	h.Set("X-DNS-Prefetch-Control", "off")
 	serve(w, r, f, "", f)
 	return nil
 }
 
-// holder gives the request as one of the person who got its ticket, and the attempt that the ticket is for.
+// holder returns the request with the ticket's holder as its caller, and the attempt that the
+// ticket is for.
 func (s *Files) holder(r *http.Request) (*http.Request, asked, error) {
 	ended := api.NewError(http.StatusForbidden, message.New("media.sandbox_ended"))
 	x, ok := s.tickets.read(r, handler.PathValue(r, "ticket"))

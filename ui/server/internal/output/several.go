@@ -13,14 +13,16 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// FirstCurves lists the series of up to 100 experiments, with points for one of them. That is all that a page needs for its first chart.
-// The caller has checked that they may be read.
+// FirstCurves lists the series of up to 100 experiments, with points only for the series key. That
+// is enough for a page's first chart. The caller must have checked that the experiments are
+// readable.
 func (s *Metrics) FirstCurves(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, key string, q curves.MetricsRequest) []api.Metrics {
 	q.Keys = []string{key}
 	return s.curvesOfAll(ctx, presenter, experiments[:min(len(experiments), maxCompared)], q, s.listAndDraw)
 }
 
-// curvesOfAll reads the curves of several experiments side by side. One whose machine does not answer costs only itself.
+// curvesOfAll reads the curves of several experiments concurrently. An unreachable machine affects
+// only its own experiments.
 func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, q curves.MetricsRequest,
 	read func(context.Context, fsm.View, *api.Metrics, curves.MetricsRequest) error,
 ) []api.Metrics {

@@ -16,17 +16,17 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// viewPolicy lets a browser draw a file and nothing else: an SVG or HTML file that is opened by its address has no origin, runs no script
-// and loads nothing.
+// viewPolicy only lets a browser render a file. An SVG or HTML file opened by its URL has an opaque
+// origin, runs no scripts and loads nothing.
 const viewPolicy = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; media-src 'self'; form-action 'none'; frame-ancestors 'none'"
 
-// Limits of the rows of one answer.
+// Limits of the rows in one response.
 const (
 	defaultRows = 100
 	maxRows     = 1000
 )
 
-// open opens the file that a request names, if the caller may read it and fits says that it is of the right type.
+// open opens the requested file if the caller may read it and fits accepts its type.
 func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*runs.Reader, error) {
 	name, err := filePath(r)
 	if err != nil {
@@ -45,7 +45,8 @@ func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*ru
 	return f, nil
 }
 
-// ViewFile gives a file with its media type, for a browser to show; with size, a thumbnail of an image.
+// ViewFile serves a file with its media type for display in a browser. With the size parameter, it
+// serves a thumbnail of an image.
 func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -86,7 +87,8 @@ func (s *Files) ViewFile(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// serve sends content with ranges; without a type, as what the file's name says.
+// serve sends content with support for ranges. If kind is empty, the media type is derived from the
+// file name.
 func serve(w http.ResponseWriter, r *http.Request, f *runs.Reader, kind string, content io.ReadSeeker) {
 	if kind == "" {
 		kind = media.TypeOf(f.Path)
@@ -102,11 +104,12 @@ func serve(w http.ResponseWriter, r *http.Request, f *runs.Reader, kind string, 
 
 func beginsAsUTF8(f *runs.Reader) bool {
 	head := make([]byte, min(f.Size, 64<<10))
-	n, _ := f.ReadAt(head, 0) // an error shows when the file is sent
+	n, _ := f.ReadAt(head, 0) // an error surfaces when the file is sent
 	return utf8.Valid(head[:bytes.LastIndexByte(head[:n], '>')+1])
 }
 
-// Table gives rows of a CSV or TSV file, and the confusion matrix and precision–recall curves that it holds.
+// Table serves rows of a CSV or TSV file, and the confusion matrix and precision-recall curves that
+// it contains.
 func (s *Files) Table(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -121,7 +124,7 @@ func (s *Files) Table(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	if f.Size > 1<<20 { // a long table takes many times its size in memory
+	if f.Size > 1<<20 { // a large table takes many times its size in memory
 		s.longTables.Lock()
 		defer s.longTables.Unlock()
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Zip gives all files of an attempt that the caller may read as one archive, which is written while it is sent.
+// Zip streams an archive of all files of an attempt that the caller may read.
 func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -38,14 +38,15 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Disposition", `attachment; filename="`+dir+`.zip"`)
 	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, page); err != nil {
 		s.Log.WarnContext(r.Context(), "ZIP download interrupted", "experiment", q.e.ID, "error", err)
-		_ = control.SetWriteDeadline(time.Unix(1, 0)) // breaks the connection, so that nobody takes a part for the whole
+		_ = control.SetWriteDeadline(time.Unix(1, 0)) // abort, so the client notices the truncation
 	}
 	return nil
 }
 
 func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page runs.Page) (err error) {
 	z := zip.NewWriter(w)
-	// Checkpoints and pictures do not get smaller. Stored entries of unknown length would do, but some unzip programs refuse them.
+	// Checkpoints and images do not compress. Stored entries of unknown length would work, but some
+	// unzip programs reject them.
 	packer, err := flate.NewWriter(nil, flate.NoCompression)
 	if err != nil {
 		return fmt.Errorf("start archive: %w", err)
@@ -72,7 +73,8 @@ func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page
 	}
 }
 
-// addFile leaves out what the caller may not read, what the run has removed meanwhile, and names that would leave the directory on Windows.
+// addFile adds a file to the archive. It skips files that the caller may not read, files that the
+// run has since removed, and names that would escape the directory on Windows.
 func (s *Files) addFile(z *zip.Writer, r *http.Request, q asked, dir, name string) error {
 	if !fs.ValidPath(strings.ReplaceAll(name, `\`, "/")) {
 		return nil

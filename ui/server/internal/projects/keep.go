@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// PatchKeep changes the keep time of all projects that have none of their own.
+// PatchKeep sets the default retention time, for projects without their own.
 func (s *Handlers) PatchKeep(w http.ResponseWriter, r *http.Request) error {
 	var p api.KeepPatch
 	if err := handler.ReadBody(r, &p, false); err != nil {
@@ -26,7 +26,8 @@ func (s *Handlers) PatchKeep(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.KeepAnswer{Keep: present.KeepWords(s.View(r).DefaultKeep())})
 }
 
-// keepOf reads the keep time that a project is to have. Others' files go by it, so only administrators change it where others have runs.
+// keepOf parses a project's new retention time. It also applies to other users' files, so only
+// administrators may change it if other users have runs in the project.
 func (s *Handlers) keepOf(r *http.Request, project string, text *string) (*fsm.Keep, error) {
 	if text == nil {
 		return nil, nil

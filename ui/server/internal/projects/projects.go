@@ -38,7 +38,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, found[0])
 }
 
-// Patch changes what people say of a project. Everybody who may submit to it may.
+// Patch changes a project's settings. Any user who may submit to the project may do so.
 func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	var p api.ProjectPatch
 	if err := handler.ReadBody(r, &p, false); err != nil {
@@ -54,7 +54,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes}
 	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags}
 	if said != (api.Patch{}) {
-		edit, err := handler.ParsePatch(&said, nil) // the same limits
+		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
 		if err != nil {
 			return err
 		}
@@ -82,10 +82,10 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, projects(s.View(r), name, s.Cluster.Now())[0])
 }
 
-// activeDays is how many days Project.Activity tells of.
+// activeDays is the number of days that Project.Activity covers.
 const activeDays = 30
 
-// summary is a project that is being summed up.
+// summary accumulates the summary of a project.
 type summary struct {
 	api.Project
 	users       map[string]bool
@@ -94,7 +94,8 @@ type summary struct {
 	expiries    *fsm.Expiries
 }
 
-// projects sums up the experiments by project, the one with the newest experiment first; only one of them when named.
+// projects summarizes the experiments by project, starting with the project that has the newest
+// experiment. If only is set, it returns just that project.
 func projects(view fsm.View, only string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
 	for e := range view.Experiments() {
@@ -153,10 +154,10 @@ func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	}
 }
 
-// maxRecords is the length of Project.Records.
+// maxRecords is the maximum length of Project.Records.
 const maxRecords = 50
 
-// rank fills in what depends on the metric that the project is compared by.
+// rank fills in the fields that depend on the project's ranking metric.
 func (p *summary) rank(now time.Time) {
 	reported := analysis.Reported(p.experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
@@ -196,7 +197,7 @@ func (p *summary) rank(now time.Time) {
 	}
 }
 
-// editProjectForOlder is the same for a project.
+// editProjectForOlder is like editForOlder for a project.
 func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
 	if s.View(r).Version() >= fsm.VersionOfEdits {
 		return nil
@@ -210,7 +211,7 @@ func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error
 	return nil
 }
 
-// saidOf gives what people have said of a project, an empty one if nobody has said anything.
+// saidOf returns a project's user-supplied settings, or an empty project if there are none.
 func (s *Handlers) saidOf(r *http.Request, project string) *fsm.Project {
 	if p := s.View(r).Project(project); p != nil {
 		return p

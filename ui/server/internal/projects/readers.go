@@ -28,7 +28,8 @@ func readersOf(p *fsm.Project) api.Readers {
 	return x
 }
 
-// PatchReaders changes who reads a project. The state decides whether a member may, since somebody else may submit to it at the same moment.
+// PatchReaders changes the readers of a project. The state machine decides whether a member may do
+// so, since another user may submit to the project concurrently.
 func (s *Handlers) PatchReaders(w http.ResponseWriter, r *http.Request) error {
 	var q api.ReadersPatch
 	if err := handler.ReadBody(r, &q, false); err != nil {
@@ -50,7 +51,8 @@ func (s *Handlers) PatchReaders(w http.ResponseWriter, r *http.Request) error {
 	case q.Private == nil && len(q.Add) == 0 && !s.saidOf(r, c.Project).Private:
 		return api.NewError(http.StatusConflict, message.New("api.project_public", "project", c.Project))
 	}
-	// A mistyped name would let in whoever gets it later, or leave in who was to go.
+	// A mistyped name would admit a future user of that name, or fail to remove the intended
+	// reader.
 	for _, name := range names {
 		if !slices.Contains(s.saidOf(r, c.Project).Readers, name) && !s.Cluster.State().View().Knows(name) {
 			return api.NewError(http.StatusUnprocessableEntity, message.New("api.reader_unknown", "user", message.Clip(name, 100)))

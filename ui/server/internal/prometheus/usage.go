@@ -18,12 +18,13 @@ func sortedWhose[V any](m map[whose]V) []whose {
 	})
 }
 
-// usage tells what people have used of this machine. Each node tells only of its own, so that the sum over all nodes is right.
+// usage exports the users' usage of this machine. Each node exports only its own, so that the sum
+// over all nodes is correct.
 func (x *exposition) usage(s *Exporter, v fsm.View) {
 	used, running := s.usedHere(v)
 	all, machine := sortedWhose(used), s.NodeName
 	if n := v.Node(s.NodeID); n != nil {
-		machine = n.Name // as the series of machines call it
+		machine = n.Name // the name used in the machine series
 	}
 	counter := func(value float64, labels ...string) {
 		x.value(s.counters.rise(x.name+"\x00"+strings.Join(labels, "\x00"), value), labels...)
@@ -46,7 +47,8 @@ func (x *exposition) usage(s *Exporter, v fsm.View) {
 	x.counters("cvlab_usage_ended_total", "Number of attempts finished on this node, by outcome class")
 	for _, k := range all {
 		for _, class := range fsm.Classes() {
-			// A counter that begins with 1 has not risen for Prometheus, so who has something running begins with 0.
+			// Prometheus sees no increase in a counter that starts at 1, so export 0 for users with
+			// running attempts.
 			if n := used[k].Ended[class]; n > 0 || running[k] {
 				counter(float64(n), "machine", machine, "user", k.user, "project", k.project, "class", string(class))
 			}
@@ -54,7 +56,8 @@ func (x *exposition) usage(s *Exporter, v fsm.View) {
 	}
 }
 
-// queue tells who waits. Only the leader does, so that the sum over all nodes is right.
+// queue exports the numbers of unfinished experiments. Only the leader does so, so that the sum
+// over all nodes is correct.
 func (x *exposition) queue(s *Exporter, c api.ClusterStatus, v fsm.View) {
 	x.family("cvlab_queue_experiments", "Number of unfinished experiments by user and project; only the leader reports it")
 	if c.Leader == nil || c.Leader.ID != s.NodeID {
@@ -71,11 +74,14 @@ func (x *exposition) queue(s *Exporter, c api.ClusterStatus, v fsm.View) {
 	}
 }
 
-// usageLag is how far behind now the usage of what runs is told to Prometheus. The end of an attempt is reported by its process's own clock, a
-// little less than this machine's clock said before; and a counter that goes back by a second counts twice from there on.
+// usageLag is the delay with which the usage of running attempts is exported to Prometheus. An
+// attempt's end is timed by its own process and may be slightly earlier than a time already
+// exported. Prometheus treats even a one-second decrease as a reset, and would count the usage
+// twice.
 const usageLag = 10 * time.Second
 
-// counters keeps the greatest value that each counter has told, so that none goes back where clocks differ by more than usageLag.
+// counters stores the highest exported value of each counter, so that none decreases when clocks
+// differ by more than usageLag.
 type counters struct {
 	mu   sync.Mutex
 	told map[string]float64
@@ -92,10 +98,11 @@ func (c *counters) rise(series string, v float64) float64 {
 	return v
 }
 
-// whose is a person in a project.
+// whose identifies a user and a project.
 type whose struct{ user, project string }
 
-// usedHere sums up what attempts have used of this machine since it is a member. running says who has some now.
+// usedHere sums the usage of this machine since it became a member. running marks the users and
+// projects that have attempts here now.
 func (s *Exporter) usedHere(v fsm.View) (used map[whose]fsm.Used, running map[whose]bool) {
 	used, running = map[whose]fsm.Used{}, map[whose]bool{}
 	v.Usage(0, s.Cluster.Now().Add(-usageLag), func(k fsm.UsageKey, u fsm.Used) {

@@ -20,19 +20,20 @@ import (
 // Limits of a report's blocks.
 const (
 	maxBlocks  = 100
-	maxListed  = 10_000 // numbers in runs
+	maxListed  = 10_000 // IDs in the runs option
 	maxMetrics = 12
 	maxColumns = 30
-	// MaxPictureRuns and MaxPictures bound a pictures block: its experiments, and the pictures of each.
+	// MaxPictureRuns and MaxPictures limit the experiments in a pictures block and the images per
+	// experiment.
 	MaxPictureRuns = 24
 	MaxPictures    = 24
 )
 
-// kind says what a kind of block takes.
+// kind describes the options and limits of a block type.
 type kind struct {
-	// options are those besides the ones that all blocks have.
+	// options lists the options in addition to those common to all blocks.
 	options []string
-	// top is how many experiments it shows unless it says otherwise, and most how many it can show.
+	// top is the default number of experiments shown, and most is the maximum.
 	top, most int
 }
 
@@ -48,10 +49,11 @@ func kindOf(name string) (kind, bool) {
 	return kind{}, false
 }
 
-// block is a block as it was written. It is not YAML, in which searches (tag:a) and patterns (*.png) would need quotes.
+// block is a parsed block. Its syntax is not YAML, in which searches (tag:a) and patterns (*.png)
+// would need quotes.
 type block struct {
 	api.ReportBlock
-	lines map[string]int // of each option
+	lines map[string]int // line number of each option
 
 	ids             []uint64
 	sweep           uint64
@@ -72,7 +74,7 @@ func problemAt(line int, key string, m message.Message) api.Problem {
 	return p
 }
 
-// parseBlock reads the lines "option: value" of a block.
+// parseBlock parses the "option: value" lines of a block.
 func parseBlock(source docs.Block) *block {
 	k, _ := kindOf(source.Language)
 	b := &block{lines: map[string]int{}, ReportBlock: api.ReportBlock{Kind: source.Language, Line: source.Line, Problems: []api.Problem{}, Runs: []api.ReportRun{}, Notes: []string{}}}
@@ -87,7 +89,7 @@ func parseBlock(source docs.Block) *block {
 		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
 		switch near := spec.Nearest(key, known); {
 		case len(b.Problems) >= 10:
-			return b // probably a block that was not closed
+			return b // probably an unclosed block
 		case !found:
 			b.fail(number, "", message.New("report.line_invalid", "text", message.Clip(line, 40)))
 		case !slices.Contains(known, key) && near != "":
@@ -112,7 +114,7 @@ func parseBlock(source docs.Block) *block {
 	return b
 }
 
-// set takes the value of an option, or says what is wrong with it.
+// set sets an option, or returns the reason that its value is invalid.
 func (b *block) set(key, value string, k kind) (why message.Message) {
 	switch key {
 	case "title":
@@ -159,7 +161,7 @@ func (b *block) set(key, value string, k kind) (why message.Message) {
 	return why
 }
 
-// CheckPattern says what is wrong with a pattern of file names, if anything.
+// CheckPattern returns the reason that a file name pattern is invalid, or the zero Message.
 func CheckPattern(pattern string) message.Message {
 	if _, err := path.Match(pattern, ""); err != nil || len(pattern) > 500 {
 		return message.New("report.pattern_invalid", "pattern", message.Clip(pattern, 40))
@@ -182,7 +184,7 @@ func wholeNumber(key, value string, most int) (int, message.Message) {
 	return n, message.Message{}
 }
 
-// unquoted takes off the quotes that people know from YAML.
+// unquoted strips YAML-style quotes.
 func unquoted(s string) string {
 	if len(s) >= 2 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0] {
 		return s[1 : len(s)-1]
@@ -197,7 +199,7 @@ func unbracketed(s string) string {
 	return s
 }
 
-// parseList reads names between commas. A name with a comma stands in double quotes.
+// parseList parses comma-separated names. A name that contains a comma must be in double quotes.
 func parseList(key, value string, most int) ([]string, message.Message) {
 	value = unbracketed(value) + ","
 	var names []string
@@ -222,7 +224,7 @@ func parseList(key, value string, most int) ([]string, message.Message) {
 	return names, message.Message{}
 }
 
-// parseNumbers reads numbers of experiments and ranges of them, such as "12, #14 20-25".
+// parseNumbers parses experiment IDs and ranges, such as "12, #14 20-25".
 func parseNumbers(value string) ([]uint64, message.Message) {
 	all, listed := map[uint64]bool{}, uint64(0)
 	value = strings.NewReplacer(" - ", "-", "–", "-", "~", "-", "..", "-", "#", "").Replace(unbracketed(value))

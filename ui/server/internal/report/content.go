@@ -22,30 +22,34 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/media"
 )
 
-// Source reads what is not in the replicated state, with the rights of the reader.
+// Source reads data that is not in the replicated state, with the reader's permissions.
 type Source interface {
-	// Series gives the curves of these metrics with at most so many points each. No keys means all, and no points only their names.
+	// Series returns the curves of the given metrics, each limited to points points. Empty keys
+	// selects all metrics, and zero points returns only their names.
 	Series(ctx context.Context, e *fsm.Experiment, keys []string, points int, smoothing float64) ([]api.MetricSeries, error)
-	// Pictures gives each series of pictures with its files. The note says why there may be more than these.
+	// Pictures returns the files of each image series. note explains why the result may be
+	// incomplete.
 	Pictures(ctx context.Context, e *fsm.Experiment) (series [][]api.MediaFile, note message.Message)
-	// Picture gives a picture of an attempt, 0 for the newest, in a size for embedding. The error may be media.ErrTooLarge.
+	// Picture returns an image of an attempt (0 for the newest), sized for embedding. The error may
+	// be media.ErrTooLarge.
 	Picture(ctx context.Context, e *fsm.Experiment, attempt int, file string) (data []byte, mediaType string, err error)
 }
 
-// Reader shows reports to one person.
+// Reader renders reports for one user.
 type Reader struct {
-	// View is the state as that person may read it.
+	// View is the state as that user may read it.
 	View   fsm.View
 	Source Source
 	Now    time.Time
 }
 
-// Normalize gives a text as it is stored, whichever editor saved it: without a byte order mark, and with one kind of line end.
+// Normalize converts text to its stored form, regardless of the editor: no byte order mark, and \n
+// line endings.
 func Normalize(text string) string {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(text, "\uFEFF"))
 }
 
-// page is one reading of a report.
+// page holds the state of one rendering of a report.
 type page struct {
 	Reader
 	presenter *present.Presenter
@@ -57,11 +61,12 @@ type page struct {
 	private  map[string]bool
 	colors   map[uint64]int
 	rankings map[string]*api.Ranking // by project
-	// headings are the levels, as written, of the headings that the walk is under.
+	// headings is the stack of enclosing heading levels, as written in the source.
 	headings []string
 }
 
-// Content gives what a text shows now. In its searches, user:me is the author, so that all readers get the same experiments.
+// Content renders text against the current state. In its searches, user:me is the author, so that
+// all readers get the same experiments.
 func (r Reader) Content(ctx context.Context, text, author string) (api.ReportContent, error) {
 	p, err := r.read(ctx, text, author)
 	if err != nil {
@@ -76,7 +81,7 @@ func (r Reader) Content(ctx context.Context, text, author string) (api.ReportCon
 	}, nil
 }
 
-// maxProblems is how many mistakes are listed.
+// maxProblems is the maximum number of problems listed.
 const maxProblems = 100
 
 func (r Reader) read(ctx context.Context, text, author string) (*page, error) {
@@ -116,7 +121,8 @@ func element(name string, attributes map[string]string, inside ...docs.Node) doc
 	return docs.Node{Name: name, Attributes: attributes, Inside: inside}
 }
 
-// checked makes a user's elements safe to show: links lead only to the web, and no picture is fetched from another site.
+// checked sanitizes user-written elements: links lead only to the web, and no image is fetched from
+// another site.
 func (p *page) checked(nodes []docs.Node) []docs.Node {
 	out := make([]docs.Node, 0, len(nodes))
 	for _, n := range nodes {
@@ -124,7 +130,7 @@ func (p *page) checked(nodes []docs.Node) []docs.Node {
 		switch n.Name {
 		case "h1", "h2", "h3", "h4", "h5", "h6":
 			n.Name = p.heading(n.Name)
-		case "input": // of a task list
+		case "input": // a task list checkbox
 			n = docs.Node{Text: map[bool]string{false: "☐", true: "☑"}[hasKey(n.Attributes, "checked")]}
 		case "img":
 			n = p.picture(n)
@@ -144,7 +150,8 @@ func hasKey(m map[string]string, key string) bool {
 	return has
 }
 
-// heading numbers the levels from 2 without gaps, since the title is the only h1 and screen readers rely on the order.
+// heading renumbers heading levels from 2 without gaps, since the title is the only h1 and screen
+// readers rely on the order.
 func (p *page) heading(written string) string {
 	for len(p.headings) > 0 && p.headings[len(p.headings)-1] >= written {
 		p.headings = p.headings[:len(p.headings)-1]
@@ -153,7 +160,7 @@ func (p *page) heading(written string) string {
 	return "h" + strconv.Itoa(min(len(p.headings)+1, 6))
 }
 
-// linkTarget gives where a link may lead, "" for nowhere.
+// linkTarget returns the sanitized target of a link, or "" if it is not allowed.
 func linkTarget(address string) string {
 	u, err := url.Parse(address)
 	switch {
@@ -167,14 +174,15 @@ func linkTarget(address string) string {
 	return ""
 }
 
-// picture turns ![text](17/samples/a.png) into ["picture", {"run": "17", "path": "samples/a.png", "alt": "text"}]. Embedded data stays as it is.
+// picture converts ![text](17/samples/a.png) to ["picture", {"run": "17", "path": "samples/a.png",
+// "alt": "text"}]. Data URLs are left unchanged.
 func (p *page) picture(n docs.Node) docs.Node {
 	address, alt := n.Attributes["src"], n.Attributes["alt"]
 	if strings.HasPrefix(address, "data:image/") {
 		return element("img", map[string]string{"src": address, "alt": alt})
 	}
-	line, _ := strconv.Atoi(n.Attributes["data-line"]) // docs always writes a number
-	plain, _ := url.PathUnescape(address)              // what cannot be read names no experiment
+	line, _ := strconv.Atoi(n.Attributes["data-line"]) // package docs always writes a number
+	plain, _ := url.PathUnescape(address)              // an invalid path matches no experiment
 	run, file, _ := strings.Cut(plain, "/")
 	id, err := strconv.ParseUint(run, 10, 64)
 	text := docs.Node{Text: cmp.Or(alt, address)}

@@ -30,18 +30,18 @@ const ExportPolicy = "default-src 'none'; style-src 'unsafe-inline'; img-src dat
 // Limits of an exported file.
 const (
 	exportPoints = 400
-	// maxPictureBytes is for all pictures together.
+	// maxPictureBytes limits the total size of all images.
 	maxPictureBytes = 64 << 20
 )
 
-// ExportOptions say how a file is written.
+// ExportOptions configures an export.
 type ExportOptions struct {
 	Language message.Language
-	// Origin, such as https://lab:8000, is put before links to cvlab's own pages.
+	// Origin, such as https://lab:8000, is prepended to links to the web UI.
 	Origin string
 }
 
-// exporter writes one file. Everything that comes from people or runs goes through printf, which escapes it.
+// exporter writes one file. All text from users or runs goes through printf, which escapes it.
 type exporter struct {
 	*page
 	ExportOptions
@@ -49,7 +49,8 @@ type exporter struct {
 	pictureBytes int
 }
 
-// Export gives a report as one HTML file that needs nothing else. What cannot be read now is replaced by a note.
+// Export returns a report as a self-contained HTML file. Content that is currently unavailable is
+// replaced by a note.
 func (r Reader) Export(ctx context.Context, report *fsm.Report, o ExportOptions) (string, error) {
 	p, err := r.read(ctx, report.Text, report.Author)
 	if err != nil {
@@ -67,7 +68,7 @@ func (r Reader) Export(ctx context.Context, report *fsm.Report, o ExportOptions)
 	return x.out.String(), nil
 }
 
-// printf escapes its texts and messages, and says the messages in the file's language.
+// printf escapes its string and message arguments, and renders messages in the file's language.
 func (x *exporter) printf(format string, args ...any) {
 	escaped := make([]any, len(args))
 	for i, arg := range args {
@@ -91,10 +92,11 @@ func (x *exporter) nodes(ctx context.Context, nodes []docs.Node) {
 		case "":
 			x.printf("%s", n.Text)
 		case "block":
-			index, _ := strconv.Atoi(n.Attributes["index"]) // docs always writes a number
+			index, _ := strconv.Atoi(n.Attributes["index"]) // package docs always writes a number
 			x.block(ctx, &x.blocks[index])
 		case "picture":
-			id, _ := strconv.ParseUint(n.Attributes["run"], 10, 64) // the same holds for page.picture
+			// page.picture always writes a number.
+			id, _ := strconv.ParseUint(n.Attributes["run"], 10, 64)
 			x.image(ctx, id, 0, n.Attributes["path"], n.Attributes["alt"])
 		case "table":
 			x.printf(`<div class="wide" tabindex="0">`)
@@ -259,7 +261,7 @@ func (x *exporter) samples(ctx context.Context, b *api.ReportBlock) {
 	x.printf("</div>")
 }
 
-// image embeds a picture of a run. Browsers run no script of an SVG that is shown as an image.
+// image embeds an image of a run. Browsers do not run the scripts of an SVG displayed as an image.
 func (x *exporter) image(ctx context.Context, id uint64, attempt int, file, alt string) {
 	data, kind, err := x.Source.Picture(ctx, x.View.Experiment(id), attempt, file)
 	switch {

@@ -8,17 +8,18 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 )
 
-// The lines around the two versions of a conflict, as git writes them.
+// Conflict markers, as git writes them.
 const (
 	conflictBegin  = "<<<<<<< "
 	conflictMiddle = "======="
 	conflictEnd    = ">>>>>>> "
 )
 
-// Edit is a text as one person has changed it.
+// Edit is one user's edited version of a text.
 type Edit struct{ By, Text string }
 
-// Merge combines two edits of one base, line by line. Where both changed the same lines in different ways, it keeps both versions between markers.
+// Merge combines two edits of one base, line by line. Where both changed the same lines
+// differently, it includes both versions between conflict markers.
 func Merge(base string, mine, theirs Edit) (merged string, conflicts int) {
 	type change struct {
 		udiff.Edit
@@ -35,7 +36,7 @@ func Merge(base string, mine, theirs Edit) (merged string, conflicts int) {
 	var out strings.Builder
 	done := 0
 	for len(changes) > 0 {
-		// A group has the changes that overlap, or that begin at the same place.
+		// Group the changes that overlap or start at the same position.
 		from, to, n := changes[0].Start, changes[0].End, 1
 		for ; n < len(changes) && (changes[n].Start < to || changes[n].Start == from); n++ {
 			to = max(to, changes[n].End)
@@ -69,7 +70,7 @@ func withLineEnd(text string) string {
 	return text + "\n"
 }
 
-// conflictLines gives the lines at which conflicts begin that nobody has resolved.
+// conflictLines returns the line numbers at which unresolved conflicts start.
 func conflictLines(text string) (lines []int) {
 	number := 0
 	for line := range strings.Lines(text) {

@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Pictures gives for each experiment the newest pictures that match a pattern; without a pattern, those of its first series.
+// Pictures returns each experiment's newest images that match pattern. With an empty pattern, it
+// uses the experiment's first series.
 func (r Reader) Pictures(ctx context.Context, runs []*fsm.Experiment, pattern string, count int) []api.ReportPictures {
 	out := make([]api.ReportPictures, len(runs))
 	var g sync.WaitGroup
@@ -38,7 +39,8 @@ func (r Reader) Pictures(ctx context.Context, runs []*fsm.Experiment, pattern st
 	return out
 }
 
-// newestPictures takes the first samples of the last step, then those of the step before, and gives them in the order of their steps.
+// newestPictures selects the first samples of the last step, then those of earlier steps, and
+// returns them in step order.
 func newestPictures(series [][]api.MediaFile, pattern string, count int) []api.MediaFile {
 	if pattern == "" {
 		series = series[:min(len(series), 1)]
@@ -50,12 +52,13 @@ func newestPictures(series [][]api.MediaFile, pattern string, count int) []api.M
 	return files
 }
 
-// matches says whether a pattern names a file, a directory above it, or its name in any directory.
+// matches reports whether pattern matches a file's path, one of its parent directories, or its base
+// name.
 func matches(pattern, file string) bool {
 	pattern, file = strings.Trim(strings.TrimPrefix(pattern, "./"), "/"), norm.NFC.String(file)
 	fits := func(name string) bool {
-		matched, _ := path.Match(pattern, name) // CheckPattern has seen it
-		return matched || name == pattern       // a name may have brackets
+		matched, _ := path.Match(pattern, name) // validated by CheckPattern
+		return matched || name == pattern       // a name may contain brackets
 	}
 	for at := file; at != "." && at != "/"; at = path.Dir(at) {
 		if fits(at) {

@@ -20,11 +20,12 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// sweepState has a sweep of ana's over four learning rates (1 to 4), of which the third is the best and the fourth has diverged, and bob's
-// experiment 5 in a private project.
+// sweepState returns a state with ana's sweep over four learning rates (IDs 1 to 4), of which the
+// third is the best and the fourth has diverged, and bob's experiment 5 in a private project.
 func sweepState(t testing.TB) fsm.View { return stateWith(t, 0) }
 
-// stateWith adds a sweep of so many ended experiments in the project large.
+// stateWith is like sweepState, but adds a sweep with the given number of finished experiments in
+// the project large.
 func stateWith(t testing.TB, more int) fsm.View {
 	state, index, now := fsm.New(), uint64(0), time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	apply := func(by string, c fsm.Command) fsm.Result {
@@ -66,7 +67,8 @@ func stateWith(t testing.TB, more int) fsm.View {
 	return state.View()
 }
 
-// files gives every experiment the same curve and pictures, but the machine of the second does not answer.
+// files returns the same curve and images for every experiment, except that the second one's
+// machine is unreachable.
 type files struct{}
 
 func (files) Series(_ context.Context, e *fsm.Experiment, _ []string, _ int, _ float64) ([]api.MetricSeries, error) {
@@ -130,7 +132,7 @@ func TestBlocksShowTheBestFirst(t *testing.T) {
 	}
 }
 
-// BenchmarkContent reads a report of three blocks about a project of 5,000 experiments.
+// BenchmarkContent renders a report with three blocks over a project of 5,000 experiments.
 func BenchmarkContent(b *testing.B) {
 	v, text := stateWith(b, 5000), fence("chart", "project: large")+fence("table", "project: large")+fence("pictures", "project: large")
 	for b.Loop() {
@@ -217,7 +219,7 @@ func TestPicturesAreTheNewestThatMatch(t *testing.T) {
 	}
 }
 
-// exported gives a file after checking that it can run and fetch nothing.
+// exported returns an exported file after checking that it cannot run scripts or fetch anything.
 func exported(t testing.TB, v fsm.View, text string, l message.Language) string {
 	t.Helper()
 	page, err := Reader{View: v, Source: files{}}.Export(t.Context(), &fsm.Report{ID: 3, Title: "</title><script>", Text: text}, ExportOptions{Language: l, Origin: "https://lab"})
@@ -256,7 +258,8 @@ func TestExport(t *testing.T) {
 		message.English: {
 			`<h2 id="section-one">One</h2>`, `<h3 id="section-two">`, `☑`, `href="https://lab/runs/1"`, `&lt;img src=x`, `&lt;b&gt;0.1`, `<strong>0.9000</strong>`,
 			`base64,YSBiLnBuZw==`, `samples/cat_10.png`, `Could not load the curves of &lt;b&gt;0.01`, `Line 16: `,
-			`d="M56.0 210.5h0M464.0 19.5h0"`, `>0.8</text>`, // a gap at the missing value, between the ends of both axes
+			// A gap at the missing value; points at the axis ends.
+			`d="M56.0 210.5h0M464.0 19.5h0"`, `>0.8</text>`,
 		},
 		message.Korean: {`lang="ko"`, "<th>실험</th>", "<td>완료</td>", "val/acc 높은 순", ">스텝<", "비공개 프로젝트의 실험 1개"},
 	} {
@@ -292,7 +295,7 @@ func FuzzText(f *testing.F) {
 	})
 }
 
-// Whatever the values are, a chart has ticks on both axes and only finite coordinates.
+// For any values, a chart has ticks on both axes and only finite coordinates.
 func TestChartsOfAnyValues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := &api.ReportBlock{LogX: rapid.Bool().Draw(t, "log x"), LogY: rapid.Bool().Draw(t, "log y"), X: rapid.SampledFrom([]string{"step", "time"}).Draw(t, "x")}
@@ -320,7 +323,7 @@ func TestMerge(t *testing.T) {
 			t.Errorf("%q: got %q with %d conflicts", c, got, n)
 		}
 	}
-	// No line that either has written is lost, nor one that both have kept.
+	// The merge preserves every line that either side added and every line that both retained.
 	rapid.Check(t, func(t *rapid.T) {
 		var base string
 		var sides [2]string

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// fill finds the experiments of a block that has no mistakes, and works out what it shows of them.
+// fill selects the experiments of a valid block and computes the data that it shows.
 func (p *page) fill(ctx context.Context, b *block) {
 	all, notes := p.selected(b)
 	if len(b.Problems) == 0 {
@@ -47,7 +47,8 @@ func (p *page) fill(ctx context.Context, b *block) {
 	b.Notes = b.Codes.SayAll("notes", notes)
 }
 
-// selected gives the readable experiments that meet all conditions of a block, and notes on those that are left out.
+// selected returns the readable experiments that meet all conditions of a block, and notes about
+// omitted ones.
 func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Message) {
 	q, err := present.ParseQuery(url.Values{"project": {b.project}, "text": {b.search}}, p.author, p.Now)
 	if refusal, is := errors.AsType[*api.Error](err); is {
@@ -76,7 +77,8 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 			continue
 		}
 		switch {
-		case e.Hidden && (b.ids != nil || q.Sweep != 0): // numbers are no secret, but whether a search matches is
+		case e.Hidden && (b.ids != nil || q.Sweep != 0):
+			// IDs are public, but search matches are not.
 			hidden++
 		case !e.Hidden && p.presenter.Matches(e, q, ""):
 			all = append(all, e)
@@ -88,7 +90,8 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 	return all, notes
 }
 
-// ranking says what is best in a block: what it names, else what its search or its project aims at, else a guess from the names of the metrics.
+// ranking returns a block's ranking: the one that it specifies, else the goal of its search or
+// project, else a guess from the metric names.
 func (p *page) ranking(b *block, all []*fsm.Experiment) *api.Ranking {
 	if len(all) == 0 {
 		return nil
@@ -137,7 +140,8 @@ func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 	return analysis.RankingFor(all, ofProject)
 }
 
-// bestFirst sorts by the ranking. Among experiments without a value, those that have started go first, and then the newest.
+// bestFirst sorts by the ranking. Among experiments without a value, started ones come first, then
+// the newest.
 func bestFirst(all []*fsm.Experiment, r *api.Ranking) {
 	values := make(map[uint64]float64, len(all))
 	for _, e := range all {
@@ -175,8 +179,9 @@ func choiceNote(b *block) message.Message {
 	return message.New("report.note_all", "total", b.Total, "by", by)
 }
 
-// unreported says that none of the experiments has a metric, where that is certain: the state has only some metrics of a run that writes many,
-// and may not have heard of a running one's yet.
+// unreported returns a message if it is certain that none of the experiments has a metric. The
+// state stores only some metrics of a run that writes many, and may not yet have those of a running
+// experiment.
 func unreported(all []*fsm.Experiment, metric string) message.Message {
 	reported := analysis.Reported(all)
 	for _, e := range all {
@@ -195,7 +200,7 @@ func firstNames[T any](named map[string]T) []string {
 	return names[:min(len(names), 20)]
 }
 
-// chart chooses the metrics and the colours of a chart block.
+// chart chooses the metrics and colors of a chart block.
 func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 	b.X = cmp.Or(b.X, "step")
 	for _, name := range b.metrics {
@@ -211,7 +216,8 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 	p.color(b)
 }
 
-// color keeps the colours of earlier charts where it can. New ones go by number, so they stay when experiments pass each other.
+// color reuses the colors of earlier charts where possible. New colors are assigned in ID order, so
+// they are stable when the ranking changes.
 func (p *page) color(b *block) {
 	taken := map[int]bool{}
 	var later []*api.ReportRun
@@ -234,21 +240,24 @@ func (p *page) color(b *block) {
 	}
 }
 
-// metricNames asks the files of a running experiment if the state knows of no metric yet.
+// metricNames returns the metric names of shown. If the state has none yet, it reads them from the
+// files of a running experiment.
 func (p *page) metricNames(ctx context.Context, shown []*fsm.Experiment) []string {
 	names := slices.Sorted(maps.Keys(analysis.Reported(shown)))
 	running := slices.IndexFunc(shown, func(e *fsm.Experiment) bool { return e.Status == fsm.Running })
 	if len(names) > 0 || running < 0 {
 		return names
 	}
-	series, _ := p.Source.Series(ctx, shown[running], nil, 0, 0) // without an answer, the block says that there are no metrics yet
+	// On error, the block reports no metrics yet.
+	series, _ := p.Source.Series(ctx, shown[running], nil, 0, 0)
 	for _, s := range series {
 		names = append(names, s.Key)
 	}
 	return names
 }
 
-// fullNames gives the metrics that a name means: loss may be train/loss and val/loss.
+// fullNames returns the metrics that a name matches. For example, loss may match train/loss and
+// val/loss.
 func fullNames(all []*fsm.Experiment, name string) []string {
 	var names []string
 	for _, e := range all {
@@ -271,7 +280,8 @@ func appendNew(list []string, names ...string) []string {
 	return list
 }
 
-// mainMetrics picks what a block shows when it names no metrics: that of the ranking, a loss beside a score or a score beside a loss, and so on.
+// mainMetrics picks the default metrics of a block: the ranking's metric first, then losses and
+// scores in alternation.
 func mainMetrics(names []string, r *api.Ranking, most int) []string {
 	var picked []string
 	if r != nil && slices.Contains(names, r.Metric) {
@@ -291,7 +301,7 @@ func mainMetrics(names []string, r *api.Ranking, most int) []string {
 		}
 		picked = append(picked, next)
 	}
-	if len(picked) == 0 { // no name tells a goal
+	if len(picked) == 0 { // no name suggests a goal
 		picked = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.EqualFold(name, "epoch") })
 	}
 	return picked[:min(len(picked), most)]

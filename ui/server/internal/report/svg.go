@@ -12,31 +12,34 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// The size of an exported chart and the margins of its plot, in the units of its viewBox.
+// The size of an exported chart and the margins of its plot area, in viewBox units.
 const (
 	chartWidth, chartHeight                  = 480.0, 260.0
 	plotLeft, plotRight, plotTop, plotBottom = 56.0, 464.0, 10.0, 220.0
 )
 
-// point has NaN for a value that is missing.
+// point is a data point. A missing value is NaN.
 type point struct{ x, y float64 }
 
 // curve is the line of one experiment.
 type curve struct {
 	run    api.ReportRun
 	points []point
-	// raw is what was measured, behind a smoothed line, or the peaks between its points.
+	// raw holds the unsmoothed values drawn behind a smoothed line, or the peaks between its
+	// points.
 	raw []point
 }
 
-// stroke gives the attributes of a line. Colours and dashes are those of the pages' light theme (ui/src/charts).
+// stroke returns the SVG attributes of a line. Colors and dashes match the web UI's light theme
+// (ui/src/charts).
 func stroke(color int) string {
 	colors := [...]string{"#0068b5", "#c4500b", "#007a5c", "#a3478a", "#8a6d00", "#5b4bc4", "#1f87a8", "#4c545c"}
 	dashes := [...]string{"none", "7 4", "2 3", "10 3 2 3"}
 	return fmt.Sprintf(`stroke="%s" stroke-dasharray="%s"`, colors[color%len(colors)], dashes[color/len(colors)%len(dashes)])
 }
 
-// curveOf places a series on the x axis of a block. Where a resumed run wrote steps again, the later values count.
+// curveOf maps a series to the x-axis of a block. Where a resumed run repeated steps, the later
+// values win.
 func curveOf(run api.ReportRun, s, epochs *api.MetricSeries, axis string) curve {
 	c := curve{run: run}
 	at := func(list []api.Number, i int) float64 {
@@ -83,7 +86,8 @@ func before(points []point, x float64) []point {
 	return points
 }
 
-// epochsOf gives the epoch at a step: the first step of each epoch is known, and between them it grows evenly.
+// epochsOf returns a function that maps a step to an epoch. It interpolates linearly between the
+// first steps of the epochs.
 func epochsOf(s *api.MetricSeries) func(step float64) float64 {
 	var known []point
 	for i := 0; s != nil && i < min(len(s.Steps), len(s.Values)); i++ {
@@ -108,7 +112,8 @@ func epochsOf(s *api.MetricSeries) func(step float64) float64 {
 	}
 }
 
-// scale maps values to a part of the chart. On a logarithmic one, low and high are exponents.
+// scale maps values to a range of chart coordinates. On a logarithmic scale, low and high are
+// exponents.
 type scale struct {
 	log       bool
 	low, high float64
@@ -135,7 +140,8 @@ func (s *scale) include(v float64) {
 	}
 }
 
-// widen adds a share of the range at both ends, and gives a single value a range.
+// widen extends the range at both ends by a fraction of its size. A single value gets a nonzero
+// range.
 func (s *scale) widen(share float64) {
 	room := (s.high - s.low) * share
 	if s.high-s.low <= max(1e-9*math.Abs(s.high), 1e-200) {
@@ -149,7 +155,7 @@ func (s *scale) place(v float64) (float64, bool) {
 	return s.from + (v-s.low)/(s.high-s.low)*(s.to-s.from), ok
 }
 
-// ticks gives about five round values. They are multiples of a unit, such as 60 for minutes.
+// ticks returns about five round values. They are multiples of unit, such as 60 for minutes.
 func (s *scale) ticks(unit float64) (values []float64) {
 	low, high := s.low/unit, s.high/unit
 	if s.log && s.high-s.low >= 2 {
@@ -193,7 +199,7 @@ func tickText(v float64) string {
 	return strconv.FormatFloat(v+0, 'g', 6, 64) // adding zero turns -0 into 0
 }
 
-// drawChart gives an SVG of the curves, or "" if no point can be drawn.
+// drawChart returns an SVG of the curves, or "" if no point can be drawn.
 func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) string {
 	x := &scale{log: b.LogX, low: math.Inf(1), high: math.Inf(-1), from: plotLeft, to: plotRight}
 	y := &scale{log: b.LogY, low: math.Inf(1), high: math.Inf(-1), from: plotBottom, to: plotTop}
@@ -226,7 +232,7 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 		fmt.Fprintf(&out, `<path class="grid" d="M%.1f %gV%g"/><text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, plotTop, plotBottom, at, plotBottom+16, label(v))
 	}
 	fmt.Fprintf(&out, `<text x="%g" y="%g" text-anchor="middle">%s</text>`, (plotLeft+plotRight)/2, chartHeight-6, html.EscapeString(axisName))
-	for _, c := range slices.Backward(curves) { // the best lies on top
+	for _, c := range slices.Backward(curves) { // draw the best curve on top
 		if d := pathOf(c.raw, x, y); d != "" {
 			fmt.Fprintf(&out, `<path class="raw" %s d="%s"/>`, stroke(c.run.Color), d)
 		}
@@ -235,7 +241,8 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 	return out.String() + "</svg>"
 }
 
-// pathOf leaves a gap where a point cannot be drawn. A point alone becomes a dot.
+// pathOf returns an SVG path, with a gap where a point cannot be drawn. An isolated point becomes a
+// dot.
 func pathOf(points []point, x, y *scale) string {
 	var d strings.Builder
 	drawing := false

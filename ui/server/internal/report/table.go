@@ -26,18 +26,19 @@ const (
 	columnText    = "text"
 )
 
-// table is a table block while its columns are added.
+// table builds the columns of a table block.
 type table struct {
 	*page
 	block    *block
 	runs     []*fsm.Experiment
-	settings [][]fsm.Param // of each run
+	settings [][]fsm.Param // by run
 }
 
 func (p *page) table(b *block, shown []*fsm.Experiment) {
 	t := table{page: p, block: b, runs: shown}
 	for _, e := range shown {
-		settings, _ := present.Settings(p.presenter.Spec(e), e.Ordinal) // a config that cannot be read, as of some imported runs, has none
+		// An unparsable config, as in some imports, has none.
+		settings, _ := present.Settings(p.presenter.Spec(e), e.Ordinal)
 		t.settings = append(t.settings, settings)
 	}
 	if len(shown) == 0 {
@@ -53,7 +54,7 @@ func (p *page) table(b *block, shown []*fsm.Experiment) {
 	}
 }
 
-// addUsual adds the main metrics, and the settings that tell the experiments apart.
+// addUsual adds the main metrics and the settings that differ between the experiments.
 func (t *table) addUsual() {
 	const mostMetrics, mostSettings = 3, 5
 	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(t.runs))), t.block.Ranking, mostMetrics) {
@@ -77,7 +78,8 @@ func (t *table) addUsual() {
 	t.addField("duration")
 }
 
-// addNamed adds the column that somebody means by a name. A setting goes before a metric, as in searches, because runs also log their lr.
+// addNamed adds the column that a user-supplied name refers to. As in searches, a setting takes
+// precedence over a metric, because runs also log their lr.
 func (t *table) addNamed(name string) bool {
 	of, metric, _ := strings.Cut(name, ".")
 	if !slices.Contains([]string{"min", "max", "last"}, of) {
@@ -114,7 +116,8 @@ func (t *table) add(title message.Message, kind string, cell func(i int) api.Rep
 	}
 }
 
-// addMetric shows a figure of a metric: min, max, last, or without one the best where a goal is known.
+// addMetric adds a column with the min, max or last value of a metric. By default it shows the best
+// value, if a goal is known.
 func (t *table) addMetric(title, of, name string) {
 	ranking := &api.Ranking{Metric: name, Goal: string(fsm.GuessGoal(name))}
 	if r := t.block.Ranking; r != nil && strings.EqualFold(r.Metric, name) {
@@ -135,7 +138,7 @@ func (t *table) addMetric(title, of, name string) {
 	})
 }
 
-// addSetting takes a key of the config, or the last part of one.
+// addSetting adds a column for a config key, which may be given by its last part alone.
 func (t *table) addSetting(name string) bool {
 	cells, found := make([]api.ReportCell, len(t.runs)), false
 	for i, settings := range t.settings {
@@ -161,13 +164,13 @@ func settingText(value json.RawMessage) string {
 	return message.Clip(text, 200)
 }
 
-// addField adds what cvlab itself knows of an experiment, if the name is one of these.
+// addField adds a column for a built-in experiment field, if name is one.
 func (t *table) addField(name string) bool {
 	var title message.Message
 	var text func(api.Experiment) string
 	kind := columnText
 	switch name {
-	case "name", "id": // the first column has both
+	case "name", "id": // the first column shows both
 		return true
 	case "status":
 		title, kind, text = message.New("report.column_status"), columnStatus, func(e api.Experiment) string { return string(e.Status) }
@@ -203,13 +206,14 @@ func (t *table) duration(e api.Experiment) string {
 	return ""
 }
 
-// formatDuration writes hours:minutes:seconds, which needs no translation.
+// formatDuration formats d as hours:minutes:seconds, which needs no translation.
 func formatDuration(d time.Duration) string {
 	s := int64(max(d, 0).Round(time.Second).Seconds())
 	return fmt.Sprintf("%d:%02d:%02d", s/3600, s/60%60, s%60)
 }
 
-// formatValue gives four significant digits, and keeps trailing zeros so that a column lines up.
+// formatValue formats v with four significant digits. It retains trailing zeros so that columns
+// align.
 func formatValue(v float64) string {
 	switch size := math.Abs(v); {
 	case math.IsNaN(v) || math.IsInf(v, 0):

@@ -29,14 +29,15 @@ type Handlers struct {
 	Charts curves.Charts
 }
 
-// exportTime is how long an export waits for curves and pictures. Clients give up after 15 s.
+// exportTime is how long an export waits for curves and images. Clients time out after 15 s.
 const exportTime = 12 * time.Second
 
 func (s *Handlers) reportReader(r *http.Request, v fsm.View) report.Reader {
 	return report.Reader{View: v, Source: output.NewReportSource(s.Files, s.Charts, r, v), Now: s.Cluster.Now().UTC()}
 }
 
-// pathNumber gives the {id} of a path; 0, which nothing has, if it is too large.
+// pathNumber returns the {id} of a path. If it is too large, the result is 0, which is never a
+// valid ID.
 func pathNumber(r *http.Request) uint64 {
 	id, err := strconv.ParseUint(handler.PathValue(r, "id"), 10, 64)
 	if err != nil {
@@ -55,7 +56,7 @@ func readableReport(v fsm.View, id uint64) (*fsm.Report, error) {
 	return nil, api.NewError(http.StatusNotFound, message.New("report.not_found", "report", id))
 }
 
-// manages says whether the caller may do everything with a report or a view.
+// manages reports whether the caller has full control over a report or a saved view.
 func manages(who handler.Caller, a fsm.Authored) bool {
 	return who.Role.Allows(fsm.Admin) || who.Role.Allows(fsm.Member) && who.User == a.Author
 }
@@ -87,7 +88,8 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// shownReport gives a report with its content. Only those who can restore a deleted report still read it.
+// shownReport returns a report with its content. A deleted report is readable only by users who can
+// restore it.
 func (s *Handlers) shownReport(r *http.Request, id uint64) (api.Report, error) {
 	v, who := s.View(r), handler.CallerOf(r)
 	x, err := readableReport(v, id)
@@ -122,7 +124,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
-	if pathNumber(r) == 0 { // for the state, 0 is a new one
+	if pathNumber(r) == 0 { // the state treats 0 as a new report
 		return api.NewError(http.StatusNotFound, message.New("report.not_found", "report", 0))
 	}
 	return s.saveReport(w, r, pathNumber(r), http.StatusOK)
@@ -139,7 +141,8 @@ func (s *Handlers) saveReport(w http.ResponseWriter, r *http.Request, id uint64,
 	c := &fsm.SaveReport{ID: id, Title: handler.NFC(q.Title), Project: handler.NFC(q.Project), Shared: q.Shared, Seen: q.Revision, Admin: handler.CallerOf(r).Role.Allows(fsm.Admin)}
 	if c.Title != nil {
 		*c.Title = strings.Join(strings.Fields(*c.Title), " ")
-		if err := handler.CheckText("title", *c.Title, fsm.MaxReportText); err != nil { // the state has the real limit
+		// The state enforces the real limit.
+		if err := handler.CheckText("title", *c.Title, fsm.MaxReportText); err != nil {
 			return err
 		}
 	}
@@ -160,7 +163,8 @@ func (s *Handlers) saveReport(w http.ResponseWriter, r *http.Request, id uint64,
 	return s.answerReport(w, r, status, res.Saved)
 }
 
-// checkReportProject refuses a project that does not exist: with a slip in the name of a private one, everybody would read the report.
+// checkReportProject rejects an unknown project, because a typo in a private project's name would
+// make the report public.
 func (s *Handlers) checkReportProject(r *http.Request, c *fsm.SaveReport) error {
 	v := s.View(r)
 	if c.Project == nil || *c.Project == "" || v.Project(*c.Project) != nil {
@@ -181,7 +185,8 @@ func reportText(text string) (string, error) {
 	return text, nil
 }
 
-// commitAuthored commits a change of a report or a view. These name a revision in place of an ETag, so an outdated one gets its own hint.
+// commitAuthored commits a change to a report or a saved view. These use a revision instead of an
+// ETag, so an outdated change gets its own hint.
 func (s *Handlers) commitAuthored(w http.ResponseWriter, r *http.Request, c fsm.Command) (fsm.Result, error) {
 	res, err := s.CommitAndApply(w, r, c)
 	if refusal, is := errors.AsType[*api.Error](err); is && res.Code == fsm.Outdated {
@@ -278,7 +283,7 @@ func (s *Handlers) Export(w http.ResponseWriter, r *http.Request) error {
 		o.Origin = map[bool]string{false: "http://", true: "https://"}[r.TLS != nil] + r.Host
 	}
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Time{}) // not every writer has deadlines
+	_ = control.SetReadDeadline(time.Time{}) // not every writer supports deadlines
 	ctx, cancel := context.WithTimeout(r.Context(), exportTime)
 	defer cancel()
 	page, err := s.reportReader(r, v).Export(ctx, x, o)
@@ -291,6 +296,7 @@ func (s *Handlers) Export(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": api.ReportFileName(x.Title)}))
 	h.Set("Content-Security-Policy", "sandbox; frame-ancestors 'none'; "+report.ExportPolicy)
 	h.Set("Cache-Control", "no-store")
-	_, _ = io.CopyN(&handler.PatientWriter{ResponseWriter: w, Control: control}, strings.NewReader(page), int64(len(page))) // an error means that the reader is gone
+	// Fails only if the client has disconnected.
+	_, _ = io.CopyN(&handler.PatientWriter{ResponseWriter: w, Control: control}, strings.NewReader(page), int64(len(page)))
 	return nil
 }

@@ -70,13 +70,14 @@ func (s *Handlers) saveView(w http.ResponseWriter, r *http.Request, old *fsm.Sav
 		return err
 	}
 	saved := s.View(r).SavedView(res.Saved)
-	if saved == nil { // a repeated request whose view was deleted meanwhile
+	if saved == nil { // a repeated request; the view was since deleted
 		return noView(res.Saved)
 	}
 	return handler.Answer(w, status, savedView(who, saved))
 }
 
-// setViewAddress takes the address of a page that lists experiments, and finds the project that it is about.
+// setViewAddress parses the URL of a page that lists experiments, and determines the project that
+// it refers to.
 func setViewAddress(c *fsm.SaveView, v fsm.View, address string) error {
 	invalid := api.NewError(http.StatusUnprocessableEntity, message.New("report.view_page_invalid"))
 	u, err := url.Parse(strings.TrimSpace(address))
@@ -92,7 +93,7 @@ func setViewAddress(c *fsm.SaveView, v fsm.View, address string) error {
 	if u.Path != "/queue" {
 		return invalid
 	}
-	// A search that names a private project would tell its name to the whole lab.
+	// A search that names a private project would reveal its name to all users.
 	for p := range v.PrivateProjects() {
 		for _, values := range u.Query() {
 			if search := strings.ToLower(strings.ReplaceAll(values[0], `"`, "")); strings.Contains(search+" ", "project:"+strings.ToLower(p.Name)+" ") {

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Diff says what two experiments have differently. What cannot be reached is named; it does not keep the rest back.
+// Diff reports the differences between two experiments. Unreachable parts are named and do not
+// block the rest.
 func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
 	a, err := handler.ExperimentOf(presenter.View, r)
@@ -92,7 +93,7 @@ func (s *Handlers) Differences(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, present.Differences(ids, flat))
 }
 
-// Limits of one question.
+// Limits of one request.
 const (
-	maxDiffered = 1000 // by their configs, which takes no other machine
+	maxDiffered = 1000 // by config, which needs no other machine
 )

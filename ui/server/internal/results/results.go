@@ -25,7 +25,8 @@ type Handlers struct {
 	settings settingsCache
 }
 
-// Table answers with a table of results. The analysis is of all that were found, whatever the limit of the table.
+// Table serves a table of results. The analysis covers all matches, regardless of the table's
+// limit.
 func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
 	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
@@ -62,7 +63,8 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// findResults gives the experiments that a query selects, among those with the given numbers if there are any, in the order of submission.
+// findResults returns the experiments that match a query, in submission order. If numbers is not
+// empty, it considers only those IDs.
 func findResults(presenter *present.Presenter, q present.Query, numbers []string) (found []*fsm.Experiment, missing []uint64, err error) {
 	missing = []uint64{}
 	if len(numbers) == 0 {
@@ -88,7 +90,8 @@ func findResults(presenter *present.Presenter, q present.Query, numbers []string
 	return found, missing, nil
 }
 
-// rankingOfAll is that of the sweep if all belong to one, unless a whole project was asked for, and else that of the project of the newest.
+// rankingOfAll returns the sweep's ranking if all experiments belong to one sweep and the query is
+// not for an entire project. Otherwise it returns the ranking of the newest experiment's project.
 func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ranking {
 	rankings := analysis.ProjectRankings(v)
 	if len(found) == 0 {
@@ -104,7 +107,7 @@ func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ran
 	return analysis.RankingFor(found, rankings(newest.Project))
 }
 
-// bestFirst gives the indexes of the trials in the order of api.ResultTable.
+// bestFirst returns the indexes of the trials in the order of api.ResultTable.
 func bestFirst(trials []analysis.Trial, r *api.Ranking) []int {
 	order := make([]int, len(trials))
 	for i := range order {
@@ -116,7 +119,7 @@ func bestFirst(trials []analysis.Trial, r *api.Ranking) []int {
 			return -1
 		case analysis.Better(r, y, x):
 			return 1
-		case x == y: // of equals the first is the best, as everywhere
+		case x == y: // the earlier one wins a tie, as elsewhere
 			return a - b
 		}
 		return b - a

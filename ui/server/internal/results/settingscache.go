@@ -12,24 +12,26 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// maxCachedSubmissions bounds the memory of a settingsCache, which begins anew when it is full.
+// maxCachedSubmissions limits the size of a settingsCache, which is cleared when it is full.
 const maxCachedSubmissions = 20_000
 
-// settingsCache remembers the settings that the experiments of a submission share. Reading the configs of thousands of them takes seconds, and
-// a project's page asks again with each result. It holds them as everybody may see them, without secrets.
+// settingsCache caches the settings shared by the experiments of a submission. Parsing thousands of
+// configs takes seconds, and a project's page requests them again for each new result. The cached
+// settings contain no secrets, so any user may see them.
 type settingsCache struct {
 	mu      sync.Mutex
 	entries map[uint64]sharedSettings
 }
 
 type sharedSettings struct {
-	// submitted tells a submission from one that got the same number after a restore.
+	// submitted distinguishes a submission from one that got the same ID after a restore.
 	submitted time.Time
 	settings  []fsm.Param
 	options   []string
 }
 
-// of gives the settings of an experiment that the caller may read, and those of their keys that are options of its command.
+// of returns the settings of an experiment that the caller may read, and the keys among them that
+// are command-line options.
 func (c *settingsCache) of(presenter *present.Presenter, e *fsm.Experiment) ([]fsm.Param, []string) {
 	var swept []fsm.Param
 	if IsSweep(presenter.View.Batch(e.Batch)) {
@@ -53,7 +55,8 @@ func (c *settingsCache) of(presenter *present.Presenter, e *fsm.Experiment) ([]f
 	return slices.Concat(swept, shared.settings), shared.options
 }
 
-// readSettings gives all settings but the swept ones. A config that cannot be read, as some imported ones, has none.
+// readSettings returns all settings except the swept ones. An unparsable config, as in some
+// imported runs, has none.
 func readSettings(shown *fsm.Spec, e *fsm.Experiment, sweep bool) sharedSettings {
 	flat, err := spec.Flat(shown, e.Ordinal)
 	if err != nil {

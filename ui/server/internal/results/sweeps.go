@@ -35,7 +35,8 @@ func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// Sweep takes the number of any of its experiments. One that was submitted alone is a sweep of one.
+// Sweep serves a sweep, given the ID of any of its experiments. An experiment submitted alone is a
+// sweep of one.
 func (s *Handlers) Sweep(w http.ResponseWriter, r *http.Request) error {
 	presenter := present.New(s.View(r))
 	e, err := handler.ExperimentOf(presenter.View, r)
@@ -89,7 +90,8 @@ func sweptKeys(s *fsm.Spec) []string {
 	return keys
 }
 
-// sweepName leaves the swept values out of the name of its experiments: "resnet_{{lr}}_{{seed}}" gives "resnet".
+// sweepName returns the experiments' name without the swept values: "resnet_{{lr}}_{{seed}}"
+// becomes "resnet".
 func sweepName(first *fsm.Experiment) string {
 	name, _, templated := strings.Cut(first.Name, "{{")
 	if templated {
@@ -98,11 +100,12 @@ func sweepName(first *fsm.Experiment) string {
 	return cmp.Or(name, first.Project)
 }
 
-// timeLeft lets each waiting experiment follow the running one that ends first. Held ones are left out, since they wait for a person.
+// timeLeft estimates a sweep's remaining time by placing each pending experiment after the running
+// one that finishes first. Held experiments are omitted, since they wait for a user.
 func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time) (time.Duration, bool) {
 	forecaster := v.Forecaster()
-	var ends []time.Duration // of each slot
-	var whole time.Duration  // the longest that a running one takes from start to end
+	var ends []time.Duration // by slot
+	var whole time.Duration  // longest total duration of a running experiment
 	for _, e := range members {
 		if a := v.Attempt(e.Token); e.Status == fsm.Running && a != nil {
 			f := forecaster.Running(a, b, now)
@@ -117,7 +120,7 @@ func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time
 		return 0, false
 	}
 	for i := range ends {
-		if ends[i] < 0 { // it has not told its pace yet
+		if ends[i] < 0 { // no progress reported yet
 			ends[i] = whole
 		}
 	}
@@ -125,7 +128,7 @@ func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time
 		if e.Status != fsm.Pending {
 			continue
 		}
-		takes := whole // until one of the sweep has ended, its running ones tell more than other submissions do
+		takes := whole // until one finishes, running siblings are the best estimate
 		if f := forecaster.Waiting(e, b); f.Basis == fsm.BasisSweep {
 			takes = f.Expected
 		}
@@ -135,5 +138,5 @@ func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time
 	return slices.Max(ends), true
 }
 
-// longestSweep keeps the sum of many forecasts from overflowing.
+// longestSweep prevents the sum of many forecasts from overflowing.
 const longestSweep = 100 * 365 * 24 * time.Hour

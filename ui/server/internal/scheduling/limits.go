@@ -12,12 +12,12 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Limits lists the limit for everyone, those of all people, and those of the projects that have any.
+// Limits lists the default limit, the limits of all users, and those of the projects that have any.
 func (s *Handlers) Limits(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.LimitsAnswer{Limits: s.limitTable(r, func(fsm.Subject) bool { return true })})
 }
 
-// limitTable gives the rows of some people and projects, with what they use now.
+// limitTable returns the rows of the wanted users and projects, with their current usage.
 func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []api.Limit {
 	v := s.View(r)
 	used, waiting, roles := v.GPUsInUse(), v.WaitingNow(), s.roles(v)
@@ -54,7 +54,7 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 	return rows
 }
 
-// limitRow gives the limits in force for somebody, without what is used.
+// limitRow returns the effective limits of a subject, without usage.
 func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 	in := v.LimitsOf(subject)
 	row := api.Limit{Everyone: subject == fsm.Subject{}, User: subject.User, Project: subject.Project, Urgent: in.Urgent, Set: []string{}}
@@ -79,7 +79,7 @@ func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 	return row
 }
 
-// roles gives the greatest role of everybody who has a token.
+// roles returns the highest role of every user who has a token.
 func (s *Handlers) roles(v fsm.View) map[string]fsm.Role {
 	roles, now := map[string]fsm.Role{}, s.Cluster.Now()
 	for a := range v.AllAccess() {
@@ -111,7 +111,7 @@ func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Handlers) RemoveLimit(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
-	everyone, _ := strconv.ParseBool(q.Get("everyone")) // what is none was refused
+	everyone, _ := strconv.ParseBool(q.Get("everyone")) // invalid values were already rejected
 	subject, err := limitSubject(everyone, q.Get("user"), q.Get("project"))
 	if err != nil {
 		return err
@@ -122,7 +122,8 @@ func (s *Handlers) RemoveLimit(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.limit_removed", "limit", subject.Whose()))
 }
 
-// limitSubject says whose limit is meant; a forgotten name must not change the limit for everyone.
+// limitSubject returns the subject of a limit. A forgotten name must not change the limit for
+// everyone.
 func limitSubject(everyone bool, user, project string) (fsm.Subject, error) {
 	named := 0
 	for _, given := range []bool{everyone, user != "", project != ""} {

@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// maxReservationNote is in bytes.
+// maxReservationNote is the maximum length of a reservation's note, in bytes.
 const maxReservationNote = 500
 
 func (s *Handlers) ListReservations(w http.ResponseWriter, _ *http.Request) error {
@@ -44,7 +44,7 @@ func (s *Handlers) Reserve(w http.ResponseWriter, r *http.Request) error {
 	}
 	v := s.Cluster.State().View()
 	made := v.Reservation(res.Reservation)
-	if made == nil { // a repeated request whose reservation was taken back meanwhile
+	if made == nil { // a repeated request; since cancelled
 		return noReservation(res.Reservation)
 	}
 	out := api.Reserved{Reservation: present.Reservation(v, made, s.NowOf(v)), Warnings: []api.Problem{}}
@@ -60,7 +60,8 @@ func (s *Handlers) Reserve(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusCreated, out)
 }
 
-// reserveCommand checks a request against its caller's rights. The state checks the times.
+// reserveCommand builds the command for a request and checks the caller's permissions. The state
+// machine checks the times.
 func reserveCommand(v fsm.View, who handler.Caller, q api.ReserveRequest) (*fsm.Reserve, error) {
 	c := &fsm.Reserve{To: q.To.UTC(), Note: q.Note}
 	if q.From != nil {
@@ -100,8 +101,9 @@ func (s *Handlers) Unreserve(w http.ResponseWriter, r *http.Request) error {
 	}
 	if v, who := s.View(r), handler.CallerOf(r); !who.Role.Allows(fsm.Admin) {
 		switch old := v.Reservation(id); {
-		case old == nil && v.Answered(who.User, r.Header.Get(api.HeaderKey)): // a repeat only hears what it has done
-		case old == nil: // not left to the state: the leader may have one that this node has not seen yet
+		case old == nil && v.Answered(who.User, r.Header.Get(api.HeaderKey)):
+			// A repeated request gets its original result.
+		case old == nil: // reject here: the leader may have one unseen by this node
 			return noReservation(id)
 		case old.By != who.User && !old.IsFor(who.User):
 			return api.NewError(http.StatusForbidden, message.New("api.unreserve_refused", "reservation", old.Name(), "user", old.By))

@@ -57,7 +57,7 @@ func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// shareRows has a row for everybody who has used something or waits.
+// shareRows returns a row for each name with usage or pending experiments.
 func shareRows(used map[string]*fsm.Share, waiting map[string]int, total fsm.Millis) []api.Share {
 	rows := []api.Share{}
 	for name, u := range used {

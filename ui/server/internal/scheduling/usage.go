@@ -7,7 +7,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Usage tells what people have used of GPUs, and how long they waited for them.
+// Usage serves the users' GPU usage and waiting times.
 func (s *Handlers) Usage(w http.ResponseWriter, r *http.Request) error {
 	now := s.Cluster.Now()
 	q, err := present.ParseUsageQuery(r.URL.Query(), now)

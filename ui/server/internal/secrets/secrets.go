@@ -42,11 +42,11 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// secretsOf lists the stored secrets that a user's run of a spec receives, as far as they were set
+// secretsOf lists the stored secrets that a user's run of a spec receives, limited to those set
 // before a log index. A user's own secrets are listed only to that user.
 func secretsOf(v fsm.View, r *http.Request, user string, s *fsm.Spec, before uint64) []api.ReceivedSecret {
 	byName := map[string]*fsm.Secret{}
-	for x := range v.Secrets() { // those of projects come first, and the user's replace them
+	for x := range v.Secrets() { // project secrets come first; the user's override them
 		applies := x.User == user || x.Project == s.ProjectName()
 		if _, overridden := s.Env[x.Name]; applies && !overridden && x.Index < before {
 			byName[x.Name] = x
@@ -69,8 +69,8 @@ func ForSubmission(v fsm.View, r *http.Request, submitted *fsm.Spec) []api.Recei
 	return secretsOf(v, r, handler.CallerOf(r).User, submitted, math.MaxUint64)
 }
 
-// ForExperiment lists the secrets that a waiting experiment would receive now, or those of its
-// newest attempt that have not been replaced or removed since.
+// ForExperiment lists the secrets that a pending or held experiment would receive now, or else
+// those of its newest attempt that have not been replaced or removed since.
 func ForExperiment(v fsm.View, r *http.Request, e *fsm.Experiment) []api.ReceivedSecret {
 	before := e.Token.Index
 	if e.Status == fsm.Pending || e.Status == fsm.Held {
@@ -79,7 +79,8 @@ func ForExperiment(v fsm.View, r *http.Request, e *fsm.Experiment) []api.Receive
 	return secretsOf(v, r, e.User, v.Spec(e), before)
 }
 
-// holders counts the machines that can open a secret. After a restore the lost machines are still members, and their copies help nobody.
+// holders returns a function that counts the machines that can decrypt a secret. After a restore,
+// offline machines are still members, but their copies are useless.
 func (s *Handlers) holders(ctx context.Context, view fsm.View) func(*fsm.Secret) int {
 	_, _, epoch := view.Cluster()
 	nodes := sync.OnceValue(func() []api.ClusterNode { return s.Cluster.Status(ctx).Nodes })
@@ -112,7 +113,8 @@ func (s *Handlers) Set(w http.ResponseWriter, r *http.Request) error {
 	if q.Project == new(fsm.Spec).ProjectName() && !handler.CallerOf(r).Role.Allows(fsm.Admin) {
 		return api.NewError(http.StatusForbidden, message.New("api.default_secret_admin", "project", q.Project), message.New("api.default_secret_hint"))
 	}
-	// Other people's runs get a project's secrets, and PATH or LD_PRELOAD would have them run what somebody else wants.
+	// Other users' runs receive a project's secrets, and PATH or LD_PRELOAD would let the caller
+	// run code in them.
 	if q.Project != "" && !credential.IsName(q.Name) && !handler.CallerOf(r).Role.Allows(fsm.Admin) {
 		return api.NewError(http.StatusForbidden, message.New("api.project_secret_name", "secret", q.Name), message.New("api.project_secret_names"))
 	}
@@ -148,7 +150,8 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("api.secret_removed", "secret", name.Name))
 }
 
-// secretName says which secret a caller means to change. A project's belongs to who has set it, and to administrators.
+// secretName resolves the secret that the caller wants to change. Only the user who set a project
+// secret, or an administrator, may change it.
 func (s *Handlers) secretName(r *http.Request, name, project string) (fsm.SecretName, error) {
 	caller := handler.CallerOf(r)
 	if project == "" {

@@ -19,10 +19,11 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// AskAbove is how many experiments of one submission are worth a question.
+// AskAbove is the number of experiments in one submission above which confirmation is requested.
 const AskAbove = 50
 
-// question refuses what a person should be asked about first, if the client can ask.
+// question rejects a submission that needs the user's confirmation, if the client can prompt for
+// it.
 func question(v fsm.View, r *http.Request, made *spec.Result) error {
 	ask := r.Header.Get(api.HeaderAsk)
 	if ask == "" {
@@ -37,8 +38,9 @@ func question(v fsm.View, r *http.Request, made *spec.Result) error {
 	return nil
 }
 
-// mistaken says why nothing of a submission can ever start, nil if it may. A single one costs nobody anything, so it is left to its warnings,
-// unless it is plainly another tool's config. What a machine's own --kit-command or shipped code takes for a config, nobody here knows.
+// mistaken returns the reason that no experiment of a submission can ever start, or nil. A single
+// experiment is harmless and only gets warnings, unless it is clearly another tool's config.
+// Configs for a machine's own --kit-command or for shipped code cannot be checked here.
 func mistaken(v fsm.View, made *spec.Result) *api.Problem {
 	if made.Mistake.Message.IsZero() || made.Spec.Code != "" || made.Count == 1 && made.Mistake.Message.Code() == "config.nothing_to_run" {
 		return nil
@@ -58,8 +60,8 @@ func mistaken(v fsm.View, made *spec.Result) *api.Problem {
 	return &p
 }
 
-// maySubmit refuses a submission to a project, or with files of an earlier run, that the caller may not read.
-// The worker checks the files again when it copies them.
+// maySubmit rejects a submission if the caller may not read its project or the files that it takes
+// from earlier runs. The worker checks the files again when it copies them.
 func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) error {
 	user := handler.CallerOf(r).User
 	for _, f := range submitted.Files {
@@ -73,7 +75,7 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 		if refusal := output.Refusal(s.Gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {
 			return refusal
 		}
-		// A config with stars in place of its keys would be of no use.
+		// A config with masked keys would be useless.
 		if e.User != user && f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0 {
 			return api.NewError(http.StatusForbidden, message.New("api.file_private", "file", f.Path, "user", e.User))
 		}
@@ -81,8 +83,9 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 	return handler.MayUse(v, submitted.ProjectName())
 }
 
-// earlier checks the files of earlier runs that a submission names. One that has not ended yet is waited for; of one that has, the file must be
-// there. What cannot be asked just now is left to the start.
+// earlier checks the files that a submission takes from earlier runs. An unfinished run becomes a
+// dependency, and a finished run must have the file. Checks that are not possible now are deferred
+// to the start.
 func (s *Handlers) earlier(r *http.Request, made *spec.Result) error {
 	ctx, v := r.Context(), s.View(r)
 	if err := s.maySubmit(v, r, &made.Spec); err != nil {
@@ -111,13 +114,13 @@ func (s *Handlers) earlier(r *http.Request, made *spec.Result) error {
 	return nil
 }
 
-// mayHave reports whether an attempt of a run has a file or directory of that name, or nobody can
-// tell now. It returns a refusal for a file that the reader may not have.
+// mayHave reports whether an attempt of a run has the named file or directory. It also returns true
+// if that cannot be determined now. refusal is set if the reader may not access the file.
 func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, f fsm.EarlierFile) (found bool, refusal error) {
 	for a := range v.Attempts(f.Experiment) {
 		file, err := files.Open(ctx, runs.Of(a), f.Path)
 		if err == nil {
-			_ = file.Close() // it was opened only to see that it can be
+			_ = file.Close() // opened only to check access
 			return true, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {

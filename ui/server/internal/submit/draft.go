@@ -14,7 +14,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Check is the preview of an editor. Half-typed text is the usual case there, and browsers log every answer 400 as an error.
+// Check serves the editor's preview. Incomplete text is normal there, and browsers log every 400
+// response as an error, so it reports problems with status 200.
 func (s *Handlers) Check(w http.ResponseWriter, r *http.Request) error {
 	err := s.Preview(w, r)
 	if e, is := errors.AsType[*api.Error](err); is && e.Status < http.StatusInternalServerError {
@@ -57,7 +58,7 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	}
 	old, shown, caller := presenter.View.Spec(e), presenter.Experiment(e), handler.CallerOf(r)
 	if strings.Contains(d.Name, "{{") && ordinal != spec.WholeBatch {
-		d.Name = shown.Name // with the values that it had
+		d.Name = shown.Name // with its original values
 	}
 	out := api.Draft{
 		Config: d.Config, Name: d.Name, Code: old.Code, Env: api.NonNil(spec.Private(old)), Secrets: []string{}, Unknown: api.NonNil(d.Unknown),
@@ -69,7 +70,7 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if old.Code != "" {
-		// The config is worth having without its code, so this is no reason to refuse.
+		// The config is useful without its code, so this error does not fail the request.
 		if snapshot, _, err := s.Code.Readable(r, old.Code); err != nil {
 			s.Log.DebugContext(r.Context(), "cannot describe the code of a draft", "error", err)
 		} else {
@@ -79,7 +80,8 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// Clone is add for a draft. It notes where the draft came from, and fills in the variables whose values no answer shows.
+// Clone is like add for a draft. It records the draft's origin and fills in the variables whose
+// values are hidden in responses.
 func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 	var body api.CloneRequest
 	if err := handler.ReadBody(r, &body, false); err != nil {

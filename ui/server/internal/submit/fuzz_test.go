@@ -11,7 +11,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Whatever comes as a submission is either taken or refused as the caller's mistake, never as ours. What is taken is what encoding/json reads.
+// Any submission body is either accepted or rejected as a client error, never as a server error. An
+// accepted body is decoded as encoding/json would.
 func FuzzAddBody(f *testing.F) {
 	for _, s := range []string{`{"config":"a: 1"}`, `{"command":["x"],"gpus":1,"time_limit":"12h","retries":2,"after":[1]}`, `{`, `[]`, `{"time_limit":1e999}`, `{"env":{"A":"b"}}`, "\x00"} {
 		f.Add([]byte(s))

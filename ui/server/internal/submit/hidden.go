@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// fillIn puts real values in place of the placeholders that a copied config has, for whoever may use them.
+// fillIn replaces the placeholders in a copied config with the real values, if the caller may use
+// them.
 func (s *Handlers) fillIn(r *http.Request, q *spec.Request) error {
 	view, caller := s.View(r), handler.CallerOf(r)
 	err := spec.FillIn(q, func(submission uint64) (*fsm.Spec, bool) {
@@ -31,12 +32,13 @@ func (s *Handlers) fillIn(r *http.Request, q *spec.Request) error {
 	return nil
 }
 
-// notYours says which values somebody has to give who repeats an experiment of another person.
+// notYours returns the error that lists the values a user must supply to rerun another user's
+// experiment.
 func notYours(experiment uint64, user string, keys []string) error {
 	return api.NewError(http.StatusForbidden, message.New("api.secrets_not_yours", "experiment", experiment, "user", user, "keys", keys), message.New("api.give_own_secrets", "key", keys[0]))
 }
 
-// givesOwnSecrets refuses somebody else's rerun that would run with the owner's secrets.
+// givesOwnSecrets rejects another user's rerun if it would use the owner's secrets.
 func givesOwnSecrets(r *http.Request, e *fsm.Experiment, old, made *fsm.Spec) error {
 	if c := handler.CallerOf(r); c.User == e.User || c.Role.Allows(fsm.Admin) {
 		return nil
@@ -53,7 +55,8 @@ func givesOwnSecrets(r *http.Request, e *fsm.Experiment, old, made *fsm.Spec) er
 	return notYours(e.ID, e.User, keys)
 }
 
-// warnSecrets says of a submission which secrets stand in it, and how to do better.
+// warnSecrets returns a warning that lists the secrets in a submission and suggests stored secrets
+// instead.
 func warnSecrets(s *fsm.Spec) []api.Problem {
 	var keys []string
 	for _, x := range spec.Secrets(s) {

@@ -12,10 +12,11 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Imports takes runs that were made without this cluster into it.
+// Imports imports runs that were created outside this cluster.
 type Imports interface {
-	// Import reads a directory of this machine, makes an ended experiment of each run in somebody's name, and tells each as
-	// soon as it is done, the files that it cannot take first. An import that breaks off is taken up by the next.
+	// Import reads a local directory and creates a finished experiment for each run on behalf of a
+	// user. It calls tell for each run as soon as it is done, starting with the files that cannot
+	// be imported. An interrupted import is resumed by the next one.
 	Import(ctx context.Context, q api.ImportRequest, by string, tell func(api.Imported)) error
 }
 
@@ -40,7 +41,8 @@ func (s *Importer) Import(w http.ResponseWriter, r *http.Request) error {
 	control, out := http.NewResponseController(w), json.NewEncoder(w)
 	begun := false
 	begin := func() {
-		_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime)) // a connection that cannot do this has no slow readers
+		// Connections without deadlines have no slow readers.
+		_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime))
 		if !begun {
 			begun = true
 			w.Header().Set("Content-Type", "application/x-ndjson")
@@ -49,7 +51,7 @@ func (s *Importer) Import(w http.ResponseWriter, r *http.Request) error {
 	}
 	err := s.Imports.Import(r.Context(), q, handler.CallerOf(r).User, func(line api.Imported) {
 		begin()
-		_ = out.Encode(line) // whoever is gone ends the context
+		_ = out.Encode(line) // a disconnect cancels the context
 		_ = control.Flush()
 	})
 	switch {

@@ -15,7 +15,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// lowerUrgent lets a submission be high that its caller may not make urgent, and tells them.
+// lowerUrgent lowers an urgent submission to high if the caller may not use urgent, and returns a
+// warning.
 func lowerUrgent(v fsm.View, r *http.Request, s *fsm.Spec) []api.Problem {
 	if s.Priority != fsm.Urgent || handler.MayPassOthers(v, handler.CallerOf(r)) {
 		return nil
@@ -24,7 +25,7 @@ func lowerUrgent(v fsm.View, r *http.Request, s *fsm.Spec) []api.Problem {
 	return []api.Problem{api.NewProblem("priority", message.New("api.urgent_lowered"), message.New("api.urgent_rule"))}
 }
 
-// warnOverLimit tells a preview that the submission would be refused as things are.
+// warnOverLimit warns in a preview if the submission would currently be rejected.
 func warnOverLimit(v fsm.View, r *http.Request, s *fsm.Spec, count int) []api.Problem {
 	if over := v.OverLimit(handler.CallerOf(r).User, s, count); !over.IsZero() {
 		return []api.Problem{api.NewProblem("", message.New("api.would_be_refused", "reason", over))}
@@ -32,10 +33,11 @@ func warnOverLimit(v fsm.View, r *http.Request, s *fsm.Spec, count int) []api.Pr
 	return nil
 }
 
-// largestNamed is how many runs are named to somebody whose files take too much.
+// largestNamed is the number of largest runs listed to a user who exceeds the disk limit.
 const largestNamed = 3
 
-// diskAllows refuses a submission of somebody, or to a project, whose files take more than they may. What runs goes on.
+// diskAllows rejects a submission if the user or the project exceeds its disk limit. Running
+// experiments continue.
 func diskAllows(v fsm.View, user, project string) error {
 	for _, of := range []fsm.Subject{{User: user}, {Project: project}} {
 		limit := v.LimitsOf(of).Disk
@@ -61,7 +63,7 @@ func diskAllows(v fsm.View, user, project string) error {
 		}
 		hint := message.New("api.delete_largest", "runs", largest, "ids", strings.Join(ids, " "))
 		if len(ids) == 0 {
-			hint = message.New("api.disk_of_running") // nothing that has ended takes any room
+			hint = message.New("api.disk_of_running") // no finished run uses disk space
 		}
 		return api.NewError(http.StatusForbidden, message.New("api.disk_limit", "used", present.SizeWords(used), "limit", present.SizeWords(uint64(limit.Most)), "whose", limit.Of.Whose()), hint)
 	}

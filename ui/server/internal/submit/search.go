@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// maySearch refuses a search in a cluster that has machines with an older program.
+// maySearch rejects a search if the cluster has machines with an older binary.
 func maySearch(v fsm.View, s *fsm.Spec) error {
 	if s.Search == nil || v.Version() >= fsm.VersionOfSearch {
 		return nil
@@ -17,7 +17,8 @@ func maySearch(v fsm.View, s *fsm.Spec) error {
 	return api.NewError(http.StatusConflict, message.New("search.needs_version", "needed", fsm.VersionOfSearch, "now", v.Version()), message.New("search.hint_upgrade"))
 }
 
-// withExamples gives a spec in which the first trials of a search have the values that they would get, and how many experiments a preview shows.
+// withExamples returns a spec in which the first trials of a search have the values that they would
+// get, and the number of experiments that a preview shows.
 func withExamples(v fsm.View, s *fsm.Spec) (*fsm.Spec, int) {
 	if s.Search == nil {
 		return s, min(s.Count(), previewed)

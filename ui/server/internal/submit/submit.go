@@ -38,7 +38,7 @@ type Handlers struct {
 // MaxConfig is the size limit of a config, in bytes.
 const MaxConfig = 1 << 20
 
-// Add stores a submission: one command for the whole batch, so that a sweep is there as a whole or not at all.
+// Add stores a submission as a single command, so that a sweep is created atomically.
 func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	q, key, err := readAdd(r)
 	if err != nil {
@@ -64,15 +64,17 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: slices.Concat(api.ProblemsOf(made.Warnings), lacks, warnSecrets(&made.Spec))}, made.Lists)
 }
 
-// submit stores a submission and shows what it made, beside what is known before. It is a sweep also when its lists have one value each: a search that
-// narrows down goes on as it began.
+// submit stores a submission and responds with out plus the new experiments. A submission is a
+// sweep even if its lists have one value each, so that a narrowing search continues in the same
+// form.
 func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
 	view := s.View(r)
 	if err := maySearch(view, &c.Spec); err != nil {
 		return err
 	}
 	user := handler.CallerOf(r).User
-	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) { // a repeat only hears what it has made
+	// A repeated request gets its original result.
+	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) {
 		return err
 	}
 	w.Header().Set(api.HeaderKey, key)
@@ -88,7 +90,8 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	presenter := present.New(s.View(r))
 	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, c.Spec.Device)...), present.WarnKits(presenter.View, &c.Spec)...)
 	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
-	// The submission is committed even if this replica lacks it, for example because of a slow disk.
+	// The submission is committed even if this replica lacks it, for example because of a slow
+	// disk.
 	lagging := presenter.View.Experiment(res.Experiments[len(res.Experiments)-1]) == nil
 	if lagging {
 		presenter = present.New(presenter.View.Submitted(c, user, s.Cluster.Now(), res))
@@ -96,7 +99,8 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	for _, id := range res.Experiments {
 		x := presenter.Experiment(presenter.View.Experiment(id))
 		if x.Status == fsm.Pending {
-			x.Reason = x.Codes.Say("reason", present.NotPlanned()) // to ask the leader for a reason would only slow the submission down
+			// Querying the leader would slow the submission.
+			x.Reason = x.Codes.Say("reason", present.NotPlanned())
 		}
 		if lagging {
 			x.Position = 0 // unknown
@@ -112,7 +116,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	return handler.Answer(w, http.StatusCreated, out)
 }
 
-// previewed is how many experiments a preview shows in full.
+// previewed is the number of experiments that a preview shows in full.
 const previewed = 10
 
 func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
@@ -169,7 +173,8 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// kitFor gives what the kit offers that will read a config; nil for a command and for shipped code, which may have a kit of its own.
+// kitFor returns the inventory of the kit that will read a config. It returns nil for a command,
+// and for shipped code, which may include its own kit.
 func (s *Handlers) kitFor(ctx context.Context, q api.AddRequest) *spec.Inventory {
 	if s.Kit == nil || q.Config == "" || q.Code != "" {
 		return nil
@@ -177,14 +182,14 @@ func (s *Handlers) kitFor(ctx context.Context, q api.AddRequest) *spec.Inventory
 	return s.Kit(ctx)
 }
 
-// readAdd reads a submission and the key it is made under.
+// readAdd parses a submission and its idempotency key.
 func readAdd(r *http.Request) (api.AddRequest, string, error) {
 	var q api.AddRequest
 	data, err := handler.ReadJSON(r)
 	if err != nil {
 		return q, "", err
 	}
-	if !utf8.Valid(data) { // the decoder would put something else in place of what is lost, and nobody would know
+	if !utf8.Valid(data) { // the decoder would silently replace invalid bytes
 		e := api.NewError(http.StatusBadRequest, message.New("api.not_utf8"), message.New("api.send_utf8"))
 		e.Problems = []api.Problem{handler.ProblemAt(data, int64(invalidAt(data)), message.New("api.not_utf8"))}
 		return q, "", e
@@ -196,7 +201,7 @@ func readAdd(r *http.Request) (api.AddRequest, string, error) {
 	return q, key, err
 }
 
-// invalidAt is where the first byte is that is no UTF-8.
+// invalidAt returns the offset of the first byte that is not valid UTF-8.
 func invalidAt(data []byte) int {
 	at := 0
 	for at < len(data) {
@@ -209,7 +214,7 @@ func invalidAt(data []byte) int {
 	return at
 }
 
-// keyOf gives the idempotency key, which may stand in the header or in the body.
+// keyOf returns the idempotency key, which may be in the header or in the body.
 func keyOf(r *http.Request, inBody string) (string, error) {
 	header := r.Header.Get(api.HeaderKey)
 	if header != "" && inBody != "" && header != inBody {
@@ -221,7 +226,7 @@ func keyOf(r *http.Request, inBody string) (string, error) {
 	return handler.RequestKey(r)
 }
 
-// parseAdd turns a submission into a spec, or says what is wrong with it and where.
+// parseAdd converts a submission to a spec, or returns its problems with their positions.
 func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
 	r := spec.Request(q)
 	switch {
@@ -242,7 +247,7 @@ func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
 	return made, nil
 }
 
-// Rerun submits what one experiment was asked for again, in the caller's name.
+// Rerun resubmits an experiment's spec on behalf of the caller.
 func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	var q api.RerunRequest
 	if err := handler.ReadBody(r, &q, true); err != nil {
@@ -282,7 +287,7 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {
-		made.Spec.Name = presenter.Experiment(e).Name // with the values that it had
+		made.Spec.Name = presenter.Experiment(e).Name // with its original values
 	}
 	made.Spec.Rerun = e.ID
 	warnings := api.ProblemsOf(made.Warnings)
@@ -296,8 +301,8 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
 }
 
-// mayRepeat keeps secrets with their owner: an environment that was given beside the config is shown to nobody, and a command of
-// somebody else's would print it.
+// mayRepeat rejects another user's rerun of an experiment with private environment variables.
+// Variables passed outside the config are never shown, but another user's command could print them.
 func mayRepeat(r *http.Request, e *fsm.Experiment, old *fsm.Spec) error {
 	private := spec.Private(old)
 	if c := handler.CallerOf(r); len(private) == 0 || c.User == e.User || c.Role.Allows(fsm.Admin) {

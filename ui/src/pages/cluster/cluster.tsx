@@ -19,13 +19,13 @@ import { Machine } from "./machine";
 import { timeLeft, together, usersOf, type Left } from "./state";
 import { Summary } from "./summary";
 
-/** Whether somebody has chosen the grid; null leaves it to the size of the lab. */
+/** Whether the user has chosen the grid view, or null to decide by the size of the lab. */
 const dense = kept<boolean | null>("cluster-dense", null);
-/** With more GPUs than this, cards take more than three screens. */
+/** With more GPUs than this, the detailed view takes more than three screens. */
 const mostCards = 64;
 const sizes = [8, 12, 20, 24, 40, 80];
 
-/** What somebody sees who has just installed cvlab. */
+/** The first steps shown after cvlab has just been installed. */
 function FirstSteps() {
   return (
     <div class="firsts">
@@ -50,14 +50,19 @@ function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
     d,
     gpus: (d.gpus ?? []).filter((g) => {
       const e = experiments.value.get(g.experiment ?? 0);
-      return has([d.name, model(g.name), e?.project, e?.name, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95); // a card of 24 GiB never has all of it
+      // A 24 GiB GPU never has all of it free.
+      return has([d.name, model(g.name), e?.project, e?.name, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95);
     }),
   })).filter(({ d, gpus }) => gpus.length || (!least && has([d.name])));
 }
 
-/** Machines with a line for each GPU, always in the order of their names: nothing moves under the pointer when one is drained. */
+/**
+ * Machines with one line per GPU, always sorted by name, so that nothing moves under the pointer
+ * when one is drained.
+ */
 function Cards({ machines, left, show }: { machines: readonly Shown[]; left: Left; show: (uuid: string) => void }) {
-  const answering = machines.filter(({ d }) => d.state === "active" && d.gpus?.length).map(({ d }) => d.id).join(); // each machine keeps its own history
+  // Each machine stores its own history.
+  const answering = machines.filter(({ d }) => d.state === "active" && d.gpus?.length).map(({ d }) => d.id).join();
   useEffect(() => void remember(answering.split(",").filter(Boolean)), [answering]);
   return (
     <div>
@@ -70,14 +75,14 @@ function Cards({ machines, left, show }: { machines: readonly Shown[]; left: Lef
   );
 }
 
-/** The way back from one machine. It takes the focus, since the tile that had it is gone. */
+/** The link back from a single machine. It takes the focus, since the tile that had it is gone. */
 function Back() {
   const at = useRef<HTMLAnchorElement>(null);
   useLayoutEffect(() => at.current!.focus(), []);
   return <div class="filters"><a ref={at} class="button" href={place.value.pathname}>← {t("cluster.all")}</a></div>;
 }
 
-/** Which GPU can I take, and who holds the rest? */
+/** The cluster page: which GPUs are free, and who is using the rest. */
 export default function Cluster() {
   const { counts } = useList("status=running");
   const forecast = useRead<Timeline>("/api/timeline", 20_000).answer;
@@ -86,7 +91,8 @@ export default function Cluster() {
   const query = place.value.searchParams;
   useKeys([{ keys: "/", text: "keys.filter", run: () => document.querySelector<HTMLInputElement>(".filters input")?.focus() }]);
 
-  // The stream tells of the cluster after all machines. Drawn one by one, they would push each other down.
+  // The stream sends the cluster event after all machines. Wait for it, since machines rendered one
+  // by one would shift the layout.
   const all = cluster.value && devices.value;
   const list = filtered(all ?? [], query);
   const one = query.has("machine");

@@ -7,13 +7,16 @@ import { free, model } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
 import { kindOf, together, usersOf } from "./state";
 
-/** A machine with those of its GPUs that the filter lets through. */
+/** A machine with the GPUs that match the filter. */
 export interface Shown { d: Device; gpus: readonly GPU[] }
 
-/** The machine that was opened last, where the focus goes when the grid comes back. */
+/** The most recently opened machine, which gets the focus when the grid is shown again. */
 let opened = "";
 
-/** The GPUs of a machine from left to right. Neighbours that one experiment holds are one wider cell. */
+/**
+ * The GPUs of a machine from left to right. Adjacent GPUs of one experiment are merged into a wider
+ * cell.
+ */
 function Cells({ d, gpus }: Shown) {
   const groups: GPU[][] = [];
   for (const g of d.gpus ?? []) {
@@ -38,7 +41,7 @@ function Cells({ d, gpus }: Shown) {
   );
 }
 
-/** Moves the focus between the machines by the arrow keys. */
+/** Moves the focus between machines with the arrow keys. */
 function move(e: KeyboardEvent): void {
   const all = [...(e.currentTarget as HTMLElement).querySelectorAll("a")];
   const at = all.indexOf(e.target as HTMLAnchorElement);
@@ -49,7 +52,7 @@ function move(e: KeyboardEvent): void {
   all[next]?.focus();
 }
 
-/** A large lab on one screen: a tile for each machine, which leads to its card. */
+/** A large lab on one screen: one tile per machine, which links to its details. */
 export function Grid({ machines }: { machines: readonly Shown[] }) {
   const at = useRef<HTMLUListElement>(null);
   useLayoutEffect(() => {

@@ -3,7 +3,7 @@ import { now } from "../../lib/format";
 import { experiments } from "../../live/live";
 import { free, open } from "../../parts/gpus";
 
-/** What a GPU is to somebody who looks for one, in the order of the summary. */
+/** The availability states of a GPU, in the order of the summary. */
 export const kinds = ["free", "busy", "kept", "outside", "off"] as const;
 export type Kind = (typeof kinds)[number];
 
@@ -15,20 +15,23 @@ export function kindOf(d: Device, g: GPU): Kind {
   return free(d, g) ? "free" : "off";
 }
 
-/** The people who use a GPU, through the queue or outside it. */
+/** The users of a GPU, whether through the queue or outside it. */
 export function usersOf(g: GPU): string[] {
   return [...new Set((g.holders?.length ? g.holders : g.processes ?? []).map((x) => x.user).filter(Boolean))];
 }
 
-/** Whether one experiment holds both GPUs, and nobody shares them. */
+/** Whether one experiment holds both GPUs exclusively. */
 export function together(a: GPU | undefined, b: GPU): boolean {
   return !!a && a.experiment !== null && a.experiment === b.experiment && (a.holders?.length ?? 0) < 2 && (b.holders?.length ?? 0) < 2;
 }
 
-/** Gives the seconds that a running experiment still needs, or null when nobody can tell. */
+/** Returns the remaining seconds of a running experiment, or null if unknown. */
 export type Left = (experiment: number) => number | null;
 
-/** An experiment's own progress is the best guess. Without any, the planner's forecast rests on earlier experiments or the time limit. */
+/**
+ * Prefers an experiment's own progress. Otherwise uses the planner's forecast, which is based on
+ * earlier experiments or the time limit.
+ */
 export function timeLeft(forecast: Timeline | null): Left {
   const ends = new Map((forecast?.gpus ?? []).flatMap((g) => (g.spans ?? []).flatMap((s) => (s.running && s.to ? [[s.experiment, Date.parse(s.to)] as const] : []))));
   return (id) => {

@@ -6,10 +6,13 @@ import { useRead } from "../../live/read";
 import { open } from "../../parts/gpus";
 import { kindOf, kinds, usersOf, type Left } from "./state";
 
-/** How many people are named; the filter finds the others. */
+/** The number of users listed. The filter finds the others. */
 const named = 8;
 
-/** The lab in a few large words: how many GPUs are free, when the next one is, and who has the rest. */
+/**
+ * A summary of the lab: how many GPUs are free, when the next one will be, and who is using the
+ * rest.
+ */
 export function Summary({ devices, left }: { devices: readonly Device[]; left: Left }) {
   const waiting = useRead<Queue>("/api/queue?status=pending&limit=1", 5000).answer?.counts.pending;
   const counts = { free: 0, busy: 0, kept: 0, outside: 0, off: 0 };
@@ -24,12 +27,13 @@ export function Summary({ devices, left }: { devices: readonly Device[]; left: L
       use += g.utilization;
       watts += g.power;
       for (const user of usersOf(g)) people.set(user, (people.get(user) ?? 0) + 1);
-      // A GPU that is kept, or whose machine is drained, does not become free when its experiments end.
+      // A GPU that is reserved, or whose machine is drained, does not become free when its
+      // experiments finish.
       if (g.holders?.length && !g.kept && open(d)) next = Math.min(next, Math.max(...g.holders.map((h) => left(h.experiment) ?? Infinity)));
     }
   }
   const find = place.value.searchParams.get("find");
-  // The biggest users are chosen, and then sorted by name so that they keep their places.
+  // Pick the heaviest users, then sort them by name so that their positions are stable.
   const most = [...people].sort((a, b) => b[1] - a[1]).slice(0, named).sort((a, b) => a[0].localeCompare(b[0]));
   return (
     <section class="gpu-sum" aria-label={t("cluster.summary")}>

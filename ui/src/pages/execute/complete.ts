@@ -1,14 +1,17 @@
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 
-/** What can be offered, in the reader's language. */
+/** The available completions, in the user's language. */
 export interface Words {
-  /** Dotted keys, such as cvlab.gpus, with what they mean. */
+  /** Dotted keys, such as cvlab.gpus, with their descriptions. */
   keys: ReadonlyArray<{ key: string; info: string }>;
-  /** The values of a key. Those of "dataset" also hold for "dataset.train". */
+  /** The values of each key. Those of "dataset" also apply to "dataset.train". */
   values: Readonly<Record<string, readonly string[]>>;
 }
 
-/** The keys of the maps around a line, from the indentation of the lines above it. The syntax tree is no help while a line is half written. */
+/**
+ * The keys of the maps that enclose a line, derived from the indentation of the lines above it. The
+ * syntax tree is unreliable while a line is incomplete.
+ */
 function parents(c: CompletionContext, indent: number): string[] {
   const path: string[] = [];
   for (let n = c.state.doc.lineAt(c.pos).number - 1; n > 0 && indent > 0; n--) {
@@ -29,7 +32,7 @@ export function complete(c: CompletionContext, words: Words): CompletionResult |
   const path = parents(c, spaces.length);
   let options: Completion[];
   if (key) {
-    if (/\([^)]*$/.test(before)) return null; // an argument of a call
+    if (/\([^)]*$/.test(before)) return null; // inside a call's arguments
     const known = (name: string | undefined) => (name && Object.hasOwn(words.values, name) ? words.values[name] : undefined);
     options = (known([...path, key].join(".")) ?? known(path[0]) ?? []).map((label) => ({ label }));
   } else {

@@ -5,15 +5,15 @@ import { get } from "../../lib/http";
 import { kept } from "../../lib/keep";
 import { toast } from "../../parts/toast";
 
-/** The experiment that a draft was cloned from, with what comes along from it and is not in the text. */
+/** The experiment that a draft was cloned from, with the inherited data that is not in the text. */
 export interface Origin extends Omit<Stored, "config" | "name"> {
   id: number;
   whole: boolean;
-  /** The values that the link has changed, as KEY=VALUE. */
+  /** The values overridden by the link, as KEY=VALUE. */
   sets: string[];
 }
 
-/** What is being written. An option that is absent or empty is left to the config. */
+/** The submission being edited. An absent or empty option defaults to the config's value. */
 export interface Draft {
   config: string;
   priority?: (typeof priorities)[number];
@@ -21,23 +21,28 @@ export interface Draft {
   name?: string;
   retries?: string;
   from?: Origin;
-  /** Whether it has changes that exist nowhere else. Drafts of older versions do not say, and count as changed. */
+  /**
+   * Whether it has unsaved changes. Drafts from older versions lack this field and count as edited.
+   */
   edited?: boolean;
 }
 
-/** It survives a reload. */
+/** The current draft, which survives a reload. */
 export const draft = kept<Draft>("draft", { config: "" });
-/** Drafts with changes that another draft has replaced, the newest first. */
+/** Edited drafts that another draft has replaced, newest first. */
 export const shelved = kept<readonly Draft[]>("drafts", []);
 const mostShelved = 10;
-/** Takes the notice of the last replacement away. */
+/** Dismisses the toast about the last replacement. */
 let endNotice: (() => void) | undefined;
 
 export function revise(more: Partial<Draft>): void {
   draft.value = { ...draft.value, ...more };
 }
 
-/** Puts another draft into the editor. One with changes goes to the shelf, so no link or template loses what somebody has typed. */
+/**
+ * Loads another draft into the editor. An edited draft is shelved, so that no link or template
+ * discards the user's input.
+ */
 export function replace(next: Draft): void {
   const old = draft.value;
   const saved = old.edited !== false && old.config.trim() !== "" && old.config !== next.config;
@@ -47,21 +52,27 @@ export function replace(next: Draft): void {
   if (saved) endNotice = toast(t("execute.shelved"), { undo: () => replace(old) });
 }
 
-/** Forgets the options after a submission: they were meant for that one. The text stays, with the code that it needs. */
+/**
+ * Clears the options after a submission, since they applied only to it. The text remains, with the
+ * code that it needs.
+ */
 export function submitted(): void {
   const { config, from } = draft.value;
-  endNotice?.(); // its Undo would stand beside that of the submission
+  endNotice?.(); // its Undo would appear next to the submission's
   draft.value = { config, edited: false, ...(from && { from }) };
 }
 
-/** Reads an experiment, or its whole sweep, as a draft. */
+/** Loads an experiment, or its entire sweep, as a draft. */
 export async function cloneOf(id: number, sets: string[], whole: boolean): Promise<Draft> {
   const query = new URLSearchParams([...sets.map((s) => ["set", s]), ...(whole ? [["whole", "1"]] : [])]);
   const { config, name, ...rest } = await get<Stored>(`/api/queue/${id}/draft?${query}`);
   return { config, name, edited: false, from: { ...rest, id, whole, sets } };
 }
 
-/** The request whose plan is shown. The device is not part of a draft: it is in the address, and is gone when the page is left. */
+/**
+ * The request whose plan is shown. The device is not part of a draft: it is in the URL, and is lost
+ * when the user leaves the page.
+ */
 export function request(d: Draft, device: string): AddRequest {
   return {
     config: d.config, ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
@@ -70,13 +81,13 @@ export function request(d: Draft, device: string): AddRequest {
   };
 }
 
-/** Where a draft is sent, and as what. */
+/** The path and body with which a draft is submitted. */
 export function submission(d: Draft, device: string): [path: string, body: CloneRequest] {
   if (!d.from) return ["/api/queue/add", request(d, device)];
   return [`/api/queue/${d.from.id}/clone`, { ...request(d, device), keep_env: d.from.own ? d.from.env : [] }];
 }
 
-/** A few words by which somebody knows a draft again. */
+/** A short description by which the user can recognize a draft. */
 export function summary(d: Draft): string {
   const lines = d.config.split("\n").map((line) => line.trim()).filter(Boolean);
   const text = [d.from && t("execute.clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");

@@ -25,7 +25,10 @@ import { templates } from "./templates";
 import type { Words } from "./complete";
 import type { Editor } from "./editor";
 
-/** The plan of a request, 200 ms after the last change; an answer that was overtaken is dropped. An empty text has no plan. */
+/**
+ * The plan of a request, fetched 200 ms after the last change. Superseded responses are dropped. An
+ * empty text has no plan.
+ */
 function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; checked: boolean } {
   const [got, set] = useState<{ plan: Preview | null; wrong: Wrong | null; of: string }>({ plan: null, wrong: null, of: "" });
   useEffect(() => {
@@ -50,7 +53,7 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
   return { ...got, checked: got.of === text };
 }
 
-/** The newest experiment of each submission of a person. */
+/** The newest experiment of each of the user's submissions. */
 function useRecent(): Experiment[] {
   const [list, set] = useState<Experiment[]>([]);
   const user = me.value?.user;
@@ -64,7 +67,7 @@ function useRecent(): Experiment[] {
   return list;
 }
 
-/** The editor knows no language. */
+/** The editor does no translation, so translate the problems for it. */
 const inWords = (list: readonly Problem[] | null | undefined) => (list ?? []).map((p) => ({ ...p, message: said(p, "message"), hint: said(p, "hint") }));
 
 function wordsOf(known: ConfigKeys | null): Words {
@@ -95,7 +98,7 @@ async function load(file?: File): Promise<void> {
   if (guess) toast(t("execute.decoded", { encoding: guess }));
 }
 
-/** Tells what was queued, with the way there and the way back. */
+/** Shows a toast for the queued experiments, with a link to them and an undo action. */
 function announce(made: readonly Experiment[]): void {
   const first = made[0]!;
   toast(made.length > 1 ? t("execute.added", { n: number(made.length) }) : t("execute.added.one", { id: first.id }), {
@@ -121,7 +124,7 @@ export default function Execute() {
   const recent = useRecent();
   const known = useRef<ConfigKeys | null>(null);
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
-  useList("status=running"); // whose cards are taken, for the choice of GPUs
+  useList("status=running"); // shows who uses which GPU in the picker
   const submit = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
   const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true });
 
@@ -133,7 +136,7 @@ export default function Execute() {
       editor.current = m.edit(at.current!, draft.value.config, t("execute.config"), write, submit, () => wordsOf(known.current));
       if (writing) editor.current.go(Infinity, Infinity);
       loaded(true);
-    }, () => {}); // the plain field below stays
+    }, () => {}); // fall back to the plain field below
     return () => {
       here = false;
       editor.current?.close();
@@ -142,7 +145,8 @@ export default function Execute() {
   }, []);
   useLayoutEffect(() => editor.current?.set(draft.value.config), [d.config]);
   useEffect(() => {
-    // Who comes with a config on the clipboard need not look for the place it belongs in.
+    // Pasting outside an input field inserts the text into the editor, so the user need not focus
+    // it first.
     const paste = (e: ClipboardEvent) => {
       const text = e.clipboardData?.getData("text/plain");
       if (!text || !editor.current || typing(e)) return;
@@ -159,7 +163,8 @@ export default function Execute() {
   useEffect(() => {
     const template = templates.find((x) => x.id === query.get("template"));
     const here = place.value;
-    const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null }); // so that a reload keeps the edits
+    // So that a reload preserves the edits.
+    const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null });
     if (template) replace({ config: template.config, edited: false });
     if (cloning) void clone(Number(query.get("from")), query.getAll("set"), query.has("whole")).then(done);
     else if (template) done();
@@ -200,7 +205,7 @@ export default function Execute() {
               <MenuButton label={t("execute.recent")} items={() => (recent.length ? recentItems() : [{ text: t("execute.recent.none"), off: t("execute.recent.none"), run: () => {} }])}>{t("execute.recent")}</MenuButton>
               <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,text/plain" onChange={(e) => {
                 void load(e.currentTarget.files?.[0]);
-                e.currentTarget.value = ""; // or the same file could not be opened again after it was changed
+                e.currentTarget.value = ""; // allows reopening the same file after a change
               }} /></label>
               {shelved.value.length > 0 && <MenuButton label={t("execute.drafts")} items={() => shelved.value.map((x) => ({ text: summary(x), run: () => replace(x) }))}>{t("execute.drafts")}</MenuButton>}
               <span class="space" />

@@ -1,4 +1,7 @@
-/** The text of a file as its editor saved it, and its encoding when that is a guess: an older code page does not say which one it is. */
+/**
+ * Decodes a text file. Also returns the encoding if it was guessed, since legacy code pages are not
+ * self-identifying.
+ */
 export async function textOf(file: Blob): Promise<{ text: string; guess: string }> {
   const bytes = new Uint8Array(await file.arrayBuffer());
   const read = (encoding: string) => {
@@ -16,7 +19,7 @@ export async function textOf(file: Blob): Promise<{ text: string; guess: string 
   return korean !== null ? { text: korean, guess: "CP949" } : { text: read("windows-1252") ?? "", guess: "Windows-1252" };
 }
 
-/** Whether most of what is not ASCII would be Hangul of everyday use, as in spec.Decode. */
+/** Whether most non-ASCII bytes would decode to common Hangul, as in spec.Decode. */
 function usual(bytes: Uint8Array): boolean {
   let hangul = 0, other = 0;
   for (let i = 0; i < bytes.length; i++) {

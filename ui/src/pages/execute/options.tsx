@@ -7,7 +7,10 @@ import { MenuButton } from "../../parts/menu";
 import { deviceOf, DevicePicker, words } from "./device";
 import { draft, revise } from "./draft";
 
-/** The options beside the config. Each shows what the plan has, which is the config's own value until somebody chooses another here. */
+/**
+ * The options next to the config. Each shows the plan's value, which comes from the config unless
+ * the user overrides it here.
+ */
 export function Options({ device, spec }: { device: string; spec: Spec | undefined }) {
   const [picking, pick] = useState(false);
   const d = draft.value;

@@ -13,7 +13,7 @@ function Line({ title, children }: { title: string; children: ComponentChildren 
   return <><dt>{title}</dt><dd>{children}</dd></>;
 }
 
-/** What a clone keeps of its experiment beside the text in the editor. */
+/** The data that a clone inherits from its experiment, besides the text in the editor. */
 export function Kept({ from }: { from: Origin }) {
   const env = from.env ?? [];
   const secrets = (from.secrets ?? []).join(", ");

@@ -23,12 +23,15 @@ function Places({ list, go }: { list: readonly Problem[]; go: (line: number, col
 
 const codeOf = (p: Problem) => (Object(p.codes?.message) as { code?: string }).code ?? "";
 
-/** The warnings of a plan which say that cvlab-kit will refuse to start. */
+/** The warnings of a plan that mean that cvlab-kit will fail to start. */
 export function refusals(p: Preview | null): Problem[] {
   return (p?.warnings ?? []).filter((w) => ["config.no_agent", "kit.missing", "kit.unknown"].includes(codeOf(w)));
 }
 
-/** What would let a config start. A node without a checkout of cvlab-kit proposes nothing, but the usual agent is known anyway. */
+/**
+ * A proposed fix that lets a config start. A node without a cvlab-kit checkout proposes nothing, so
+ * fall back to the usual agent.
+ */
 function remedy(p: Preview, config: string): Proposal | null {
   if (p.mistake && JSON.stringify(p.mistake.codes).includes("config.of_another_tool")) return null;
   if (p.proposal || !refusals(p).some((w) => codeOf(w) === "config.no_agent") || config.trimStart().startsWith("{")) return p.proposal;
@@ -36,10 +39,10 @@ function remedy(p: Preview, config: string): Proposal | null {
   return { config: /^agent:/m.test(config) ? config.replace(/^agent:.*/m, line) : `${config.trimEnd()}\n${line}\n`, changes: [line] };
 }
 
-/** A command as a shell would take it. */
+/** Formats a command with shell quoting. */
 const shellLine = (words: readonly string[]) => words.map((w) => (/^[\w./:=@%+,-]+$/.test(w) ? w : `'${w.replaceAll("'", "'\\''")}'`)).join(" ");
 
-/** Where the command stands in a config, counted from 1. */
+/** The 1-based position of the command in a config. */
 function commandAt(config: string): [line: number, column: number] {
   const lines = config.split("\n");
   const block = Math.max(0, lines.findIndex((line) => line.startsWith("cvlab:")));
@@ -47,7 +50,7 @@ function commandAt(config: string): [line: number, column: number] {
   return [at + 1, lines[at]!.replace(/\]?\s*$/, "").length + 1];
 }
 
-/** Options that the line "Each needs" or the foot of the page shows already. */
+/** Options that the "Each needs" line or the page footer already shows. */
 const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search"];
 
 function valueText(v: unknown): string {
@@ -65,7 +68,9 @@ interface Props {
   write: (config: string) => void;
 }
 
-/** What a config would make, before anything is queued; or what is wrong with it, place by place. */
+/**
+ * A preview of the experiments that a config would create, or its problems with their positions.
+ */
 export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   if (loading) return null;
   if (!config.trim()) return <><p class="muted">{t("execute.empty")}</p><p class="muted">{t("execute.complete.hint")}</p></>;

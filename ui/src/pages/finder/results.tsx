@@ -6,16 +6,19 @@ import { t } from "../../i18n/i18n";
 import { Badge } from "../../parts/badge";
 import { useFound, type Found } from "./sources";
 
-/** The list below the field of Ctrl+K. The focus stays in the field; the arrows choose, and Enter opens. */
+/**
+ * The result list below the Ctrl+K field. The focus stays in the field; the arrow keys select, and
+ * Enter opens.
+ */
 export default function Results({ text, field, entered, close, pages }: FinderProps & { pages: readonly Page[] }) {
   const { found, settled } = useFound(text, pages);
-  // Chosen by its key, so that an answer which arrives late does not change what Enter does.
+  // Track the selection by key, so that a late response does not change what Enter does.
   const [chosen, choose] = useState({ text, key: "" });
   const picked = chosen.text === text ? found.findIndex((x) => x.key === chosen.key) : -1;
   const at = Math.max(0, picked);
   const run = (x: Found) => {
     close();
-    setTimeout(x.run); // after the dialog has given the focus back
+    setTimeout(x.run); // after the dialog has restored the focus
   };
 
   useLayoutEffect(() => {

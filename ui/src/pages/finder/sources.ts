@@ -18,7 +18,7 @@ import { free, model } from "../../parts/gpus";
 import { countsText } from "../../parts/sweep";
 import { toast } from "../../parts/toast";
 
-/** Something that was found. Words that are typed are looked for in its name and in also. */
+/** A search result. Typed words are matched against `name` and `also`. */
 export interface Found { kind: Kind; key: string; name: string; detail?: string; also?: string; status?: Shown; keys?: string; run: () => unknown }
 
 type Kind = "experiment" | "action" | "page" | "machine" | "project" | "sweep" | "report" | "more";
@@ -29,7 +29,7 @@ const sections: Record<string, Text> = {
   secrets: "secrets", notifications: "notify", machines: "settings.machines", people: "people", limits: "limits", scheduling: "scheduling", tokens: "settings.tokens", about: "settings.about",
 };
 
-/** Pages are also found by their address, so their English names work in Korean, too. */
+/** Pages also match by URL, so their English names work in the Korean UI too. */
 function pagesOf(pages: readonly Page[]): Found[] {
   const page = (href: string, name: string, more: Partial<Found> = {}) => link("page", href, name, { also: href === "/" ? "cluster gpus" : href, ...more });
   return [
@@ -55,7 +55,7 @@ function general(): Found[] {
 
 const experiment = (e: Experiment): Found => link("experiment", `/runs/${e.id}`, `#${e.id} ${e.name}`, { detail: `${e.user} · ${e.project}`, status: shownStatus(e) });
 
-/** What can be done with one experiment: the tabs of its page, and its menu. */
+/** The actions for one experiment: the tabs of its page, and its menu items. */
 function actionsOn(e: Experiment): Found[] {
   const tabs = e.hidden ? [] : (["log", "charts", "files"] as const).map((tab) => link("action", `/runs/${e.id}?tab=${tab}`, `#${e.id} ${t(`find.tab.${tab}`)}`, { also: tab }));
   const may = me.value?.role === "admin" || me.value?.user === e.user;
@@ -65,7 +65,10 @@ function actionsOn(e: Experiment): Found[] {
 
 const normal = (text: string) => text.normalize("NFC").toLowerCase();
 
-/** How well something matches, the less the better: all of its name, its beginning, the beginning of a word, anywhere. */
+/**
+ * Scores a match, where lower is better: the full name, a prefix of the name, a prefix of a word,
+ * or any substring.
+ */
 function distance(x: Found, words: readonly string[]): number {
   const name = normal(x.name);
   const text = `${name} ${normal(x.also ?? "")}`;
@@ -74,11 +77,17 @@ function distance(x: Found, words: readonly string[]): number {
   return name === whole ? 0 : name.startsWith(whole) ? 1 : words.every((w) => text.split(/[\s/_.:#-]+/).some((part) => part.startsWith(w))) ? 2 : 3;
 }
 
-/** How many of one kind are shown, and how long typing must pause before the node is asked, in milliseconds. */
+/**
+ * The number of results shown per kind, and the debounce delay before querying the node, in
+ * milliseconds.
+ */
 const most = 5;
 const pause = 120;
 
-/** Asks the node for experiments, so that old ones are found, too: the one with a number, and those that match the words. */
+/**
+ * Queries the node, so that old experiments are found too: the one with the given ID, and those
+ * that match the words.
+ */
 function useExperiments(text: string, id: number): { exact: Experiment | undefined; list: readonly Experiment[]; settled: boolean } {
   const [got, set] = useState<{ text: string; exact?: Experiment | undefined; list: readonly Experiment[] }>({ text: "", list: [] });
   useEffect(() => {
@@ -99,7 +108,7 @@ function useExperiments(text: string, id: number): { exact: Experiment | undefin
   return { exact: experiments.value.get(id) ?? (got.exact?.id === id ? got.exact : undefined), list: settled ? got.list : [], settled };
 }
 
-/** All that matches a text, the best first; settled says that no answer is missing. */
+/** All matches for a text, best first. settled is true once no response is outstanding. */
 export function useFound(typed: string, pages: readonly Page[]): { found: Found[]; settled: boolean } {
   const text = typed.normalize("NFC").trim();
   const words = normal(text).split(/\s+/).filter(Boolean);

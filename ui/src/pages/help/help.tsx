@@ -10,7 +10,7 @@ import { Copy } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
 import { find, text, type Chapter, type Node, type Page } from "./manual";
 
-/** The manual in each language that was read; null when it could not be loaded. */
+/** The manual in each requested language, or null if it failed to load. */
 const manuals = signal<Partial<Record<Language, Chapter[] | null>>>({});
 
 async function load(l: Language): Promise<void> {
@@ -18,7 +18,10 @@ async function load(l: Language): Promise<void> {
   manuals.value = { ...manuals.peek(), [l]: all };
 }
 
-/** What a page says, as elements. Long tables and code scroll by themselves, so that a phone shows the rest. */
+/**
+ * Renders page content as elements. Wide tables and code scroll separately, so that the rest fits
+ * on a phone.
+ */
 function draw(node: Node): ComponentChildren {
   if (typeof node === "string") return node;
   const [name, attributes, ...inside] = node;
@@ -35,7 +38,8 @@ function Article({ page }: { page: Page }) {
     if (heading) document.getElementById(heading)?.scrollIntoView();
     else at.current!.parentElement!.scrollTop = 0;
   }, [heading, page]);
-  return <article ref={at} lang={page.language}>{page.body.slice(1).map(draw)}</article>; // the head of the page has the title
+  // The page header shows the title.
+  return <article ref={at} lang={page.language}>{page.body.slice(1).map(draw)}</article>;
 }
 
 function Contents({ chapters, topic }: { chapters: Chapter[]; topic: string | undefined }) {
@@ -66,7 +70,7 @@ function Found({ chapters, words }: { chapters: Chapter[]; words: string }) {
   );
 }
 
-/** The manual: its table of contents, one of its pages, or what a search finds in all of them. */
+/** The manual: its table of contents, one of its pages, or search results across all pages. */
 export default function Help({ args: [topic] }: { args: string[] }) {
   const field = useRef<HTMLInputElement>(null);
   const l = language.value;

@@ -1,22 +1,25 @@
 import type { Language } from "../../i18n/i18n";
 
-// The manual as ui/docs gives it.
+// The manual in the format that ui/docs serves.
 
-/** A text, or an element: its name, its attributes and what is in it. */
+/** A text node, or an element with its name, attributes and children. */
 export type Node = string | [name: string, attributes: Record<string, string>, ...inside: Node[]];
 
 export interface Page { topic: string; title: string; language: Language; body: Node[] }
 
 export interface Chapter { title: string; pages: Page[] }
 
-/** The text of a node without its elements. */
+/** The plain text of a node. */
 export function text(node: Node): string {
   return typeof node === "string" ? node : (node.slice(2) as Node[]).map(text).join(/^(tr|li|p)$/.test(node[0]) ? " " : "");
 }
 
 interface Found { page: Page; heading: string; href: string; excerpt: string }
 
-/** The parts of pages, each from a heading to the next, that have all words; those with a word in their heading come first. */
+/**
+ * The sections that contain all words, where a section runs from one heading to the next. Those
+ * with a word in their heading come first.
+ */
 export function find(chapters: readonly Chapter[], words: string): Found[] {
   const wanted = words.toLowerCase().split(/\s+/).filter(Boolean);
   const named: Found[] = [];

@@ -22,14 +22,17 @@ import { useLooked } from "./looked";
 
 const endOf = (e: Experiment) => Date.parse(e.ended_at ?? "") || 0;
 
-/** Whether an end is news to its owner. That they cancelled it themselves is not; a reason in their own words has no code. */
+/**
+ * Whether a finished experiment is news to its owner. Their own cancellation is not; a reason that
+ * they typed has no message code.
+ */
 function isNews(e: Experiment): boolean {
   if (e.status !== "cancelled") return e.ended_at !== null;
   const why = e.codes?.message;
   return typeof why === "object" && why.args?.user !== e.user;
 }
 
-/** A list with a heading. Of many lines it shows the first, and the others on request. */
+/** A list with a heading. It shows the first lines of a long list, and more on request. */
 function Panel({ id, title, more, groups, most, none, line }: { id: string; title: ComponentChildren; more?: ComponentChildren; groups: readonly Group[]; most: number; none: ComponentChildren; line: (g: Group) => ComponentChildren }) {
   const [shown, show] = useState(most);
   return (
@@ -41,7 +44,7 @@ function Panel({ id, title, more, groups, most, none, line }: { id: string; titl
   );
 }
 
-/** The arrows and j and k go from line to line, and Back returns to the line that was opened. */
+/** The arrow keys, j and k move between lines, and Back returns to the line that was opened. */
 function useStops(ready: boolean): void {
   const stops = () => [...document.querySelectorAll<HTMLElement>(".home [data-stop]")];
   const step = (by: 1 | -1) => {
@@ -65,7 +68,10 @@ function useStops(ready: boolean): void {
   }, [ready]);
 }
 
-/** How long the page waits for all of its answers before it shows what it has, in milliseconds. Shown together, no part pushes another. */
+/**
+ * How long the page waits for all responses before it shows partial data, in milliseconds.
+ * Rendering all parts together avoids layout shifts.
+ */
 const patience = 4000;
 
 function Mine({ user }: { user: string }) {
@@ -148,7 +154,7 @@ function Mine({ user }: { user: string }) {
   );
 }
 
-/** What happened to my experiments, what are they doing now, and is there room for more? */
+/** The home page: the user's finished and running experiments, and the available GPUs. */
 export default function Home() {
   const user = me.value?.user;
   return (

@@ -5,18 +5,18 @@ import { experiments } from "../../live/live";
 import { clock, keptFor } from "../../parts/forecast";
 import { free, model, named, open } from "../../parts/gpus";
 
-/** One GPU, and who has it. */
+/** One GPU and its users. */
 export interface Card {
   device: Device;
   gpu: GPU;
   kind: "free" | "mine" | "others" | "kept" | "outside" | "away";
-  /** The people who hold it or for whom it is kept. */
+  /** The users who hold it or for whom it is reserved. */
   users: readonly string[];
-  /** When the experiments on it are expected to have ended; null when nobody can tell. */
+  /** When its experiments are expected to finish, or null if unknown. */
   until: number | null;
 }
 
-/** All GPUs of the lab as one person sees them. */
+/** All GPUs of the lab from one user's perspective. */
 export function cardsOf(devices: readonly Device[], timeline: Timeline | null, me: string): Card[] {
   const running = new Map(timeline?.gpus?.map((g) => [g.gpu, (g.spans ?? []).filter((s) => s.running)]));
   return devices.flatMap((device) => (device.gpus ?? []).map((gpu): Card => {
@@ -34,7 +34,7 @@ export function cardsOf(devices: readonly Device[], timeline: Timeline | null, m
   }));
 }
 
-/** When the GPUs of one person are expected to be free: the first and the last. */
+/** The earliest and latest time at which one user's GPUs are expected to be free. */
 function until(cards: readonly Card[]): string {
   const ends = cards.flatMap((c) => c.until ?? []);
   if (!ends.length) return t("timeline.open");
@@ -42,7 +42,10 @@ function until(cards: readonly Card[]): string {
   return t("home.until", { time: ends.length < cards.length ? t("forecast.later", { time: first }) : first === last ? first : `${first}–${last}` });
 }
 
-/** The lab at a glance: each GPU as a square, which are free, who holds the others, and what this person has used. */
+/**
+ * An overview of the lab: one square per GPU, which are free, who holds the others, and this user's
+ * usage.
+ */
 export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Shares | null; me: string }) {
   const of = (kind: Card["kind"]) => cards.filter((c) => c.kind === kind);
   const byUser = (list: readonly Card[]) => [...Map.groupBy(list.flatMap((c) => c.users.map((user) => ({ user, c }))), (x) => x.user)]

@@ -12,13 +12,13 @@ import { Ended, Said } from "../../parts/said";
 import { Bar, Spark } from "../../parts/spark";
 import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
 
-/** One line of a list: an experiment, or several of one sweep. */
+/** One line of a list: an experiment, or several from one sweep. */
 export type Group = readonly [Experiment, ...Experiment[]];
 
-/** Puts the experiments of each sweep together, at the place of its first one. */
+/** Groups the experiments of each sweep at the position of its first one. */
 export const grouped = (list: readonly Experiment[]): Group[] => [...Map.groupBy(list, (e) => e.sweep ?? e.id).values()] as unknown as Group[];
 
-/** Every line has the same parts and the same height, so that what arrives later moves nothing. */
+/** Every line has the same parts and the same height, so that late data causes no layout shift. */
 function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: string; name: ComponentChildren; right: ComponentChildren; below: ComponentChildren; figure?: ComponentChildren }) {
   return (
     <li class={figure === undefined ? "" : "figured"}>
@@ -34,13 +34,15 @@ function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: s
 const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {e.name}</>;
 const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.sweep", { id: e.sweep! })}</span> {name}</>;
 
-/** The metric to show of an experiment: the one by which its project is compared, else a loss, else any. */
+/**
+ * The metric to show for an experiment: its project's ranking metric, else a loss, else any other.
+ */
 function mainMetric(e: Experiment, ranking: Ranking | null | undefined): string | undefined {
   const names = Object.keys(e.metrics);
   return names.find((n) => n === ranking?.metric) ?? names.find((n) => n.includes("loss")) ?? names.find((n) => !/^(epoch|step|lr)$/.test(n));
 }
 
-/** How often curves and forecasts are read again, in milliseconds. */
+/** The poll interval for curves and forecasts, in milliseconds. */
 const pace = 10_000;
 
 function Curve({ experiment: e, metric }: { experiment: Experiment; metric: string }) {
@@ -59,7 +61,10 @@ function Curve({ experiment: e, metric }: { experiment: Experiment; metric: stri
 
 const left = (seconds: number | null | undefined) => (seconds ? <span title={t("forecast.ends", { time: clock(Date.now() + seconds * 1000) })}>{t("queue.left", { time: duration(seconds) })}</span> : "");
 
-/** What runs, with its curve and its time left. The curve of a sweep is that of its running experiment that is best so far. */
+/**
+ * A running experiment or sweep, with its curve and remaining time. A sweep shows the curve of its
+ * best running experiment.
+ */
 export function Running({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
   const sweep = useSweep(group[0].sweep ?? 0, lastChange(group));
   const by = sweep?.ranking ?? ranking;
@@ -77,7 +82,7 @@ export function Running({ group, ranking }: { group: Group; ranking: Ranking | n
     below={<>{p && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
 }
 
-/** What has ended: its best value, or the line that says why it failed. */
+/** A finished experiment or sweep, with its best value or its error line. */
 export function Result({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
@@ -98,7 +103,7 @@ export function Result({ group, ranking }: { group: Group; ranking: Ranking | nu
     : <span class="clip">{v && <>{best === null ? metric : t("sweep.row.best", { metric: metric! })} <b>{best === null ? latest(v) : value(best)}</b> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
 }
 
-/** What waits: its place in the queue, when it is expected to start, and why not now. */
+/** A waiting experiment or sweep, with its queue position, expected start and wait reason. */
 export function Waiting({ group, explain }: { group: Group; explain: (id: number) => void }) {
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));

@@ -1,27 +1,40 @@
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { kept } from "../../lib/keep";
 
-/** A look at the start page: when it was, and when the newest experiment had ended that it showed. That time is by the cluster's clock. */
+/**
+ * A view of the home page: when it happened, and the end time of the newest experiment shown. The
+ * end time is by the cluster's clock.
+ */
 export interface Look { at: number; upTo: number }
 
-/** since is the look before this visit, and so the beginning of the news. last is the newest look, from which the next visit's news begin. */
+/**
+ * since is the last view before this visit, where the current news starts. last is the latest view,
+ * where the next visit's news will start.
+ */
 interface Looks { since: Look; last: Look }
 
-/** How long the page must be seen before that counts as a look, and how long a pause makes a new visit; milliseconds. */
+/**
+ * How long the page must be visible to count as viewed, and the idle time after which a new visit
+ * starts, in milliseconds.
+ */
 const glance = 10_000;
 const pause = 30 * 60_000;
 
-/** The news of somebody who comes for the first time. */
+/** How far back the news goes on the first visit. */
 const firstNews = 24 * 3_600_000;
 
 const valid = (l: Looks | null): l is Looks => [l?.since?.at, l?.since?.upTo, l?.last?.at, l?.last?.upTo].every((n) => typeof n === "number" && n > 0 && n < 1e14);
 
-/** A visit after a pause begins where the last look ended. Before that, a reload or Back shows the same news again. */
+/**
+ * After a pause, a new visit starts where the last view ended. Until then, a reload or Back shows
+ * the same news again.
+ */
 const visit = (l: Looks): Looks => (Date.now() - l.last.at > pause ? { since: l.last, last: l.last } : l);
 
 /**
- * When a person last looked at the start page in this browser. `shown` gives the end of the newest experiment on the page, or null
- * while the page is not complete. markRead ends the news now, and gives what undoes that.
+ * When a user last viewed the home page in this browser. `shown` returns the end time of the newest
+ * experiment on the page, or null while the page is loading. markRead marks the news as read and
+ * returns an undo function.
  */
 export function useLooked(user: string, shown: () => number | null): { since: Look; markRead: () => () => void } {
   const looks = useMemo(() => {
@@ -37,7 +50,8 @@ export function useLooked(user: string, shown: () => number | null): { since: Lo
   useEffect(() => {
     const stop = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    // A page that stays open over night on a screen is not looked at. So only its opening, and what somebody does on it, start a look.
+    // A page left open overnight is not being viewed, so only opening it or interacting with it
+    // starts a view.
     const begin = () => {
       timer ??= setTimeout(() => {
         timer = undefined;

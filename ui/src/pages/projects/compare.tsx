@@ -25,10 +25,10 @@ import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./
 import { Marked, Outcome, useColors } from "./split";
 import { goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, show, sortRows, word } from "./values";
 
-/** How many runs are drawn together; the rest is counted. */
+/** The maximum number of runs drawn together. The rest are only counted. */
 const most = 100;
 
-/** The runs are named by their numbers, or else by a project, a sweep and a search. */
+/** The runs are selected by ID, or else by project, sweep and search text. */
 export default function ComparePage() {
   const query = place.value.searchParams;
   const ids = [...new Set(query.getAll("id").flatMap((list) => list.split(",")).map(Number).filter((n) => Number.isInteger(n) && n > 0))];
@@ -39,7 +39,10 @@ export default function ComparePage() {
   return <Compare key={scope} scope={scope} ids={ids} />;
 }
 
-/** Some runs beside each other: their curves, what differs in their configs, and what came of them. One request brings all that is seen first. */
+/**
+ * Compares runs: their curves, config differences and results. One request loads everything that is
+ * initially visible.
+ */
 function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const query = place.value.searchParams;
   const [smoothing] = useState(view.peek().smoothing);
@@ -144,7 +147,10 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   );
 }
 
-/** A row that stands out with its line. It reads the signal itself, so that the page is not drawn again with each move of the pointer. */
+/**
+ * A row that is highlighted together with its line. It reads the signal itself, so that the page
+ * does not re-render on every pointer move.
+ */
 function Row({ id, line, lit, off, children }: { id: number; line: Key; lit: Signal<Key | null>; off: boolean; children: ComponentChildren }) {
   const [on, out] = [() => (lit.value = line), () => (lit.value = null)];
   return <tr data-run={id} class={`${lit.value === line ? "lit" : ""} ${off ? "off" : ""}`} onPointerEnter={on} onPointerLeave={out} onFocusIn={on} onFocusOut={out}>{children}</tr>;

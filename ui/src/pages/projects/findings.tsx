@@ -14,7 +14,9 @@ interface Props {
   keys: readonly Trait[];
 }
 
-/** What the node has worked out of the runs: the best settings, which of them matter, and what to try next. */
+/**
+ * The node's analysis of the runs: the best settings, which of them matter, and what to try next.
+ */
 export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const best = a.groups![0]!;
   const effects = a.effects ?? [];
@@ -77,7 +79,10 @@ function Next({ next }: { next: NextSweep }) {
   );
 }
 
-/** How much of the differences a setting explains, with its interval. A click shows the results over its values. */
+/**
+ * The share of the variation that a setting explains, with its interval. A click plots the results
+ * over its values.
+ */
 function EffectRow({ e, on }: { e: Effect; on: boolean }) {
   const name = [e.key, ...(e.with ?? [])].join(" + ");
   const verdict = e.verdict as "matters" | "little" | "unclear" | "unknown";

@@ -1,7 +1,7 @@
 import type { Ranking, ResultRow } from "../../api.gen";
 import { order, show, spread, type Trait } from "./values";
 
-/** What `group` is in an address for groups of runs that differ only in their seeds. */
+/** The value of the `group` URL parameter that groups runs differing only in their seeds. */
 export const overSeeds = "*";
 
 /** The keys whose values the runs of a group share. */
@@ -11,10 +11,10 @@ export interface Grouping {
 }
 
 export interface Group {
-  /** Names it, and tells it from the others. */
+  /** Its display name, which also identifies it. */
   name: string;
   rows: ResultRow[];
-  /** Those that are in its means, the best first. */
+  /** The runs included in its means, best first. */
   completed: ResultRow[];
   diverged: number;
   stopped: number;
@@ -30,7 +30,7 @@ export function groupName(e: ResultRow, by: Grouping): string {
   return by.keys.filter((k) => by.keys.length === 1 || k.of(e) !== null).map((k) => `${k.name} ${(typeof k.of(e) === "number" ? k.of(e) : show(k.of(e), false)) ?? ""}`.replace(/ $/, " –")).join(", ") || "–";
 }
 
-/** Puts rows that come with the best first into groups, in the order of ui/analysis/groups.go. */
+/** Groups rows that are sorted best first. The groups are ordered as in ui/analysis/groups.go. */
 export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Ranking | null | undefined): Group[] {
   const all = [...Map.groupBy(rows, (e) => groupName(e, by))].map(([name, list]) => {
     const count = (outcome: string) => list.filter((e) => e.outcome === outcome).length;

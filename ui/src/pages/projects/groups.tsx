@@ -10,7 +10,10 @@ import { clonePath, useSteady } from "./results";
 import { drawnAtFirst, Marked, Split, useColors, type Shared } from "./split";
 import { goalOf, plusMinus, show, spread, widthOf, type Trait } from "./values";
 
-/** Runs in groups: mean, spread and number of each metric on one scale, beside the mean curves. */
+/**
+ * Grouped runs: the mean, spread and count of each metric on a shared scale, next to the mean
+ * curves.
+ */
 export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[] }) {
   const [pointed, point] = useState(false);
   const groups = useSteady(p.groups, (g) => g.name, pointed, `${p.view} ${p.grouping.id}`);
@@ -22,7 +25,7 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
     const all = g.completed.length > 0 ? g.completed : g.rows.filter((e) => e.attempt > 0);
     const n = Math.min(all.length, Math.floor(100 / drawn.length));
     members += all.length;
-    // The rows are sorted by their result, so even steps take good and bad ones alike.
+    // The rows are sorted by result, so evenly spaced picks include both good and bad runs.
     return Array.from({ length: n }, (_, i) => all[Math.floor(((i + 0.5) * all.length) / n)]!)
       .map((e): Run => ({ id: e.id, name: `#${e.id}`, color: colors.get(g.name) ?? 0, running: e.status === "running", start: e.started_at, group: g.name }));
   });
@@ -65,13 +68,13 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
   );
 }
 
-/** Names the runs of a group that are not in its means. */
+/** Counts, by outcome, the runs of a group that are excluded from its means. */
 function left(g: Group): string {
   const counts = { diverged: g.diverged, stopped: g.stopped, open: g.open, left_out: g.rows.length - g.completed.length - g.diverged - g.stopped - g.open };
   return (["diverged", "stopped", "open", "left_out"] as const).filter((k) => counts[k] > 0).map((k) => `+ ${t(`sweeps.count.${k}`, { n: number(counts[k]) })}`).join(" ");
 }
 
-/** A mean with one standard deviation to each side, on a scale that all groups share. */
+/** A mean with one standard deviation on each side, on a scale shared by all groups. */
 function Whisker({ s, from, to }: { s: { n: number; mean: number; deviation: number }; from: number; to: number }) {
   const x = (v: number) => (to > from ? 4 + ((v - from) / (to - from)) * 56 : 32);
   return (

@@ -17,7 +17,7 @@ export function columnMenu(traits: readonly Trait[], chosen: readonly string[]):
   return [...traits.filter((x) => !x.metric).map(item), "-", ...traits.filter((x) => x.metric).map(item)];
 }
 
-/** By what the project's runs are compared, for everybody. */
+/** The menu that sets the project's ranking metric for all users. */
 export function goalMenu(s: Project, done: () => void): Item[] {
   const set = async (metric: string, goal: string) => (await change("PATCH", `/api/projects/${encodeURIComponent(s.name)}`, { metric, goal })) && done();
   const item = (name: string, goal: "min" | "max"): Item => ({ text: t(`projects.${goal}`, { name }), on: s.metric === name && s.goal === goal, run: () => set(name, goal) });
@@ -29,7 +29,7 @@ export function keepWord(keep: string): string {
   return days ? t("files.keep.days", { n: number(Number(days)) }) : keep === "forever" ? t("files.keep.forever") : keep;
 }
 
-/** How long files are kept after the end of a run. */
+/** The menu that sets how long files are retained after a run finishes. */
 export function keepMenu(s: Project, done: () => void): Item[] {
   const set = async (keep: string) => {
     const sure = keep === "forever" || (await ask({ title: t("files.keep"), text: [t("files.keep.ask"), s.ranking?.guessed && t("projects.keep.guessed")].filter(Boolean).join(" "), yes: t("save") }));
@@ -42,7 +42,10 @@ export function keepMenu(s: Project, done: () => void): Item[] {
   ];
 }
 
-/** Does something to the experiments of a query that are in some states now. Actions need more of them than a table of results has. */
+/**
+ * Applies an action to the experiments of a query that are currently in the given states. It
+ * fetches them, because actions need more fields than a result table has.
+ */
 export async function withExperiments(query: string, states: readonly string[], act: (list: readonly Experiment[]) => Promise<void>): Promise<void> {
   const page = await get<Queue>(`/api/queue?${query}&status=${states.join(",")}&limit=10000`).catch(() => null);
   if (!page) wrong(t("act.silent"));
@@ -72,7 +75,7 @@ export function saveRuns(project: string, rows: readonly ResultRow[], traits: re
   ])])], { type: "text/csv" }));
 }
 
-/** Something that people may say things of: a run, or the project. */
+/** An object that can have tags and notes: a run or the project. */
 export interface Noted {
   title: string;
   at: string;

@@ -29,14 +29,19 @@ import { useSelection } from "./split";
 import { SweepBar } from "./sweep";
 import { goalOf, keyTraits, mainKeys, metricTraits, otherResults, sortRows, type Trait } from "./values";
 
-/** How many runs the page takes, the best first; beyond, it says so. */
+/**
+ * The maximum number of runs that the page loads, best first. It shows a notice if there are more.
+ */
 const most = 10_000;
 
 export default function ProjectPage({ args: [name = ""] }: { args: string[] }) {
   return <Project key={name} name={name} />;
 }
 
-/** A project or one of its sweeps: what was found, and the runs beside their curves, one by one or in groups. All that is chosen stands in the address. */
+/**
+ * A project or one of its sweeps: the analysis, and the runs next to their curves, individually or
+ * grouped. All view options are stored in the URL.
+ */
 function Project({ name }: { name: string }) {
   const query = place.value.searchParams;
   const text = query.get("text") ?? "";
@@ -47,7 +52,8 @@ function Project({ name }: { name: string }) {
   const lastChange = useLastChange((e) => e.project === name, name);
   const { results, of, error, again } = useResults(`${filtered}&limit=${most}&analysis=true${zone}`, lastChange);
   const changed = useThrottled(lastChange, 2000);
-  const projects = useRead<ProjectsAnswer>("/api/projects", 0, [changed, anew.value]); // the list of all, since a name with a slash fits into no path
+  // List all: a name with a slash cannot be in a path.
+  const projects = useRead<ProjectsAnswer>("/api/projects", 0, [changed, anew.value]);
   const sweeps = useRead<SweepsAnswer>(`/api/sweeps?${project}`, 30_000, [changed, anew.value]);
   const summary = projects.answer?.projects?.find((p) => p.name === name);
   const sweep = sweeps.answer?.sweeps?.find((s) => s.id === sweepID);
@@ -83,7 +89,7 @@ function Project({ name }: { name: string }) {
   const marked = groups ? groups.filter((g) => ticked.has(g.name)).flatMap((g) => g.rows) : sorted.filter((e) => ticked.has(e.id));
   const compared = marked.length > 0 ? marked : sorted;
   const compare = (list: readonly ResultRow[]) => {
-    // Compare takes the best 100 by itself; the numbers of thousands would not fit into an address.
+    // Compare picks the best 100 itself. Thousands of IDs would not fit in a URL.
     const which = list.length === results?.total ? filtered : `id=${sortRows(list, traits, ranking?.goal === "max" ? `-${goal}` : goal || "-id").slice(0, 500).map((e) => e.id).join(",")}`;
     go(`/compare?${which}${grouping ? `&group=${encodeURIComponent(grouping.id)}` : ""}`);
   };
@@ -162,7 +168,7 @@ function Project({ name }: { name: string }) {
   );
 }
 
-/** Colours runs from one end to the other by their value of a metric. */
+/** Colors runs on a gradient by their value of a metric. */
 function shade(rows: readonly ResultRow[], by: Trait | undefined): (e: ResultRow) => string {
   const all = rows.map((e) => by?.of(e)).filter((v): v is number => typeof v === "number");
   const [min, max] = [Math.min(...all), Math.max(...all)];

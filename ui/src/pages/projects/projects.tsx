@@ -20,7 +20,10 @@ const wideWindow = matchMedia("(min-width: 1280px)");
 const roomy = signal(wideWindow.matches);
 wideWindow.addEventListener("change", () => (roomy.value = wideWindow.matches));
 
-/** All projects: what came out best and how it got there, the sweep in progress, and the last result. */
+/**
+ * All projects, each with its best result and its history, the sweep in progress, and the latest
+ * result.
+ */
 export default function Projects() {
   const { answer, error } = useRead<ProjectsAnswer>("/api/projects", 30_000, [useThrottled(newest.value, 1000), anew.value]);
   const list = answer && (answer.projects ?? []);
@@ -75,7 +78,10 @@ export default function Projects() {
 
 const goal = (p: Project) => (p.ranking ? t(p.ranking.goal === "min" ? "projects.min" : "projects.max", { name: p.ranking.metric }) : "");
 
-/** The best value so far over the experiments of a project, in the order of their submission. A long flat end says that it has stopped improving. */
+/**
+ * The running best value over a project's experiments, in submission order. A long flat tail shows
+ * that it has stopped improving.
+ */
 function Records({ of: p }: { of: Project }) {
   const records = p.records ?? [];
   if (records.length === 0) return null;

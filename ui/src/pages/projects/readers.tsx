@@ -5,9 +5,10 @@ import { t } from "../../i18n/i18n";
 import { me } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
 
-/** Who reads a project; its owner and administrators change it here. */
+/** The dialog that lists a project's readers. Its owner and administrators can change them. */
 export function Readers({ of, done, close }: { of: Project; done: (now: Project) => void; close: () => void }) {
-  // Only the difference to the list as it was opened is sent, so that somebody else's change stays.
+  // Send only the changes to the list as it was opened, so that another user's concurrent change is
+  // preserved.
   const [was] = useState(of.readers ?? []);
   const [names, setNames] = useState(was.join(", "));
   const [closed, setClosed] = useState(of.private);

@@ -3,7 +3,10 @@ import type { Experiment, ResultTable } from "../../api.gen";
 import { get } from "../../lib/http";
 import { anew, experiments } from "../../live/live";
 
-/** Follows a number that may change many times a second: at once after a calm time, and else once in pace milliseconds. */
+/**
+ * Throttles a number that may change many times a second. It updates promptly after an idle period,
+ * and otherwise once every pace milliseconds.
+ */
 export function useThrottled(now: number, pace: number): number {
   const [shown, show] = useState(now);
   const state = useRef({ now, at: 0 });
@@ -19,7 +22,10 @@ export function useThrottled(now: number, pace: number): number {
   return shown;
 }
 
-/** Where in the cluster's log the newest change of some experiments is, as far as this page has heard. `of` names what `mine` selects. */
+/**
+ * The log index of the newest change to the selected experiments that this page has received. `of`
+ * identifies the selection made by `mine`.
+ */
 export function useLastChange(mine: (e: Experiment) => boolean, of: string): number {
   const live = experiments.value;
   return useMemo(() => {
@@ -30,8 +36,9 @@ export function useLastChange(mine: (e: Experiment) => boolean, of: string): num
 }
 
 /**
- * Reads /api/results, and again when one of its experiments has changed since. The last answer stays until the next is there. `once` is added
- * to the first request of each query. `again` is for changes that no experiment shows, such as another goal.
+ * Fetches /api/results, and refetches when one of its experiments changes. The last response is
+ * retained until the next arrives. `once` is appended to the first request of each query. `again`
+ * refetches after changes that affect no experiment, such as a new goal.
  */
 export function useResults(query: string, lastChange: number, once = ""): { results: ResultTable | null; of: string; error: unknown; again: () => void } {
   const [got, set] = useState<{ results: ResultTable; of: string } | null>(null);
@@ -56,7 +63,7 @@ export function useResults(query: string, lastChange: number, once = ""): { resu
       busy.current = false;
       fail(e);
     });
-    const soon = setTimeout(ask, got ? 150 : 0); // somebody may be typing
+    const soon = setTimeout(ask, got ? 150 : 0); // the user may be typing
     return () => {
       clearTimeout(soon);
       stop.abort();
@@ -65,7 +72,10 @@ export function useResults(query: string, lastChange: number, once = ""): { resu
   return { results: got?.results ?? null, of: got?.of ?? "", error, again: () => count((n) => n + 1) };
 }
 
-/** Keeps rows in their places while `held`, so that a new result moves nothing under the pointer. A change of `by` is what somebody asked for. */
+/**
+ * Freezes the row order while `held`, so that a new result moves nothing under the pointer. A
+ * change of `by` is requested by the user and reorders the rows anyway.
+ */
 export function useSteady<R>(rows: readonly R[], id: (row: R) => number | string, held: boolean, by: string): readonly R[] {
   const last = useRef<{ rows: readonly R[]; by: string } | null>(null);
   return useMemo(() => {
@@ -79,12 +89,12 @@ export function useSteady<R>(rows: readonly R[], id: (row: R) => number | string
   }, [rows, held, by]);
 }
 
-/** The address of a project's page, narrowed to a sweep if one is given. */
+/** The URL of a project's page, filtered to a sweep if one is given. */
 export function projectPath(name: string, sweep?: number | null): string {
   return `/projects/${encodeURIComponent(name)}${sweep ? `?sweep=${sweep}` : ""}`;
 }
 
-/** The address of the editor with all of an experiment, and some values changed. */
+/** The URL of the editor with a clone of an experiment and some values overridden. */
 export function clonePath(id: number, set: readonly string[] = []): string {
   return `/execute?from=${id}${set.map((s) => `&set=${encodeURIComponent(s)}`).join("")}`;
 }

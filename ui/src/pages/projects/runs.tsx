@@ -20,7 +20,7 @@ interface Props extends Shared {
   note: (of: Noted) => void;
 }
 
-/** The runs of a project one by one. */
+/** The ungrouped runs of a project. */
 export function Runs(p: Props) {
   const [pointed, point] = useState(false);
   const rows = useSteady(p.rows, (e) => e.id, pointed, `${p.view} ${p.sort}`);
@@ -29,7 +29,8 @@ export function Runs(p: Props) {
   const any = rows.some((e) => selected.has(e.id));
   const marked = any ? started.filter((e) => selected.has(e.id)) : [];
   const top = any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst);
-  const drawn = top.toSorted((a, b) => a.id - b.id); // another order of the same rows asks for nothing
+  // So that reordering the rows causes no request.
+  const drawn = top.toSorted((a, b) => a.id - b.id);
   const colors = useColors(p.curves ? top.map((e) => e.id) : []);
   const named = p.shown.filter((x) => !x.metric);
   const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
@@ -72,7 +73,7 @@ export function Runs(p: Props) {
   );
 }
 
-/** The number of a run. It alone is drawn again when another line stands out. */
+/** The ID of a run. Only this component re-renders when another line is highlighted. */
 function Lit({ of, id }: { of: Shared; id: number }) {
   return <span class={of.lit.value === id ? "lit" : ""}>#{id}</span>;
 }

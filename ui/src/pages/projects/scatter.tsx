@@ -7,7 +7,7 @@ import { plusMinus, setting, word, type Cell, type Trait } from "./values";
 const high = 108;
 const margin = { left: 46, right: 14, top: 8, bottom: 20 };
 
-/** The result of each run over the values of one setting, with the mean and its spread at each value or range. */
+/** Plots each run's result against one setting, with the mean and spread at each value or range. */
 export function Scatter({ effect, by, rows, ranking }: { effect: Effect; by: Trait; rows: readonly ResultRow[]; ranking: Ranking }) {
   const box = useRef<HTMLDivElement>(null);
   const [wide, measure] = useState(0);
@@ -63,25 +63,29 @@ function levelName(l: EffectLevel): string {
   return l.value === null ? "–" : l.to == null ? setting(l.value) : `${setting(l.value)} … ${setting(l.to)}`;
 }
 
-/** From the worst value to the best. Those that are far worse than the rest lie on the edge, or one loss of 10,000 would flatten all others. */
+/**
+ * The axis range, from the worst value to the best. Bad outliers are clamped to the edge, since one
+ * loss of 10,000 would flatten all others.
+ */
 function range(rows: readonly ResultRow[], levels: readonly EffectLevel[], ranking: Ranking): [number, number] {
-  const values = rows.filter((e) => e.value !== null && (e.outcome === "completed" || e.outcome === "stopped")).map((e) => e.value!); // the best first
+  // Best first.
+  const values = rows.filter((e) => e.value !== null && (e.outcome === "completed" || e.outcome === "stopped")).map((e) => e.value!);
   const [best = 0, usual = best, worst = best] = [values[0], values[Math.floor(values.length * 0.75)], values.at(-1)];
   const limit = usual === best || levels.length > values.length / 2 ? worst : best + 5 * (usual - best);
   return [ranking.goal === "min" ? Math.min(worst, limit) : Math.max(worst, limit), best];
 }
 
 interface Across {
-  /** The place of a value from 0 to 1; null where it has none. */
+  /** The position of a value from 0 to 1, or null if it has none. */
   at: (v: Cell) => number | null;
   levels: (number | null)[];
   ticks: { at: number; text: string }[];
-  /** How far runs with the same value are spread, so that they do not hide each other. */
+  /** How far runs with the same value are spread, so that they do not overlap. */
   jitter: number;
   ordered: boolean;
 }
 
-/** The values of a grid get even places; those of a search lie on a linear or logarithmic scale. */
+/** Grid values are evenly spaced. Search values are placed on a linear or logarithmic scale. */
 function axisOf(effect: Effect): Across {
   const levels = effect.levels ?? [];
   if (!levels.some((l) => l.to != null)) {

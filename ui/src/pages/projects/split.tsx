@@ -11,26 +11,29 @@ import { Icon } from "../../parts/icon";
 import type { Key } from "../../parts/table";
 import type { Trait } from "./values";
 
-/** What the table of runs and that of groups both get from the project's page. */
+/** The props that the project page passes to both the run table and the group table. */
 export interface Shared {
   rows: readonly ResultRow[];
   keys: readonly Trait[];
   shown: readonly Trait[];
   ranking: Ranking | null | undefined;
-  /** The rows with a tick, which are also those that are drawn. */
+  /** The checked rows, which are also the ones drawn. */
   selected: Signal<ReadonlySet<Key>>;
   lit: Signal<Key | null>;
   curves: boolean;
   empty: ComponentChildren;
   compare: (list: readonly ResultRow[]) => void;
-  /** Changes when somebody has asked for other rows. */
+  /** Changes when the user requests different rows. */
   view: string;
 }
 
-/** How many rows are drawn while none is selected: one for each colour. */
+/** The number of rows drawn while none is selected: one per color. */
 export const drawnAtFirst = 8;
 
-/** The selected rows. Up to 100 runs stand in the address, so that Back, a link and a saved view have the same curves; groups do not. */
+/**
+ * The selected rows. Up to 100 runs are stored in the URL, so that Back, a link and a saved view
+ * show the same curves. Groups are not stored.
+ */
 export function useSelection(grouping: string | undefined): Signal<ReadonlySet<Key>> {
   const asked = grouping ? "" : place.value.searchParams.get("select") ?? "";
   const read = () => new Set<Key>(asked.split(",").map(Number).filter(Boolean));
@@ -49,7 +52,7 @@ export function useSelection(grouping: string | undefined): Signal<ReadonlySet<K
   return selected;
 }
 
-/** Gives each drawn line a colour that it keeps for as long as it is drawn. */
+/** Assigns each line a color that is stable for as long as the line is drawn. */
 export function useColors(ids: readonly Key[]): ReadonlyMap<Key, number> {
   const given = useRef(new Map<Key, number>());
   const next = new Map([...given.current].filter(([id]) => ids.includes(id)));
@@ -65,19 +68,19 @@ export function useColors(ids: readonly Key[]): ReadonlyMap<Key, number> {
 
 interface Props {
   of: Shared;
-  /** The line of the table's row with this index. */
+  /** The chart line for the table row with this index. */
   line: (index: number) => Key | undefined;
-  /** The width of the table's columns in pixels; with less room it scrolls. */
+  /** The total width of the table's columns in pixels. The table scrolls if it has less space. */
   wide: number;
   runs: readonly Run[];
   grouped?: boolean;
-  /** Says which runs are drawn. */
+  /** Describes which runs are drawn. */
   caption: string;
   onPointer: (inside: boolean) => void;
   children: ComponentChildren;
 }
 
-/** A table beside the curves of its rows. The row under the pointer or with the focus makes its line stand out. */
+/** A table next to the curves of its rows. Hovering or focusing a row highlights its line. */
 export function Split(p: Props) {
   const light = (e: Event) => {
     const line = p.line(Number((e.target as Element).closest("tr")?.ariaRowIndex) - 2);
@@ -97,14 +100,14 @@ export function Split(p: Props) {
   );
 }
 
-/** The state of a run, with the two ends that a status does not show. */
+/** The status of a run, extended by the outcomes diverged and stopped. */
 export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
   if (of.outcome !== "diverged" && of.outcome !== "stopped") return <span title={t(`status.${of.status}`)}><Badge status={of.status} bare={!!bare} /></span>;
   const text = t(`sweeps.${of.outcome}`);
   return <span class={`badge ${of.outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={of.outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
 }
 
-/** A value that is marked when it is the best. */
+/** A value that is marked if it is the best. */
 export function Marked({ best, children }: { best: boolean; children: ComponentChildren }) {
   return best ? <span class="best"><span role="img" aria-label={t("projects.best")} title={t("projects.best")}>★</span> {children}</span> : <>{children}</>;
 }

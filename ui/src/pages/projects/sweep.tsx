@@ -9,7 +9,7 @@ import { StateBar } from "../../parts/sweep";
 import { SearchStatus } from "../../parts/search";
 import { withExperiments } from "./menus";
 
-/** How far a sweep is, and what can be done to all of it. */
+/** A sweep's progress, and the actions that apply to all its experiments. */
 export function SweepBar({ sweep: s }: { sweep: Sweep }) {
   return (
     <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>

@@ -3,33 +3,36 @@ import { arrange, driven } from "../../charts/order";
 import { t } from "../../i18n/i18n";
 import { value } from "../../lib/format";
 
-/** A value of a config, or of a metric. */
+/** A config value or a metric value. */
 export type Cell = number | string | null;
 
-/** One thing that runs are told apart by: a key of their configs, or a metric's last or extreme value. */
+/** An attribute that distinguishes runs: a config key, or a metric's last or extreme value. */
 export interface Trait {
   /** "lr" for a key, "last:val_acc", "min:loss" or "max:val_acc" for a metric. */
   id: string;
   name: string;
   of: (e: ResultRow) => Cell;
   metric: boolean;
-  /** Of a key: setting, seed or label. */
+  /** For a key: setting, seed or label. */
   role?: string;
 }
 
-/** A value of a config as people wrote it. */
+/** A config value as the user wrote it. */
 export function word(v: unknown): string {
   return typeof v === "string" ? v : JSON.stringify(v) ?? "";
 }
 
-/** A value of a config for people. One that a search has drawn has more digits than anybody wants to read. */
+/**
+ * Formats a config value for display. Values sampled by a search have too many digits and are
+ * rounded.
+ */
 export function setting(v: unknown): string {
   if (typeof v !== "number" || Number.isInteger(v)) return word(v);
   const short = Number(v.toPrecision(5)) === v ? v : Number(v.toPrecision(3));
   return Math.abs(short) < 1e-4 ? short.toExponential() : String(short);
 }
 
-/** A cell for people: what was measured with a few digits, what was chosen as it was written. */
+/** Formats a cell for display: a measured value with a few digits, a setting as it was written. */
 export function show(c: Cell, measured: boolean): string {
   return c === null ? "" : typeof c === "number" && measured ? value(c) : setting(c);
 }
@@ -48,12 +51,12 @@ export function keyTraits(results: ResultTable | null): Trait[] {
   }));
 }
 
-/** The id of the trait by which runs are ranked; empty without a ranking. */
+/** The id of the trait by which runs are ranked, or "" without a ranking. */
 export const goalOf = (r: Ranking | null | undefined) => (r ? `${r.goal}:${r.metric}` : "");
 
 const extremes = ["last", "min", "max"] as const;
 
-/** The metrics that lists know of these runs, as traits. */
+/** The metrics in the runs' summaries, as traits. */
 export function metricTraits(results: ResultTable | null): Trait[] {
   const names = new Set(results?.ranking ? [results.ranking.metric] : []);
   for (const e of results?.runs ?? []) for (const name in e.metrics) names.add(name);
@@ -65,14 +68,14 @@ export function metricTraits(results: ResultTable | null): Trait[] {
   })));
 }
 
-/** The last values of the metrics that are results, without the one that ranks, in the order of their charts. */
+/** The last values of the result metrics other than the ranking metric, in chart order. */
 export function otherResults(traits: readonly Trait[], r: Ranking | null | undefined): Trait[] {
   const byName = new Map(traits.filter((x) => x.id.startsWith("last:")).map((x) => [x.name, x]));
   const names = arrange([...byName.keys()], r?.metric ?? "", [], () => true).flatMap((s) => s.panels.flatMap((panel) => panel.keys));
   return names.filter((name) => !driven(name) && name !== r?.metric).map((name) => byName.get(name)!);
 }
 
-/** The keys worth a column: at most so many, and of more those that matter most. */
+/** The keys that get a column: up to `most`, preferring those with the largest effect. */
 export function mainKeys(results: ResultTable | null, keys: readonly Trait[], most: number): Trait[] {
   const effects = (results?.analysis?.effects ?? []).map((e) => e.key);
   const place = (x: Trait) => (effects.includes(x.id) ? effects.indexOf(x.id) : effects.length);
@@ -80,7 +83,7 @@ export function mainKeys(results: ResultTable | null, keys: readonly Trait[], mo
   return keys.filter((x) => chosen.includes(x));
 }
 
-/** What a run is called in a chart: its number and what it has of its own. */
+/** A run's chart label: its ID and its distinguishing settings. */
 export function label(e: ResultRow, keys: readonly Trait[]): string {
   const own = keys.map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
   return [`#${e.id}`, ...(own.length > 0 ? own.map(([k, v]) => `${k}=${v}`) : [e.name])].join(" ");
@@ -88,21 +91,30 @@ export function label(e: ResultRow, keys: readonly Trait[]): string {
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-/** Orders cells: numbers by size, words by letters, what is missing last either way. */
+/**
+ * Compares cells: numbers numerically, strings alphabetically, and missing values last in either
+ * direction.
+ */
 export function order(a: Cell, b: Cell, down: boolean): number {
   if (a === null || b === null) return Number(a === null) - Number(b === null);
   const n = typeof a === "number" && typeof b === "number" ? a - b : collator.compare(String(a), String(b));
   return down ? -n : n;
 }
 
-/** Sorts by a trait or a fixed column, with "-" in front for downwards. Equal rows stay in the order in which they came: the best first. */
+/**
+ * Sorts by a trait or a fixed column; a "-" prefix means descending. The sort is stable, so ties
+ * stay best first.
+ */
 export function sortRows(rows: readonly ResultRow[], traits: readonly Trait[], sort: string): ResultRow[] {
   const id = sort.replace(/^-/, "");
   const of = traits.find((x) => x.id === id)?.of ?? ((e: ResultRow): Cell => (id === "name" ? e.name : id === "status" ? e.status : e.id));
   return rows.map((e) => ({ e, by: of(e) })).sort((a, b) => order(a.by, b.by, sort.startsWith("-"))).map(({ e }) => e);
 }
 
-/** The order after a click on the head of a column: first the best or the newest on top, and then the other way round. */
+/**
+ * The sort order after a click on a column header: best or newest first, and reversed on the next
+ * click.
+ */
 export function nextSort(now: string, id: string, r: Ranking | null | undefined): string {
   if (now.replace(/^-/, "") === id) return now === id ? `-${id}` : id;
   const [how, name = ""] = id.split(/:(.*)/);
@@ -110,17 +122,17 @@ export function nextSort(now: string, id: string, r: Ranking | null | undefined)
   return id === "id" || id === "created" || how === "max" || (how === "last" && !lowIsGood) ? `-${id}` : id;
 }
 
-/** Mean and standard deviation of what is a number, with how many those are. */
+/** The count, mean and standard deviation of the numeric cells. */
 export function spread(cells: readonly Cell[]): { n: number; mean: number; deviation: number } {
   const all = cells.filter((c): c is number => typeof c === "number" && Number.isFinite(c));
   const mean = all.reduce((sum, v) => sum + v, 0) / all.length;
   return { n: all.length, mean, deviation: all.length > 1 ? Math.sqrt(all.reduce((sum, v) => sum + (v - mean) ** 2, 0) / (all.length - 1)) : 0 };
 }
 
-/** A standard deviation as it stands behind a mean. */
+/** Formats a standard deviation to follow a mean. */
 export const plusMinus = (deviation: number) => `± ${value(Number(deviation.toPrecision(2)))}`;
 
-/** The width in pixels of a column with these texts, so that no number is cut. */
+/** The width in pixels of a column with these strings, so that no number is truncated. */
 export function widthOf(head: string, cells: readonly string[], most = 190): number {
   const long = (text: string) => [...text].reduce((sum, c) => sum + (c > "\u1100" ? 13 : 7.6), 0);
   return Math.ceil(Math.min(most, Math.max(long(head) + 32, ...cells.map((c) => long(c) + 20))));

@@ -10,7 +10,10 @@ import { Bar } from "../../parts/spark";
 import { briefReason } from "./reason";
 import { startOf } from "./starts";
 
-/** The metric that says most in one number: that of its sweep, a loss of validation, any loss, or whatever there is. */
+/**
+ * The most informative metric: the sweep's ranking metric, a validation loss, any loss, or else the
+ * first one.
+ */
 function headline(e: Experiment): [string, string] | undefined {
   const names = Object.keys(e.metrics);
   const name = names.find((n) => n === rankedBy(e.sweep)) ?? names.find((n) => /val.*loss/.test(n)) ?? names.find((n) => n.includes("loss")) ?? names[0];
@@ -19,13 +22,13 @@ function headline(e: Experiment): [string, string] | undefined {
 
 const arrows = { urgent: "⇈", high: "↑", low: "↓" };
 
-/** The priority of an experiment that has not ended, unless it is the usual one. */
+/** The priority of an unfinished experiment, unless it is normal. */
 export function Priority({ experiment: { priority, ended_at } }: { experiment: Experiment }) {
   if (priority === "normal" || ended_at) return null;
   return <span class="priority" data-priority={priority} title={t("queue.priority")}><span aria-hidden="true">{arrows[priority]}</span>{t(`queue.priority.${priority}`)}</span>;
 }
 
-/** Its state; fresh marks a failure that nobody here has seen before. */
+/** An experiment's status. fresh marks a failure not yet seen in this browser. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
   return (
     <span class="state">
@@ -38,7 +41,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
   );
 }
 
-/** Where it runs, why it waits, or how it ended: the one thing to know of an experiment in its state. */
+/** The main detail for an experiment's status: where it runs, why it waits, or how it ended. */
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = headline(e);
@@ -54,7 +57,7 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   return <span class="muted clip2">{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 
-/** How long it waits or runs, or how long ago it ended. */
+/** How long an experiment has been waiting or running, or how long ago it finished. */
 export function Age({ experiment: e }: { experiment: Experiment }) {
   return <span class="muted" title={e.created_at}>{age(e.ended_at ?? (e.status === "running" ? e.started_at : e.created_at))}</span>;
 }

@@ -9,14 +9,17 @@ import { Grip } from "./lift";
 import type { Row } from "./rows";
 import { SweepName, SweepState, SweepWhere, type Known } from "./sweep";
 
-/** What the cells of a row need from the page. */
+/** The page state that the cells of a row need. */
 export interface Context {
-  /** The columns that somebody has chosen, and the names of settings and metrics that can be columns. */
+  /** The columns that the user has chosen, and the settings and metrics available as columns. */
   chosen: readonly string[];
   extra: readonly string[];
-  /** The place of each waiting experiment in the queue. */
+  /** The queue position of each pending experiment. */
   positions: ReadonlyMap<number, number>;
-  /** Whether the list shows waiting experiments, and whether they stand in their order, so that they can be moved. */
+  /**
+   * Whether the list shows pending experiments, and whether they are in queue order and so can be
+   * moved.
+   */
   waiting: boolean;
   inOrder: boolean;
   fresh: (e: Experiment) => boolean;
@@ -38,7 +41,10 @@ function setting(e: Experiment, key: string): string {
   return typeof v === "number" ? value(v) : v === undefined ? "–" : typeof v === "string" ? v : JSON.stringify(v);
 }
 
-/** The columns of the queue. In a narrow window project and owner stand below the name, to leave room for the reasons. */
+/**
+ * The columns of the queue. In a narrow window, project and owner appear below the name to leave
+ * space for the reasons.
+ */
 export function columnsOf(c: Context): Column<Row>[] {
   const below = (e: Experiment) => [c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project].filter(Boolean).join(" · ");
   const optional: (Column<Row> | false)[] = [
@@ -64,7 +70,7 @@ export function columnsOf(c: Context): Column<Row>[] {
   ];
 }
 
-/** A row on a phone. */
+/** The phone layout of a row. */
 export function pocket(r: Row, c: Context) {
   return (
     <div class={`pocket ${r.nested ? "nested" : ""}`}>

@@ -3,17 +3,22 @@ import type { Experiment } from "../../api.gen";
 import { kept } from "../../lib/keep";
 import { since } from "./rows";
 
-/** When the newest failure ended that somebody at this browser has seen in the list of failures, in milliseconds since 1970. */
+/**
+ * The end time of the newest failure seen in this browser's list of failures, in Unix milliseconds.
+ */
 const seenFailures = kept("queue-failures-seen", 0);
 
 const failedAt = (e: Experiment) => (e.status === "failed" ? since(e) : 0);
 
-/** Tells which failures are new since the list of them was last looked at. While it is, those that it began with stay marked. */
+/**
+ * Returns a predicate for failures that are new since the list of failures was last viewed. While
+ * that list is open, the initially new ones stay marked.
+ */
 export function useNewFailures(all: ReadonlyMap<number, Experiment>, looking: boolean): (e: Experiment) => boolean {
   const seen = useRef(seenFailures.value);
   if (!looking) seen.current = seenFailures.value;
   useEffect(() => {
-    if (!seenFailures.value) seenFailures.value = Date.now(); // who comes for the first time has missed nothing
+    if (!seenFailures.value) seenFailures.value = Date.now(); // nothing is new on the first visit
     if (!looking) return;
     let newest = 0;
     for (const e of all.values()) newest = Math.max(newest, failedAt(e));

@@ -10,15 +10,19 @@ import { Icon } from "../../parts/icon";
 import { say, toast } from "../../parts/toast";
 import type { Row } from "./rows";
 
-// A waiting experiment, or all that wait of a sweep, is lifted by its grip or by the keys, held over a new place for as long as one
-// likes, and let go. The list and the words below it show what would come of it; nothing is sent before.
+// A move in progress. The user lifts a pending experiment, or all pending ones of a sweep, by its
+// grip or by keyboard, holds it over a new position, and releases it. The list and the text below
+// it preview the result; nothing is sent until the release.
 
 interface Lift {
   row: Row;
   ids: readonly number[];
-  /** The list as it was when the row was lifted. The pointer is measured against it, since the list on the screen follows the pointer. */
+  /**
+   * The list when the row was lifted. The pointer position is measured against it, since the
+   * displayed list follows the pointer.
+   */
   rows: readonly Row[];
-  /** The rows that it can change places with, and itself; from and to are places among them. */
+  /** The rows that it can swap with, including itself. from and to are indexes into them. */
   line: readonly Row[];
   from: number;
   to: number;
@@ -26,7 +30,10 @@ interface Lift {
 
 const lift = signal<Lift | null>(null);
 
-/** The experiment in front of which the lifted ones go, or 0 for behind all of their line. Who is not listed stays between those who are. */
+/**
+ * The experiment before which the lifted ones are inserted, or 0 for the end of their line.
+ * Unlisted experiments stay between the listed ones.
+ */
 function target({ row, ids, line, to }: Lift): number {
   const others = line.filter((r) => r !== row);
   if (others[to]) return others[to].e.id;
@@ -35,26 +42,32 @@ function target({ row, ids, line, to }: Lift): number {
   return rest.slice(rest.indexOf(waitingIn(others.at(-1)!).at(-1)!.id) + 1).find((id) => !own.has(id)) ?? 0;
 }
 
-/** The order of the queue as it would be if what is held were let go now. */
+/** The queue order that would result from releasing the lifted row now. */
 export const lineup = computed(() => {
   const held = lift.value;
   return held && held.to !== held.from ? placed(order.value, held.ids, target(held)) : order.value;
 });
 
-/** The key of the row that is held. */
+/** The key of the lifted row. */
 export const lifted = computed(() => lift.value?.row.key);
 
-/** The experiments that move with a row. Those of a sweep that have another priority than its next one stay. */
+/**
+ * The experiments that move with a row. In a sweep, those whose priority differs from that of its
+ * next experiment do not move.
+ */
 export function waitingIn(row: Row): Experiment[] {
   return (row.members ?? [row.e]).filter((e) => e.status === "pending" && (e === row.e || aligned(e.id, row.e.id)));
 }
 
-/** Whether this person may change an experiment's place. */
+/** Whether the current user may move an experiment. */
 function movable(e: Experiment): boolean {
   return e.status === "pending" && (me.value?.role === "admin" || me.value?.user === e.user);
 }
 
-/** Lifts a row; null while its place has not been heard. An experiment below its sweep's row moves among those of that sweep. */
+/**
+ * Lifts a row, or returns null if its position is not known yet. An experiment nested under its
+ * sweep's row moves only within that sweep.
+ */
 function begin(row: Row, rows: readonly Row[]): Lift | null {
   const line = rows.filter((r) => r.e.status === "pending" && aligned(r.e.id, row.e.id) && (row.nested ? r.nested && r.e.sweep === row.e.sweep : !r.nested));
   const from = line.findIndex((r) => r.key === row.key);
@@ -66,14 +79,14 @@ function hold(held: Lift, at: number): void {
   if (lift.value !== held || to !== held.to) lift.value = { ...held, to };
 }
 
-/** Lets go; with false all stays as it was. */
+/** Releases the lifted row. If done is false, the move is cancelled. */
 export function release(done: boolean): void {
   const held = lift.value;
   lift.value = null;
   if (held && done && held.to !== held.from) void move(held.ids, target(held));
 }
 
-/** Holds a row over the place of the row under the pointer. */
+/** Drags a row to the position of the row under the pointer. */
 export function drag(row: Row, rows: readonly Row[], at: number): void {
   const held = lift.value ?? begin(row, rows);
   if (!held) return;
@@ -81,7 +94,10 @@ export function drag(row: Row, rows: readonly Row[], at: number): void {
   hold(held, held.line.findLastIndex((r) => above.has(r)));
 }
 
-/** Moves a row past the next one that is listed, for as long as Alt is held; it goes there when Alt is let go. */
+/**
+ * Moves a row past the next listed one while Alt is held. The move is committed when Alt is
+ * released.
+ */
 export function step(row: Row, rows: readonly Row[], by: 1 | -1): void {
   const why = health.value.closed || (movable(row.e) ? "" : t(row.e.status === "pending" ? "queue.lift.others" : "queue.lift.waits"));
   if (why) return void toast(why);
@@ -100,12 +116,15 @@ export function step(row: Row, rows: readonly Row[], by: 1 | -1): void {
   hold(held, held.to + by);
 }
 
-/** What a row is dragged by, for those who may; the menu and the keys do the same. */
+/**
+ * A row's drag handle, shown to users who may move it. The menu and the keyboard offer the same
+ * action.
+ */
 export function Grip({ experiment: e }: { experiment: Experiment }) {
   return movable(e) ? <span class="grip" title={t("queue.grip")}><Icon name="grip" size={14} /></span> : null;
 }
 
-/** Says who is overtaken, while a row is held. */
+/** Shows which experiments a lifted row would pass. */
 export function Lifted() {
   const held = lift.value;
   const text = held ? outcome(held) : "";

@@ -5,7 +5,7 @@ import { number } from "../../lib/format";
 import { Act } from "../../parts/act";
 import { showMenu } from "../../parts/menu";
 
-/** The bar below the list while experiments are selected. */
+/** The bar shown below the list while experiments are selected. */
 export function Picked({ list, close }: { list: readonly Experiment[]; close: () => void }) {
   const open = list.filter((e) => !e.ended_at);
   const again = list.filter((e) => e.status === "failed" || e.status === "cancelled");

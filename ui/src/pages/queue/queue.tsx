@@ -41,11 +41,13 @@ const tabs: Array<{ states: Status[]; text: Text }> = [
   { states: [], text: "all" },
 ];
 
-/** The columns that a person usually wants; those in the address come first. */
+/** The user's default columns. Columns in the URL take precedence. */
 const usually = kept<string[]>("queue-columns", ["project", "owner"]);
 const selected = signal<ReadonlySet<Key>>(new Set());
 
-/** What a saved view keeps of the page: state, filters, order and columns, always in this order. */
+/**
+ * The query that a saved view stores: state, filters, sort order and columns, always in this order.
+ */
 function view(columns: readonly string[]): string {
   const query = new URLSearchParams();
   for (const name of ["state", "find", "mine", "sweep", "sort"]) {
@@ -56,7 +58,7 @@ function view(columns: readonly string[]): string {
   return `?${query}`;
 }
 
-/** The address of this page with other parameters; null removes one. */
+/** The URL of this page with changed parameters. null removes a parameter. */
 function address(changes: Record<string, string | null>): string {
   const query = new URLSearchParams(place.value.search);
   for (const [name, word] of Object.entries(changes)) {
@@ -83,13 +85,13 @@ export default function Queue() {
   const open = useList("status=running,pending,held&sort=queue");
   const ended = useList("status=completed,failed,cancelled&sort=-id");
   const whole = open.whole && ended.whole;
-  // Until the page has all experiments, the node answers a filter.
+  // Until the page has loaded all experiments, filter on the server.
   const filter = [find && `text=${encodeURIComponent(find)}${zone}`, mine && who && `user=${encodeURIComponent(who)}`, sweep && `sweep=${sweep}`].filter(Boolean).join("&");
   const asked = useList(!whole && open.counts ? filter : "");
 
   const all = experiments.value;
   useEffect(() => prepare(all.values()), [all]);
-  // Sorted before it is filtered, so that a key that is typed costs one walk.
+  // Sort before filtering, so that each keystroke costs only one pass.
   const positions = useMemo(() => new Map(lineup.value.map((id, i) => [id, i + 1])), [lineup.value]);
   const ordered = useMemo(() => (sort ? sorted([...all.values()], sort) : usual([...all.values()], positions)), [all, sort, positions]);
   const sweeps = useMemo(() => Map.groupBy(ordered, (e) => e.sweep), [ordered]);
@@ -99,15 +101,16 @@ export default function Queue() {
   }, [ordered, find, who, mine, sweep]);
   const counted = useMemo(() => {
     const { stopped = 0, cancelled = 0, ...others } = countsOf(found);
-    return { ...others, cancelled: cancelled + stopped }; // one tab has both
+    return { ...others, cancelled: cancelled + stopped }; // both share one tab
   }, [found]);
   const known: Partial<Record<string, number>> = (!whole && (filter ? asked.counts : open.counts)) || counted;
   const count = (of: readonly Status[]) => (of.length ? of : [...now, ...ends]).reduce((n, s) => n + (known[s] ?? 0), 0);
 
-  // Where nobody chose a tab, a sweep is shown whole, and so is a search that finds only what has ended.
+  // If no tab is selected, show all states for a sweep, and for a search that matches only finished
+  // experiments.
   const states = state !== null ? state.split(",").filter((s): s is Status => s !== "all") : sweep || (find && !count(now) && count(ends)) ? [] : now;
   const listed = useMemo(() => (states.length ? found.filter((e) => states.includes(e.status)) : found), [found, states.join()]);
-  const folds = !sort && !find && !sweep; // who searches or sorts asks about single experiments
+  const folds = !sort && !find && !sweep; // searching or sorting shows individual experiments
   const rows = useMemo(() => (folds ? folded(listed, unfolded) : flat(listed)), [listed, folds, unfoldedText]);
   const fresh = useNewFailures(all, states.join() === "failed");
   const failures = useMemo(() => found.filter(fresh).length, [found, fresh]);
@@ -131,7 +134,7 @@ export default function Queue() {
     { keys: "/", text: "keys.filter", run: () => document.querySelector<HTMLInputElement>(".bar-top input")?.focus() },
     { keys: "m", text: "queue.keys.mine", run: onlyMine },
   ]);
-  // On a phone not all tabs fit.
+  // Not all tabs fit on a phone.
   useLayoutEffect(() => document.querySelector(".queue-top .tabs [aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" }), [states.join()]);
   const membersOf = async (r: Row) => (r.members ? (await complete(sweepOf(r.e.sweep!), whole)).all : [r.e]);
   const explained = why === null ? undefined : all.get(why);
@@ -155,7 +158,7 @@ export default function Queue() {
             <MenuButton class="wide-only" label={t("columns")} items={() => [
               ...(["project", "owner", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
               "-",
-              // In a narrow window these two have no head to click on.
+              // In a narrow window these two columns have no header to click.
               ...(medium.value ? (["project", "owner"] as const) : []).map((id) => ({ text: t("queue.sort", { name: t(`queue.${id}`) }), on: sort === id, run: () => setQuery({ sort: sort === id ? null : id }) })),
               "-",
               ...extra.map((id) => ({ text: id, on: chosen.includes(id), run: () => toggle(id) })),
@@ -190,7 +193,7 @@ export default function Queue() {
   );
 }
 
-/** An empty list, with links to the tabs that have something. */
+/** The empty state, with links to the non-empty tabs. */
 function Nothing({ filtered, count, found }: { filtered: boolean; count: (of: readonly Status[]) => number; found: readonly Experiment[] }) {
   if (filtered) {
     const elsewhere = [...now, ...ends].filter((s) => count([s]));

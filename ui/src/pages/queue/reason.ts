@@ -8,8 +8,9 @@ interface Part {
 }
 
 /**
- * The commonest reasons to wait in a few words: "All 16 GPUs busy · 2nd in line". It is undefined where the node's sentence says more that a
- * person could act on, such as a request for memory, a faulty GPU or a process outside cvlab.
+ * A short form of the most common wait reasons: "All 16 GPUs busy · 2nd in line". It is undefined
+ * if the node's message has more actionable detail, such as a memory request, a faulty GPU or a
+ * process outside cvlab.
  */
 export function briefReason(e: Experiment): string | undefined {
   const whole = e.codes?.["reason"] as Part | undefined;

@@ -8,13 +8,16 @@ import { clock } from "../../parts/forecast";
 
 const starts = signal<ReadonlyMap<number, string>>(new Map());
 
-/** When a waiting experiment is expected to start, to stand before its reason; "" where the timeline does not reach it. */
+/**
+ * The expected start of a pending experiment, as a prefix for its wait reason, or "" if it is
+ * beyond the timeline.
+ */
 export function startOf(id: number): string {
   const at = starts.value.get(id);
   return at ? `${t("forecast.about", { time: clock(at, false) })} · ` : "";
 }
 
-/** Reads the forecasts of all rows with one request, for as long as it is on the page. */
+/** Polls the forecasts of all rows with a single request while it is mounted. */
 export function Starts(): null {
   const timeline = useRead<Timeline>("/api/timeline", 15_000, [order.value.slice(0, 50).join()]).answer;
   useEffect(() => {

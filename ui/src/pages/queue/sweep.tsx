@@ -17,14 +17,14 @@ import type { Row } from "./rows";
 import { briefReason } from "./reason";
 import { startOf } from "./starts";
 
-/** A sweep as far as this page knows it: all of its experiments that were read, whatever their state. */
+/** A sweep with all of its experiments that this page has loaded, in any state. */
 export interface Known { id: number; all: readonly Experiment[] }
 
 function useSummary({ id, all }: Known): Sweep | undefined {
   return useSweep(all[0]?.hidden ? 0 : id, lastChange(all));
 }
 
-/** The name of a sweep, with the button that shows its experiments. */
+/** The name of a sweep, with the button that expands its experiments. */
 export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boolean; toggle: () => void }) {
   const sweep = useSummary(of);
   const first = of.all[0]!;
@@ -37,14 +37,17 @@ export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boole
   );
 }
 
-/** How far a sweep is. What this page has heard is newer than the summary, once it has all of the sweep. */
+/**
+ * A sweep's progress. Once the page has all its experiments, their live state is used, since it is
+ * newer than the summary.
+ */
 export function SweepState({ of }: { of: Known }) {
   const sweep = useSummary(of);
   const open = of.all.find((e) => !e.ended_at);
   return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
 }
 
-/** What there is to know of a sweep: its best value, its time left, and why it waits or fails. */
+/** A sweep's details: its best value, its remaining time, and why it is waiting or failing. */
 export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Experiment[]; why?: (id: number) => void }) {
   const sweep = useSummary(of);
   const counts = sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all);
@@ -63,18 +66,21 @@ export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Ex
   );
 }
 
-/** All experiments of a sweep. The lists of this page may still be loading, and an action on all must miss none. */
+/**
+ * Fetches all experiments of a sweep. The page's lists may still be loading, and a bulk action must
+ * not miss any.
+ */
 async function everyMember(id: number): Promise<Experiment[]> {
   take((await get<Queue>(`/api/queue?sweep=${id}&limit=10000`).catch(() => null))?.experiments ?? null);
   return [...experiments.value.values()].filter((e) => e.sweep === id);
 }
 
-/** Gives a sweep with all its experiments; whole says that the page has them already. */
+/** Returns a sweep with all its experiments. whole means that the page has already loaded them. */
 export async function complete(of: Known, whole: boolean): Promise<Known> {
   return whole ? of : { id: of.id, all: await everyMember(of.id) };
 }
 
-/** What can be done to all experiments of a sweep. */
+/** The actions that apply to all experiments of a sweep. */
 export function sweepActions({ id, all }: Known, row?: Row): Item[] {
   const first = all[0];
   if (!first) return [];
@@ -91,7 +97,10 @@ export function sweepActions({ id, all }: Known, row?: Row): Item[] {
   ];
 }
 
-/** Above the list of one sweep's experiments: which sweep that is, how far it is, and the way back to the whole queue. */
+/**
+ * The header above one sweep's experiments: its name, its progress, and a link back to the full
+ * queue.
+ */
 export function SweepHead({ of, whole, leave }: { of: Known; whole: boolean; leave: string }) {
   const sweep = useSweep(of.all.length && !of.all[0]!.hidden ? of.id : 0, lastChange(of.all));
   return (

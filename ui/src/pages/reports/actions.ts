@@ -8,7 +8,9 @@ import { copy } from "../../parts/copy";
 import type { Item } from "../../parts/menu";
 import { toast } from "../../parts/toast";
 
-/** Counts the deletions and restorations made from here; lists and reports are read again after each. */
+/**
+ * Counts the deletions and restorations in this tab. Lists and reports are refetched after each.
+ */
 export const changes = signal(0);
 
 export const mayWrite = (): boolean => me.value?.role !== "viewer";
@@ -28,7 +30,7 @@ async function remove(report: ReportSummary): Promise<void> {
   toast(t("reports.removed", { title: report.title }), { undo: () => restore(report) });
 }
 
-/** What can be done with a report, for its menu. */
+/** The menu items of a report. */
 export function reportMenu(report: ReportSummary): Item[] {
   const path = `/reports/${report.id}`;
   if (report.deleted_at) return [{ text: t("reports.restore"), run: () => restore(report) }];

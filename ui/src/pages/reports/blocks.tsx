@@ -10,22 +10,28 @@ import { useRead } from "../../live/read";
 import { Badge } from "../../parts/badge";
 import { Refusal, Said } from "../../parts/said";
 
-/** How often a report asks for news, in milliseconds. */
+/** The poll interval of a report, in milliseconds. */
 export const pace = 5000;
 
 const idsOf = (runs: readonly ReportRun[]) => runs.map((r) => r.id).sort((a, b) => a - b).join(",");
 
-/** Reads what belongs to the experiments of a block: again and again while one runs, and once more when it has ended. */
+/**
+ * Fetches data for the experiments of a block. It polls while one is running, and fetches once more
+ * when it finishes.
+ */
 function useOfRuns<T>(path: string, runs: readonly ReportRun[]): { answer: T | null; error: unknown } {
   const [failed, fail] = useState(false);
   const read = useRead<T>(path, failed || runs.some((r) => r.status === "running") ? pace : 0, [runs.filter((r) => r.status === "running").length]);
   useEffect(() => fail(!!read.error), [read.error]);
-  const last = useRef(read.answer); // what is there stays until the next answer, so that nothing blinks
+  const last = useRef(read.answer); // retained until the next response, to avoid flicker
   last.current = read.answer ?? last.current;
   return { answer: last.current, error: read.error };
 }
 
-/** A chart, a table or pictures. With steady, its experiments keep their order while the pointer or the focus is in it. */
+/**
+ * A chart, table or pictures block. If steady is set, the order of its experiments is frozen while
+ * it is hovered or focused.
+ */
 export function Block({ block: newest, steady }: { block: ReportBlock; steady: boolean }) {
   const box = useRef<HTMLDivElement>(null);
   const shown = useRef(newest);
@@ -113,7 +119,7 @@ function RunTable({ block: b, runs }: Props) {
   );
 }
 
-/** A picture of an experiment, which opens in full size. */
+/** An image of an experiment, linked to its full size. */
 export function Picture({ run, path, alt, size, attempt = 0, version = "" }: { run: number; path: string; alt: string; size: number; attempt?: number; version?: string }) {
   const address = `/api/queue/${run}/view/${path.split("/").map(encodeURIComponent).join("/")}?attempt=${attempt}`;
   const src = `${address}&size=${size}${version && `&version=${encodeURIComponent(version)}`}`;

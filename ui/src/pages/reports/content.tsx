@@ -4,7 +4,7 @@ import type { ReportContent } from "../../api.gen";
 import type { Node } from "../help/manual";
 import { Block, Picture } from "./blocks";
 
-/** The text of a report with its blocks. The node has checked the elements and their addresses. */
+/** The text of a report with its blocks. The node has sanitized the elements and their URLs. */
 export function Content({ content, steady = false }: { content: ReportContent; steady?: boolean }) {
   const drawn = useMemo(() => {
     const draw = (node: Node): ComponentChildren => {
@@ -12,7 +12,7 @@ export function Content({ content, steady = false }: { content: ReportContent; s
       const [name, attributes, ...inside] = node;
       const inner = inside.map(draw);
       switch (name) {
-        case "block": // with a key, a chart stays while text is typed above it
+        case "block": // the key preserves a chart while typing above it
           return <Block key={attributes.index} block={content.blocks![Number(attributes.index)]!} steady={steady} />;
         case "picture":
           return <Picture run={Number(attributes.run)} path={attributes.path!} alt={attributes.alt!} size={1024} />;

@@ -1,15 +1,18 @@
 import { me } from "../../live/live";
 
-/** What people can change of a report. */
+/** The editable fields of a report. */
 export interface Fields { title: string; text: string; project: string; shared: boolean }
 
-/** Changes that are not saved yet. Each has an entry of its own in the browser's storage, so two tabs with two reports do not replace each other's. */
+/**
+ * Unsaved changes. Each draft has its own localStorage entry, so that two tabs with different
+ * reports do not overwrite each other.
+ */
 export interface Draft extends Fields {
-  /** The number of the report, or a random word for a new one. */
+  /** The report's ID, or a random string for a new report. */
   key: string;
-  /** The revision that it was made from; 0 for a new report. */
+  /** The revision that it is based on, or 0 for a new report. */
   base: Fields & { revision: number };
-  /** When it was last typed in, in milliseconds. */
+  /** The time of the last edit, in Unix milliseconds. */
   at: number;
 }
 
@@ -20,11 +23,11 @@ export function readDraft(key: string): Draft | null {
     const draft = JSON.parse(localStorage.getItem(prefix() + key) ?? "null") as Draft | null;
     return typeof draft?.text === "string" && draft.base ? draft : null;
   } catch {
-    return null; // no storage, or not our text
+    return null; // no storage, or invalid content
   }
 }
 
-/** Says whether the browser has stored it. */
+/** Stores a draft and returns whether that succeeded. */
 export function keepDraft(draft: Draft): boolean {
   try {
     localStorage.setItem(prefix() + draft.key, JSON.stringify(draft));
@@ -40,7 +43,7 @@ export function dropDraft(key: string): void {
   } catch { /* without storage there is nothing to drop */ }
 }
 
-/** This person's drafts in this browser, the newest first. */
+/** The current user's drafts in this browser, newest first. */
 export function drafts(): Draft[] {
   try {
     const start = prefix();
@@ -50,7 +53,7 @@ export function drafts(): Draft[] {
   }
 }
 
-/** Where a draft is edited. */
+/** The URL at which a draft is edited. */
 export const draftPath = (d: Draft): string => (d.base.revision ? `/reports/${d.key}/edit` : `/reports/new?draft=${d.key}`);
 
 export const fieldsOf = ({ title, text, project, shared }: Fields): Fields => ({ title, text, project, shared });

@@ -7,13 +7,13 @@ import { Dialog } from "../../parts/dialog";
 export const kinds = ["chart", "table", "pictures"] as const;
 export type Kind = (typeof kinds)[number];
 
-/** The Markdown of a block, without the options that are empty. */
+/** The Markdown of a block, omitting empty options. */
 export function blockText(kind: Kind, options: Record<string, string | undefined>): string {
   const lines = Object.entries(options).filter(([, value]) => value?.trim()).map(([name, value]) => `${name}: ${value!.trim()}\n`);
   return `\`\`\`${kind}\n${lines.join("")}\`\`\`\n`;
 }
 
-/** Which experiments a block shows. The editor keeps it from one block to the next. */
+/** The experiments that a block shows. The editor remembers the choice for the next block. */
 export interface Choice { project: string; sweep: string; runs: string; search: string }
 
 interface Props {
@@ -24,7 +24,7 @@ interface Props {
   close: () => void;
 }
 
-/** Asks what a block is to show, so that nobody has to know its options. */
+/** A form for inserting a block, so that users need not know its options. */
 export function Insert({ kind, projects, choice: first, insert, close }: Props) {
   const [choice, choose] = useState(first);
   const set = (change: Partial<Choice>) => choose({ ...choice, ...change });

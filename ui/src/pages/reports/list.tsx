@@ -13,7 +13,7 @@ import { Table, type Column } from "../../parts/table";
 import { changes, mayWrite, reportMenu } from "./actions";
 import { draftPath, drafts } from "./draft";
 
-/** All reports, the last edited first, below the drafts of this browser. */
+/** All reports, most recently edited first, below this browser's drafts. */
 export function List() {
   const query = place.value.searchParams;
   const deleted = query.has("deleted");

@@ -16,10 +16,13 @@ import { pace } from "./blocks";
 import { Content } from "./content";
 import { readDraft } from "./draft";
 
-/** A report as its readers see it. It follows its experiments, and the edits of others. */
+/**
+ * The read-only view of a report. It updates when its experiments change or other users edit it.
+ */
 export function Reader({ id }: { id: string }) {
   const { answer, error } = useRead<Report>(`/api/reports/${id}`, pace, [changes.value]);
-  const report = error instanceof Refused && error.status < 500 ? null : answer; // deleted or made private meanwhile
+  // Deleted or made private in the meantime.
+  const report = error instanceof Refused && error.status < 500 ? null : answer;
   const edits = !!report?.may_edit && !report.deleted_at;
   const heading = place.value.hash;
   useKeys(edits ? [{ keys: "e", text: "reports.edit", run: () => go(`/reports/${id}/edit`) }] : []);

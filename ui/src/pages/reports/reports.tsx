@@ -5,10 +5,10 @@ import { List } from "./list";
 import { Reader } from "./reader";
 import { NewReport, SavedReport } from "./start";
 
-/** /reports, /reports/new, /reports/ID and /reports/ID/edit. */
+/** Routes /reports, /reports/new, /reports/ID and /reports/ID/edit. */
 export default function Reports({ args: [rest = ""] }: { args: string[] }) {
   const [, id, edit] = rest.split("/");
-  if (!me.value) return <div aria-busy="true" />; // drafts belong to a person
+  if (!me.value) return <div aria-busy="true" />; // drafts are per user
   if (!id) return <List />;
   if (id === "new") return <NewReport query={place.value.searchParams} />;
   return edit ? <SavedReport id={id} /> : <Reader id={id} />;

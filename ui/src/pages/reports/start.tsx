@@ -11,7 +11,7 @@ import { fieldsOf, readDraft, type Draft, type Fields } from "./draft";
 import { blockText } from "./insert";
 import { Writer } from "./writer";
 
-/** Opens the editor once its first text is there. */
+/** Opens the editor once its initial text has loaded. */
 function Opening({ load }: { load: () => Promise<{ draft: Draft; report: Report | null }> }) {
   const [first, set] = useState<Awaited<ReturnType<typeof load>> | null>(null);
   const [error, fail] = useState<unknown>(null);
@@ -21,7 +21,10 @@ function Opening({ load }: { load: () => Promise<{ draft: Draft; report: Report 
   return <><Head title={t("nav.reports")} help="reports" />{why ? <Empty title={why}><a href="/reports">{t("reports.list")}</a></Empty> : <div aria-busy="true" />}</>;
 }
 
-/** Edits a report, from its draft if there is one. The draft also opens when the report cannot be read any more. */
+/**
+ * Edits a report, starting from its draft if there is one. The draft opens even if the report is no
+ * longer readable.
+ */
 export function SavedReport({ id }: { id: string }) {
   return (
     <Opening load={async () => {
@@ -37,7 +40,10 @@ export function SavedReport({ id }: { id: string }) {
   );
 }
 
-/** Begins a report: empty, as a copy (?copy=ID), or about some experiments (?runs=1,2 or ?project=P&sweep=ID). */
+/**
+ * Starts a new report: empty, as a copy (?copy=ID), or about some experiments (?runs=1,2 or
+ * ?project=P&sweep=ID).
+ */
 export function NewReport({ query }: { query: URLSearchParams }) {
   return (
     <Opening load={async () => {

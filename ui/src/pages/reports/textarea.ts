@@ -1,6 +1,9 @@
-// Changes of the editor's text that are not typed.
+// Programmatic changes to the editor's text.
 
-/** Puts a block behind the line of the caret, or behind the fenced code that the caret is in, with an empty line on both sides. */
+/**
+ * Inserts a block after the caret's line, or after the fenced code that contains the caret, with an
+ * empty line on both sides.
+ */
 export function insertBlock(area: HTMLTextAreaElement, block: string): void {
   const lines = area.value.split("\n");
   const fence = (line: string) => /^\s*(```|~~~)/.test(line);
@@ -14,24 +17,24 @@ export function insertBlock(area: HTMLTextAreaElement, block: string): void {
   const text = gap + block + (last + 1 < lines.length ? "" : "\n");
   area.focus();
   area.setSelectionRange(before.length, before.length);
-  // Only this way keeps the browser's undo history.
+  // Only execCommand preserves the browser's undo history.
   if (!document.execCommand("insertText", false, text)) {
     area.setRangeText(text, before.length, before.length, "end");
     area.dispatchEvent(new Event("input", { bubbles: true }));
   }
 }
 
-/** The line of the caret, from 1. */
+/** The 1-based line number of the caret. */
 export function caretLine(area: HTMLTextAreaElement): number {
   return area.value.slice(0, area.selectionEnd).split("\n").length;
 }
 
-/** Selects a line and brings it into view. */
+/** Selects a line and scrolls it into view. */
 export function selectLine(area: HTMLTextAreaElement, line: number): void {
   const lines = area.value.split("\n");
   const from = lines.slice(0, line - 1).reduce((sum, x) => sum + x.length + 1, 0);
   area.blur();
-  area.setSelectionRange(from, from); // browsers scroll to a caret when the focus comes, but not to a selection
+  area.setSelectionRange(from, from); // on focus, browsers scroll to a caret but not a selection
   area.focus();
   area.setSelectionRange(from, from + (lines[line - 1]?.length ?? 0));
 }

@@ -17,7 +17,10 @@ import { changed, draftPath, dropDraft, fieldsOf, keepDraft, type Draft, type Fi
 import { Insert, kinds, type Choice, type Kind } from "./insert";
 import { caretLine, insertBlock, selectLine } from "./textarea";
 
-/** What a text shows, a moment after the typing has paused. Only the answer to the newest text counts. */
+/**
+ * The preview of a text, fetched shortly after typing pauses. Responses for older versions of the
+ * text are ignored.
+ */
 function usePreview(text: string, author: string | undefined, first: ReportContent | null): { content: ReportContent | null; error: unknown } {
   const [got, set] = useState<{ content: ReportContent | null; error: unknown }>({ content: first, error: null });
   useEffect(() => {
@@ -33,14 +36,20 @@ function usePreview(text: string, author: string | undefined, first: ReportConte
   return got;
 }
 
-/** A draft on top of the newest revision. Of title, project and rights, what this person has not changed follows that revision. */
+/**
+ * Rebases a draft on the newest revision. Title, project and sharing follow that revision unless
+ * this user has changed them.
+ */
 function rebased(d: Draft, { text, newest }: ReportMerged): Draft {
   const [mine, base, theirs] = [fieldsOf(d), fieldsOf(d.base), fieldsOf(newest)];
   const pick = <K extends keyof Fields>(name: K): Fields[K] => (mine[name] === base[name] ? theirs[name] : mine[name]);
   return { ...d, text, title: pick("title"), project: pick("project"), shared: pick("shared"), base: { ...theirs, revision: newest.revision } };
 }
 
-/** The editor: Markdown beside its preview. Every change is kept in the browser until it is saved or discarded. */
+/**
+ * The editor: Markdown next to its preview. Every change is stored in the browser until it is saved
+ * or discarded.
+ */
 export function Writer({ first, report }: { first: Draft; report: Report | null }) {
   const [draft, setDraft] = useState(first);
   const newest = useRef(first);
@@ -63,7 +72,8 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
     setDraft((newest.current = next));
     if (!changed(next)) return dropDraft(next.key);
     setStored(keepDraft(next));
-    if (isNew && !location.search.includes(next.key)) go(draftPath(next), true); // a reload finds it
+    // So that a reload finds the draft.
+    if (isNew && !location.search.includes(next.key)) go(draftPath(next), true);
   };
   const edit = (fields: Partial<Fields>) => keep({ ...newest.current, ...fields, at: Date.now() });
   const saved = (answer: Report, sent: Draft) => {
@@ -71,7 +81,7 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
     dropDraft(sent.key);
     const typedSince = JSON.stringify(fieldsOf(now)) !== JSON.stringify(fieldsOf(sent));
     if (typedSince) keepDraft({ ...now, key: `${answer.id}`, base: { ...fieldsOf(answer), revision: answer.revision } });
-    if (area.current) go(`/reports/${answer.id}`, true); // unless the person has gone elsewhere meanwhile
+    if (area.current) go(`/reports/${answer.id}`, true); // unless the user has navigated away
     toast(t("reports.saved"));
   };
   const attempt = async (): Promise<void> => {
@@ -84,7 +94,7 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
     }
     const { text } = newest.current;
     const both = await send<ReportMerged>("POST", `/api/reports/${d.key}/merge`, { base: d.base.text, text });
-    if (newest.current.text !== text) return attempt(); // typed meanwhile: merge that
+    if (newest.current.text !== text) return attempt(); // edited in the meantime: merge again
     keep(rebased(newest.current, both));
     if (both.conflicts > 0) return setMerged(t("reports.conflicts", { user: both.newest.edited_by, n: both.conflicts }));
     toast(t("reports.merged", { user: both.newest.edited_by }), { lasts: 8 });
@@ -187,7 +197,8 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
         <Insert kind={inserting} projects={projects} choice={choice.current ?? { project: draft.project || (projects[0]?.name ?? ""), sweep: "", runs: "", search: "" }} close={() => ask(null)} insert={(text, chosen) => {
           choice.current = chosen;
           ask(null);
-          setTimeout(() => area.current && insertBlock(area.current, text)); // when the dialog has given the focus back
+          // After the dialog has restored the focus.
+          setTimeout(() => area.current && insertBlock(area.current, text));
         }} />
       )}
     </>

@@ -5,34 +5,44 @@ import { t } from "../../i18n/i18n";
 import { Refused } from "../../lib/http";
 import { toast } from "../../parts/toast";
 
-/** Tags and notes as they stand in their fields. */
+/** Tags and notes as they appear in their input fields. */
 export interface Words { tags: string; notes: string }
 
-/** Milliseconds from the last key to saving, and between tries while the cluster does not answer. */
+/**
+ * Milliseconds from the last keystroke to saving, and between retries while the cluster is
+ * unreachable.
+ */
 const pause = { typing: 700, retry: 3000 };
 
 export const wordsOf = (e: Pick<Experiment, "tags" | "notes">): Words => ({ tags: (e.tags ?? []).join(", "), notes: e.notes });
 export const tagsOf = (text: string) => [...new Set(text.normalize().split(",").map((x) => x.trim()).filter(Boolean))];
 
 /**
- * What somebody has typed about an experiment, until the cluster has it. It is kept in the browser meanwhile, so that neither leaving the
- * page nor a lost connection loses it. Tags are sent as differences; notes only over the text that the writer has seen.
+ * Unsaved tags and notes of an experiment. They are stored in the browser until the cluster has
+ * them, so they survive leaving the page or losing the connection. Tags are sent as differences;
+ * notes overwrite only the version that the user has seen.
  */
 export class Draft {
-  /** What was typed, and what was stored when the typing began; null while there is nothing to save. */
+  /**
+   * The typed values and the stored values when editing started, or null if there is nothing to
+   * save.
+   */
   readonly edit = signal<{ typed: Words; base: Words } | null>(null);
-  /** What was saved last, and by which entry of the log. The fields show it until the page has heard of that entry. */
+  /**
+   * The last saved values and their log index. The fields show them until the page has received
+   * that entry.
+   */
   readonly last = signal<{ words: Words; index: number } | null>(null);
   readonly error = signal<unknown>(null);
-  /** The notes that somebody else has written meanwhile; null without a conflict. */
+  /** The notes that another user has written in the meantime, or null if there is no conflict. */
   readonly theirs = signal<string | null>(null);
-  /** Whether its page is open; else trouble is told in a notice. */
+  /** Whether its page is open. If not, errors are shown in a toast. */
   shown = true;
   #timer = 0;
   #busy = false;
   #etag = "";
-  #seen: string | null = null; // the notes that belong to #etag
-  #sent: string | null = null; // notes whose answer may have been lost; meeting them again is no conflict
+  #seen: string | null = null; // the notes that match #etag
+  #sent: string | null = null; // sent notes whose response may be lost; not a conflict
   #index = 0;
 
   constructor(readonly id: number, readonly key: string) {
@@ -47,7 +57,7 @@ export class Draft {
     this.#later(pause.typing);
   }
 
-  /** Ends a conflict with these notes. */
+  /** Resolves a conflict with these notes. */
   resolve(notes: string): void {
     const { typed, base } = this.edit.peek()!;
     this.#keep({ typed: { ...typed, notes }, base: { ...base, notes: this.theirs.peek()! } });
@@ -55,12 +65,15 @@ export class Draft {
     void this.save();
   }
 
-  /** Learns the present ETag, so that a page that is being closed can save with one request. */
+  /** Fetches the current ETag, so that a closing page can save with one request. */
   prepare(): void {
     if (!this.edit.peek()) this.#read().catch(() => {});
   }
 
-  /** The last chance to save. Should it fail, the text is still in the browser and is saved at the next visit. */
+  /**
+   * Makes a last attempt to save. If it fails, the text is still in the browser and is saved on the
+   * next visit.
+   */
   leave(): void {
     const edit = this.edit.peek();
     if (edit && this.#etag && this.#seen === edit.base.notes) this.#patch(edit.typed, edit.base).catch(() => {});
@@ -140,7 +153,10 @@ async function checked(answer: Response): Promise<Response> {
 
 const drafts = new Map<string, Draft>();
 
-/** The draft of a person for an experiment. The time of submission tells it from one of the same number in an earlier cluster. */
+/**
+ * A user's draft for an experiment. The submission time distinguishes it from an experiment with
+ * the same ID in an earlier cluster.
+ */
 export function draftOf(user: string, e: Pick<Experiment, "id" | "created_at">): Draft {
   const key = `notes ${user} ${e.id} ${e.created_at}`;
   if (!drafts.has(key)) drafts.set(key, new Draft(e.id, key));

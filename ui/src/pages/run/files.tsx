@@ -9,7 +9,7 @@ import { Empty } from "../../parts/empty";
 import { Refusal, Said } from "../../parts/said";
 import { Table, type Column } from "../../parts/table";
 
-/** Files in the first answer, in each later one, and in the whole list. */
+/** The maximum number of files in the first response, in each later one, and in total. */
 const limits = { first: 1000, page: 10_000, all: 200_000 };
 
 const kinds = ["checkpoint", "metrics", "config", "log", "other"];
@@ -17,7 +17,10 @@ const natural = new Intl.Collator("en", { numeric: true }).compare;
 
 interface Found { files: readonly RunFile[]; last: RunFiles | null; error?: unknown }
 
-/** Lists the files. The first page is shown at once, and the list grows; when it is read again, the old one stays until the new is whole. */
+/**
+ * Lists the files. The first page is shown immediately and later pages are appended. On a refresh,
+ * the old list stays until the new one is complete.
+ */
 function useFiles(run: Detail, query: string, round: number): Found | null {
   const [found, set] = useState<Found | null>(null);
   useEffect(() => {
@@ -28,7 +31,7 @@ function useFiles(run: Detail, query: string, round: number): Found | null {
       try {
         do {
           page = await get<RunFiles>(`/api/queue/${run.id}/files?${query}&limit=${page ? `${limits.page}&cursor=${page.next}` : limits.first}`, stop.signal);
-          // Sorting is quick for a list that is sorted up to its last page.
+          // Sorting is fast, because all but the last page are already sorted.
           files = [...files, ...(page.files ?? [])].sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || natural(a.path, b.path));
           const now = { files, last: page };
           set((old) => (now.last.next && old && old.files.length > now.files.length ? old : now));
@@ -43,20 +46,21 @@ function useFiles(run: Detail, query: string, round: number): Found | null {
   return found;
 }
 
-/** How a file is previewed; "" for not at all. */
+/** The preview type of a file, or "" for none. */
 function viewOf(f: RunFile): string {
   return f.view || (/\.(txt|log|out|err|ya?ml|jsonl?|md|py|toml|cfg|ini|sh|xml|tex)$/i.test(f.path) ? "text" : "");
 }
 
 const kindName = (f: RunFile) => (f.view && (f.kind === "other" || f.view === "table") ? t(`media.kind.${f.view as "image"}`) : t(`run.kind.${f.kind as "other"}`));
 
-/** What an attempt has written, to be looked at and to be saved. */
+/** The files of an attempt, for viewing and downloading. */
 export function Files({ run, rank, query }: { run: Detail; rank: number; query: string }) {
   const [round, again] = useState(0);
   const found = useFiles(run, query, round);
   const files = found?.files;
   const [shown, turn] = useState("");
-  const [opened, count] = useState(0); // each opening is a new dialog, also when the last one has not told of its end yet
+  // A new dialog each time, even before the last reports closing.
+  const [opened, count] = useState(0);
   const show = (path: string) => (turn(path), count(opened + 1));
   const [sort, order] = useState("");
   const [word, search] = useState("");

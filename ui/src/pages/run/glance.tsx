@@ -11,13 +11,16 @@ import { newestSeries } from "../../media/newest";
 import { mainCharts } from "./order";
 import { LegendChart, systemCharts, useHistory } from "./system";
 
-/** How often the curves of a running experiment are asked for, in milliseconds. */
+/** The poll interval for the curves of a running experiment, in milliseconds. */
 const pace = 4000;
-/** How long the page waits for all its parts, so that it can appear in one piece. */
+/** How long the page waits for all its parts, so that they appear together. */
 const patience = 1500;
 const high = 190;
 
-/** How it is going: the main curves, the newest picture, the last lines and the use of the GPUs. ready is called once they are laid out. */
+/**
+ * A run's progress: the main curves, the newest image, the last output lines and the GPU usage.
+ * ready is called once they are laid out.
+ */
 export function Glance({ run, goal, ready }: { run: Detail; goal: string; ready: () => void }) {
   const running = run.status === "running";
   const known = useRead<Metrics>(`/api/queue/${run.id}/metrics?points=0`, running ? pace : 0, [run.status, run.attempt]);
@@ -35,7 +38,8 @@ export function Glance({ run, goal, ready }: { run: Detail; goal: string; ready:
   const start = run.attempts?.at(-1)?.started_at ?? null;
   const use = useMemo(() => system.answer && systemCharts(system.answer, start).find((c) => c.id === "gpu" || c.id === "cpu"), [system.answer, start, t("run.sys.gpu")]);
   const [zoom, mark] = useState<View["zoom"]>(null);
-  const tail = !running && run.tail.trim() ? run.tail : null; // a failed experiment keeps its last lines, also when its files are gone
+  // Stored with a failed run, even without its files.
+  const tail = !running && run.tail.trim() ? run.tail : null;
   const lines = tail !== null || (!!run.started_at && !run.files_deleted);
   return (
     <>
@@ -62,7 +66,9 @@ export function Glance({ run, goal, ready }: { run: Detail; goal: string; ready:
 
 const plain: View = { axis: "step", logX: false, logY: false, smoothing: 0, calm: false, zoom: null };
 
-/** Some metrics in one chart. It asks again whenever count, the number of their values, has grown. */
+/**
+ * Several metrics in one chart. It refetches whenever count, the number of their values, increases.
+ */
 function Curves({ id, names, count }: { id: number; names: readonly string[]; count: number }) {
   const { answer } = useRead<Metrics>(`/api/queue/${id}/metrics?points=300&${names.map((n) => `key=${encodeURIComponent(n)}`).join("&")}`, 0, [count]);
   const [zoom, mark] = useState<View["zoom"]>(null);

@@ -5,10 +5,13 @@ import { me } from "../../live/live";
 import { Refusal } from "../../parts/said";
 import { draftOf, tagsOf, wordsOf, type Draft, type Words } from "./draft";
 
-/** The node takes notes of so many bytes. */
+/** The maximum size of notes that the node accepts, in bytes. */
 const mostBytes = 2000;
 
-/** What the fields show. Tags keep the spelling in which they were typed, so that a comma does not vanish under the cursor. */
+/**
+ * The values that the fields show. Tags stay as they were typed, so that a comma does not vanish
+ * under the cursor.
+ */
 function shownOf(draft: Draft, run: Detail): Words {
   const stored = wordsOf(run);
   const last = draft.last.value;
@@ -17,12 +20,12 @@ function shownOf(draft: Draft, run: Detail): Words {
   return { ...stored, tags: tagsOf(last.words.tags).sort().join() === tagsOf(stored.tags).sort().join() ? last.words.tags : stored.tags };
 }
 
-/** Tags and notes, saved while their owner types. */
+/** Tags and notes, saved automatically as the user types. */
 export function Notes({ run }: { run: Detail }) {
   const draft = draftOf(me.value?.user ?? "", run);
   useEffect(() => {
     draft.shown = true;
-    void draft.save(); // what an earlier visit could not save
+    void draft.save(); // changes that an earlier visit could not save
     return () => {
       draft.shown = false;
       void draft.save();

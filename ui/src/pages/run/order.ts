@@ -1,11 +1,14 @@
 import { arrange, driven } from "../../charts/order";
 
-/** The metrics in the order of the charts. */
+/** The metrics in chart order. */
 export function byImportance(names: readonly string[], goal: string): string[] {
   return arrange(names, goal, [], () => true).flatMap((s) => s.panels.flatMap((p) => p.keys));
 }
 
-/** What a run is known by: the metrics of its main charts, without those that only say how it was driven. The second chart is a loss, if there is one. */
+/**
+ * The metrics of a run's main charts, excluding training parameters. The second chart is a loss, if
+ * there is one.
+ */
 export function mainCharts(names: readonly string[], goal: string): (readonly string[])[] {
   const sections = arrange(names, goal, [], () => true).map((s) => s.panels.map((p) => p.keys).filter(([key]) => key === goal || !driven(key!)));
   const all = sections.find((panels) => panels.length > 0) ?? [];

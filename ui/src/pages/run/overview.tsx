@@ -15,7 +15,7 @@ import { byImportance } from "./order";
 import { Waiting } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
-/** How a run is going, what happened to it, what it was asked to do, and what people wrote about it. goal is the project's metric. */
+/** A run's progress, history, spec, tags and notes. goal is the project's ranking metric. */
 export function Overview({ run, goal }: { run: Detail; goal: string }) {
   const [ready, set] = useState(run.attempt === 0);
   const metrics = byImportance(Object.keys(run.metrics ?? {}), goal).map((name) => [name, run.metrics[name]!] as const);
@@ -84,7 +84,7 @@ export function Overview({ run, goal }: { run: Detail; goal: string }) {
   );
 }
 
-/** How much the files of a run take, and until when they are kept. */
+/** The disk usage of a run's files, and when they expire. */
 function Disk({ run }: { run: Detail }) {
   if (run.files_deleted) return <Said of={run.files_deleted} field="sentence" />;
   const kept = run.files_kept_for as "" | "best" | "tag" | "imported";
@@ -97,7 +97,7 @@ function Disk({ run }: { run: Detail }) {
   );
 }
 
-/** Options that have words of their own on this page; the others stand there as in a config. */
+/** Options that have their own label on this page. The others are shown as in a config. */
 const shown = ["priority", "gpus", "gpu_memory", "nodes"];
 
 function Pair({ name, children }: { name: ComponentChildren; children: ComponentChildren }) {
@@ -111,7 +111,10 @@ function signOf(a: Attempt): [IconName, string] {
   return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class === "preempted" ? "warn" : "bad"];
 }
 
-/** The whole time of a run with several attempts: waiting is a thin line, each attempt a bar as long as it took. */
+/**
+ * The timeline of a run with several attempts. Waiting is a thin line, and each attempt is a bar
+ * proportional to its duration.
+ */
 function Bars({ run }: { run: Detail }) {
   const attempts = run.attempts ?? [];
   if (attempts.length < 2) return null;
@@ -135,7 +138,7 @@ function Bars({ run }: { run: Detail }) {
 
 function Timeline({ run }: { run: Detail }) {
   const all = run.attempts ?? [];
-  let free = run.created_at; // since when it waited
+  let free = run.created_at; // when it started waiting
   return (
     <ol class="timeline">
       <li><Icon name="add" size={14} /><time dateTime={run.created_at}>{when(run.created_at)}</time><span>{t("run.submitted", { user: run.user })}</span></li>

@@ -12,10 +12,10 @@ import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
 
-/** How often a run that goes on is asked for news, in milliseconds. */
+/** The poll interval for a running experiment, in milliseconds. */
 const pace = 10_000;
 const gib = 2 ** 30;
-/** The place of grey among the colours of lines, and of its dashed form. */
+/** The index of the dashed gray line style. */
 const limitColor = 15;
 
 type Values = readonly (number | null)[] | null;
@@ -24,7 +24,10 @@ export function useHistory(run: Detail, query: string): { answer: History | null
   return useRead<History>(`/api/queue/${run.id}/system?${query}`, run.status === "running" ? pace : 0, [run.status, run.attempt]);
 }
 
-/** The charts that have values. Memory is in GiB, so that the marks of its axis are round; with the machine, its total is a line. */
+/**
+ * The charts that have values. Memory is in GiB, so that its axis ticks are round. If the machine
+ * is known, its total memory is drawn as a line.
+ */
 export function systemCharts(history: History, start: string | null, machine?: Device) {
   const times = history.times ?? [];
   const line = (name: string, color: number, values: Values, unit = 1): Line => ({
@@ -60,7 +63,7 @@ export function LegendChart(p: ComponentProps<typeof LineChart>) {
   );
 }
 
-/** What the machine and its cards did while the run had them, over the run's own time. */
+/** The usage of the machine and its GPUs during the run, on the run's own time axis. */
 export function System({ run, query, start }: { run: Detail; query: string; start: string | null }) {
   const { answer: history, error } = useHistory(run, query);
   const [zoom, mark] = useState<View["zoom"]>(null);

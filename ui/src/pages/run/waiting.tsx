@@ -4,7 +4,7 @@ import { useRead } from "../../live/read";
 import { about, Headline, Points } from "../../parts/forecast";
 import { Said } from "../../parts/said";
 
-/** When a run will start or end, and why it waited as long as it did. */
+/** When a run is expected to start or finish, and why it has waited. */
 export function Waiting({ run }: { run: Detail }) {
   const pace = run.status === "pending" ? 5000 : run.status === "running" ? 15_000 : 0;
   const x = useRead<Explanation>(`/api/queue/${run.id}/why`, pace, [run.status, run.attempt, run.started_at, run.reason]).answer;

@@ -10,17 +10,20 @@ import { Dialog } from "../../parts/dialog";
 const amounts = ["gpus", "waiting", "disk"] as const;
 const gb = 1e9;
 
-/** Whose limit it is, in words. */
+/** The display name of a limit's subject. */
 const whose = (l: Limit) => (l.everyone ? t("limits.everyone") : l.project ? t("secrets.project", { project: l.project }) : l.user);
 
-/** What is used of a limit; nothing limits it where there is none. */
+/** The usage of a limit. A null limit means unlimited. */
 function Used({ of: l, write }: { of: LimitOf; write: (n: number) => string }) {
   if (l.limit === null) return l.used === null ? <span class="muted">{t("limits.unlimited")}</span> : <>{write(l.used)}</>;
   if (l.used === null) return <>{write(l.limit)}</>;
   return <span class={l.used >= l.limit ? "warn" : ""}>{t("limits.used", { used: write(l.used), limit: write(l.limit) })}</span>;
 }
 
-/** What each person and project may use at once, for all to read; administrators change it. */
+/**
+ * The limits on each user's and project's concurrent usage. All users can read them, and
+ * administrators can change them.
+ */
 export function Limits() {
   const [list, set] = useState<readonly Limit[]>([]);
   const [changing, open] = useState<Partial<Limit> | null>(null);
@@ -53,7 +56,10 @@ export function Limits() {
   );
 }
 
-/** Changes the limits of one person or project; of a new one the name is asked for. What is left empty is as for everyone, or unlimited. */
+/**
+ * Edits the limits of one user or project, and prompts for the name of a new one. An empty field
+ * means the limit for everyone, or unlimited.
+ */
 function Change({ of: l, close, read }: { of: Partial<Limit>; close: () => void; read: () => void }) {
   const known = l.everyone !== undefined;
   const was = (name: (typeof amounts)[number]): string => {

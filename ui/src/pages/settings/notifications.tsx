@@ -13,7 +13,7 @@ import { toast, wrong } from "../../parts/toast";
 const events = ["ended", "failed", "idle", "lost"] as const;
 const word = (event: string) => t(`notify.${event}` as Text);
 
-/** Where somebody is told of the ends of runs, of idle GPUs and of lost machines. */
+/** The destinations of notifications about finished runs, idle GPUs and offline machines. */
 export function Notifications() {
   const [answer, set] = useState<Answer>();
   const [adding, open] = useState(false);
@@ -99,7 +99,10 @@ function Add({ close, read }: { close: () => void; read: () => void }) {
   );
 }
 
-/** How notifications are sent, for all. What is left as it was is not sent, since the password of the mail server is never shown. */
+/**
+ * The delivery settings for all users. Unchanged fields are not sent, since the mail server's
+ * password is never shown.
+ */
 function Delivery({ answer: { delivery }, read }: { answer: Answer; read: () => void }) {
   const fields = [
     { name: "mail_server", text: "notify.server", was: delivery.mail_server, like: "smtp://USER:PASSWORD@mail.uni.example:587" },

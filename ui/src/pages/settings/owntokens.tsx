@@ -11,7 +11,7 @@ import { toast } from "../../parts/toast";
 
 const path = "/api/me/tokens";
 
-/** Tokens that somebody has for their own computers and scripts. */
+/** The user's tokens for their own computers and scripts. */
 export function OwnTokens() {
   const [list, set] = useState<readonly TokenInfo[]>([]);
   const [made, show] = useState<NewToken | null>(null);

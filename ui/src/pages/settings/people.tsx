@@ -9,7 +9,10 @@ import { Said } from "../../parts/said";
 import { Counts } from "../../parts/badge";
 import { Identity, Remove, Removed } from "./useraccess";
 
-/** As whom a person's experiments run: an administrator may name another Unix account than the one with their name. */
+/**
+ * The Unix account under which a user's experiments run. An administrator may choose one that
+ * differs from the user's name.
+ */
 function Account({ of: u }: { of: User }) {
   const unmapped = u.only_user_id ? t("people.onlyid") : u.name;
   if (me.value?.role !== "admin") return <>{u.account || unmapped}</>;
@@ -19,13 +22,13 @@ function Account({ of: u }: { of: User }) {
 
 interface Message { code?: string; args?: Record<string, unknown> }
 
-/** The experiments that a line of the audit log names; of a range, its ends. */
+/** The experiments that an audit log entry mentions. For a range, only its first and last. */
 function experimentsIn(e: AuditEntry): number[] {
   const args = (Object((Object(e.codes?.sentence) as Message).args?.experiments) as Message).args ?? {};
   return [args.experiment, args.experiments, args.first, args.last].flat().filter((id) => typeof id === "number");
 }
 
-/** A machine's report that came too late or twice is routine, and says nothing about people. */
+/** A machine's late or duplicate report is routine and does not reflect user activity. */
 const routine = (e: AuditEntry) => e.refused && /results_of_ended_attempt|checkpoint_of_ended_attempt|attempt_ended|attempt_already/.test(JSON.stringify(e.codes ?? {}));
 
 function Entry({ of: e }: { of: AuditEntry }) {
@@ -44,7 +47,7 @@ function Entry({ of: e }: { of: AuditEntry }) {
   );
 }
 
-/** Who works here, and who did what. */
+/** The list of users and the audit log. */
 export function People() {
   const [users, set] = useState<readonly User[]>([]);
   const [log, read] = useState<Audit | null>(null);

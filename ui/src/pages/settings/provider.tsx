@@ -10,7 +10,7 @@ import { toast } from "../../parts/toast";
 
 const path = "/api/cluster/identity-provider";
 
-/** One rule a line, such as "@uni.example = member". */
+/** Parses one rule per line, such as "@uni.example = member". */
 function rules(text: string) {
   return text.split("\n").map((line) => line.trim()).filter(Boolean).map((line) => {
     const at = line.lastIndexOf("=");
@@ -18,7 +18,9 @@ function rules(text: string) {
   });
 }
 
-/** Where people sign in with the account of their university. */
+/**
+ * The settings of the identity provider, through which users sign in with their university account.
+ */
 export function Provider() {
   const [now, set] = useState<IdentityProvider | null>(null);
   const read = () => void get<IdentityProvider>(path).then(set, () => {});

@@ -9,7 +9,10 @@ import { toast } from "../../parts/toast";
 
 const orders = ["fair", "shortest", "submitted"] as const;
 
-/** The order of the queue and packing, for all to read; administrators change them. */
+/**
+ * The queue order and packing settings. All users can read them, and administrators can change
+ * them.
+ */
 export function Scheduling() {
   const { answer: x, error, again } = useRead<Answer>("/api/scheduling", 0);
   if (!x) return error ? <p class="muted"><Refusal error={error} silent={t("charts.silent")} /></p> : <div aria-busy="true" />;

@@ -8,7 +8,10 @@ import { me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Dialog, ask } from "../../parts/dialog";
 
-/** Keys and passwords that runs get as variables. Nobody reads a value back, not even who has set it. */
+/**
+ * Keys and passwords that runs receive as environment variables. Values cannot be read back, even
+ * by the user who set them.
+ */
 export function Secrets() {
   const [list, set] = useState<readonly Secret[]>([]);
   const [setting, open] = useState(false);

@@ -13,7 +13,9 @@ interface Props { of: User; changed: () => void }
 
 const pathOf = (u: User): string => `/api/users/${encodeURIComponent(u.name)}`;
 
-/** A user's account at the identity provider, with the controls that bind, unbind and unblock it. */
+/**
+ * A user's account at the identity provider, with the controls that bind, unbind and unblock it.
+ */
 export function Identity({ of: u, changed }: Props): JSX.Element {
   const [binding, bind] = useState(false);
   const patch = async (body: RolePatch): Promise<void> => {
@@ -61,7 +63,7 @@ export function Remove({ of: u, removed, changed }: Props & { removed: (answer: 
   return <Act class="bare bad" run={remove}>{t("people.remove")}</Act>;
 }
 
-/** What removing a user has stopped, and their experiments that still run. */
+/** Shows what was stopped by removing a user, and their experiments that are still running. */
 export function Removed({ answer, close }: { answer: MessageAnswer; close: () => void }): JSX.Element {
   const command = answer.removal?.cancel_command;
   return (

@@ -6,13 +6,21 @@ import { clock, keptFor } from "../../parts/forecast";
 import { model } from "../../parts/gpus";
 
 const minute = 60_000;
-/** The lengths of time that the chart can show, in minutes. A sixth of each is a round step for the axis. */
+/**
+ * The time ranges that the chart can show, in minutes. A sixth of each is a round step for the
+ * axis.
+ */
 const ranges = [1, 3, 6, 12, 30, 60, 180, 360, 720, 1440, 4320, 8640];
 const offered = [12, 60, 360, 1440, 8640];
-/** The part of the width that lies before now, so that a run which is about to end can still be seen. */
+/**
+ * The fraction of the width that shows the past, so that a run about to finish is still visible.
+ */
 const past = 0.06;
 
-/** The shortest range with every expected start and most ends in it: one run of a week must not squeeze all others. */
+/**
+ * The shortest range that includes every expected start and most ends, so that one week-long run
+ * does not squeeze all others.
+ */
 function fitting(x: Timeline): number {
   const ahead = (at: string) => (Date.parse(at) - Date.parse(x.now)) / minute;
   const spans = (x.gpus ?? []).flatMap((g) => g.spans ?? []);
@@ -21,7 +29,10 @@ function fitting(x: Timeline): number {
   return ranges.find((r) => r >= needed) ?? ranges.at(-1)!;
 }
 
-/** Gives each bar the first row that is free at its start: runs that share a GPU, or overlap a reservation, lie below each other. */
+/**
+ * Assigns each bar the first row that is free at its start, so that runs that share a GPU or
+ * overlap a reservation are stacked.
+ */
 function stacked<T extends { from: string; to: string | null }>(bars: readonly T[]): { bar: T; row: number }[] {
   const ends: number[] = [];
   return [...bars].sort((a, b) => Date.parse(a.from) - Date.parse(b.from)).map((bar) => {
@@ -33,7 +44,7 @@ function stacked<T extends { from: string; to: string | null }>(bars: readonly T
 }
 
 interface Scale {
-  /** Where a time lies, from 0 to 100 per cent of the width. */
+  /** The position of a time, from 0 to 100 percent of the width. */
   at: (time: string | number) => number;
   color: (user: string) => string;
 }
@@ -63,7 +74,7 @@ function Lane({ gpu: g, reservations, scale: { at, color } }: { gpu: GPUTimeline
   );
 }
 
-/** A lane for each GPU on one axis of time, with a colour for each person. */
+/** One lane per GPU on a shared time axis, with one color per user. */
 export function Lanes({ of: x }: { of: Timeline }) {
   const gpus = x.gpus ?? [];
   const chosen = offered.find((r) => r === Number(place.value.searchParams.get("minutes")));

@@ -12,7 +12,7 @@ function Runs({ text, ids }: { text: Text; ids: readonly number[] | null }) {
   return ids?.length ? <p class="warn small">{t(text)}{ids.map((id) => <> <a key={id} href={`/runs/${id}`}>#{id}</a></>)}</p> : null;
 }
 
-/** The current and coming reservations, each with the runs that are in its way. */
+/** The current and upcoming reservations, each with the runs that conflict with it. */
 export function Reservations({ list, read }: { list: readonly Reservation[]; read: () => void }) {
   const [adding, open] = useState(false);
   const who = me.value;
@@ -54,7 +54,7 @@ export function Reservations({ list, read }: { list: readonly Reservation[]; rea
   );
 }
 
-/** A time as the value of a datetime-local field. */
+/** Formats a time as the value of a datetime-local field. */
 const local = (at: number) => new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 
 function Reserve({ admin, close, read }: { admin: boolean; close: () => void; read: () => void }) {

@@ -8,7 +8,7 @@ import { Refusal } from "../../parts/said";
 import { Lanes } from "./lanes";
 import { Reservations } from "./reservations";
 
-/** Who has each GPU now, who is next, and what is reserved. */
+/** The timeline page: the current and next users of each GPU, and the reservations. */
 export default function Timeline() {
   const { answer, error, again } = useRead<Answer>("/api/timeline", 3000);
   return (

@@ -4,7 +4,7 @@ import { hours, number, percent } from "../../lib/format";
 import { me } from "../../live/live";
 import { useRead } from "../../live/read";
 
-/** The figures by which fair share orders the queue, the least usage first. */
+/** The figures by which fair share orders the queue, lowest usage first. */
 export function Shares({ by }: { by: "user" | "project" }) {
   const x = useRead<Answer>("/api/shares", 10_000).answer;
   const rows = by === "user" ? x?.people : x?.projects;

@@ -14,7 +14,7 @@ import { Shares } from "./shares";
 
 type By = "user" | "project";
 
-/** What people have used in a month: GPU hours, hours in which GPUs were held idle, and how long they waited. */
+/** Monthly usage: GPU hours, idle GPU hours, and waiting time. */
 export default function Usage() {
   const [answer, set] = useState<UsageAnswer | null>(null);
   const [error, fail] = useState<unknown>(null);
@@ -81,7 +81,7 @@ function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
   );
 }
 
-/** Adds rows up by person or by project, the greatest usage first. */
+/** Sums rows by user or by project, highest usage first. */
 function sums(rows: readonly UsageRow[], by: By): UsageRow[] {
   const found = new Map<string, UsageRow>();
   for (const r of rows) {
@@ -105,7 +105,7 @@ function idleKnown(r: UsageRow): boolean {
   return r.idle_gpu_seconds !== null;
 }
 
-/** Attempts that ended by a fault of their own, not by that of a machine. */
+/** The number of attempts that failed by their own fault rather than a machine's. */
 function failures(r: UsageRow): number {
   const others = ["completed", "cancelled", "preempted", "node lost", "supervisor lost", "GPU fault"];
   return Object.entries(r.ended).reduce((sum, [end, n]) => sum + (others.includes(end) ? 0 : n), 0);

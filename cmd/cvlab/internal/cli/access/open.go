@@ -30,7 +30,7 @@ func openCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// LoginCode makes a code that signs in whoever asks.
+// LoginCode creates a login code for the calling user.
 func LoginCode(ctx context.Context, c *client.Client) (string, error) {
 	me, err := c.Me(ctx)
 	if err != nil {
@@ -43,7 +43,8 @@ func LoginCode(ctx context.Context, c *client.Client) (string, error) {
 	return code.Token, nil
 }
 
-// SignInLink makes a link that signs in whoever asks, and names the page of the machine that was asked.
+// SignInLink creates a sign-in link for the calling user, pointing to the web UI of the machine
+// that responded.
 func SignInLink(ctx context.Context, c *client.Client) (string, error) {
 	code, err := LoginCode(ctx, c)
 	if err != nil {
@@ -64,7 +65,8 @@ func SignInLink(ctx context.Context, c *client.Client) (string, error) {
 	return b.String(), nil
 }
 
-// WriteSignIn names the page as this machine's browser opens it, and as others do: a GPU server seldom has a browser.
+// WriteSignIn writes the sign-in URL for a local browser and for other machines, since a GPU server
+// rarely has a browser.
 func WriteSignIn(b *strings.Builder, url, http, login string) {
 	fmt.Fprintf(b, "open     %s%s\n", url, login)
 	if host, _, err := net.SplitHostPort(http); err == nil && !net.ParseIP(host).IsLoopback() {

@@ -57,7 +57,7 @@ you and administrators manage its readers.`,
 	return c
 }
 
-// askReaders gives the private projects, or the one that is named.
+// askReaders returns the private projects, or only the named project.
 func askReaders(ctx context.Context, c *client.Client, args []string) (api.ReadersAnswer, error) {
 	all, err := client.Get[api.ReadersAnswer](ctx, c, "/api/readers", nil)
 	if err != nil || len(args) == 0 {
@@ -85,7 +85,7 @@ func printReaders(ios *term.IO, list ...api.Readers) error {
 	return t.Flush()
 }
 
-// ReadersText is empty for a public project.
+// ReadersText returns "" for a public project.
 func ReadersText(private bool, readers []string) string {
 	if !private {
 		return ""

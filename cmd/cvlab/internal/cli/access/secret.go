@@ -48,7 +48,8 @@ func secretSetCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-// secretValue reads a value from where nobody else sees it.
+// secretValue reads a value from a hidden prompt or standard input, where other users cannot see
+// it.
 func secretValue(ctx context.Context, ios *term.IO, name string) (string, error) {
 	if term.IsTerminal(ios.Stdin) {
 		return ios.ReadSecret(ctx, "Value for "+term.Plain(name)+": ", "Missing value. Pass it on standard input")

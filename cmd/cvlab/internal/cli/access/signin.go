@@ -117,7 +117,7 @@ rejected.
 	return c
 }
 
-// readFile gives a file, or the standard input for -; nothing for no name.
+// readFile returns the contents of a file, of standard input for "-", or "" for an empty name.
 func readFile(ios *term.IO, name string) (string, error) {
 	switch name {
 	case "":

@@ -56,7 +56,7 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-// JoinAddress is what people write to join the machine with a mesh address.
+// JoinAddress returns the address that users pass to join the machine with the given mesh address.
 func JoinAddress(mesh string) string { return strings.TrimSuffix(mesh, ":8001") }
 
 func createToken(env *cli.Env, cmd *cobra.Command, r api.TokenRequest) error {
@@ -79,13 +79,13 @@ func createToken(env *cli.Env, cmd *cobra.Command, r api.TokenRequest) error {
 	case r.Kind == fsm.AccessJoin:
 	case term.IsTerminal(env.Stdout):
 		env.Hint("Run on the user's machine: CVLAB_TOKEN=%s %s", t.Token, login)
-	default: // whoever sends the token to a file wants it nowhere else
+	default: // stdout is redirected, so print the token nowhere else
 		fmt.Fprintf(env.Stderr, "The user signs in with this command, which prompts for the token: %s\n", login)
 	}
 	return nil
 }
 
-// nextJoin writes the line that adds a machine.
+// nextJoin prints the command that adds a machine.
 func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRequest, t api.NewToken) {
 	peer, good := "HOST", "single use"
 	if s, err := c.Cluster(ctx); err == nil {
@@ -120,7 +120,7 @@ func tokenListCommand(env *cli.Env) *cobra.Command {
 			t := term.NewTable(env.Stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "CREATED BY", "CREATED", "PARENT")
 			for _, x := range list {
 				if x.Expired {
-					continue // the cluster forgets it soon
+					continue // the cluster deletes it soon
 				}
 				expires, uses := "never", ""
 				if x.Expires != nil {

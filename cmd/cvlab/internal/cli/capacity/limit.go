@@ -48,7 +48,7 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 	return t.Flush()
 }
 
-// limited writes what is used of a limit.
+// limited formats a limit and its usage.
 func limited(l api.LimitOf, amount func(int64) string) string {
 	switch {
 	case l.Limit == nil && l.Used == nil:
@@ -61,7 +61,7 @@ func limited(l api.LimitOf, amount func(int64) string) string {
 	return amount(*l.Used) + " of " + amount(*l.Limit)
 }
 
-// limitOf adds the flags that say whose limit is meant.
+// limitOf adds the flags that select whose limits to operate on.
 func limitOf(c *cobra.Command, q *api.LimitPatch) {
 	c.Flags().StringVar(&q.User, "user", "", "apply to this user")
 	c.Flags().StringVar(&q.Project, "project", "", "apply to all experiments of this project combined, regardless of who submits them")
@@ -105,7 +105,7 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-// readLimit reads the value of one flag of "limit set" into a change; an empty one changes nothing.
+// readLimit parses one flag of "limit set" into change. An empty value changes nothing.
 func readLimit(change *api.LimitPatch, name, value string) error {
 	if value == "default" {
 		change.Unset = append(change.Unset, name)

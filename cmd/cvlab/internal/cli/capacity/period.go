@@ -11,9 +11,11 @@ import (
 
 const timeExamples = `now, 14:00, "tomorrow 9:00", "2026-12-27 09:00", 2026-12-27T09:00:00+09:00, +2h, 90s or 3d`
 
-// readPeriod reads --from and --to in the zone of now. A start of now is nil, which leaves it to the cluster's clock.
+// readPeriod parses --from and --to in the time zone of now. A start of "now" is returned as nil,
+// which defers to the cluster's clock.
 func readPeriod(from, to string, now time.Time) (*time.Time, time.Time, error) {
-	start, ok := readTime(cmp.Or(from, "now"), now, now.Add(-time.Minute)) // 14:00 is still today at 14:00:30
+	// At 14:00:30, 14:00 still means today.
+	start, ok := readTime(cmp.Or(from, "now"), now, now.Add(-time.Minute))
 	if !ok {
 		return nil, time.Time{}, exitcode.Usagef("Invalid time %q for --from. Examples: %s", from, timeExamples)
 	}
@@ -32,7 +34,7 @@ func readPeriod(from, to string, now time.Time) (*time.Time, time.Time, error) {
 	return &start, end, nil
 }
 
-// readDelay reads +2h, 90s or 1d12h.
+// readDelay parses a delay such as +2h, 90s or 1d12h.
 func readDelay(text string) (time.Duration, bool) {
 	text = strings.TrimPrefix(strings.TrimSpace(text), "+")
 	var days uint64
@@ -47,7 +49,7 @@ func readDelay(text string) (time.Duration, bool) {
 	return d + time.Duration(days)*24*time.Hour, err == nil && d >= 0
 }
 
-// readTime reads one time. A time of day alone is the first such time later than after.
+// readTime parses a time. A bare time of day means its first occurrence later than after.
 func readTime(text string, now, after time.Time) (time.Time, bool) {
 	if d, is := readDelay(text); is {
 		return now.Add(d), true

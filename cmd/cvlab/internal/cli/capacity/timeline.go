@@ -53,7 +53,8 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 	return t.Flush()
 }
 
-// upcoming gives the experiments that are expected on a GPU and its reservations, in the order of time.
+// upcoming describes the expected experiments and the reservations of a GPU, in chronological
+// order.
 func upcoming(g api.GPUTimeline, reservations []api.Reservation, now time.Time) (texts []string) {
 	type entry struct {
 		at   time.Time

@@ -97,7 +97,7 @@ func usageCells(u api.UsageSum) []string {
 	return []string{strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), display.Hours(u.GPUSeconds), idleHours(u), waited, term.Size(u.DiskBytes)}
 }
 
-// failures counts the attempts that ended by a fault of their own.
+// failures counts the attempts that failed through their own fault.
 func failures(u api.UsageSum) (n int) {
 	for class, times := range u.Ended {
 		if class != fsm.ClassCompleted && class != fsm.ClassCancelled && !class.Infrastructure() {
@@ -107,7 +107,8 @@ func failures(u api.UsageSum) (n int) {
 	return n
 }
 
-// idleHours are those in which GPUs were held and did nothing. Where the driver does not tell, nobody knows.
+// idleHours formats the hours during which GPUs were allocated but idle. They are unknown if the
+// driver does not report utilization.
 func idleHours(u api.UsageSum) string {
 	switch {
 	case u.GPUSeconds == 0:
@@ -118,7 +119,7 @@ func idleHours(u api.UsageSum) string {
 	return display.Hours(*u.IdleGPUSeconds)
 }
 
-// usageCSV prints one row for each row of the answer, with seconds as numbers.
+// usageCSV prints the response as CSV, with durations in seconds.
 func usageCSV(ios *term.IO, answer api.UsageAnswer) error {
 	out := term.NewSheet(ios.Stdout)
 	out.Row("month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")

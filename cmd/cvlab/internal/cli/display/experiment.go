@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Device writes a device as people say it.
+// Device formats a device specification for display.
 func Device(device string) string {
 	if rest, ok := strings.CutPrefix(device, "auto"); ok {
 		return "any GPU" + rest
@@ -71,7 +71,7 @@ func Note(e api.Experiment) string {
 	return e.Message
 }
 
-// Progress says how far a run is, as exactly as it tells.
+// Progress formats a run's progress with as much detail as the run reports.
 func Progress(p api.Progress) string {
 	switch {
 	case p.Epochs > 0:
@@ -89,7 +89,7 @@ func PrintWarnings(ios *term.IO, list []api.Problem) {
 	}
 }
 
-// Params writes the swept values of an experiment in one cell.
+// Params formats the swept values of an experiment for one table cell.
 func Params(list api.Params) string {
 	words := make([]string, 0, len(list))
 	for _, p := range list {
@@ -103,7 +103,7 @@ func Params(list api.Params) string {
 	return strings.Join(words, " ")
 }
 
-// Where says on what an experiment runs or ran.
+// Where describes the machines and devices on which an experiment runs or ran.
 func Where(e api.Experiment) string {
 	at := e.Node
 	if len(e.Nodes) > 1 {

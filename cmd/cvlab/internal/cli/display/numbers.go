@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Ranges writes numbers as people do: 3-5, 8.
+// Ranges formats numbers as ranges, such as "3-5, 8".
 func Ranges(list []uint64) string {
 	if len(list) == 0 {
 		return "nothing"
@@ -39,7 +39,7 @@ func IDs(ids []uint64) string {
 	return strings.Join(words, ", ")
 }
 
-// Number writes a value for people.
+// Number formats a value for display.
 func Number(n api.Number) string {
 	if math.IsNaN(float64(n)) {
 		return "-"
@@ -47,7 +47,7 @@ func Number(n api.Number) string {
 	return strconv.FormatFloat(float64(n), 'g', 5, 64)
 }
 
-// Sparkline draws values as a line of blocks.
+// Sparkline renders values as a line of block characters.
 func Sparkline(values []api.Number) string {
 	low, high := math.Inf(1), math.Inf(-1)
 	for _, v := range values {

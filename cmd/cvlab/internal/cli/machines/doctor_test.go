@@ -7,7 +7,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Each way that is closed is named with the command that opens it, on the machine where it has to be run.
+// Each blocked port is reported with the command that opens it and the machine on which to run that
+// command.
 func TestClosedWaysAreNamed(t *testing.T) {
 	found := unreached("gpu1", api.ReachTo{Name: "gpu2", MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002",
 		Mesh: "dial tcp: connection refused", UDP: "no packet came back: timeout"})

@@ -23,11 +23,13 @@ import (
 )
 
 const (
-	// UpgradeReadyTimeout is how long a node that was given another program has until it is ready, before the old one is put back.
+	// UpgradeReadyTimeout is how long a node may take to become ready with a new binary before it
+	// is rolled back.
 	UpgradeReadyTimeout = time.Minute
-	// upgradePatience is how long a machine may say nothing: its guard waits for the new program, and then for the old one.
+	// upgradePatience is how long a machine may be unresponsive: its guard waits for the new binary
+	// and then for the old one.
 	upgradePatience = 4 * UpgradeReadyTimeout
-	// upgradeAgain is how often it is asked.
+	// upgradeAgain is the interval at which the machine is polled.
 	upgradeAgain = 300 * time.Millisecond
 )
 
@@ -55,7 +57,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	o.Stale = nil // while the leader restarts, others may answer what they knew last; that is waited for
+	o.Stale = nil // wait out stale responses while the leader restarts
 	c, err := cli.AllServers(ctx, o)
 	if err != nil {
 		return err
@@ -112,7 +114,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	return nil
 }
 
-// sendProgram gives the program to the asked node, which tries it.
+// sendProgram uploads the binary to the connected node, which tests it.
 func sendProgram(ctx context.Context, c *client.Client, path string, keep bool) (api.Program, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -132,7 +134,8 @@ func sendProgram(ctx context.Context, c *client.Client, path string, keep bool) 
 	return program, nil
 }
 
-// takeTurn takes the machine whose turn it is: none that leads now, while there are others.
+// takeTurn removes and returns the next machine to upgrade. It picks the current leader only if no
+// other machine is left.
 func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgradeOf, error) {
 	status, err := c.Cluster(ctx)
 	if err != nil {
@@ -144,7 +147,8 @@ func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgrade
 	return x, nil
 }
 
-// upgradeOne replaces one machine's program and waits until the machine is well, and the cluster can do without another one again.
+// upgradeOne replaces one machine's binary, then waits until the machine is healthy and the cluster
+// has regained its fault tolerance.
 func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf, program api.Program, tolerates int) error {
 	began := time.Now()
 	fmt.Fprintf(ios.Stderr, "Upgrading %s from %s to %s\n", term.Plain(x.node.Name), term.Plain(x.of.Version), term.Plain(program.Version))
@@ -177,14 +181,15 @@ func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf
 	}
 }
 
-// together says whether the others hear a machine again, and as many may die as before.
+// together reports whether a machine is reachable again and the cluster tolerates as many failures
+// as before.
 func together(ctx context.Context, c *client.Client, id string, tolerates int) bool {
 	status, err := c.Cluster(ctx)
 	return err == nil && status.Leader != nil && status.Tolerates >= tolerates &&
 		slices.ContainsFunc(status.Nodes, func(n api.ClusterNode) bool { return n.ID == id && n.State == "alive" })
 }
 
-// stopped says how far the upgrade came.
+// stopped returns an error that describes how far the upgrade got.
 func stopped(x upgradeOf, left []upgradeOf, err error) error {
 	rest := "All other planned machines were upgraded"
 	if len(left) > 0 {
@@ -197,7 +202,7 @@ func stopped(x upgradeOf, left []upgradeOf, err error) error {
 	return fmt.Errorf("%s: %w\nUpgrade stopped. %s", x.node.Name, err, rest)
 }
 
-// printUpgrade prints a plan, or what became of it, for scripts.
+// printUpgrade prints a plan or its outcome as JSON.
 func printUpgrade(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	lines := make([]map[string]any, len(plan))
 	for i, x := range plan {
@@ -206,16 +211,16 @@ func printUpgrade(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	return ios.PrintJSON(map[string]any{"program": program, "machines": lines})
 }
 
-// upgradeOf is what an upgrade means for one machine.
+// upgradeOf is the upgrade plan for one machine.
 type upgradeOf struct {
 	node api.ClusterNode
 	of   api.ProgramOf
-	// do says what happens to it; the others are told why they are left alone.
+	// do is the action for the machine. If it is not upgraded, why holds the reason.
 	do  upgradeStep
 	why string
 }
 
-// upgradeStep is what is done with a machine.
+// upgradeStep is the action taken on a machine.
 type upgradeStep string
 
 const (
@@ -226,7 +231,8 @@ const (
 	stepHand    upgradeStep = "by hand"
 )
 
-// planUpgrade asks each machine what it runs. Those that are replaced come first, the leader last of them.
+// planUpgrade queries each machine's binary. Machines to upgrade come first in the plan, with the
+// leader last among them.
 func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []upgradeOf {
 	var plan []upgradeOf
 	for _, n := range status.Nodes {
@@ -241,7 +247,7 @@ func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus
 		no, refused := errors.AsType[*api.Error](err)
 		switch {
 		case refused && no.Status < 500:
-			x.do, x.why = stepHand, no.Detail // a program from before there were upgrades
+			x.do, x.why = stepHand, no.Detail // a binary that predates upgrade support
 		case err != nil:
 			x.do, x.why = stepAway, err.Error()
 		case x.of.Platform != program.Platform:
@@ -269,7 +275,7 @@ func (x upgradeOf) rank() int {
 	return 0
 }
 
-// replaced gives the machines whose programs are to be replaced.
+// replaced returns the machines whose binaries are to be replaced.
 func replaced(plan []upgradeOf) (list []upgradeOf) {
 	for _, x := range plan {
 		if x.do == stepReplace {
@@ -279,7 +285,7 @@ func replaced(plan []upgradeOf) (list []upgradeOf) {
 	return list
 }
 
-// printPlan lists the steps in their order, and then who is left alone.
+// printPlan lists the steps in order, followed by the machines that are skipped.
 func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
 	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION")
@@ -300,7 +306,7 @@ func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	return t.Flush()
 }
 
-// printByHand says what to type on the machines that do not replace their programs by themselves.
+// printByHand prints instructions for the machines that must be upgraded manually.
 func printByHand(ios *term.IO, plan []upgradeOf) {
 	for _, x := range plan {
 		if x.do != stepHand {

@@ -16,7 +16,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// deleteCommand frees disk space. It shows what goes before it asks.
+// deleteCommand frees disk space. It shows what would be deleted before it prompts for
+// confirmation.
 func deleteCommand(env *cli.Env) *cobra.Command {
 	var s selection
 	var older spec.Duration
@@ -88,7 +89,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 		if !agreed {
 			return fmt.Errorf("nothing was deleted")
 		}
-		q = api.DeleteRequest{IDs: would.Experiments} // what was agreed to, and no more
+		q = api.DeleteRequest{IDs: would.Experiments} // only the confirmed experiments
 	}
 	done, err := c.Delete(ctx, q)
 	switch {
@@ -104,7 +105,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	return nil
 }
 
-// filesLine says how much the files of a run take, and how long they stay.
+// filesLine describes the size of a run's files and how long they are retained.
 func filesLine(e api.Experiment) string {
 	text := ""
 	if e.DiskBytes > 0 {

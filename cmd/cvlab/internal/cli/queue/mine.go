@@ -18,26 +18,27 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// overview is what the start page shows, for the command line.
+// overview is the command-line equivalent of the web UI's start page.
 type overview struct {
 	User  string    `json:"user"`
 	Since time.Time `json:"since"`
-	// Ended has the newest first, and Waiting is in the order of the queue.
+	// Ended is sorted newest first, and Waiting is in queue order.
 	Ended   []api.Experiment `json:"ended"`
 	Running []api.Experiment `json:"running"`
 	Waiting []api.Experiment `json:"waiting"`
-	// Sweeps are those that these experiments belong to, and Rankings say by what their projects are compared.
+	// Sweeps holds the sweeps that these experiments belong to, and Rankings holds the ranking
+	// criteria of their projects.
 	Sweeps   []api.Sweep             `json:"sweeps"`
 	Rankings map[string]*api.Ranking `json:"rankings"`
-	// Next has the forecasts of the first that wait, one for each sweep.
+	// Next holds the forecasts for the first pending experiments, one per sweep.
 	Next []api.Explanation `json:"next"`
-	// Curves have the main metric of the running experiments that belong to no sweep.
+	// Curves holds the main metric of each running experiment that is not part of a sweep.
 	Curves map[uint64][]api.Number `json:"curves"`
 	GPUs   []api.GPUTimeline       `json:"gpus"`
 	Share  api.Share               `json:"share"`
 }
 
-// Limits of what cvlab mine asks for.
+// Limits on the requests of cvlab mine.
 const (
 	forecastLines  = 5
 	curvePoints    = 20
@@ -101,7 +102,7 @@ func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) err
 	return nil
 }
 
-// everyPage reads a list to its end.
+// everyPage fetches all pages of a list.
 func everyPage(ctx context.Context, c *client.Client, q api.QueueQuery) (api.Queue, error) {
 	q.Limit = 1000
 	all := api.Queue{Experiments: []api.Experiment{}}
@@ -163,7 +164,8 @@ func readOverview(ctx context.Context, c *client.Client, user, since string) (ov
 	return x, nil
 }
 
-// readDetails adds forecasts and curves. One whose machine does not answer is left out: the rest is still worth reading.
+// readDetails adds forecasts and curves. It omits any whose machine does not respond, since the
+// rest is still useful.
 func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -187,7 +189,7 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 			})
 		}
 	}
-	_ = g.Wait() // none of them fails
+	_ = g.Wait() // the goroutines return no errors
 	x.Next, x.Curves = slices.DeleteFunc(next, func(why api.Explanation) bool { return why.ID == 0 }), map[uint64][]api.Number{}
 	for i, values := range curves {
 		if len(values) > 0 {
@@ -196,16 +198,17 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 	}
 }
 
-// isNews says whether an end is news to its owner. That they cancelled it themselves is not; a reason in their own words has no code.
+// isNews reports whether an experiment's end is news to its owner. It is not if the owner cancelled
+// it. A reason written by the user has no message code.
 func isNews(e api.Experiment) bool {
 	reason, coded := e.Codes["message"]
 	return e.EndedAt != nil && (e.Status != fsm.Cancelled || coded && reason != message.New("state.cancelled_by", "user", e.User))
 }
 
-// lineOf is the same for the experiments of one sweep.
+// lineOf returns a key that all experiments of a sweep share.
 func lineOf(e api.Experiment) uint64 { return *cmp.Or(e.Sweep, &e.ID) }
 
-// bySweep puts the experiments of each sweep together, at the place of its first one.
+// bySweep groups the experiments of each sweep at the position of its first experiment.
 func bySweep(list []api.Experiment) (lines [][]api.Experiment) {
 	at := map[uint64]int{}
 	for _, e := range list {

@@ -10,25 +10,26 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 )
 
-// pastLook is one use of cvlab mine: when it was, and when the newest experiment had ended that it showed. UpTo is by the cluster's clock.
+// pastLook records one use of cvlab mine: when it ran, and the end time of the newest experiment
+// that it showed. UpTo uses the cluster's clock.
 type pastLook struct {
 	At   time.Time `json:"at"`
 	UpTo time.Time `json:"up_to"`
 }
 
-// lastLooks are where the news of this visit begin, and where those of the next one will.
+// lastLooks holds the start of the news for the current visit and for the next one.
 type lastLooks struct {
 	Since pastLook `json:"since"`
 	Last  pastLook `json:"last"`
 }
 
-// A look after visitPause begins a new visit. The first visit shows firstNews.
+// A call after more than visitPause starts a new visit. The first visit covers the last firstNews.
 const (
 	visitPause = 30 * time.Minute
 	firstNews  = 24 * time.Hour
 )
 
-// visit gives the looks as they are for somebody who looks now.
+// visit returns l updated for a call at time now.
 func (l lastLooks) visit(now time.Time) lastLooks {
 	switch {
 	case l.Last.At.IsZero():
@@ -40,7 +41,7 @@ func (l lastLooks) visit(now time.Time) lastLooks {
 	return l
 }
 
-// savedLooks are kept beside the login, for each cluster and person.
+// savedLooks holds the lastLooks of each cluster and user. It is stored next to the login.
 type savedLooks map[string]lastLooks
 
 func looksPath() (string, error) {
@@ -48,7 +49,7 @@ func looksPath() (string, error) {
 	return filepath.Join(filepath.Dir(login), "looked.json"), err
 }
 
-// loadLooks takes a file that cannot be read as none: then the news of a day are shown.
+// loadLooks treats an unreadable file as missing, in which case the last day's news is shown.
 func loadLooks() savedLooks {
 	var all savedLooks
 	if path, err := looksPath(); err == nil {

@@ -56,7 +56,8 @@ func (x overview) sweep(e api.Experiment) *api.Sweep {
 	return nil
 }
 
-// mainMetric is the metric by which an experiment's project is compared, else a guess; "" for none.
+// mainMetric returns the ranking metric of an experiment's project, or else a guess. It returns ""
+// if there is none.
 func (x overview) mainMetric(e api.Experiment) string {
 	if r := x.Rankings[e.Project]; r != nil {
 		if _, has := e.Metrics[r.Metric]; has {
@@ -67,7 +68,7 @@ func (x overview) mainMetric(e api.Experiment) string {
 	return metric
 }
 
-// best tells the best value of an experiment, or of its sweep; "" for none.
+// best formats the best value of an experiment or of its sweep. It returns "" if there is none.
 func (x overview) best(e api.Experiment) string {
 	if s := x.sweep(e); s != nil {
 		if s.Best == nil || s.Ranking == nil {
@@ -89,7 +90,7 @@ func (x overview) best(e api.Experiment) string {
 	return fmt.Sprintf("best %s %s", metric, display.Number(value))
 }
 
-// statesOf gives the state of one experiment, or counts those of a sweep.
+// statesOf returns the status of a single experiment, or the status counts of a sweep.
 func statesOf(line []api.Experiment) string {
 	if line[0].Sweep == nil {
 		return display.Status(line[0])
@@ -146,7 +147,8 @@ func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {
 	return []string{statesOf(line), forecast}
 }
 
-// printGlance says which GPUs are free, who has the others until when, and what this person has used.
+// printGlance prints which GPUs are free, who holds the others and until when, and the user's
+// usage.
 func printGlance(ios *term.IO, x overview, now time.Time) error {
 	type holding struct {
 		gpus []string

@@ -17,7 +17,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// printMoved says which experiments a move has put back, and when it could not go as far as was asked.
+// printMoved prints which experiments a move overtook, and a note if it could not go as far as
+// requested.
 func printMoved(ios *term.IO, moved api.Moved) error {
 	fmt.Fprintf(ios.Stdout, "Moved %s past %s\n", display.Ranges(moved.Experiments), display.Ranges(moved.Overtaken))
 	if moved.Message != "" {
@@ -27,7 +28,7 @@ func printMoved(ios *term.IO, moved api.Moved) error {
 	return nil
 }
 
-// moveCommand changes the order of what waits.
+// moveCommand returns the command that reorders pending experiments.
 func moveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move ID… up|down|top|bottom|before=ID",

@@ -69,16 +69,17 @@ cancelled, and 124 on timeout.
 	return c
 }
 
-// silentFor is how long nobody may answer before a wait is given up: machines are restarted for an upgrade, and networks for less.
+// silentFor is how long the cluster may be unreachable before wait fails. It covers machine
+// restarts for an upgrade and shorter network outages.
 const silentFor = 10 * time.Minute
 
-// waitedFor are the experiments that somebody waits for, as they were told last.
+// waitedFor holds the last known state of the experiments being waited for.
 type waitedFor struct {
 	ios   *term.IO
 	flags waitFlags
-	known map[uint64]api.Experiment // nil before the first answer
+	known map[uint64]api.Experiment // nil before the first response
 	order []uint64
-	told  map[uint64]bool // whose end was said
+	told  map[uint64]bool // experiments already reported
 }
 
 var errEnough = errors.New("wait condition met")
@@ -123,7 +124,8 @@ func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) e
 
 var errTimeOver = errors.New("timed out")
 
-// hear takes one event. Each stream begins with a hello: what is read after that, and what the stream tells, leave no gap.
+// hear handles one event. Each stream starts with a hello; a read after the hello plus the
+// subsequent events leave no gap.
 func (a *waitedFor) hear(ctx context.Context, c *client.Client, e api.Event) error {
 	switch e.Type {
 	case api.TopicHello:
@@ -150,7 +152,7 @@ func (a *waitedFor) hear(ctx context.Context, c *client.Client, e api.Event) err
 	return a.look()
 }
 
-// read asks for all that is waited for.
+// read fetches all experiments being waited for.
 func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) error {
 	known := map[uint64]api.Experiment{}
 	if a.flags.sweep == 0 && a.flags.project == "" || a.known != nil {
@@ -192,7 +194,8 @@ func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) err
 	return nil
 }
 
-// look says what has ended since it was called last, and gives errEnough when that is enough.
+// look prints the experiments that have ended since the last call, and returns errEnough when the
+// wait is over.
 func (a *waitedFor) look() error {
 	ended := 0
 	for _, id := range a.order {
@@ -220,7 +223,8 @@ func (a *waitedFor) look() error {
 	return nil
 }
 
-// result gives the exit code, and for programs the experiments as they are now.
+// result returns an error that carries the exit code. With --json it also prints the current state
+// of the experiments.
 func (a *waitedFor) result(late bool) error {
 	all := []api.Experiment{}
 	var open []uint64

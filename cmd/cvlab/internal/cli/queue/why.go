@@ -51,7 +51,7 @@ func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
 	return nil
 }
 
-// printPlaces says how each machine and each of its GPUs stands to the experiment.
+// printPlaces prints whether each machine and each of its GPUs can run the experiment.
 func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 	for _, n := range x.Nodes {
 		fmt.Fprintf(ios.Stdout, "  %-12s %s\n", term.Plain(n.Name), term.Plain(n.Sentence))

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// zoneHere names this machine's time zone for a server: a name such as Asia/Seoul, which also knows summer time, or else what it is ahead of UTC now.
+// zoneHere returns the local time zone for a server: a name such as Asia/Seoul, which accounts for
+// daylight saving time, or else the current UTC offset.
 func zoneHere() string {
 	name := os.Getenv("TZ")
 	if name == "" {
-		link, _ := os.Readlink("/etc/localtime") // a file, or none, says nothing
+		link, _ := os.Readlink("/etc/localtime") // a regular or missing file yields no name
 		_, name, _ = strings.Cut(link, "/zoneinfo/")
 	}
 	name = strings.TrimPrefix(name, ":")

@@ -71,7 +71,8 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 	return nil
 }
 
-// Follow prints output until the experiment ends, and ends with its exit code.
+// Follow prints an experiment's output until it finishes, and returns an error with its exit code
+// unless it succeeded.
 func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw bool) error {
 	out := ios.Output(raw)
 	final, err := c.FollowLogs(ctx, id, o, func(piece client.LogPiece) error {
@@ -90,7 +91,8 @@ func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o cl
 	return outcome(id, final)
 }
 
-// outcome gives the experiment's own exit code as ours.
+// outcome converts the experiment's final status to an error that makes cvlab exit with the same
+// code.
 func outcome(id uint64, f api.FinalStatus) error {
 	if f.Status == fsm.Completed || f.Experiment.StoppedEarly {
 		return nil

@@ -38,7 +38,7 @@ func mediaCommand(env *cli.Env) *cobra.Command {
 				return showTable(cmd.Context(), env.IO, c, q, table)
 			}
 			all, err := c.Media(cmd.Context(), q)
-			for err == nil && all.Listing { // each request lists for a second
+			for err == nil && all.Listing { // each request lists for up to a second
 				all, err = c.Media(cmd.Context(), q)
 			}
 			if err != nil {
@@ -136,7 +136,8 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 	return nil
 }
 
-// matrixShown is how many classes fit on a terminal as a matrix; of more it gets the most frequent mistakes.
+// matrixShown is the number of classes that fit on a terminal as a matrix. With more classes, the
+// most frequent errors are shown instead.
 const matrixShown = 20
 
 func showTable(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, file string) error {
@@ -196,7 +197,7 @@ func confusionRows(m *api.Confusion) [][]string {
 	return rows
 }
 
-// printRows prints rows of any lengths, of which the first is the head.
+// printRows prints rows of varying length. The first row is the header.
 func printRows(ios *term.IO, rows [][]string) error {
 	width := len(slices.MaxFunc(rows, func(a, b []string) int { return len(a) - len(b) }))
 	full := func(row []string) []string {

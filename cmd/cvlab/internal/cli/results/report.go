@@ -44,7 +44,7 @@ func reportCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-// numberedCommand makes a command whose argument is the number of a report or of a view.
+// numberedCommand returns a command whose argument is the ID of a report or saved view.
 func numberedCommand[T any](env *cli.Env, thing, use, short string, ask func(*client.Client, context.Context, uint64) (T, error), render func(*term.IO, T) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cli.ExactArgs(1, fmt.Sprintf("%s ID\nList %[1]ss with: cvlab %[1]s list", thing)),
@@ -89,7 +89,7 @@ func reportListCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-// printReport prints what report save reads.
+// printReport prints a report in the format that "report save" reads.
 func printReport(ios *term.IO, r api.Report) error {
 	text := "# " + r.Title + "\n\n" + r.Text
 	if term.IsTerminal(ios.Stdout) {
@@ -178,7 +178,8 @@ func checkReport(ctx context.Context, ios *term.IO, c *client.Client, file, text
 	return ios.Done(content, "No errors in %s; nothing was saved", term.Count(len(content.Blocks), "block"))
 }
 
-// problemLines counts lines as the file does, which has some before the report's text.
+// problemLines formats problems with the file's line numbers, which include the skipped lines
+// before the report's text.
 func problemLines(file string, problems []api.Problem, skipped int) string {
 	var b strings.Builder
 	for _, problem := range problems {
@@ -187,7 +188,7 @@ func problemLines(file string, problems []api.Problem, skipped int) string {
 	return b.String()
 }
 
-// readMarkdown takes UTF-8, and the UTF-16 that a redirection in PowerShell writes.
+// readMarkdown accepts UTF-8, and the UTF-16 that PowerShell redirection writes.
 func readMarkdown(ios *term.IO, file string) (string, error) {
 	in := ios.Stdin
 	if file != "-" {
@@ -198,7 +199,8 @@ func readMarkdown(ios *term.IO, file string) (string, error) {
 		defer func() { _ = f.Close() }()
 		in = f
 	}
-	const most = 3 * fsm.MaxReportText // the node has the exact limit, which counts after line ends and encoding are changed
+	// The node enforces the exact limit, after converting line endings and encoding.
+	const most = 3 * fsm.MaxReportText
 	data, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), most+1))
 	switch {
 	case err != nil:
@@ -214,7 +216,7 @@ func readMarkdown(ios *term.IO, file string) (string, error) {
 	return string(data), nil
 }
 
-// splitTitle takes a first line "# Title", and the empty lines around it, off a text.
+// splitTitle splits a leading "# Title" line, and the blank lines around it, from the text.
 func splitTitle(whole string) (title, text string) {
 	line, rest, _ := strings.Cut(strings.TrimLeft(whole, "\r\n"), "\n")
 	if title, is := strings.CutPrefix(line, "# "); is && !strings.Contains(strings.TrimSpace(title), "\r") {
@@ -238,7 +240,8 @@ func reportExportCommand(env *cli.Env) *cobra.Command {
 				return err
 			}
 			defer func() { _ = body.Close() }()
-			page, err := io.ReadAll(body) // all of it first, so that a broken transfer leaves an older file as it is
+			// Read it all first, so a failed transfer keeps the old file.
+			page, err := io.ReadAll(body)
 			if err != nil {
 				return fmt.Errorf("read the report: %w", err)
 			}

@@ -65,7 +65,7 @@ func searchLine(ios *term.IO, key, value string) {
 	fmt.Fprintf(ios.Stdout, "%-10s %s\n", key, term.Plain(value))
 }
 
-// PrintSearchPlan says what a search does, in a preview too.
+// PrintSearchPlan describes a search. It is also used for previews.
 func PrintSearchPlan(ios *term.IO, s *api.Search) {
 	plan := term.Count(s.Trials, "trial") + " with random values"
 	if s.RandomTrials < s.Trials {

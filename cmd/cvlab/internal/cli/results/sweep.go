@@ -20,10 +20,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// shownOfSweep is how many groups and experiments `cvlab sweep ID` shows.
+// shownOfSweep is the number of groups and experiments that `cvlab sweep ID` shows.
 const shownOfSweep = 10
 
-// sweepReport is what `cvlab sweep ID --json` prints.
+// sweepReport is the output of `cvlab sweep ID --json`.
 type sweepReport struct {
 	Sweep    api.Sweep       `json:"sweep"`
 	Analysis *api.Analysis   `json:"analysis"`
@@ -192,7 +192,7 @@ func printEffects(ios *term.IO, a *api.Analysis) error {
 	return t.Flush()
 }
 
-// levelsText gives the mean at each value of a setting.
+// levelsText formats the mean for each value of a setting.
 func levelsText(levels []api.EffectLevel) string {
 	parts := make([]string, len(levels))
 	for i, l := range levels {

@@ -14,10 +14,12 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// maxConfig is the API's limit, twice for UTF-16; reading one byte more lets the server say so in its own words.
+// maxConfig is the API's limit, doubled for UTF-16. Reading one extra byte lets the server reject
+// an oversized config with its own message.
 const maxConfig = 2<<20 + 1
 
-// readConfig gives the text of a config, in whatever encoding it was saved; "-" is standard input.
+// readConfig reads a config file and decodes it from whichever encoding it was saved in. "-" means
+// standard input.
 func readConfig(ios *term.IO, file string) (string, error) {
 	if runner := map[string]string{".py": "python", ".sh": "bash"}[filepath.Ext(file)]; runner != "" {
 		return "", isProgram(runner, file)
@@ -53,7 +55,8 @@ func isProgram(runner, file string) error {
 	return exitcode.Usagef("%s is a script, not a config. Run it with: cvlab run -- %s %s", file, runner, file)
 }
 
-// interpreter gives the program that the first line of a script names: "/usr/bin/env -S python3 -u" is python3.
+// interpreter returns the program named in a script's shebang line: "/usr/bin/env -S python3 -u"
+// yields python3.
 func interpreter(line string) string {
 	for _, word := range strings.Fields(line) {
 		if name := path.Base(word); name != "env" && !strings.HasPrefix(name, "-") {
@@ -63,7 +66,8 @@ func interpreter(line string) string {
 	return "sh"
 }
 
-// foreign gives the first line of a text that is not in ASCII, by which people see whether it was read right.
+// foreign returns the first non-ASCII line of text, so that the user can check that it was decoded
+// correctly.
 func foreign(text string) string {
 	for line := range strings.Lines(text) {
 		if strings.ContainsFunc(line, func(r rune) bool { return r > unicode.MaxASCII }) {

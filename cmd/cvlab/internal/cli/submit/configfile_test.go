@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// TestConfigFilesAsEditorsSaveThem says: a file gives its text whatever it was saved as, and what was guessed is told.
+// TestConfigFilesAsEditorsSaveThem checks that a file is decoded in any encoding and that a guessed
+// encoding is reported.
 func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct{ name, data, text, said string }{

@@ -47,7 +47,7 @@ listens on can be reached.`,
 	}
 }
 
-// forwarded is a port here, and the one of the experiment to which it leads.
+// forwarded maps a local port to a port of the experiment.
 type forwarded struct{ here, there int }
 
 func readForwarded(text string) (f forwarded, err error) {
@@ -62,11 +62,11 @@ func readForwarded(text string) (f forwarded, err error) {
 		}
 		return n
 	}
-	f = forwarded{read(here, 0), read(there, 1)} // 0 takes any that is free
+	f = forwarded{read(here, 0), read(there, 1)} // 0 picks any free port
 	return f, err
 }
 
-// errOver ends the forwarding of an experiment that has ended.
+// errOver stops port forwarding when the experiment has ended.
 var errOver = errors.New("the experiment has finished")
 
 func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) error {
@@ -104,7 +104,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 	return nil
 }
 
-// awaitPort waits until something listens, and says for what it waits.
+// awaitPort waits until the experiment listens on port, and prints the reason for the wait.
 func awaitPort(ctx context.Context, ios *term.IO, c *client.Client, id uint64, port int) error {
 	said := ""
 	for {
@@ -123,13 +123,13 @@ func awaitPort(ctx context.Context, ios *term.IO, c *client.Client, id uint64, p
 	}
 }
 
-// takeConnections serves each connection by itself until the listener is closed.
+// takeConnections serves each connection in its own goroutine until the listener is closed.
 func takeConnections(ctx context.Context, l net.Listener, serve func(net.Conn)) error {
 	var serving errgroup.Group
 	for {
 		conn, err := l.Accept()
 		if err != nil {
-			_ = serving.Wait() // they give no errors
+			_ = serving.Wait() // the goroutines return no errors
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -139,22 +139,24 @@ func takeConnections(ctx context.Context, l net.Listener, serve func(net.Conn)) 
 	}
 }
 
-// lead connects a program of this computer with the port.
+// lead proxies a local connection to the experiment's port.
 func lead(ctx context.Context, ios *term.IO, c *client.Client, id uint64, port int, conn net.Conn) {
 	defer conn.Close()
 	ws, err := c.Port(ctx, id, port)
 	if err == nil {
 		err = conversation.Join(ctx, ws, conn, nil)
 	}
-	if refusal, is := errors.AsType[*api.Error](err); is && ctx.Err() == nil { // a connection that breaks is told by whoever made it
+	// The local program reports broken connections.
+	if refusal, is := errors.AsType[*api.Error](err); is && ctx.Err() == nil {
 		fmt.Fprintln(ios.Stderr, "cvlab: "+term.PlainLines(refusal.Error()))
 	}
 }
 
-// awaitEnd returns errOver when an experiment has ended.
+// awaitEnd returns errOver when the experiment has ended.
 func awaitEnd(ctx context.Context, c *client.Client, id uint64) error {
 	for {
-		if d, err := c.Get(ctx, id); err == nil && d.Status.Ended() { // who cannot be asked now is asked again
+		// On error, retry at the next poll.
+		if d, err := c.Get(ctx, id); err == nil && d.Status.Ended() {
 			return errOver
 		}
 		if backoff.Sleep(ctx, 3*time.Second) != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// optionFlags defines a flag for each option of a submission, which writes into the request.
+// optionFlags defines a flag for each submission option. The flags write into r.
 func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 	for _, o := range spec.Options() {
 		if o.Flag == "" {
@@ -53,17 +53,17 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 	}
 }
 
-// textFlag is a flag that a function reads.
+// textFlag is a flag that is parsed by a function.
 type textFlag struct {
 	kind string
 	set  func(text string) error
 }
 
-// Set reads the value.
+// Set parses the value.
 func (f textFlag) Set(text string) error { return f.set(text) }
 
-// String gives the default: none.
+// String returns the default, which is empty.
 func (f textFlag) String() string { return "" }
 
-// Type names the value in the help.
+// Type returns the value's name in the help text.
 func (f textFlag) Type() string { return f.kind }

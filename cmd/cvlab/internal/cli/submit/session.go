@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// session is a terminal here that shows the one of an experiment, over as many connections as it takes.
+// session connects the local terminal to an experiment's terminal, reconnecting as needed.
 type session struct {
 	c    *client.Client
 	id   uint64
@@ -25,16 +25,16 @@ type session struct {
 	show io.Writer
 	size func() (columns, rows int)
 	note func(text string)
-	from int64 // offset in the output behind what was shown; below 0 while it is not known
+	from int64 // output offset shown so far; negative if unknown
 }
 
 const (
-	// sizeEvery is how often the size of the window is looked at: not all systems tell of a change.
+	// sizeEvery is the interval for polling the window size, since not all systems signal a resize.
 	sizeEvery = 250 * time.Millisecond
-	// pingEvery and pingTime find a connection that died while this computer slept.
+	// pingEvery and pingTime detect a connection that died while this computer was asleep.
 	pingEvery = 5 * time.Second
 	pingTime  = 10 * time.Second
-	// quietFor is how long a connection may be lost without a word.
+	// quietFor is how long a connection may be down before the user is notified.
 	quietFor = time.Second
 )
 
@@ -43,7 +43,8 @@ func (s *session) open(ctx context.Context) (*websocket.Conn, error) {
 	return s.c.Terminal(ctx, s.id, client.Screen{Rows: rows, Columns: columns, From: s.from})
 }
 
-// run shows the terminal until its program ends, and gives how. When a connection is lost, it makes another one, through any node.
+// run shows the terminal until its program exits, and returns the exit status. If the connection is
+// lost, it reconnects through any node.
 func (s *session) run(ctx context.Context, conn *websocket.Conn) (conversation.Exit, error) {
 	for {
 		exit, err := s.talk(ctx, conn)
@@ -61,7 +62,7 @@ func (s *session) run(ctx context.Context, conn *websocket.Conn) (conversation.E
 	}
 }
 
-// reopen tries until there is a connection again, or none can be.
+// reopen retries until it has reconnected or gets a permanent error.
 func (s *session) reopen(ctx context.Context) (*websocket.Conn, error) {
 	lost, said := time.Now(), false
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
@@ -95,7 +96,7 @@ var (
 	errScreen = errors.New("the local terminal is closed")
 )
 
-// talk leads the conversation of one connection.
+// talk runs the session over one connection.
 func (s *session) talk(ctx context.Context, conn *websocket.Conn) (exit *conversation.Exit, err error) {
 	defer func() { _ = conn.CloseNow() }()
 	conn.SetReadLimit(1 << 20)
@@ -120,9 +121,9 @@ func (s *session) talk(ctx context.Context, conn *websocket.Conn) (exit *convers
 	return exit, err
 }
 
-// listen shows what comes. It ends with an error, also when the program has ended.
+// listen displays incoming output. It always returns an error, even when the program has exited.
 func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversation.Exit, error) {
-	said := s.from // last offset that the other end was told
+	said := s.from // last offset acknowledged to the peer
 	for {
 		kind, data, err := conn.Read(ctx)
 		if err != nil {
@@ -130,7 +131,8 @@ func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversati
 		}
 		if kind == websocket.MessageText {
 			var n conversation.Notice
-			if err := json.Unmarshal(data, &n); err != nil { // not strict: a newer machine may say more
+			// Not strict: a newer node may send more fields.
+			if err := json.Unmarshal(data, &n); err != nil {
 				return nil, fmt.Errorf("read terminal output: %w", err)
 			}
 			if n.At != nil {
@@ -144,7 +146,7 @@ func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversati
 		if _, err := s.show.Write(data); err != nil {
 			return nil, fmt.Errorf("%w: %w", errScreen, err)
 		}
-		if s.from < 0 { // a look back
+		if s.from < 0 { // replayed output
 			continue
 		}
 		s.from += int64(len(data))
@@ -157,7 +159,7 @@ func (s *session) listen(ctx context.Context, conn *websocket.Conn) (*conversati
 	}
 }
 
-// tell sends what is typed, and the size of the window when that changes.
+// tell sends keyboard input and window size changes.
 func (s *session) tell(ctx context.Context, conn *websocket.Conn) error {
 	columns, rows := s.size()
 	tick := time.NewTicker(sizeEvery)

@@ -60,7 +60,8 @@ time limit, or after 30 minutes of inactivity.`,
 	}
 	flags := c.Flags()
 	optionFlags(flags, &f.request)
-	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} { // what goes with one terminal is left
+	// These do not apply to a single terminal.
+	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
 	}
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
@@ -71,7 +72,7 @@ time limit, or after 30 minutes of inactivity.`,
 
 func newShell(ctx context.Context, env *cli.Env, f *submitFlags, command []string) error {
 	r := f.request
-	r.Interactive, r.Command, r.Code = true, command, "" // it is shipped first
+	r.Interactive, r.Command, r.Code = true, command, "" // the code is shipped first
 	if err := r.Check(); err != nil {
 		return exitcode.Usagef("%w", err)
 	}
@@ -91,7 +92,8 @@ func newShell(ctx context.Context, env *cli.Env, f *submitFlags, command []strin
 	return attach(ctx, env, added.Experiments[0].ID, true)
 }
 
-// terminalName gives the name of this terminal if it is worth telling: machines know the common ones, and take others for the first of them.
+// terminalName returns name if it is a common terminal type that all machines know. Otherwise it
+// returns "", and the machine defaults to xterm-256color.
 func terminalName(name string) string {
 	if slices.Contains([]string{"xterm", "screen", "screen-256color", "tmux", "tmux-256color", "linux", "vt100", "dumb"}, name) {
 		return name
@@ -99,7 +101,8 @@ func terminalName(name string) string {
 	return ""
 }
 
-// attach opens the terminal of an experiment here. Ctrl-C while it waits for its turn ends one that is new.
+// attach connects the local terminal to an experiment. If the experiment is new, Ctrl-C while it is
+// queued cancels it.
 func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	c, err := env.ConnectAll(ctx)
 	if err != nil {
@@ -112,7 +115,8 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	}
 	conn, err := awaitTerminal(ctx, env.IO, s)
 	if err != nil {
-		if _, over := errors.AsType[*exitcode.Error](err); over && fresh { // a short command ends before its terminal is open
+		// A short command exits before its terminal is open.
+		if _, over := errors.AsType[*exitcode.Error](err); over && fresh {
 			return results.Follow(ctx, env.IO, c, id, client.LogOptions{}, true)
 		}
 		if fresh && ctx.Err() != nil {
@@ -152,10 +156,10 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	return nil
 }
 
-// errLeft says that the person has left the terminal, and the experiment goes on.
+// errLeft indicates that the user detached from the terminal and the experiment keeps running.
 var errLeft = errors.New("left")
 
-// awaitTerminal waits for the turn of an experiment, and says why it takes so long.
+// awaitTerminal waits for an experiment to start, and prints the reason for the wait.
 func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Conn, error) {
 	said := ""
 	for {
@@ -184,12 +188,13 @@ func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Co
 	}
 }
 
-// passes says whether another try may go better: the experiment waits, or its machine cannot be reached now.
+// passes reports whether the error is temporary: the experiment is pending or its machine is
+// unreachable.
 func passes(refusal *api.Error) bool {
 	return slices.Contains([]int{http.StatusConflict, http.StatusBadGateway, http.StatusServiceUnavailable}, refusal.Status)
 }
 
-// ended says how an experiment ended, with its own exit code.
+// ended returns an error that describes how an experiment ended and carries its exit code.
 func ended(d api.Detail) error {
 	code := exitcode.Failed
 	if d.ExitCode != nil && (d.Status == fsm.Completed || *d.ExitCode > 0) && *d.ExitCode >= 0 && *d.ExitCode < 256 {
@@ -202,15 +207,16 @@ func ended(d api.Detail) error {
 	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "no longer running")))}
 }
 
-// screenSize gives the size of the terminal here, zero for none.
+// screenSize returns the size of the local terminal, or zero if there is none.
 func screenSize(ios *term.IO) (columns, rows int) {
 	if f, is := ios.Stdout.(*os.File); is {
-		columns, rows, _ = xterm.GetSize(int(f.Fd())) // a pipe has none
+		columns, rows, _ = xterm.GetSize(int(f.Fd())) // a pipe has no size
 	}
 	return columns, rows
 }
 
-// rawTerminal has each key go to the experiment, also Ctrl-C.
+// rawTerminal puts the terminal in raw mode, so that every key, including Ctrl-C, goes to the
+// experiment.
 func rawTerminal(ios *term.IO) (restore func(), err error) {
 	f, is := ios.Stdin.(*os.File)
 	if !is || !term.IsTerminal(f) {
@@ -220,7 +226,7 @@ func rawTerminal(ios *term.IO) (restore func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up the terminal: %w", err)
 	}
-	return func() { _ = xterm.Restore(int(f.Fd()), before) }, nil // there is nobody left to tell
+	return func() { _ = xterm.Restore(int(f.Fd()), before) }, nil // nowhere to report the error
 }
 
 const (
@@ -228,7 +234,8 @@ const (
 	ctrlZ      = "\x1a"
 )
 
-// keyboard gives what is typed. A read cannot be interrupted, so it goes on until the program ends.
+// keyboard returns a channel of keyboard input. A read cannot be interrupted, so the goroutine runs
+// until the process exits.
 func keyboard(ios *term.IO, leave func()) <-chan []byte {
 	keys := make(chan []byte, 64)
 	typed := term.IsTerminal(ios.Stdin)
@@ -250,7 +257,8 @@ func keyboard(ios *term.IO, leave func()) <-chan []byte {
 				keys <- text
 			}
 			switch {
-			case errors.Is(err, io.EOF) && typed && runtime.GOOS == "windows": // Go takes Ctrl-Z for the end there
+			case errors.Is(err, io.EOF) && typed && runtime.GOOS == "windows":
+				// Go treats Ctrl-Z as EOF on Windows.
 				keys <- []byte(ctrlZ)
 			case errors.Is(err, io.EOF) && !typed:
 				keys <- []byte(endOfInput)
@@ -263,7 +271,8 @@ func keyboard(ios *term.IO, leave func()) <-chan []byte {
 	return keys
 }
 
-// leaving finds "~." at the beginning of a line, by which people leave a terminal, as in ssh. "~~" is one "~".
+// leaving detects "~." at the start of a line, which detaches from the terminal as in ssh. "~~"
+// sends one "~".
 type leaving struct{ fresh, tilde bool }
 
 func (e *leaving) filter(typed []byte) (text []byte, left bool) {

@@ -16,18 +16,18 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// submittedCommand is what will run, as the one who submits it wrote it.
+// submittedCommand is the command to run, as the submitter wrote it.
 type submittedCommand struct {
-	// words are those of the command, and shell says that they are pieces of a script.
+	// words holds the command's arguments. If shell is set, they are fragments of a script.
 	words []string
 	shell bool
 	kit   bool
 	text  string
-	// environment is what the config says of the key of that name.
+	// environment is the value of the config's environment key.
 	environment string
 }
 
-// lookHere reads what will run. What is wrong with a config is told by the server.
+// lookHere extracts the command from a request. Config errors are left for the server to report.
 func lookHere(r api.AddRequest) submittedCommand {
 	h := submittedCommand{words: r.Command, text: r.Config, environment: r.Environment}
 	if r.Config == "" {
@@ -47,7 +47,8 @@ func lookHere(r api.AddRequest) submittedCommand {
 	return h
 }
 
-// pieces gives the words of a command, those of scripts in it one by one, and what stands behind --option=.
+// pieces returns the command's arguments, with scripts split into words and --option=VALUE reduced
+// to VALUE.
 func (h submittedCommand) pieces() []string {
 	var all []string
 	for i, word := range h.words {
@@ -64,7 +65,8 @@ func (h submittedCommand) pieces() []string {
 			} else if module := moduleFile(h.words, i); module != "" {
 				part = module
 			}
-			if part != "" && (i > 0 || j > 0 || strings.Contains(part, "/")) { // a program without a slash is looked for in the PATH
+			// A program without a slash is found via PATH.
+			if part != "" && (i > 0 || j > 0 || strings.Contains(part, "/")) {
 				all = append(all, part)
 			}
 		}
@@ -72,10 +74,10 @@ func (h submittedCommand) pieces() []string {
 	return all
 }
 
-// betweenWords are the characters that end a word in a script.
+// betweenWords lists the characters that separate words in a script.
 const betweenWords = " \t\n\"'`;&|<>()"
 
-// moduleFile gives the file of a Python module that "-m" names before words[i], "" for none.
+// moduleFile returns the file of the Python module words[i] if "-m" precedes it, or "" otherwise.
 func moduleFile(words []string, i int) string {
 	if i == 0 || words[i-1] != "-m" {
 		return ""
@@ -89,7 +91,7 @@ func moduleFile(words []string, i int) string {
 	return ""
 }
 
-// namedFile gives the first word that names a file of this directory.
+// namedFile returns the first argument that names a file in the current directory.
 func (h submittedCommand) namedFile() string {
 	for _, word := range h.pieces() {
 		if filepath.IsLocal(word) && isFile(word) {
@@ -104,8 +106,9 @@ func isFile(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// codeDir decides which directory is shipped: the one that was named, or this one when the command names a file in it, as batch queues run a
-// command where it was submitted.
+// codeDir returns the directory to ship: the one specified, or the current one if the command names
+// a file in it. This matches batch queues, which run a command in the directory it was submitted
+// from.
 func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	if f.request.Code != "" || f.noCode || h.kit {
 		return f.request.Code, nil
@@ -127,7 +130,8 @@ func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 	return ".", nil
 }
 
-// surround gives the command the Python environment that is active here, when its program comes from there.
+// surround adds the active Python environment to the request if the command's program comes from
+// it.
 func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedCommand, code string) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
@@ -151,7 +155,8 @@ func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedComman
 	}
 }
 
-// pythonPath makes the entries mean the same in a run: those in the shipped code are found in its copy.
+// pythonPath rewrites PYTHONPATH entries for a run. Entries within the shipped code resolve to the
+// run's copy.
 func pythonPath(path, code string) string {
 	entries := filepath.SplitList(path)
 	for i, entry := range entries {
@@ -169,7 +174,8 @@ func pythonPath(path, code string) string {
 	return strings.Join(entries, string(filepath.ListSeparator))
 }
 
-// runsFrom says whether any program of the command is one of a directory, such as python or torchrun of an environment.
+// runsFrom reports whether any program of the command is in the directory bin, such as an
+// environment's python or torchrun.
 func (h submittedCommand) runsFrom(bin string) bool {
 	names := h.pieces()
 	if len(h.words) > 0 {
@@ -183,7 +189,8 @@ func (h submittedCommand) runsFrom(bin string) bool {
 	})
 }
 
-// startedBy gives the program that a script is started by when the PATH decides which: "#!/usr/bin/env python3" is python3.
+// startedBy returns a script's interpreter if it is resolved through PATH: "#!/usr/bin/env python3"
+// yields python3.
 func startedBy(file string) string {
 	f, err := os.Open(file)
 	if err != nil {
@@ -197,7 +204,7 @@ func startedBy(file string) string {
 	return ""
 }
 
-// takeCode reads the code of a submission, and says what a run of it will not find.
+// takeCode reads the code of a submission and prints notes on files that a run will not find.
 func takeCode(ctx context.Context, ios *term.IO, dir string, h submittedCommand, with []string) (*ship.Snapshot, error) {
 	s, err := ship.Take(ctx, dir, append(h.pieces(), valuesOf(h.text)...), with)
 	if err != nil {
@@ -209,7 +216,7 @@ func takeCode(ctx context.Context, ios *term.IO, dir string, h submittedCommand,
 	return s, nil
 }
 
-// valuesOf gives the texts in a config that could be paths.
+// valuesOf returns the strings in a config that could be paths.
 func valuesOf(config string) []string {
 	return strings.FieldsFunc(config, func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'[]{},=()|", r) })
 }
