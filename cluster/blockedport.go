@@ -115,7 +115,7 @@ func Firewalled(name string, closed []string, http, mesh, gossip string) message
 	return message.New("cluster.member_firewalled", "node", name, "ports", closed, "command", openNode(http, mesh, gossip))
 }
 
-// reaches serves opReach. The leader probes the port, because it is the leader that must get
+// reaches serves OpReach. The leader probes the port, because it is the leader that must get
 // through. A node that knows no leader probes the port itself.
 func (re *reachability) reaches(ctx context.Context, asker string, r joinproto.Request) joinproto.Response {
 	if !re.peers.IsMember(asker) {

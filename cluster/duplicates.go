@@ -204,7 +204,7 @@ func (d *duplicates) askWho(ctx context.Context, id, addr, other string) string 
 	return a.Instance
 }
 
-// who serves opWho for any caller, since the response only distinguishes this process from others.
+// who serves OpWho for any caller, since the response only distinguishes this process from others.
 // A member may also pass the address of a duplicate that it found, which is verified before it is
 // trusted.
 func (d *duplicates) who(asker, other string) joinproto.Response {

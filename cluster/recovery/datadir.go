@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 )
 
-// OpenFile reads cluster.json. If it is damaged, openFile returns a DamageError whose advice
+// OpenFile reads cluster.json. If it is damaged, it returns a DamageError whose advice
 // applies to any file of the node.
 func OpenFile(dir string) (*membership.FileStore, error) {
 	f, err := membership.ReadFile(dir)

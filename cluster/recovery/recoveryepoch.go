@@ -171,7 +171,7 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 	}
 }
 
-// askToReturn sends opReturn, and falls back to the request that older binaries understand. Those
+// askToReturn sends OpReturn, and falls back to the request that older binaries understand. Those
 // never admit a returning node.
 func (e *Epochs) askToReturn(ctx context.Context, id string) (joinproto.Response, error) {
 	a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, Deeds: deeds(e.State.View())})
@@ -235,7 +235,7 @@ func knows(v fsm.View, d joinproto.Deed) bool {
 	return true
 }
 
-// TakeBack serves opReturn for a member that missed the recovery.
+// TakeBack serves OpReturn for a member that missed the recovery.
 func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Response {
 	v := e.State.View()
 	n := v.Node(caller)
@@ -282,7 +282,7 @@ func (e *Epochs) Problems(now time.Time) []message.Message {
 }
 
 // MoveOn converts a closed member's directory to the recovered cluster. The old log is set aside,
-// because votes and entries of the old epoch are meaningless there. finishMove recovers from a
+// because votes and entries of the old epoch are meaningless there. FinishMove recovers from a
 // crash at any point.
 func (e *Epochs) MoveOn(a joinproto.Response) error {
 	old := filepath.Join(e.Dir, outdatedDir)

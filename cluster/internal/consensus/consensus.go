@@ -229,7 +229,7 @@ func (w *waits) settle(limit time.Duration) {
 const (
 	// settleLimit is how long a closing member waits for what is under way.
 	settleLimit = 500 * time.Millisecond
-	// closeLimit is how long it waits for raft's end, and then for the log's; failedLimit the same when the disk failed.
+	// closeLimit is how long it waits for raft's end, and then for the log's; FailedLimit the same when the disk failed.
 	closeLimit, FailedLimit = 5 * time.Second, 300 * time.Millisecond
 )
 

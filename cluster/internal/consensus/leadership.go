@@ -68,7 +68,7 @@ func (l *Leadership) serveTerm(ctx context.Context, r *ledTerm, fn func(ctx cont
 	return nil
 }
 
-// term is one term that this node leads.
+// ledTerm is one term that this node leads.
 type ledTerm struct {
 	term  uint64
 	ended chan struct{}

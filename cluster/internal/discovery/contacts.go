@@ -154,7 +154,7 @@ func (c *Contacts) refresh(ctx context.Context) error {
 		case joinproto.StatusRemoved:
 			return joinproto.ErrRemoved
 		case joinproto.StatusOutdated:
-			c.Peers.MetEpoch(p.ID, a.Epoch) // see watchEpoch
+			c.Peers.MetEpoch(p.ID, a.Epoch) // see WatchEpoch
 			return nil
 		case joinproto.StatusOK:
 			if a.Epoch < c.File.Get().Epoch {

@@ -32,7 +32,7 @@ const (
 	// OpWho requests the identity of the responding process.
 	OpWho = "who"
 	// OpReach requests a check of whether the leader can reach the caller, or the member named in
-	// joinRequest.For.
+	// Request.For.
 	OpReach = "reach"
 	// OpReturn requests admission to the recovered cluster for a node that missed the recovery.
 	OpReturn = "return"

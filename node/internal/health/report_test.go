@@ -201,7 +201,7 @@ func TestCard(t *testing.T) {
 	}
 }
 
-// mouth is the cluster member of a healthReporter and the monitor that it listens to.
+// mouth is the cluster member of a Reporter and the monitor that it listens to.
 type mouth struct {
 	mu                sync.Mutex
 	sent, published   int

@@ -19,7 +19,7 @@ type Reporter struct {
 	Monitor  measurer
 	Disk     disk
 	Held     func(uuid string) bool
-	Shared   func(uuid string) GPUUse           // as gpuMemory.use; nil where no GPU is shared
+	Shared   func(uuid string) GPUUse           // as GPUMemory.Use; nil where no GPU is shared
 	Progress func() map[uint64]metrics.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts

@@ -52,7 +52,7 @@ func Load(dataDir string, logger *slog.Logger) (string, error) {
 	return token, atomicfile.Write(filepath.Join(dataDir, "token"), []byte(token+"\n"), 0o600)
 }
 
-// wholeToken is the form of what loadToken makes.
+// wholeToken is the form of what Load makes.
 var wholeToken = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^cvu_[A-Z2-7]{52}$`) })
 
 // Run grants the token, and grants it again should somebody revoke it; to lock this machine out, remove the node.

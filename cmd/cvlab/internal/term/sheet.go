@@ -13,7 +13,7 @@ type Sheet struct{ out *csv.Writer }
 // NewSheet returns a Sheet that writes to w.
 func NewSheet(w io.Writer) Sheet { return Sheet{csv.NewWriter(w)} }
 
-// Row writes cells verbatim. User-supplied text must go through asText.
+// Row writes cells verbatim. User-supplied text must go through AsText.
 func (s Sheet) Row(cells ...string) {
 	_ = s.out.Write(cells) // flush reports the error
 }

@@ -27,7 +27,7 @@ Root Cause (first observed failure):
 `
 }
 
-// Outputs as people's programs leave them, each with the line that a colleague would point at.
+// Each case is realistic output of a failed program, with the line that best explains the failure.
 func TestReasonOfAFailure(t *testing.T) {
 	for _, c := range []struct{ name, output, want string }{
 		{"an exception", `epoch 1 loss 0.3

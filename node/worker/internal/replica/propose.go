@@ -21,7 +21,7 @@ var ErrRejected = errors.New("the cluster cannot accept the command")
 const warnEvery = time.Minute
 
 // Propose proposes a command until the cluster responds; Start and Finish are idempotent. It fails
-// when ctx is done, or with errRejected.
+// when ctx is done, or with ErrRejected.
 func (r *Replica) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	warnAt := time.Now().Add(warnEvery)
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
