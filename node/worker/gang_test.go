@@ -318,7 +318,7 @@ func TestCancelOfAGang(t *testing.T) {
 		synctest.Wait()
 		l.member.must(&fsm.Finish{Token: token, Node: elsewhere, Class: fsm.ClassCancelled})
 		l.wantEnd(token, fsm.ClassCancelled, "cancelled")
-		if e := l.member.experiment(1); e.Status != fsm.Cancelled || e.Message.String() != "Cancelled by ana" {
+		if e := l.member.experiment(1); e.Status != fsm.Cancelled || e.Message.String() != "cancelled by ana" {
 			t.Errorf("the experiment is %s, %q", e.Status, e.Message)
 		}
 	})
