@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
@@ -166,4 +167,50 @@ func (l *Leader) propose(ctx context.Context, c fsm.Command) bool {
 		return false
 	}
 	return true
+}
+
+// samplers holds one sampler per sweep, to choose the values of the trials that one plan starts.
+// The values are part of the Assign, so a trial gets them exactly once regardless of the leader,
+// and as late as possible, when most is known about the other trials.
+type samplers map[uint64]*search.Sampler
+
+// point returns the values for an experiment, or nil unless it is a trial that has no values yet.
+func (s samplers) point(v fsm.View, experiment uint64) fsm.Point {
+	e := v.Experiment(experiment)
+	b := v.Batch(e.Batch)
+	if b.Spec.Chosen(e.Ordinal) {
+		return nil
+	}
+	if s[b.ID] == nil {
+		s[b.ID] = search.NewSampler(v, b)
+	}
+	return s[b.ID].Next(e.Ordinal)
+}
+
+// A large cluster limits the number of attempts that are starting concurrently. Each start creates
+// work for the leader and every replica, and a leader with a backlog of a hundred starts misses its
+// heartbeats. A start takes about 30 ms, so the limit allows hundreds per second.
+const (
+	mostStarting = 12
+	// slowStart is the age at which an attempt stops counting toward the limit. It is then fetching
+	// code or a checkpoint, which puts no load on the leader.
+	slowStart = time.Second
+)
+
+// mayAssign returns how many of the wanted assignments may be made now.
+func mayAssign(v fsm.View, now time.Time, wanted int) int {
+	nodes := 0
+	for range v.Nodes() {
+		nodes++
+	}
+	if wanted == 0 || nodes <= mostStarting {
+		return wanted
+	}
+	room := mostStarting
+	for p := range v.OpenParts() {
+		if a := p.Attempt; !p.Ordinary && a.State == fsm.AttemptAssigned && a.Node == p.Node && now.Sub(a.AssignedAt) < slowStart {
+			room--
+		}
+	}
+	return min(wanted, max(0, room))
 }

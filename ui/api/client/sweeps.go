@@ -33,3 +33,8 @@ func (c *Client) Sweep(ctx context.Context, id uint64) (api.Sweep, error) {
 func (c *Client) SweepResults(ctx context.Context, sweep uint64, limit int) (api.ResultTable, error) {
 	return Get[api.ResultTable](ctx, c, "/api/results", url.Values{"sweep": {strconv.FormatUint(sweep, 10)}, "limit": {strconv.Itoa(limit)}, "analysis": {"true"}})
 }
+
+// Search returns the search that an experiment is a trial of.
+func (c *Client) Search(ctx context.Context, id uint64) (api.SearchAnswer, error) {
+	return Get[api.SearchAnswer](ctx, c, api.QueuePath(id, "/search"), nil)
+}

@@ -7,12 +7,15 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"runtime"
 	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -134,4 +137,38 @@ func (s *Handlers) Readyz(w http.ResponseWriter, r *http.Request) error {
 		return handler.Unavailable(message.New("api.not_ready_contact"))
 	}
 	return handler.Answer(w, http.StatusOK, json.RawMessage(`{"status":"ready"}`))
+}
+
+// SetAccounts configures the OS accounts under which experiments run.
+func (s *Handlers) SetAccounts(w http.ResponseWriter, r *http.Request) error {
+	var q api.AccountsPatch
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	c := &fsm.SetAccounts{Rule: q.Rule, MayGain: q.AllowSetuid}
+	if q.FirstID != 0 || q.LastID != 0 {
+		c.IDs = &fsm.IDRange{First: q.FirstID, Last: q.LastID}
+	}
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, s.Cluster.Status(r.Context()).Accounts)
+}
+
+// Certificates serves the certificates of all machines as one file, which curl, Python and
+// Prometheus accept as a CA bundle.
+func (s *Handlers) Certificates(w http.ResponseWriter, _ *http.Request) error {
+	var text strings.Builder
+	for n := range s.Cluster.State().View().Nodes() {
+		if n.Certificates != "" {
+			fmt.Fprintf(&text, "# %s\n%s", n.Name, n.Certificates)
+		}
+	}
+	if text.Len() == 0 {
+		return api.NewError(http.StatusConflict, message.New("api.no_certificates"), message.New("api.raise_first"))
+	}
+	w.Header().Set("Content-Type", "application/x-pem-file")
+	w.Header().Set("Content-Disposition", `attachment; filename="cvlab.pem"`)
+	_, _ = io.WriteString(w, text.String()) // fails only if the client has disconnected
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/live"
 )
@@ -72,4 +73,37 @@ func shareRows(used map[string]*fsm.Share, waiting map[string]int, total fsm.Mil
 		return cmp.Or(cmp.Compare(a.GPUSeconds, b.GPUSeconds), cmp.Compare(a.Name, b.Name))
 	})
 	return rows
+}
+
+// Usage serves the users' GPU usage and waiting times.
+func (s *Handlers) Usage(w http.ResponseWriter, r *http.Request) error {
+	now := s.Cluster.Now()
+	q, err := present.ParseUsageQuery(r.URL.Query(), now)
+	if err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, present.Usage(s.View(r), q, now))
+}
+
+func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
+	spans := s.Machines.Timeline(r.Context())
+	devices, _ := s.Live.Devices(r.Context())
+	presenter := present.New(s.View(r))
+	out := api.Timeline{Now: s.NowOf(presenter.View), GPUs: []api.GPUTimeline{}, Reservations: s.reservations()}
+	for _, d := range devices {
+		for _, g := range d.GPUs {
+			line := api.GPUTimeline{Node: d.ID, Name: d.Name, GPU: g.UUID, Index: g.Index, Model: g.Name, State: g.State, Kept: g.Kept, Spans: []api.Span{}}
+			if d.State != "active" || d.Draining || d.NoExec {
+				line.State = "unavailable"
+			}
+			for _, span := range spans[g.UUID] {
+				if e := presenter.View.Experiment(span.Experiment); e != nil {
+					span.Name = presenter.Name(e)
+				}
+				line.Spans = append(line.Spans, span)
+			}
+			out.GPUs = append(out.GPUs, line)
+		}
+	}
+	return handler.Answer(w, http.StatusOK, out)
 }

@@ -10,7 +10,7 @@ export function where(node: string, gpus: readonly string[] | null, devices: rea
   return numbers.length ? `${node} · GPU ${numbers.join(", ")}` : node;
 }
 
-/** How an attempt went, in a few words: "lost together with its machine after 34m". */
+/** How an attempt went, in a few words: "Machine went offline after 34m". */
 export function ending(a: Attempt): string {
   if (a.state === "assigned") return t("run.starting");
   if (a.state === "started") return t("run.runs");
