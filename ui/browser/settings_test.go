@@ -135,7 +135,7 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	x.walk("/settings/people")
 	x.read("priority of experiment 13 to high", ".audit")
 	x.pictures("settings-people")
-	if eval[bool](x, `document.querySelector(".audit").innerText.includes("tells results")`) {
+	if eval[bool](x, `document.querySelector(".audit").innerText.includes("can report results")`) {
 		t.Error("the audit log shows a late report")
 	}
 	x.click(".audit a", "#13")
