@@ -307,7 +307,7 @@ func (m *Member) Close() error {
 		errs = append(errs, m.gossip.Close())
 		m.proposals.forward.keepOnly("")
 		errs = append(errs, m.raft.Close())
-		m.reads.barriers.close()
+		m.barriers.close()
 		m.closeErr = errors.Join(errs...)
 	})
 	return m.closeErr

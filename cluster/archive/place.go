@@ -127,7 +127,7 @@ func (tp *topology) places(run runs.Ref) []string {
 	order := append([]string{run.Node}, rank(keyOf(run), present)...)
 	var places []string
 	for _, n := range order {
-		if slices.Contains(awake, n) && !slices.Contains(places, n) && !(n != tp.self && tp.peers.isDown(n)) {
+		if slices.Contains(awake, n) && !slices.Contains(places, n) && (n == tp.self || !tp.peers.isDown(n)) {
 			places = append(places, n)
 		}
 	}

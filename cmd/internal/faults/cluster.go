@@ -133,7 +133,7 @@ func (f *faultLab) end() error {
 		return nil
 	}
 	defer f.Options.HTTP.CloseIdleConnections()
-	return errors.Join(f.Cluster.Close(), f.h.Remove())
+	return errors.Join(f.Close(), f.h.Remove())
 }
 
 // sharedHTTP keeps few connections, and not for long: what the nodes hold open for this program must not look like a leak

@@ -262,7 +262,7 @@ func (m *Importer) propose(ctx context.Context, r *kit.Run, by string, results *
 // copy brings a run's files to its place in the stage, as the run itself would have left them.
 func (m *importing) copy(ctx context.Context, a *arrival) error {
 	err := os.Mkdir(a.files, 0o755)
-	for _, name := range a.Run.Files {
+	for _, name := range a.Files {
 		if err == nil {
 			err = copyFrom(ctx, m.tree.Root, name, filepath.Join(a.files, filepath.FromSlash(path.Join("logs", name))))
 		}

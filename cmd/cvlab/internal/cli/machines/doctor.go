@@ -232,7 +232,7 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 		found = append(found, unreachedRanks(n, to)...)
 	}
 	// It was asked between the two moments; what it did meanwhile took up to seconds, so only the overlap counts.
-	skew := max(r.Now.Sub(time.Now()), began.Sub(r.Now), 0)
+	skew := max(time.Until(r.Now), began.Sub(r.Now), 0)
 	if n.ClockAhead != 0 {
 		off := time.Duration(n.ClockAhead * float64(time.Second))
 		found = append(found, local.Finding{Check: n.Name, Detail: fmt.Sprintf("clock is %s %s most other machines", term.Duration(off.Abs()), map[bool]string{true: "ahead of", false: "behind"}[off > 0]), Fix: "On that machine: sudo timedatectl set-ntp true"})
