@@ -49,7 +49,7 @@ func TestRejectedStartIsReported(t *testing.T) {
 		l.orders <- o
 		l.after(time.Second)
 		l.wantLaunches(o.Attempt.Token, 0)
-		l.wantEnd(o.Attempt.Token, fsm.ClassStartFailed, "does not understand")
+		l.wantEnd(o.Attempt.Token, fsm.ClassStartFailed, "does not support this change")
 	})
 }
 
