@@ -36,7 +36,7 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	x.read("Disk")
 	x.picture("readers-usage")
 	x.goTo("/runs/1")
-	x.read("In a private project")
+	x.read("is in a private project that you do not have access to")
 	l.apply("minji", &fsm.SetReaders{Project: "thesis", Public: true})
 	x.read("idea")
 }
