@@ -314,7 +314,11 @@ func TestAPowerCutMayTakeTheBlankExitRecord(t *testing.T) {
 	_, found := b.again(func(o *Options) { o.BootID = "another boot" })
 	for token := range left {
 		f := found[token]
-		if f.State != Lost || !strings.Contains(f.Exit.Message, "restarted") || strings.Contains(f.Exit.Message, "cannot be read") != (token == "1-4") {
+		want := "job.machine_restarted"
+		if token == "1-4" { // stored as text, with the read error
+			want = "Machine rebooted"
+		}
+		if f.State != Lost || !strings.Contains(f.Exit.Message, want) || strings.Contains(f.Exit.Message, "cannot be read") != (token == "1-4") {
 			t.Errorf("%s: %+v", token, f)
 		}
 	}
