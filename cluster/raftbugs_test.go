@@ -86,8 +86,10 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 		}
 	}
 	eventually(t, "another voter leads", func() bool {
-		// c loses the election if a has just appended an entry; it then starts another.
-		if leader, _ := c.member.Leader(); leader == a.member.id {
+		// c can win only with all of a's entries, including the first one of a's term. It still
+		// loses if a appends another just then, and stands again once it has caught up.
+		if a.member.IsLeader() && a.member.raft.LastTerm() == a.member.raft.CurrentTerm() &&
+			c.member.raft.LastIndex() == a.member.raft.LastIndex() {
 			noError(t, c.probe().Stand(t.Context()))
 		}
 		return c.member.IsLeader() && !a.member.IsLeader()
