@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/history"
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -67,8 +68,8 @@ func (ck *checker) checkAll(ctx context.Context) {
 	ck.l.Must(errors.Join(all...))
 }
 
-// checkJob checks one witness: the attempt recorded last ran last, and is the only one that ran unless faults may cost some;
-// G3 and G4. A node that did not run it is asked for the output.
+// checkJob checks one witness: the attempt recorded last ran last, and no other ran unless faults
+// may end attempts or it was excused. It also checks G3, and G4 on a node that did not run it.
 func (ck *checker) checkJob(ctx context.Context, h history.History, id uint64) error {
 	d, err := ck.l.Detail(ctx, ck.l.Nodes[0], id)
 	if err != nil {
@@ -78,11 +79,14 @@ func (ck *checker) checkJob(ctx context.Context, h history.History, id uint64) e
 	if ck.requeues && len(ran) > 0 {
 		ran = ran[len(ran)-1:]
 	}
+	if len(ran) == 2 && excused(h, d, ran[0]) {
+		ck.line("  experiment %d was requeued because its machine looked faulty:%s", id, lab.DescribeAttempts(d))
+		ran = ran[1:]
+	} else if d.Attempt != 1 && !ck.requeues && len(ran) == 1 {
+		ck.line("  experiment %d ran once, but as attempt %d:%s", id, d.Attempt, lab.DescribeAttempts(d))
+	}
 	if !slices.Equal(ran, []int{d.Attempt}) {
 		return fmt.Errorf("experiment %d: attempts %v ran, which does not match the recorded attempts:%s", id, h.Attempts(id), lab.DescribeAttempts(d))
-	}
-	if d.Attempt != 1 && !ck.requeues {
-		ck.line("  experiment %d ran once, but as attempt %d:%s", id, d.Attempt, lab.DescribeAttempts(d))
 	}
 	for _, m := range ck.l.Nodes {
 		if m.Name == d.Node && len(ck.l.Nodes) > 1 {
@@ -92,6 +96,15 @@ func (ck *checker) checkJob(ctx context.Context, h history.History, id uint64) e
 		return errors.Join(err, h.CheckExit(id, d.Attempt, d.ExitCode), h.CheckOutput(id, d.Attempt, output))
 	}
 	return nil
+}
+
+// excused reports whether an attempt may have been repeated by fsm.Excuse: it failed by itself, and
+// its exit code is recorded. When the first failing witnesses all happen to run on one machine, the
+// scheduler suspects that machine and requeues each of them once.
+func excused(h history.History, d api.Detail, attempt int) bool {
+	return slices.ContainsFunc(d.Attempts, func(a api.Attempt) bool {
+		return a.Number == attempt && a.Class == fsm.ClassUserError && h.CheckExit(d.ID, attempt, a.ExitCode) == nil
+	})
 }
 
 func (ck *checker) output(ctx context.Context, c *client.Client, id uint64) (string, error) {
