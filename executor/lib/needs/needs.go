@@ -64,6 +64,17 @@ func Python(t testing.TB, modules string) string {
 	return ""
 }
 
+// Frameworks returns the directory of a conda environment with the real ML frameworks, which
+// .ci/nightly creates.
+func Frameworks(t testing.TB) string {
+	t.Helper()
+	dir := os.Getenv("CVLAB_FRAMEWORKS")
+	if dir == "" {
+		Missing(t, "CVLAB_FRAMEWORKS names no environment: run .ci/nightly frameworks")
+	}
+	return dir
+}
+
 // Disk mounts a tmpfs over dir until the test ends, with options such as size=64m.
 func Disk(t testing.TB, dir, options string) {
 	t.Helper()
