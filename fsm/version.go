@@ -51,9 +51,12 @@ import (
 //	12 replicas compare their digests at marked entries; a raise may skip versions;
 //	   a token may expire with the token that created it; removing a user stops their work;
 //	   a user of an identity provider is bound to its issuer and subject
+//	13 attempts share a working directory path and resume in place, or start clean;
+//	   a time limit can be changed; a completed attempt may carry a warning;
+//	   an experiment may be a Slurm job script
 const (
 	Oldest = 1
-	Newest = 12 + testVersions
+	Newest = 13 + testVersions
 )
 
 const (
@@ -94,6 +97,9 @@ const VersionOfCertificates = 5
 // VersionOfOrigins is the state version from which a browser session records the token that created
 // it, and ends with that token.
 const VersionOfOrigins = 5
+
+// VersionOfResume is the state version from which attempts resume in place.
+const VersionOfResume = 13
 
 // ErrNewerState indicates that the cluster has moved to a state version that this binary does not
 // support.
