@@ -81,6 +81,7 @@ type machine struct {
 	name, dir          string
 	http, mesh, gossip string
 	args               []string
+	wrapper            []string // command that starts the node, if it needs namespaces
 	cmd                *processes.Process
 	ended              chan struct{}
 }
@@ -166,7 +167,8 @@ func (m *machine) start(command string, more ...string) {
 	m.lab.must(os.MkdirAll(m.dir, 0o700))
 	args := append([]string{command}, more...)
 	args = append(args, "--data", m.dir, "--name", m.name, "--http", m.http, "--mesh", m.mesh, "--gossip", m.gossip)
-	cmd := exec.Command(m.lab.program(), append(args, m.args...)...)
+	argv := slices.Concat(m.wrapper, []string{m.lab.program()}, args, m.args)
+	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(processes.Environment(), m.lab.env...)
 	p, err := processes.Start(cmd, m.dir+".log")
 	m.lab.must(err)
