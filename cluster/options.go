@@ -30,6 +30,8 @@ type Options struct {
 	// reach.
 	Self   func() fsm.Node
 	Logger *slog.Logger
+	// Finishing is sent with this node's description; see fsm.Update.
+	Finishing []fsm.Token
 	// Disk bounds what the member keeps of the data directory's file system for a time when others have filled it.
 	Disk raftlog.DiskLimits
 	// DiskOf reads a node's word on its disk out of what it gave to SendHealth or PublishHealth; nil means that nobody says any.

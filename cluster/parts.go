@@ -118,7 +118,7 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 	// Components that use those paths.
 	registration := &registration{
 		id: id, log: log, tuning: t, life: life, file: file, state: state, location: location, reads: reads, proposals: proposals,
-		foundedAs: o.foundedAs,
+		finishing: o.Finishing, foundedAs: o.foundedAs,
 	}
 	if o.Found != nil {
 		registration.accounts = o.Found.Accounts

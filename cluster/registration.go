@@ -29,6 +29,7 @@ type registration struct {
 	location  *discovery.Locator
 	reads     *reads
 	proposals *proposals
+	finishing []fsm.Token
 	accounts  fsm.AccountRule // for a new cluster
 	foundedAs int             // for tests: initial state version; 0 for newest
 }
@@ -110,7 +111,11 @@ func (r *registration) Reannounce(ctx context.Context) error {
 }
 
 func (r *registration) describe(ctx context.Context, self fsm.Node) error {
-	result, err := r.proposals.Propose(ctx, fsm.Entry{By: r.id, Command: &fsm.Update{Node: self}})
+	update := &fsm.Update{Node: self}
+	if r.state.View().Version() >= fsm.VersionOfResume {
+		update.Finishing = r.finishing
+	}
+	result, err := r.proposals.Propose(ctx, fsm.Entry{By: r.id, Command: update})
 	if err != nil {
 		return fmt.Errorf("announce this node: %w", err)
 	}

@@ -95,6 +95,8 @@ type Retry struct {
 	// Hold brings them back held, for that Reason, as Hold would: so a cancel of what was held is undone.
 	Hold   bool            `json:"hold,omitempty"`
 	Reason message.Message `json:"reason,omitzero"`
+	// Resume overrides the resume option of the experiments, unless it is empty.
+	Resume string `json:"resume,omitempty" since:"13"`
 }
 
 // Kind implements Command.
@@ -106,6 +108,7 @@ func (c *Retry) apply(t *tx) Result {
 			return message.New("state.cannot_retry", "experiment", e.ID, "status", message.Word(e.Status))
 		}
 		e.sendBack()
+		e.Resume = cmp.Or(c.Resume, e.Resume)
 		if c.Hold {
 			e.Status, e.Message = Held, cmp.Or(c.Reason, message.New("state.held_by", "user", t.by))
 		}

@@ -44,6 +44,9 @@ type Publish struct {
 	Digest string `json:"digest"`
 	// Written is when the last byte of its files was written, by the clock of the node.
 	Written time.Time `json:"written,omitzero" since:"4"`
+	// Late marks a checkpoint that the node found after a reboot. It is accepted from an attempt that
+	// was closed meanwhile, until a later attempt starts.
+	Late bool `json:"late,omitempty" since:"13"`
 }
 
 // Limits of published checkpoints.
@@ -73,7 +76,8 @@ func (c *Publish) apply(t *tx) Result {
 	if !a.On(c.Node).Open() {
 		state = AttemptEnded // rank 0 of a gang has, the others go on
 	}
-	if state != AttemptStarted || e.Token != c.Token {
+	late := c.Late && !a.StartedAt.IsZero() && !a.FilesDeleted && !t.view().Superseded(a)
+	if !late && (state != AttemptStarted || e.Token != c.Token) {
 		return refuse(Conflict, message.New("state.checkpoint_of_ended_attempt", "attempt", a.Token, "state", message.Word(state)))
 	}
 	p := &Checkpoint{

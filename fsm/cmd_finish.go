@@ -25,6 +25,8 @@ type Finish struct {
 	Lacks bool `json:"lacks,omitempty" since:"3"`
 	// Load is what was measured of its GPUs there; nil if nothing was.
 	Load *GPULoad `json:"load,omitempty" since:"6"`
+	// Refused reports that the program stopped, without progress, because its output already exists.
+	Refused bool `json:"refused,omitempty" since:"13"`
 }
 
 // Kind implements Command.
@@ -51,6 +53,7 @@ func (c *Finish) apply(t *tx) Result {
 		t.tell(a, c.Results)
 	}
 	a.Lacks = c.Lacks && len(a.Gang) == 0
+	a.Refused = a.Refused || c.Refused
 	if c.Load != nil {
 		a.noteLoad(c.Node, *c.Load)
 	}
@@ -128,7 +131,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.end(e, Failed)
 	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
-	case t.moreMemory(e, a, spec):
+	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec):
 		e.Status = Pending
 	case t.poisons(e, a):
 		e.Status, e.Message = Held, poisoned(t.view(), e)

@@ -51,6 +51,9 @@ func (c *Admit) apply(t *tx) Result {
 // Update is a node's own description of itself, sent at its start and when its inventory or addresses change.
 type Update struct {
 	Node Node `json:"node"`
+	// Finishing lists the attempts of an earlier boot whose end the node is about to report. They
+	// stay open until then, so that their last checkpoint and their exit record count.
+	Finishing []Token `json:"finishing,omitempty" since:"13"`
 }
 
 // Kind implements Command.
@@ -68,7 +71,7 @@ func (c *Update) apply(t *tx) Result {
 	t.rename(&n, old)
 	t.put(&n)
 	if n.BootID != "" {
-		t.closeBefore(n)
+		t.closeBefore(n, c.Finishing)
 	}
 	r := ok()
 	r.Node = n.Name
@@ -77,9 +80,12 @@ func (c *Update) apply(t *tx) Result {
 
 // closeBefore ends what another boot of the machine had started: a machine that has booted again runs nothing of what it
 // ran before. A gang that was not started yet is taken back: what its other parts were told of this one is no longer true.
-func (t *tx) closeBefore(n Node) {
+func (t *tx) closeBefore(n Node, finishing []Token) {
 	var lost []*Attempt
 	for a := range t.view().Open(n.ID) {
+		if a.State == AttemptStarted && slices.Contains(finishing, a.Token) {
+			continue
+		}
 		if p := a.On(n.ID); p.State() == AttemptStarted && p.BootID != n.BootID {
 			lost = append(lost, a)
 		}

@@ -22,6 +22,9 @@ type Start struct {
 	KitCode string `json:"kit_code,omitempty"`
 	// Anew says why it begins from the start although earlier attempts have run.
 	Anew message.Message `json:"anew,omitzero" since:"3"`
+	// Restored and Clean are as in Attempt.
+	Restored *Restored       `json:"restored,omitempty" since:"13"`
+	Clean    message.Message `json:"clean,omitzero" since:"13"`
 }
 
 // Resumed names a published checkpoint of an earlier attempt of the same experiment.
@@ -46,6 +49,9 @@ func (c *Start) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.attempt_already", "attempt", a.Token, "state", message.Word(p.State())))
 	case (c.Port != 0) != (len(a.Gang) > 0 && a.Rank(c.Node) == 0) || c.Port < 0 || c.Port > 65535:
 		return refuse(Invalid, message.New("state.port_invalid", "port", c.Port))
+	}
+	if r := t.noteFiles(a, c); r.Refused() {
+		return r
 	}
 	if c.Resumed != nil {
 		// What it goes on from is told to people. It may be older than what the state remembers.

@@ -142,6 +142,11 @@ func grownCommands() map[string]fsm.Command {
 		}}},
 		"assign-point": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Point: fsm.Point{0.003, 1}},
 		"drain-now":    &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
+		"start-restored": &fsm.Start{
+			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot",
+			Restored: &fsm.Restored{Token: fsm.Token{RecoveryEpoch: 1, Index: 17}, At: epoch},
+		},
+		"submit-clean": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Resume: fsm.ResumeClean}},
 		"start-resumed": &fsm.Start{
 			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot",
 			Resumed: &fsm.Resumed{Token: fsm.Token{RecoveryEpoch: 1, Index: 17}, Seq: 3},

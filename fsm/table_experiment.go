@@ -109,6 +109,8 @@ type Experiment struct {
 	// NotBefore is the earliest time of the next attempt; AvoidNode is where the last one was lost.
 	NotBefore time.Time `json:"not_before,omitzero"`
 	AvoidNode string    `json:"avoid_node,omitempty"`
+	// Resume overrides Spec.Resume after a retry that set it.
+	Resume string `json:"resume,omitempty"`
 	// Lacks are the machines that lacked something it needs, each once.
 	Lacks []Lack `json:"lacks,omitempty"`
 	// Excused says that it was put back once because its machine was broken.
@@ -192,6 +194,12 @@ type Attempt struct {
 	ResumedAt time.Time `json:"resumed_at,omitzero"`
 	// Anew says why it began from the start although earlier attempts have run.
 	Anew message.Message `json:"anew,omitzero"`
+	// Restored describes the earlier attempts' files with which it started; nil if there were none.
+	Restored *Restored `json:"restored,omitempty"`
+	// Clean explains why it was deliberately started without those files.
+	Clean message.Message `json:"clean,omitzero"`
+	// Refused is as in Finish.
+	Refused bool `json:"refused,omitempty"`
 	// KitCode is the code of cvlab-kit that it ran, as Node.KitCode; empty for a command of its own.
 	KitCode string `json:"kit_code,omitempty"`
 	// Preempting is why its node is to stop it, nothing if it is not: the experiment goes on elsewhere.

@@ -113,7 +113,7 @@ func (t *tx) notePace(a *Attempt, r *Results) {
 		return
 	case old != nil && now.Done > old.Newest.Done:
 		a.Pace = &Pace{First: old.First, Newest: now}
-	case old == nil && a.Resumed == nil:
+	case old == nil && !a.Continues():
 		a.Pace = &Pace{Newest: now}
 	default: // it did not start at zero, or restarted its count
 		a.Pace = &Pace{First: now, Newest: now}

@@ -47,6 +47,8 @@ type Spec struct {
 	IdleLimit Duration `json:"idle_limit,omitempty" since:"6"`
 	// Preemptible lets it use GPUs that are kept for others, and be stopped after a checkpoint when they are needed.
 	Preemptible bool `json:"preemptible,omitempty" since:"7"`
+	// Resume is ResumeInPlace, ResumeClean, or "" for the default.
+	Resume string `json:"resume,omitempty" since:"13"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the

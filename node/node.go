@@ -225,7 +225,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	o := cluster.Options{
 		Dir: n.o.DataDir, Identity: n.id, Mesh: n.mesh, Peers: n.peerList, GossipAddr: n.o.Gossip, Advertise: n.o.Advertise,
 		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
-		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}},
+		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}}, Finishing: worker.Interrupted(n.found, n.boot),
 	}
 	if n.o.Join == "" {
 		o.Found = &cluster.Founding{Name: n.o.ClusterName, Accounts: n.o.Accounts}

@@ -67,7 +67,13 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		b.need = d.intern(k, b, nil)
 		return b.need
 	}
-	if e.AvoidNode != "" {
+	last := d.s.view.Attempt(e.Token)
+	switch rebooted := last != nil && d.s.view.Rebooted(last, e.AvoidNode); {
+	case rebooted && last.Class == fsm.ClassPreempted: // an orderly reboot
+		k.home = e.AvoidNode
+	case rebooted && last.Class == fsm.ClassNodeLost: // the run may have crashed the machine
+		k.avoid = e.AvoidNode
+	case e.AvoidNode != "":
 		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}
 	lacks := d.lacksOf(e)

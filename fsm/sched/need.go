@@ -47,6 +47,8 @@ type needKey struct {
 	// avoid is the ID of a machine to stay away from; strictly means: as long as another one could serve.
 	avoid    string
 	strictly bool
+	// home is the ID of a machine to prefer, because it has the files of the last attempt.
+	home string
 	// kit is set when cvlab-kit runs it.
 	kit bool
 	// faultText has the keys of the need's faults, and lackText the machines that lacked something lately.
@@ -165,7 +167,7 @@ func (n *need) anyCard() bool {
 }
 
 // avoids says whether there are machines that it takes only when no others could serve.
-func (n *need) avoids() bool { return n.avoid != "" || len(n.faults) > 0 }
+func (n *need) avoids() bool { return n.avoid != "" || n.home != "" || len(n.faults) > 0 }
 
 // alone says whether the card is an instance of one (MIG) and the need wants several: CUDA shows a program one instance only.
 func (n *need) alone(c *card) bool { return n.gpus > 1 && c.instance() }

@@ -136,7 +136,7 @@ type offer struct {
 func (n *need) offerOf(v verdict) offer {
 	o := offer{verdict: v, surplus: int64(len(v.give))}
 	if n.avoids() {
-		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid)
+		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid || n.home != "" && v.ID != n.home)
 	}
 	switch o.score = o.score.unless(!n.owns(v.machine)); n.gpus {
 	case 0:

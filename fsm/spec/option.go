@@ -54,6 +54,7 @@ type Request struct {
 	TimeLimit     Duration          `json:"time_limit,omitempty"`
 	Preemptible   bool              `json:"preemptible,omitempty"`
 	Retries       *int              `json:"retries,omitempty"`
+	Resume        string            `json:"resume,omitempty"`
 	MaxParallel   int               `json:"max_parallel,omitempty"`
 	Environment   string            `json:"environment,omitempty"`
 	Image         string            `json:"image,omitempty"`
@@ -97,6 +98,7 @@ var options = sync.OnceValue(func() []Option {
 		option("time_limit", readTimeLimit, askedTimeLimit, message.New("config.hint_time_limit")),
 		stored("preemptible", func(s *fsm.Spec) *bool { return &s.Preemptible }, readBool, message.New("config.hint_sweep")),
 		number("retries", func(s *fsm.Spec) *int { return &s.Retries }, 0, MaxRetries),
+		stored("resume", func(s *fsm.Spec) *string { return &s.Resume }, oneOf(fsm.ResumeInPlace, fsm.ResumeClean), message.New("resume.hint_option")),
 		number("max_parallel", func(s *fsm.Spec) *int { return &s.MaxParallel }, 1, MaxSweep),
 		stored("after", func(s *fsm.Spec) *[]uint64 { return &s.After }, readAfter, message.New("config.hint_after")),
 		stored("after_any", func(s *fsm.Spec) *[]uint64 { return &s.AfterAny }, readAfter, message.New("config.hint_after")),

@@ -1,0 +1,103 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// The values of the resume option, which selects what a later attempt finds in its directory.
+const (
+	ResumeInPlace = "in-place" // the files of the earlier attempts; the default
+	ResumeClean   = "clean"    // nothing
+)
+
+// Restored describes the files of earlier attempts with which an attempt started.
+type Restored struct {
+	// Token is the newest attempt that supplied files, and At is when the last of them was written.
+	Token Token     `json:"token"`
+	At    time.Time `json:"at"`
+	// Missing explains which earlier files could not be restored, if any.
+	Missing message.Message `json:"missing,omitzero"`
+}
+
+// ResumeMode returns ResumeInPlace or ResumeClean.
+func (e *Experiment) ResumeMode(s *Spec) string { return cmp.Or(e.Resume, s.Resume, ResumeInPlace) }
+
+// Continues reports whether an attempt started with a checkpoint or the files of an earlier one.
+func (a *Attempt) Continues() bool { return a.Resumed != nil || a.Restored != nil }
+
+// Ancestors returns the attempts from which a can inherit files, newest first. They end with the
+// last clean start. Attempts that never started or that refused to run have nothing to pass on.
+func (v View) Ancestors(a *Attempt) []*Attempt {
+	var list []*Attempt
+	for _, old := range slices.Backward(slices.Collect(v.Attempts(a.Experiment))) {
+		if old.Number >= a.Number || old.StartedAt.IsZero() || old.Refused {
+			continue
+		}
+		if list = append(list, old); !old.Clean.IsZero() {
+			break
+		}
+	}
+	return list
+}
+
+// Refusal returns the attempt whose refusal of its restored files makes a start clean, or nil.
+func (v View) Refusal(a *Attempt) *Attempt {
+	for _, old := range slices.Backward(slices.Collect(v.Attempts(a.Experiment))) {
+		if old.Number >= a.Number || old.StartedAt.IsZero() {
+			continue
+		}
+		if v.earnsCleanStart(old) {
+			return old
+		}
+		break
+	}
+	return nil
+}
+
+// earnsCleanStart reports whether an attempt is followed by a clean start that uses no retry. Once
+// a clean start has failed in the same way, the restored files are known not to be the cause.
+func (v View) earnsCleanStart(a *Attempt) bool {
+	if !a.Refused || a.Restored == nil || a.Class != ClassUserError {
+		return false
+	}
+	for old := range v.Attempts(a.Experiment) {
+		if old.Number < a.Number && old.Refused && !old.Clean.IsZero() {
+			return false
+		}
+	}
+	return true
+}
+
+// noteFiles records with which files an attempt starts. Rank 0 decides for a gang.
+func (t *tx) noteFiles(a *Attempt, c *Start) Result {
+	if c.Restored != nil {
+		from := t.view().Attempt(c.Restored.Token)
+		if from == nil || from.Experiment != a.Experiment || !from.Token.Less(a.Token) {
+			return refuse(Invalid, message.New("state.resume_not_earlier", "attempt", c.Restored.Token))
+		}
+	}
+	if a.Rank(c.Node) == 0 {
+		a.Restored, a.Clean = c.Restored, c.Clean
+	}
+	return ok()
+}
+
+// Superseded reports whether a later attempt than a has started.
+func (v View) Superseded(a *Attempt) bool {
+	for later := range v.Attempts(a.Experiment) {
+		if later.Number > a.Number && !later.Parts()[0].StartedAt.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// Rebooted reports whether a node has booted again since it started its part of an attempt.
+func (v View) Rebooted(a *Attempt, node string) bool {
+	n, p := v.Node(node), a.On(node)
+	return n != nil && p != nil && p.BootID != "" && n.BootID != "" && p.BootID != n.BootID
+}
