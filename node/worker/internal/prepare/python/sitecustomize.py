@@ -1,4 +1,4 @@
-"""Startup hook for every cvlab run. It only affects torchvision's datasets; see cvlab_downloads.
+"""Startup hook for every cvlab run. It only affects the modules in HOOKS.
 
 Your own sitecustomize still loads: this module removes itself from the path and imports the next
 one. To disable it, run: env -u PYTHONPATH python ...
@@ -10,15 +10,24 @@ import sys
 
 here = os.path.dirname(os.path.abspath(__file__))
 
+# For each patched module: the file of this directory and its function that receives the module.
+HOOKS = {
+    "torchvision.datasets": ("cvlab_downloads", "take_turns"),
+    "cvlabkit.core.creator": ("cvlab_components", "install"),
+    "accelerate.commands.launch": ("cvlab_launchers", "guide_accelerate"),
+    "accelerate.commands.utils": ("cvlab_launchers", "guide_accelerate_parser"),
+    "submitit.local.local": ("cvlab_launchers", "guide_submitit"),
+}
+
 
 class Finder(object):
-    """Patches torchvision.datasets after a normal import. Other programs pay no cost."""
+    """Patches the modules in HOOKS after a normal import. Other programs pay no cost."""
 
     looks = False
 
     def find_spec(self, name, path=None, target=None):
         # type: (str, object, object) -> object
-        if name != "torchvision.datasets" or self.looks:
+        if name not in HOOKS or self.looks:
             return None
         from importlib import util
 
@@ -34,13 +43,14 @@ class Finder(object):
         def execute(module):
             # type: (object) -> None
             plain(module)
+            file, function = HOOKS[name]
             try:
-                ours = util.spec_from_file_location("cvlab_downloads", os.path.join(here, "cvlab_downloads.py"))
-                downloads = util.module_from_spec(ours)
-                ours.loader.exec_module(downloads)
-                downloads.take_turns(module)
+                ours = util.spec_from_file_location(file, os.path.join(here, file + ".py"))
+                hook = util.module_from_spec(ours)
+                ours.loader.exec_module(hook)
+                getattr(hook, function)(module)
             except Exception as error:  # this hook must never fail a run
-                sys.stderr.write("cvlab: cannot coordinate dataset downloads with other runs: %r\n" % error)
+                sys.stderr.write("cvlab: cannot apply %s to %s: %r\n" % (file, name, error))
 
         try:
             spec.loader.exec_module = execute
