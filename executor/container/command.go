@@ -1,0 +1,141 @@
+package container
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// defaultPath is the PATH of an image that sets none.
+const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// Docker's processes belong to its daemon. To make them exit even if the supervisor crashes, the
+// client holds both ends of a pipe, and a watcher in the container kills the program when the pipe
+// closes. The watcher ignores the signals meant for the program, and is not the program's child.
+const (
+	holdPipe  = `p=$(mktemp -u) && mkfifo "$p" && exec 3<>"$p" && exec 0<"$p" && rm "$p" && exec "$@"`
+	watchPipe = `exec 3<&0; (trap '' HUP INT TERM USR1 USR2; (read -r _ <&3; kill -9 $$) &); exec "$@" 3<&- </dev/null`
+)
+
+// variables returns the values that the container receives directly.
+func (l *launcher) variables() map[string]string {
+	values := map[string]string{}
+	maps.Copy(values, l.Set)
+	for name, search := range l.Search {
+		own := lookup(l.image.env, name)
+		if name == "PATH" {
+			own = cmp.Or(own, defaultPath)
+		}
+		values[name] = strings.Join(slices.Concat(search.Before, filepath.SplitList(own), search.After), ":")
+	}
+	return values
+}
+
+// apptainerCommand returns Apptainer's command line, and sets the variables that it reads.
+func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
+	kind, values := l.Runtime.Kind, l.variables()
+	for _, name := range l.Override {
+		values[name] = lookup(l.env, name)
+	}
+	argv := []string{l.Runtime.Program, "exec", "--pwd", l.Dir}
+	if home, ok := values["HOME"]; ok { // Apptainer refuses to set it like other variables
+		if isDir(home) {
+			argv = append(argv, "--home", home)
+		}
+		delete(values, "HOME")
+	}
+	for name, value := range values {
+		l.setenv(kind.variable("ENV_")+name, value)
+	}
+	l.setenv(kind.variable("_NO_EVAL"), "1") // or a shell would expand the values
+	switch {
+	case UsesAMD(l.GPUs):
+		argv = append(argv, "--rocm")
+	case len(l.GPUs) > 0:
+		argv = append(argv, "--nv")
+	}
+	for _, m := range mounts {
+		if !strings.Contains(m.Source+m.Target, ",") {
+			argv = append(argv, "--bind", m.String())
+		}
+	}
+	return slices.Concat(argv, []string{l.Image}, command)
+}
+
+// engineCommand returns the command line of Podman or Docker.
+func (l *launcher) engineCommand(mounts []Mount, command []string) []string {
+	argv := slices.Concat([]string{l.Runtime.Program}, l.engineOptions(), []string{"--workdir", l.Dir})
+	for _, m := range mounts {
+		argv = append(argv, "--volume", m.String())
+	}
+	for _, name := range slices.Concat(l.Inherit, l.Override) {
+		argv = append(argv, "--env", name)
+	}
+	values := l.variables()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		argv = append(argv, "--env", name+"="+values[name])
+	}
+	switch {
+	case l.Runtime.Kind == Docker && l.image.sh:
+		return slices.Concat([]string{"/bin/sh", "-c", holdPipe, "sh"}, argv, []string{"--interactive", l.Image, "/bin/sh", "-c", watchPipe, "sh"}, command)
+	case l.Terminal:
+		argv = append(argv, "--interactive", "--tty")
+	}
+	return slices.Concat(argv, []string{l.Image}, command)
+}
+
+// engineOptions returns the arguments of Podman or Docker that the probe and the job share.
+func (l *launcher) engineOptions() []string {
+	// The supervisor grants the grace period, so removing a container never has to wait.
+	args := []string{"run", "--rm", "--name", l.Name, "--stop-timeout", "0", "--network", "host", "--entrypoint", ""}
+	if l.Runtime.Kind == Podman {
+		args = append(args, podmanOptions()...)
+	} else {
+		args = append(args, dockerOptions()...)
+	}
+	switch {
+	case UsesAMD(l.GPUs):
+		// With all render nodes, the GPUs have the same indexes as on the host.
+		args = append(args, "--device", "/dev/kfd", "--device", "/dev/dri")
+	case l.Runtime.Kind == Podman:
+		for _, uuid := range l.GPUs {
+			args = append(args, "--device", "nvidia.com/gpu="+uuid)
+		}
+	case len(l.GPUs) > 0:
+		args = append(args, "--gpus", `"device=`+strings.Join(l.GPUs, ",")+`"`)
+	}
+	return args
+}
+
+// podmanOptions uses the host's PID namespace, because a program with PID 1 would ignore SIGTERM.
+func podmanOptions() []string {
+	args := []string{"--pid", "host"}
+	if isDir("/dev/mqueue") {
+		args = append(args, "--ipc", "host")
+	} else { // which Podman requires for that; data loaders need only the shared memory
+		args = append(args, "--volume", "/dev/shm:/dev/shm")
+	}
+	if os.Geteuid() != 0 {
+		args = append(args, "--userns", "keep-id", "--group-add", "keep-groups")
+	}
+	return args
+}
+
+// dockerOptions gives the container the credentials of this process, rather than the daemon's.
+func dockerOptions() []string {
+	args := []string{"--init", "--ipc", "host", "--user", strconv.Itoa(os.Geteuid()) + ":" + strconv.Itoa(os.Getegid())}
+	groups, _ := os.Getgroups() // cannot fail on Linux
+	for _, gid := range slices.Compact(groups) {
+		args = append(args, "--group-add", strconv.Itoa(gid))
+	}
+	if confined, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); confined == 1 {
+		args = append(args, "--security-opt", "no-new-privileges")
+	}
+	return args
+}
