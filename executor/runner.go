@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -69,6 +70,8 @@ type Job struct {
 	Terminal *supervisor.Terminal
 	// Account is under which it runs; nil: this process's own.
 	Account *account.Account
+	// Container is set if Argv runs in a container.
+	Container *container.Plan
 }
 
 // Exit says how an attempt ended; the supervisor's record as it is on disk.
@@ -223,7 +226,7 @@ func (r *Runner) record(job Job) supervisor.Record {
 		BootID: r.opts.BootID, Argv: slices.Clone(job.Argv), Env: slices.Clone(job.Env), Dir: job.Dir,
 		Limits:    supervisor.Limits{Grace: grace, TimeLimit: job.TimeLimit, Lease: job.Lease, Linger: r.opts.Linger},
 		CreatedAt: time.Now().UTC(), LeaseStart: leaseStart, ContactLoss: job.ContactLoss,
-		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account,
+		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Container: job.Container,
 	}
 }
 

@@ -41,6 +41,7 @@ type leftover struct {
 	born    time.Duration // on CLOCK_BOOTTIME
 	gpu     bool
 	serves  bool // it listens for connections
+	pause   bool // see isPause
 }
 
 // mainRun summarizes the main process, including the children that it waited for.
@@ -85,7 +86,18 @@ func (b *background) over(left []leftover, now time.Time) bool {
 		b.worked = now
 	}
 	b.remember(left, now)
-	return b.main.failed && !working || now.Sub(b.worked) >= b.limit
+	return onlyPauses(left) || b.main.failed && !working || now.Sub(b.worked) >= b.limit
+}
+
+// onlyPauses reports whether nothing but Podman's pause processes remains.
+func onlyPauses(left []leftover) bool {
+	return len(left) > 0 && !slices.ContainsFunc(left, func(p leftover) bool { return !p.pause })
+}
+
+// isPause reports whether a process only holds rootless Podman's user namespace. A command that
+// calls Podman itself may leave one behind. Podman starts another when it needs one.
+func isPause(s stat) bool {
+	return s.name == "podman pause" || s.name == "catatonit" && slices.Contains(wordsOf(s.PID, "cmdline"), "-P")
 }
 
 // pause returns the delay until the next check.
@@ -126,7 +138,7 @@ func (b *background) helped(p leftover) bool {
 // is not a helper is only temporarily idle.
 func (b *background) unfinished(left []leftover, now time.Time) bool {
 	working, _ := b.working(left, now)
-	return working || slices.ContainsFunc(left, func(p leftover) bool { return !p.serves && !b.helped(p) })
+	return working || slices.ContainsFunc(left, func(p leftover) bool { return !p.serves && !p.pause && !b.helped(p) })
 }
 
 // idled returns the message that names the processes stopped for being idle.
@@ -153,6 +165,7 @@ func leftBehind() []leftover {
 		all = append(all, leftover{
 			Proc: s.Proc, name: called(s), state: s.state, total: s.total, written: written(s.PID),
 			born: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
+			pause: isPause(s),
 		})
 	}
 	return all

@@ -30,11 +30,14 @@ type tree struct {
 	children map[int][]*process
 }
 
-// lookAround returns the processes below root, with all the information needed to choose signal
+// lookAround returns the tree of all processes below root.
+func lookAround(root int) tree { return inspect(root, descendants(root)) }
+
+// inspect returns the tree of the given processes, with all the information needed to choose signal
 // recipients.
-func lookAround(root int) tree {
+func inspect(root int, processes []stat) tree {
 	var all []process
-	for _, s := range descendants(root) {
+	for _, s := range processes {
 		p := process{stat: s, gpu: onGPU(s.PID), waiting: waitsForChild(s.PID), worker: slices.Contains(wordsOf(s.PID, "cmdline"), "--multiprocessing-fork")}
 		p.caught, p.immune = handlers(s.PID)
 		all = append(all, p)

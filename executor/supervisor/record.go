@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
@@ -56,6 +57,8 @@ type Record struct {
 	Terminal *Terminal `json:"terminal,omitempty"`
 	// Account is under which the program runs; nil for the supervisor's own.
 	Account *account.Account `json:"account,omitempty"`
+	// Container is set for a job whose Argv runs in a container.
+	Container *container.Plan `json:"container,omitempty"`
 }
 
 // Limits are the times a supervisor keeps, in nanoseconds on disk.
@@ -73,6 +76,7 @@ const (
 	ReasonStopped      = "stopped"         // it ended after somebody asked for it
 	ReasonTimeLimit    = "time limit"      // it ended after its time was up
 	ReasonStartFailed  = "start failed"    // it never ran a single instruction
+	ReasonNoContainer  = "no container"    // the machine could not run its container
 	ReasonLeaseExpired = "lease expired"   // its lease ended, and it was to be killed then or could not be frozen
 	ReasonRevoked      = "revoked"         // the cluster had given it up
 	ReasonLost         = "supervisor lost" // its supervisor ended without a record; written by whoever found out

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -27,6 +28,9 @@ const patience = 10 * time.Minute
 // Command is the program "supervise DIR". It returns the code to exit with: 0 once the attempt has ended and is written
 // down, 1 if not, 2 for wrong usage.
 func Command(args []string, stderr io.Writer) int {
+	if len(args) > 0 && args[0] == launchWord {
+		return container.Launch(args[1:], stderr)
+	}
 	if len(args) != 1 {
 		fmt.Fprintln(stderr, "usage: supervise DIR (the directory of one attempt; started by the daemon, not by hand)")
 		return 2
@@ -225,7 +229,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		term.start()
 		work.Go(func() { s.serveTerminal(serving, term) })
 	}
-	work.Go(func() { reap(s.rec, s.group, stdio, s.log, births, deaths) })
+	work.Go(func() { reap(launcherOf(s.rec), s.group, stdio, s.log, births, deaths) })
 	work.Go(func() {
 		if err := ctl.run(serving); err != nil {
 			s.log.Error("control socket", "error", err)
@@ -248,6 +252,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	freeShared()
 	e := j.exit()
 	e.StartedAt = begun
+	s.closeContainer(ctx, &e)
 	err = s.finish(ctx, e, out)
 	if err == nil && ctx.Err() != nil && !j.heard && e.Reason == ReasonExited {
 		// The machine goes down in this moment, and the job may have ended because of that: it saved, and left with 0.

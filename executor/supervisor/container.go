@@ -1,0 +1,134 @@
+package supervisor
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/container"
+)
+
+// launchWord is the argument of Command that selects container.Launch.
+const launchWord = "--launch-container"
+
+// launcherOf returns the record of the process that starts a job: the job's own, or the launcher
+// of its container.
+func launcherOf(rec Record) Record {
+	if plan := rec.Container; plan != nil {
+		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, "/proc/self/exe"), "supervise", launchWord}, rec.Argv)
+		rec.Env = slices.Concat(rec.Env, []string{plan.Variable()})
+	}
+	return rec
+}
+
+// contained returns the processes in the job's container, as if they were the supervisor's own. The
+// runtime's processes are left out, because each of them would forward a signal once more. The
+// result is empty until the container has started, and if its processes are not visible from here.
+func (j *job) contained() []stat {
+	if slices.Contains(wordsOf(j.main.PID, "cmdline"), launchWord) {
+		return nil
+	}
+	all := descendants(os.Getpid())
+	if j.rec.Container.Runtime.Kind == container.Docker { // its processes descend from its daemon
+		all = append(all, markedElsewhere(all, Mark(j.rec.Nonce))...)
+	}
+	return withoutRuntime(os.Getpid(), all)
+}
+
+// markedElsewhere returns the processes other than own that carry a mark, with their descendants.
+func markedElsewhere(own []stat, mark string) (found []stat) {
+	seen := map[int]bool{}
+	for _, s := range own {
+		seen[s.PID] = true
+	}
+	for _, s := range allProcs() {
+		if seen[s.PID] || !hasEnv(s.PID, markVar+"="+mark) {
+			continue
+		}
+		for _, p := range append(descendants(s.PID), s) {
+			if !seen[p.PID] {
+				seen[p.PID], found = true, append(found, p)
+			}
+		}
+	}
+	return found
+}
+
+// withoutRuntime removes a container runtime's processes, and makes root the parent of those that
+// have no other.
+func withoutRuntime(root int, all []stat) []stat {
+	all = slices.DeleteFunc(all, func(s stat) bool { return container.IsRuntimeProcess(s.name) })
+	kept := map[int]bool{}
+	for _, s := range all {
+		kept[s.PID] = true
+	}
+	for i := range all {
+		if !kept[all[i].parent] {
+			all[i].parent = root
+		}
+	}
+	return all
+}
+
+// programs returns the processes that run the job's command.
+func (j *job) programs() []stat {
+	if j.rec.Container != nil {
+		return j.contained()
+	}
+	return descendants(os.Getpid())
+}
+
+// look returns the tree from which the recipients of a signal are chosen.
+func (j *job) look() tree { return inspect(os.Getpid(), j.programs()) }
+
+// terminate sends SIGTERM to all programs. If there are none, such as during the download of an
+// image, it signals the runtime.
+func (j *job) terminate() {
+	programs := j.programs()
+	if len(programs) == 0 {
+		programs = descendants(os.Getpid())
+	}
+	for _, s := range programs {
+		j.tell(s.Proc, unix.SIGTERM)
+	}
+}
+
+// RemoveContainer deletes what the container runtime of an ended attempt has left behind, if any.
+func RemoveContainer(ctx context.Context, rec Record) error {
+	return rec.Container.Remove(ctx, container.Caller{Account: rec.Account, Env: rec.Env})
+}
+
+// closeContainer removes the job's container, and amends e if the machine could not run it.
+func (s *standing) closeContainer(ctx context.Context, e *Exit) {
+	if s.rec.Container == nil {
+		return
+	}
+	if e.Reason == ReasonExited {
+		if why := s.rec.Container.Fault(e.Code, s.outputTail(), s.rec.Account); !why.IsZero() {
+			e.Reason, e.Message = ReasonNoContainer, why.Encode()
+		}
+	}
+	if err := RemoveContainer(context.WithoutCancel(ctx), s.rec); err != nil {
+		s.log.Warn("the container may be left behind", "error", err)
+	}
+}
+
+// outputTail returns the last few lines of the job's output, or "" if it cannot be read.
+func (s *standing) outputTail() string {
+	f, err := OpenRegular(filepath.Join(s.path, LogFile), os.O_RDONLY)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return ""
+	}
+	tail := make([]byte, min(info.Size(), 8<<10))
+	n, _ := f.ReadAt(tail, info.Size()-int64(len(tail))) // use what could be read
+	return string(tail[:n])
+}
