@@ -36,6 +36,20 @@ func (r *Runner) Signal(ctx context.Context, token, signal string) (reached int,
 	return answer.Reached, nil
 }
 
+// SetLimit changes the time limit of a running attempt. A supervisor of an earlier release responds
+// with supervisor.ErrRefused. Changing the limit of an attempt that has ended does nothing.
+func (r *Runner) SetLimit(ctx context.Context, token string, c supervisor.LimitChange) error {
+	a, err := r.lookup(token)
+	if err == nil {
+		_, err = supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpLimit, Limit: &c})
+		err = r.unlessEnded(a, err)
+	}
+	if err != nil {
+		return fmt.Errorf("change the time limit of attempt %s: %w", token, err)
+	}
+	return nil
+}
+
 func (r *Runner) end(ctx context.Context, token string, req supervisor.Request) error {
 	a, err := r.lookup(token)
 	if err != nil {

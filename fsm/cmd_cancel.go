@@ -97,6 +97,8 @@ type Retry struct {
 	Reason message.Message `json:"reason,omitzero"`
 	// Resume overrides the resume option of the experiments, unless it is empty.
 	Resume string `json:"resume,omitempty" since:"13"`
+	// TimeLimit replaces their time limit; 0 removes it.
+	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
 }
 
 // Kind implements Command.
@@ -106,6 +108,11 @@ func (c *Retry) apply(t *tx) Result {
 	r := t.each(c.Experiments, func(e *Experiment) message.Message {
 		if e.Status != Failed && e.Status != Cancelled {
 			return message.New("state.cannot_retry", "experiment", e.ID, "status", message.Word(e.Status))
+		}
+		if c.TimeLimit != nil {
+			if why := t.setTimeLimit(e, *c.TimeLimit, false); !why.IsZero() {
+				return why
+			}
 		}
 		e.sendBack()
 		e.Resume = cmp.Or(c.Resume, e.Resume)
@@ -136,6 +143,7 @@ func (c *Retry) apply(t *tx) Result {
 func (e *Experiment) sendBack() {
 	e.Status, e.Message, e.Class, e.ExitCode = Pending, message.Message{}, "", nil
 	e.Failures, e.Losses, e.Downed, e.NotBefore, e.AvoidNode, e.Excused, e.Lacks = 0, 0, nil, time.Time{}, "", false, nil
+	e.Faults = 0
 	e.LeastMemory = 0 // the larger GPUs may be gone
 	e.StartedAt, e.EndedAt = time.Time{}, time.Time{}
 }
@@ -155,6 +163,10 @@ type Annotate struct {
 	RemoveTags []string `json:"remove_tags,omitempty" since:"6"`
 	// Seen is the EditTag of the only experiment as it was read: nothing is changed if it has another one now. Empty changes it in any case.
 	Seen string `json:"seen,omitempty" since:"6"`
+	// TimeLimit replaces their time limit; 0 removes it. Overrule, which is for administrators,
+	// extends a running attempt even into time that was promised to others.
+	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
+	Overrule  bool      `json:"overrule,omitempty" since:"13"`
 }
 
 // maxPlace is how far from 0 a place may be that somebody names: numbers in JSON are exact up to here, and there is room beyond.
@@ -185,6 +197,11 @@ func (c *Annotate) apply(t *tx) Result {
 		}
 	}
 	return t.each(c.Experiments, func(e *Experiment) message.Message {
+		if c.TimeLimit != nil {
+			if why := t.setTimeLimit(e, *c.TimeLimit, c.Overrule); !why.IsZero() {
+				return why
+			}
+		}
 		if c.Priority != nil {
 			if e.Priority != *c.Priority {
 				e.Place = places[e.ID] // it stood somewhere among others
@@ -210,6 +227,9 @@ func (c *Annotate) apply(t *tx) Result {
 			e.Notes = *c.Notes
 		}
 		t.putExperiment(e)
+		if c.TimeLimit != nil {
+			t.reindexAttempt(e)
+		}
 		return message.Message{}
 	})
 }

@@ -23,6 +23,8 @@ type Finish struct {
 	Follows bool `json:"follows,omitempty" since:"3"`
 	// Lacks says that it could not start because the machine lacks something: another one is to take it.
 	Lacks bool `json:"lacks,omitempty" since:"3"`
+	// Fault reports that the machine caused the failure, so that another one should run it.
+	Fault bool `json:"fault,omitempty" since:"13"`
 	// Load is what was measured of its GPUs there; nil if nothing was.
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
@@ -54,6 +56,7 @@ func (c *Finish) apply(t *tx) Result {
 	}
 	a.Lacks = c.Lacks && len(a.Gang) == 0
 	a.Refused = a.Refused || c.Refused
+	a.Fault = a.Fault || c.Fault
 	if c.Load != nil {
 		a.noteLoad(c.Node, *c.Load)
 	}
@@ -129,6 +132,8 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.goElsewhere(e, a)
 	case spec.Interactive && !a.StartedAt.IsZero():
 		t.end(e, Failed)
+	case a.Fault && (a.Class == ClassGPUFault || a.Class == ClassStartFailed):
+		t.afterFault(e, a)
 	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
 	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec):

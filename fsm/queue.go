@@ -77,12 +77,12 @@ func (v View) waiting(more *Batch) []Queued {
 		if i == len(all) {
 			return false
 		}
-		if all[i].fill(at, &q, now); q.batchID == ofBatch && !q.tried {
+		if all[i].fill(at, &q, now); q.batchID == ofBatch && !q.distinct {
 			all[i].Forecast = all[i-1].Forecast
 		} else {
 			all[i].Forecast = forecasts.queued(&q)
 		}
-		if i, ofBatch = i+1, q.batchID; q.tried {
+		if i, ofBatch = i+1, q.batchID; q.distinct {
 			ofBatch = 0
 		}
 		return true

@@ -150,7 +150,7 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 
 // queued is like Waiting, but usually avoids reading the experiment or its batch.
 func (f *Forecaster) queued(q *queueEntry) Forecast {
-	if q.tried || q.inSweep {
+	if q.distinct || q.inSweep {
 		return f.Waiting(q.experiment, q.batch)
 	}
 	key := single{q.workload, q.timeLimit}

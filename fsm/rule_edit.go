@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -18,9 +19,13 @@ const MaxTags = 50
 const VersionOfEdits = 6
 
 // EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
-// notes or priority, and with nothing else.
+// notes, priority or time limit, and with nothing else.
 func (e *Experiment) EditTag() string {
-	return editTag(e.Tags, e.Name, e.Notes, e.Priority.String())
+	fields := []string{e.Name, e.Notes, e.Priority.String()}
+	if e.TimeLimit != nil {
+		fields = append(fields, time.Duration(e.TimeLimit.Limit).String())
+	}
+	return editTag(e.Tags, fields...)
 }
 
 // EditTag returns a hash of a project's user-editable fields.

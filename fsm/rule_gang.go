@@ -176,6 +176,9 @@ func (t *tx) closePart(a *Attempt, node string, how ending) {
 		return
 	}
 	all := a.outcome()
+	if all.class == ClassCompleted && t.meta.version() >= VersionOfResume {
+		all.message = a.withWarning(all.message)
+	}
 	a.ExitCode = all.exit
 	a.EndedAt = slices.MaxFunc(a.Gang, func(x, y Part) int { return x.EndedAt.Compare(y.EndedAt) }).EndedAt
 	t.closeAttempt(a, all.class, all.message)

@@ -79,7 +79,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 			}
 			n.Strikes = append(n.Strikes, s)
 		}
-	case a.failedSoon():
+	case a.failedSoon() || a.Fault && a.soon():
 		t.strike(e, a.Node)
 		return
 	default:

@@ -134,6 +134,9 @@ type meta struct {
 	Keeping
 	KeepIndex uint64 `json:"keep_index,omitempty"`
 	schedulingState
+	// FixedLimits is the log position of the raise to VersionOfResume. The supervisors of earlier
+	// attempts may be unable to change their time limit.
+	FixedLimits Token `json:"fixed_limits,omitzero"`
 	// Reports and SavedViews are the numbers given out so far.
 	Reports    uint64 `json:"reports,omitempty"`
 	SavedViews uint64 `json:"views,omitempty"`

@@ -70,10 +70,14 @@ func (t *tx) deed(c Command, r Result) message.Message {
 	case *Release:
 		return message.New("state.audit_release", "experiments", numbers(r.Experiments))
 	case *Retry:
+		retried := message.New("state.audit_retry", "experiments", numbers(r.Experiments))
 		if c.Hold {
-			return message.New("state.audit_retry_held", "experiments", numbers(r.Experiments))
+			retried = message.New("state.audit_retry_held", "experiments", numbers(r.Experiments))
 		}
-		return message.New("state.audit_retry", "experiments", numbers(r.Experiments))
+		if c.TimeLimit != nil {
+			return message.All([]message.Message{retried, limitDeed(*c.TimeLimit, r)})
+		}
+		return retried
 	case *Annotate:
 		return t.annotated(c, r)
 	case *Move:
@@ -266,6 +270,14 @@ const versionOfAuditedPriority = 8
 // annotated describes the changes of an Annotate for the audit log.
 func (t *tx) annotated(c *Annotate, r Result) message.Message {
 	fields := c.fields()
+	if c.TimeLimit != nil {
+		if len(fields) == 0 {
+			return limitDeed(*c.TimeLimit, r)
+		}
+		others := *c
+		others.TimeLimit = nil
+		return message.All([]message.Message{t.annotated(&others, r), limitDeed(*c.TimeLimit, r)})
+	}
 	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= versionOfAuditedPriority {
 		return message.New("state.audit_priority", "experiments", numbers(r.Experiments), "priority", message.Word(c.Priority.String()))
 	}

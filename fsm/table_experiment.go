@@ -104,6 +104,10 @@ type Experiment struct {
 	// Failures and Losses are the spent parts of the user's and the infrastructure's retry budgets.
 	Failures int `json:"failures,omitempty"`
 	Losses   int `json:"losses,omitempty"`
+	// Faults counts the attempts that were requeued because their machine caused them to fail.
+	Faults int `json:"faults,omitempty"`
+	// TimeLimit is nil unless the limit was changed after the submission. View.Spec applies it.
+	TimeLimit *ChangedLimit `json:"time_limit,omitempty"`
 	// Downed are the nodes, and the GPUs that failed under it, that were lost with one of its attempts on them, each once.
 	Downed []string `json:"downed,omitempty"`
 	// NotBefore is the earliest time of the next attempt; AvoidNode is where the last one was lost.
@@ -212,6 +216,8 @@ type Attempt struct {
 	Pace *Pace `json:"pace,omitempty"`
 	// Lacks says that it never started, because its machine lacks something.
 	Lacks bool `json:"lacks,omitempty"`
+	// Fault is set if one of its machines caused it to fail.
+	Fault bool `json:"fault,omitempty"`
 	// Adopted says that the state of an earlier epoch made it, and this one took it up again.
 	Adopted bool `json:"adopted,omitempty"`
 	// DiskBytes is how much its files take on its machines, without copies; 0 until that is known. DiskFinal says that they were measured after its end.

@@ -61,7 +61,7 @@ func (t *tx) addSample(e *Experiment, a *Attempt) {
 	if a.Class != ClassCompleted && a.Class != ClassTimeLimit || b.Spec.Interactive {
 		return
 	}
-	s := sample{Ran: toMillis(t.view().worked(a)), Limit: toMillis(time.Duration(b.Spec.TimeLimit)), Memory: a.Load.Memory}
+	s := sample{Ran: toMillis(t.view().worked(a)), Limit: toMillis(time.Duration(b.For(e).Spec.TimeLimit)), Memory: a.Load.Memory}
 	for _, basis := range []Basis{BasisSweep, BasisProgram, BasisPerson, BasisProject} {
 		f, has := b.family(basis)
 		if !has {

@@ -34,23 +34,24 @@ type queueEntry struct {
 	timeLimit Duration
 	slots     int32
 	moved     Moved
-	// tried is set if the experiment has had an attempt. ordinary is as in Queued.
-	tried, inSweep, ordinary bool
+	// distinct is set if the experiment's forecast may differ from its siblings', because it has had
+	// an attempt or has its own time limit. ordinary is as in Queued.
+	distinct, inSweep, ordinary bool
 }
 
 func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 	s := &b.Spec
 	return queueEntry{
 		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Unix(), timeLimit: s.TimeLimit,
-		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, tried: e.Attempts > 0, inSweep: b.Count > 1,
-		ordinary: s.Device.Kind != DeviceCPU && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
+		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.TimeLimit != nil, inSweep: b.Count > 1,
+		ordinary: s.Device.Kind != DeviceCPU && e.TimeLimit == nil && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
 	}
 }
 
 func (f *tables) queueEntry(e *Experiment) queueEntry {
 	if e.Status == Pending {
 		// A corrupt snapshot may lack the batch and is rejected only at its end.
-		if b := f.batches.get(e.Batch); b != nil {
+		if b := f.batches.get(e.Batch).For(e); b != nil {
 			return newQueueEntry(e, b)
 		}
 	}
@@ -85,7 +86,7 @@ func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: toNano(a.StartedAt)}
 	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero()
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
-		if p.Batch = f.batches.get(e.Batch); p.Batch != nil {
+		if p.Batch = f.batches.get(e.Batch).For(e); p.Batch != nil {
 			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
 		}
 	}
@@ -109,7 +110,8 @@ type Queued struct {
 	ID, Batch uint64
 	Priority  Priority
 	Moved     Moved
-	// Ordinary is set if the experiment requests GPUs, has had no attempt, and has no dependencies.
+	// Ordinary is set if the experiment requests GPUs, has had no attempt, and has neither
+	// dependencies nor its own time limit.
 	Ordinary bool
 	// Slots is the number of GPUs or CPU slots that the experiment needs simultaneously.
 	Slots    int64
@@ -131,4 +133,6 @@ func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {
 }
 
 // Queued returns any experiment as it would appear in the queue.
-func (v View) Queued(e *Experiment) *Queued { return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch))) }
+func (v View) Queued(e *Experiment) *Queued {
+	return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch).For(e)))
+}

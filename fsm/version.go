@@ -140,6 +140,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.beginScheduling()
 		case VersionOfIdentity:
 			t.dropOrphans()
+		case VersionOfResume:
+			t.meta.FixedLimits = t.position()
 		}
 		t.meta.Version = next
 	}

@@ -48,7 +48,7 @@ func (v View) Batch(id uint64) *Batch { return v.redactBatch(v.batches.get(id)) 
 
 // Spec gives what an experiment asks for.
 func (v View) Spec(e *Experiment) *Spec {
-	b := v.Batch(e.Batch)
+	b := v.Batch(e.Batch).For(e)
 	if b == nil {
 		return &Spec{}
 	}

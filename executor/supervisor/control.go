@@ -32,6 +32,7 @@ const (
 	OpStatus = "status" // how is it
 	OpStop   = "stop"   // end the job: SIGTERM, grace, SIGKILL
 	OpSignal = "signal" // hand a signal to those processes of the job that wait for it
+	OpLimit  = "limit"  // change the time limit
 	OpRenew  = "renew"  // the lease counts from SentNS
 	OpRevoke = "revoke" // kill at once; the attempt is settled afterwards
 	OpUse    = "use"    // somebody works with an interactive job in another way than by its terminal
@@ -51,6 +52,8 @@ type Request struct {
 	Why     string   `json:"why,omitempty"`     // stop, revoke: goes into the exit record; freeze: is told to people
 	// SentNS is when the question was sent to which the cluster said yes: nanoseconds of CLOCK_BOOTTIME. For renew.
 	SentNS int64 `json:"sent_ns,omitempty"`
+	// Limit is the new time limit, for OpLimit.
+	Limit *LimitChange `json:"limit,omitempty"`
 }
 
 // Answer is one line back.

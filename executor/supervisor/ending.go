@@ -153,20 +153,31 @@ func (j *job) mainEnded(d death) {
 		j.term.mainEnded(d.status, hasChildren())
 	}
 	defer func() { j.endedAt = time.Now() }() // inspecting the others takes a while
-	if j.request.reason != "" && j.reason == "" && (d.status.Signal() == unix.SIGUSR1 || d.status.ExitStatus() == 128+int(unix.SIGUSR1)) {
-		j.reason, j.message = j.request.reason, j.request.message
-	}
+	failed := d.status != 0 || j.reason != ""
+	j.blameRequest()
 	switch {
 	case j.phase == running:
 		now := time.Now()
-		main := mainRun{
-			failed: d.status != 0 || j.reason != "", ended: Boottime(), lived: now.Sub(j.begun), used: d.used,
-		}
+		main := mainRun{failed: failed, ended: Boottime(), lived: now.Sub(j.begun), used: d.used}
 		j.phase, j.rest = draining, newBackground(main, leftBehind(), now)
 		j.set(firstLook)
 	case j.phase == stopping && !j.saving():
 		j.hasten(j.rec.Limits.Linger)
 	}
+}
+
+// blameRequest attributes the job's end to the latest checkpoint request, unless it has a reason.
+func (j *job) blameRequest() {
+	r := j.request
+	if j.reason == "" && r.reason != "" && (r.expires.IsZero() || time.Now().Before(r.expires)) {
+		j.reason, j.message = r.reason, r.message
+	}
+}
+
+// withdrawRequest handles a checkpoint request whose cause is gone. The job may already be saving in
+// order to exit, and must then be requeued. If it still runs after wait, it has only saved.
+func (j *job) withdrawRequest(why message.Message, wait time.Duration) {
+	j.request = request{reason: ReasonStopped, message: why.Encode(), expires: time.Now().Add(wait)}
 }
 
 // othersEnded records background work that failed on its own. A helper that did little compared
@@ -197,7 +208,7 @@ func (j *job) lookAtRest() {
 	}
 	why := idled(left)
 	j.log.Info("stopping the job's remaining processes", "processes", why)
-	if !j.rest.main.failed && len(left) > 0 {
+	if !j.rest.main.failed && j.reason == "" && len(left) > 0 {
 		j.message = why.Encode()
 		j.say(why.String())
 	}
@@ -336,6 +347,7 @@ func (j *job) ended() *syscall.WaitStatus {
 
 // exit returns the job's exit record, once loop has returned.
 func (j *job) exit() Exit {
+	j.blameRequest() // the work may have run in the background
 	e := Exit{Token: j.rec.Token, Reason: j.reason, Message: j.message}
 	if e.Reason == "" {
 		e.Reason = ReasonExited

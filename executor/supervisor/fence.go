@@ -29,7 +29,7 @@ func (j *job) keepLease(now time.Duration) {
 	switch j.lease.Step(now) {
 	case LeaseWarn:
 		if j.phase <= draining {
-			n := j.hand(unix.SIGUSR1, request{ReasonLeaseExpired, message.New("job.lease_ended", "lease", j.lease.String()).Encode()})
+			n := j.hand(unix.SIGUSR1, request{reason: ReasonLeaseExpired, message: message.New("job.lease_ended", "lease", j.lease.String()).Encode()})
 			j.log.Warn("no contact with the cluster; requesting a checkpoint", "lease", j.lease.String(), "left", j.lease.Warning(), "reached", n)
 		}
 	case LeaseFreeze:
@@ -88,5 +88,8 @@ func (j *job) opRenew(r Request) {
 			j.log.Error("thaw", "error", err)
 		}
 		j.ice = nil
+	}
+	if j.request.reason == ReasonLeaseExpired && !j.lease.warned {
+		j.withdrawRequest(LeftOnRequest(), j.lease.Warning())
 	}
 }

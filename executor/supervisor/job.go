@@ -62,6 +62,7 @@ type job struct {
 	idle    idleness      // of an interactive job
 	// idleLook is when that is looked at next; nil for never.
 	idleLook <-chan time.Time
+	limit    LimitChange      // the current time limit
 	spent    <-chan time.Time // its time limit
 	warning  <-chan time.Time // a little before that
 }
@@ -71,16 +72,14 @@ func newJob(rec Record, main Proc, group *cgroup, a *alarm, log *slog.Logger) *j
 	timer.Stop()
 	return &job{
 		rec: rec, main: main, group: group, alarm: a, log: log, timer: timer, pause: 10 * time.Millisecond,
-		begun: time.Now(), refused: map[Proc]bool{},
+		begun: time.Now(), refused: map[Proc]bool{}, limit: LimitChange{Limit: rec.Limits.TimeLimit},
 	}
 }
 
 // loop stands over the job until nothing of it lives. The end of ctx means stop. Between two events it sleeps, and with it the
 // whole process: the job is to have the machine.
 func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
-	if limit := j.rec.Limits.TimeLimit; limit > 0 {
-		j.spent, j.warning = time.After(limit), time.After(limit-limitWarning(limit))
-	}
+	j.armLimit()
 	if j.term != nil && j.idle.limit > 0 {
 		j.idleLook = time.After(j.idle.pause())
 	}
@@ -117,25 +116,6 @@ func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
 	}
 }
 
-// limitWarning is how long before its time limit a job is told to write a checkpoint: enough for one of a few GB, and little
-// beside what it had.
-func limitWarning(limit time.Duration) time.Duration { return min(longestWarning, limit/10) }
-
-func (j *job) warnLimit() {
-	if j.phase > draining || j.ice != nil {
-		return
-	}
-	if j.term != nil {
-		j.say(message.New("job.time_limit_near", "limit", j.rec.Limits.TimeLimit, "left", limitWarning(j.rec.Limits.TimeLimit)).String())
-	}
-	n := j.hand(unix.SIGUSR1, request{ReasonTimeLimit, j.limitReached()})
-	j.log.Info("time limit is near; requesting a checkpoint", "limit", j.rec.Limits.TimeLimit, "reached", n)
-}
-
-func (j *job) limitReached() string {
-	return message.New("job.time_limit", "limit", j.rec.Limits.TimeLimit).Encode()
-}
-
 // do acts on the job inside its loop, so it must not wait for anything.
 func (j *job) do(r Request) Answer {
 	a := Answer{OK: true}
@@ -145,6 +125,8 @@ func (j *job) do(r Request) Answer {
 		j.opStop(r)
 	case OpSignal:
 		a = j.opSignal(r)
+	case OpLimit:
+		a = j.opLimit(r.Limit)
 	case OpRenew:
 		j.opRenew(r)
 	case OpUse:
@@ -179,14 +161,24 @@ func (j *job) opSignal(r Request) Answer {
 	if sig == 0 {
 		return Answer{Error: fmt.Sprintf("unknown signal %q, use a name like SIGUSR1", r.Signal)}
 	}
-	return Answer{OK: true, Reached: j.hand(sig, request{ReasonStopped, message.New("job.died_of_request").Encode()})}
+	return Answer{OK: true, Reached: j.hand(sig, request{reason: ReasonStopped, message: LeftOnRequest().Encode()})}
 }
 
-// request is what a checkpoint was asked for. Who dies of the signal has not failed, but ended for that reason.
-type request struct{ reason, message string }
+// LeftOnRequest returns the exit message of a job that ended after OpSignal asked for a checkpoint.
+func LeftOnRequest() message.Message { return message.New("job.died_of_request") }
+
+// request is the reason for which a checkpoint was requested. A job that exits afterward, with any
+// code, has ended for that reason: many programs save and exit when they receive the signal.
+type request struct {
+	reason, message string
+	expires         time.Time // zero if the job is about to be stopped anyway
+}
 
 // hand gives the signal to those who wait for it and says how many they were.
 func (j *job) hand(sig unix.Signal, why request) int {
+	if !j.unfinished() {
+		return 0 // only idle helpers are left
+	}
 	n := 0
 	for _, p := range lookAround(os.Getpid()).waitFor(sig) {
 		if j.tell(p.Proc, sig) {

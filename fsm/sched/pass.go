@@ -109,7 +109,12 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 	if b == nil || b.id != q.Batch {
 		b = p.demand.batches[q.Batch]
 	}
-	return b != nil && b.stuck && (q.Ordinary || q.Attempts == 0) && q.Priority == b.spec.Priority
+	return b != nil && b.stuck && b.isTypical(q)
+}
+
+// isTypical reports whether an experiment still needs what its batch was submitted with.
+func (b *batch) isTypical(q *fsm.Queued) bool {
+	return (q.Ordinary || q.Attempts == 0 && q.TimeLimit == nil) && q.Priority == b.spec.Priority
 }
 
 // excuse puts back what machines have failed that are taken for broken.
@@ -151,7 +156,7 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 		p.plan.wake(p.now, q.NotBefore)
 	case noSlot:
 		p.place(q, &o)
-		b.stuck = (o.cause == noSlot || o.cause == atLimit) && (q.Ordinary || q.Attempts == 0) && q.Priority == b.spec.Priority
+		b.stuck = (o.cause == noSlot || o.cause == atLimit) && b.isTypical(q)
 	}
 	return o
 }

@@ -70,7 +70,7 @@ func Why(in Input, id uint64) Explanation {
 	default:
 		x.Waited = ex.waited(e)
 		if a := in.View.Attempt(e.Token); e.Status == fsm.Running {
-			if left := p.forecasts.Running(a, in.View.Batch(e.Batch), p.now); left.Basis != fsm.BasisNone {
+			if left := p.forecasts.Running(a, in.View.Batch(e.Batch).For(e), p.now); left.Basis != fsm.BasisNone {
 				x.Left = &left
 			}
 		}

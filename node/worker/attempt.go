@@ -165,6 +165,10 @@ func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why
 func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 	g, watch := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.stopper.obey(watch, token, t) })
+	g.Go(func() error {
+		w.stopper.followLimit(watch, token)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -193,7 +197,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
 		tail = w.reporter.outputTail(token)
 	}
-	how := outcome.Classify(exit, tail, cancelled)
+	how := w.refine(token, t, outcome.Classify(t.afterRequest(exit), tail, cancelled))
 	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
 		how = how.OfInteractive()
 	}

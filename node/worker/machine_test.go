@@ -29,6 +29,7 @@ type machine struct {
 	prepare  func(job executor.Job) error // decides a record, before it is written
 	listens  int                          // processes that have a handler for SIGUSR1
 	signals  int                          // signals asked for
+	limits   []time.Duration              // time limits that supervisors received
 	unkind   bool                         // supervisors do not answer when they are asked how it stands
 }
 
@@ -124,6 +125,18 @@ func (m *machine) Wait(ctx context.Context, token string) (executor.Exit, error)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return r.exit, nil
+}
+
+// SetLimit implements Processes.
+func (m *machine) SetLimit(_ context.Context, _ string, c supervisor.LimitChange) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.deaf > 0 {
+		m.deaf--
+		return fmt.Errorf("ask the supervisor: no answer")
+	}
+	m.limits = append(m.limits, c.Limit)
+	return nil
 }
 
 // Stop implements Processes.

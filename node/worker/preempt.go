@@ -68,6 +68,7 @@ func (s *stopper) untilCheckpoint(ctx context.Context, token fsm.Token, t *task)
 			return message.New("job.no_checkpoint_handler")
 		}
 		if err == nil {
+			t.signaled.Store(reached > 0)
 			break
 		}
 		s.logger.InfoContext(ctx, "supervisor unreachable; retrying", "token", token.String(), "error", err)

@@ -80,7 +80,8 @@ func TestDrainNowOverARestart(t *testing.T) {
 	})
 }
 
-func TestDrainNowOfWhatEndsByItself(t *testing.T) {
+// A program that exits after the checkpoint signal has not completed, whatever its supervisor says.
+func TestDrainNowOfWhatSavesAndExits(t *testing.T) {
 	tell(t, func(t *testing.T, l *lab) {
 		l.machine.listens = 1
 		l.start()
@@ -90,7 +91,7 @@ func TestDrainNowOfWhatEndsByItself(t *testing.T) {
 		l.after(10 * time.Second)
 		l.machine.exit(token.String(), exited(0))
 		synctest.Wait()
-		l.wantEnd(token, fsm.ClassCompleted, "")
+		l.wantEnd(token, fsm.ClassPreempted, "drained by ana; the program exited after the checkpoint signal")
 		if l.machine.stops != 0 {
 			t.Error("it was stopped")
 		}

@@ -29,7 +29,8 @@ type reporter struct {
 func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome.Outcome) (uint64, error) {
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
-	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Follows: o.Follows && rp.replica.View().Version() >= fsm.VersionOfLacks}
+	o = o.ForVersion(rp.replica.View().Version())
+	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Fault: o.Fault, Follows: o.Follows && rp.replica.View().Version() >= fsm.VersionOfLacks}
 	if rp.gpuLoad != nil && rp.replica.View().Version() >= fsm.VersionOfUsage {
 		finish.Load = rp.gpuLoad(token)
 	}
@@ -61,9 +62,15 @@ func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outc
 	return r
 }
 
-// outputTail returns the masked end of an attempt's output. The tail is replicated and shown to
-// every reader, so it is empty for a shell and whenever any of the run's secrets is unknown.
+// outputTail returns the masked end of an attempt's output.
 func (rp *reporter) outputTail(token fsm.Token) []byte {
+	return rp.maskedOutput(token, func(size int64) int64 { return max(0, size-outcome.TailSize) })
+}
+
+// maskedOutput returns up to outcome.TailSize bytes of an attempt's output, from the offset that
+// from chooses. The text is replicated and shown to every reader, so it is empty for a shell and
+// whenever any of the run's secrets is unknown.
+func (rp *reporter) maskedOutput(token fsm.Token, from func(size int64) int64) []byte {
 	v := rp.replica.View()
 	a := v.Attempt(token)
 	if a == nil {
@@ -87,15 +94,15 @@ func (rp *reporter) outputTail(token fsm.Token) []byte {
 	if err != nil {
 		return nil
 	}
-	text := make([]byte, min(info.Size(), int64(outcome.TailSize+masks.All.Reach())))
-	n, _ := f.ReadAt(text, info.Size()-int64(len(text)))
-	text = text[:n]
-	// Only in-place masking finds secrets that cross the start of the tail or the end of the
-	// output.
-	start := max(0, n-outcome.TailSize)
-	starred := bytes.Clone(text)
+	// Only in-place masking with a margin finds secrets that cross either end of the text.
+	offset, margin := from(info.Size()), int64(masks.All.Reach())
+	before := min(offset, margin)
+	text := make([]byte, before+outcome.TailSize+margin)
+	n, _ := f.ReadAt(text, offset-before)
+	starred := bytes.Clone(text[:n])
 	masks.All.InPlace(starred)
-	return shortenStars(text[start:], starred[start:])
+	start, end := min(n, int(before)), min(n, int(before)+outcome.TailSize)
+	return shortenStars(text[start:end], starred[start:end])
 }
 
 // shortenStars returns starred with each masked span replaced by ***, which hides its length.

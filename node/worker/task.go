@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -33,6 +34,7 @@ type task struct {
 	preempt     chan struct{}
 	preemptOnce sync.Once
 	why         message.Message
+	signaled    atomic.Bool // a process received the checkpoint request of the preemption
 	lease       lease
 	about       identity // immutable
 	orphan      orphan

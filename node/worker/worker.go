@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
@@ -39,6 +40,7 @@ type Processes interface {
 	Stop(ctx context.Context, token, why string) error
 	// Signal gives a signal to those processes that wait for it and says how many did.
 	Signal(ctx context.Context, token, signal string) (reached int, err error)
+	SetLimit(ctx context.Context, token string, c supervisor.LimitChange) error
 }
 
 // Records are what is on disk about the attempts of this machine.
@@ -75,6 +77,8 @@ type Options struct {
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results
 	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
+	// GPUFault returns the fault of one of these GPUs, or zero if they work. It may be nil.
+	GPUFault func(uuids []string) message.Message
 	// Boottime is the clock of leases; default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	// At is told when an attempt reaches one of the Steps. Tests let the process die there; nil else.

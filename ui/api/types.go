@@ -45,6 +45,8 @@ type Experiment struct {
 	Metrics map[string]Value `json:"metrics"`
 	// ErrorLine is the line of output that says best why it failed; empty when it did not fail, or said nothing.
 	ErrorLine string `json:"error_line"`
+	// Warning is set if it completed although its output shows a failed command. It quotes the line.
+	Warning string `json:"warning,omitempty"`
 	// ExitCode is that of the newest attempt, 128+n for signal n; null while there is none.
 	ExitCode   *int       `json:"exit_code"`
 	Class      fsm.Class  `json:"class"`

@@ -86,6 +86,11 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
 		s.specs[e.Batch] = shown
 	}
+	if e.TimeLimit != nil {
+		own := *shown
+		own.TimeLimit = e.TimeLimit.Limit
+		return &own
+	}
 	return shown
 }
 
@@ -129,6 +134,9 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message
 		x.Codes.Set("error_line", e.Message)
+	}
+	if e.Warned() {
+		x.Warning = x.Codes.Say("warning", e.Message)
 	}
 	if r := e.Results; r != nil {
 		x.Progress = progressOf(r)

@@ -28,12 +28,13 @@ type Outcome struct {
 	Message message.Message
 	Ran     time.Duration // 0 if nobody knows
 	Lacks   bool          // as fsm.Finish.Lacks
+	Fault   bool          // as fsm.Finish.Fault
 	Follows bool          // as fsm.Finish.Follows
 }
 
-// gpuOOM matches what PyTorch, JAX and CUDA print when a card's memory is full.
+// gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.
 var gpuOOM = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)cuda out of memory|CUDA error: out of memory|OutOfMemoryError: CUDA|CUDA_ERROR_OUT_OF_MEMORY|CUBLAS_STATUS_ALLOC_FAILED|RESOURCE_EXHAUSTED: Out of memory`)
+	return regexp.MustCompile(`(?i)(?:cuda|\bhip)(?: error:)? out of memory|OutOfMemoryError: (?:CUDA|HIP)|(?:CUDA|HIP)_?ERROR_?OUT_?OF_?MEMORY|(?:CU|HIP)BLAS_STATUS_ALLOC_FAILED|RESOURCE_EXHAUSTED: Out of memory`)
 })
 
 // Classify turns an exit and the end of the output into an outcome. cancelled says that a cancel was passed on before.
@@ -82,6 +83,8 @@ func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 		o.Class, o.Message = fsm.ClassHostOOM, withMemory("job.maybe_out_of_memory", "job.maybe_out_of_memory_used", x.MaxRSS)
 	case gpuOOM().Match(tail):
 		o.Class, o.Message = fsm.ClassGPUOOM, message.New("job.gpu_out_of_memory", "output", reasonOf(tail))
+	case faultLine(tail) != "":
+		*o = o.MachineFault(fsm.ClassGPUFault, message.New("exit.gpu_fault", "line", faultLine(tail)))
 	case unix.SignalName(sig) != "":
 		o.Class, o.Message = fsm.ClassUserError, killed(sig, tail)
 	default:

@@ -108,7 +108,7 @@ func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time
 	var whole time.Duration  // longest total duration of a running experiment
 	for _, e := range members {
 		if a := v.Attempt(e.Token); e.Status == fsm.Running && a != nil {
-			f := forecaster.Running(a, b, now)
+			f := forecaster.Running(a, b.For(e), now)
 			if f.Basis == fsm.BasisNone || f.Basis == fsm.BasisLimit {
 				ends = append(ends, -1)
 				continue
@@ -129,7 +129,7 @@ func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time
 			continue
 		}
 		takes := whole // until one finishes, running siblings are the best estimate
-		if f := forecaster.Waiting(e, b); f.Basis == fsm.BasisSweep {
+		if f := forecaster.Waiting(e, b.For(e)); f.Basis == fsm.BasisSweep {
 			takes = f.Expected
 		}
 		slot := slices.Index(ends, slices.Min(ends))

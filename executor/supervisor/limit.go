@@ -1,0 +1,72 @@
+package supervisor
+
+import (
+	"cmp"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// LimitChange is a new time limit for a running job.
+type LimitChange struct {
+	Limit time.Duration `json:"limit_ns"` // from the start of the job; 0 means none
+	// Epoch and Index order the changes. One that is not newer than the previous one is ignored.
+	Epoch uint64 `json:"epoch"`
+	Index uint64 `json:"index"`
+}
+
+func (c LimitChange) after(o LimitChange) bool {
+	return cmp.Or(cmp.Compare(c.Epoch, o.Epoch), cmp.Compare(c.Index, o.Index)) > 0
+}
+
+// limitWarning returns how long before its time limit a job is asked for a checkpoint: enough to
+// write a few GB, and little compared with the limit.
+func limitWarning(limit time.Duration) time.Duration { return min(longestWarning, limit/10) }
+
+// armLimit sets the timers of the time limit. A job that is already past a lowered limit still gets
+// the time for a checkpoint.
+func (j *job) armLimit() {
+	j.spent, j.warning = nil, nil
+	if limit := j.limit.Limit; limit > 0 {
+		notice := limitWarning(limit)
+		left := max(notice, limit-time.Since(j.begun))
+		j.spent, j.warning = time.After(left), time.After(left-notice)
+	}
+}
+
+func (j *job) opLimit(c *LimitChange) Answer {
+	if c == nil || c.Limit < 0 {
+		return Answer{Error: "the time limit is missing or negative"}
+	}
+	if !c.after(j.limit) {
+		return Answer{OK: true}
+	}
+	old := j.limit.Limit
+	if j.limit = *c; c.Limit == old {
+		return Answer{OK: true}
+	}
+	j.log.Info("time limit changed", "from", old, "to", c.Limit)
+	if j.request.reason == ReasonTimeLimit && (c.Limit == 0 || c.Limit > old) {
+		j.withdrawRequest(message.New("exit.left_before_extension"), 2*limitWarning(old))
+	}
+	j.armLimit()
+	return Answer{OK: true}
+}
+
+func (j *job) warnLimit() {
+	if j.phase > draining || j.ice != nil {
+		return
+	}
+	limit := j.limit.Limit
+	if j.term != nil {
+		j.say(message.New("job.time_limit_near", "limit", limit, "left", limitWarning(limit)).String())
+	}
+	n := j.hand(unix.SIGUSR1, request{reason: ReasonTimeLimit, message: j.limitReached()})
+	j.log.Info("time limit is near; requesting a checkpoint", "limit", limit, "reached", n)
+}
+
+func (j *job) limitReached() string {
+	return message.New("job.time_limit", "limit", j.limit.Limit).Encode()
+}

@@ -1,0 +1,26 @@
+package fsm
+
+import "github.com/deveronica/cvlab/fsm/message"
+
+// NewWarning returns the final message of an attempt that completed although its output shows a
+// problem.
+func NewWarning(problem message.Message) message.Message {
+	return message.New("exit.warning", "problem", problem)
+}
+
+// IsWarning reports whether NewWarning created a message.
+func IsWarning(m message.Message) bool { return m.Code() == "exit.warning" }
+
+// Warned reports whether an experiment completed with a warning, which is then its Message.
+func (e *Experiment) Warned() bool { return e.Status == Completed && IsWarning(e.Message) }
+
+// withWarning returns the message of a completed gang: the warning of its first rank that has one,
+// or else m.
+func (a *Attempt) withWarning(m message.Message) message.Message {
+	for _, p := range a.Gang {
+		if IsWarning(p.Message) {
+			return p.Message
+		}
+	}
+	return m
+}

@@ -1,0 +1,70 @@
+package worker
+
+import (
+	"os"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+)
+
+// afterRequest returns the exit of an attempt that was asked for a checkpoint, with the reason for
+// that request. Supervisors of earlier releases record such an exit as the program's own.
+func (t *task) afterRequest(x executor.Exit) executor.Exit {
+	if !t.signaled.Load() {
+		return x
+	}
+	how := message.Decode(x.Message)
+	switch {
+	case x.Reason == supervisor.ReasonExited:
+		how = supervisor.LeftOnRequest()
+	case x.Reason != supervisor.ReasonStopped || how != supervisor.LeftOnRequest():
+		return x
+	}
+	x.Reason, x.Message = supervisor.ReasonStopped, message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how).Encode()
+	return x
+}
+
+// refine adds to an outcome what follows from the experiment, its output and the machine's GPUs.
+func (w *Worker) refine(token fsm.Token, t *task, o outcome.Outcome) outcome.Outcome {
+	a, s := w.replica.SpecOf(token)
+	switch {
+	case a == nil || s.Interactive:
+	case o.Class == fsm.ClassCompleted && outcome.IsScript(s):
+		if problem := w.reporter.problemInOutput(token); !problem.IsZero() {
+			o.Message = fsm.NewWarning(problem)
+		}
+	case o.Class == fsm.ClassTimeLimit:
+		code := "exit.limit_retry"
+		if e := w.replica.View().Experiment(a.Experiment); e != nil && e.Failures < s.Retries {
+			code = "exit.limit_raise" // it is requeued
+		}
+		o.Message = message.New(code, "reason", o.Message, "experiment", a.Experiment)
+	case o.Class == fsm.ClassUserError && w.o.GPUFault != nil:
+		if fault := w.o.GPUFault(t.about.gpus); !fault.IsZero() {
+			return o.MachineFault(fsm.ClassGPUFault, fault)
+		}
+	}
+	return o
+}
+
+// problemInOutput describes the first command of a script that failed, according to the output. It
+// returns zero if there is none.
+func (rp *reporter) problemInOutput(token fsm.Token) message.Message {
+	f, err := supervisor.OpenRegular(rp.logPath(token.String()), os.O_RDONLY)
+	if err != nil {
+		return message.Message{}
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return message.Message{}
+	}
+	problem, found := outcome.FindProblem(f, info.Size())
+	if !found {
+		return message.Message{}
+	}
+	return problem.Describe(rp.maskedOutput(token, func(int64) int64 { return problem.Offset }))
+}
