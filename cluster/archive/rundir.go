@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
 )
 
 // RunDir reads below a directory in which a job may put anything, at any moment. Nothing is opened but directories and regular files, and
@@ -48,7 +49,7 @@ func openDir(dir, below string) (*RunDir, error) {
 	if d.ours {
 		return d, nil
 	}
-	d.fd, err = descend(fd, below)
+	d.fd, err = descendToRun(fd, dir, below)
 	_ = unix.Close(fd) // it was only read
 	if err != nil {
 		return nil, fmt.Errorf("open the run directory %s: %w", d.path, err)
@@ -59,6 +60,23 @@ func openDir(dir, below string) (*RunDir, error) {
 	}
 	d.owner = info.stat.Uid
 	return d, nil
+}
+
+// descendToRun is descend for a run directory, which has another name while its attempt runs. from
+// is the open directory dir.
+func descendToRun(from int, dir, below string) (int, error) {
+	resolve := func() string { return filepath.Base(workdir.Resolve(filepath.Join(dir, below))) }
+	for range 3 { // it moves once when the attempt starts, and once when it ends
+		name := resolve()
+		fd, err := descend(from, path.Join(path.Dir(below), name))
+		if resolve() == name {
+			return fd, err
+		}
+		if err == nil {
+			_ = unix.Close(fd) // possibly the directory of the next attempt
+		}
+	}
+	return -1, runs.ErrChanged
 }
 
 // descend opens a directory below another, one part of its clean name after the other. The kernel refuses a part that is a link.

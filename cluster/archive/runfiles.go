@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
 )
 
 // runFiles accesses the run directories and attempt records of this machine.
@@ -34,6 +35,7 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 	all := []string{dir}
 	before, err := filepath.Glob(dir + ".before-*") // left by an interrupted start
 	all = append(all, before...)
+	err = errors.Join(err, workdir.Release(dir))
 	records := rf.records(run.Token.String())
 	entries, rerr := os.ReadDir(records)
 	if !errors.Is(rerr, fs.ErrNotExist) {
@@ -47,6 +49,7 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 	for _, name := range all {
 		err = errors.Join(err, removeAll(name))
 	}
+	workdir.Prune(dir)
 	_ = os.Remove(filepath.Dir(dir)) // fails while other attempts remain
 	if err != nil {
 		return fmt.Errorf("delete the files of experiment %d: %w", run.Experiment, err)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 )
@@ -62,7 +63,7 @@ func (l *Layout) pythonDir() string { return filepath.Join(filepath.Dir(l.runs),
 // Recreate creates the run directory of a running attempt again after it was removed. A nil owner
 // means the node's own account.
 func (l *Layout) Recreate(experiment uint64, attempt int, owner *account.Account) error {
-	dir := l.RunDir(experiment, attempt)
+	dir := workdir.Resolve(l.RunDir(experiment, attempt))
 	return errors.Join(os.MkdirAll(filepath.Join(dir, checkpoint.Dir), ModeOfRuns(l.runs)), handOver(dir, owner))
 }
 
@@ -77,6 +78,10 @@ func (l *Layout) makeRunDir(o Request) (string, error) {
 		if err := reachable(filepath.Dir(dir), &o.person.Account); err != nil {
 			return "", err
 		}
+	}
+	// A restored cluster may reuse the number of an attempt that never released the directory.
+	if err := workdir.Release(dir); err != nil {
+		return "", err
 	}
 	// An interrupted start has already handed the directory over. Root never writes into a
 	// directory that a user can modify.
@@ -179,6 +184,9 @@ func reachable(dir string, a *account.Account) error {
 	if asPerson(a, func() error { return enterable(dir) }) == nil {
 		return nil
 	}
+	if real, err := filepath.EvalSymlinks(dir); err == nil && real != dir && reachable(real, a) != nil {
+		dir = real
+	}
 	closed := dir
 	for at := filepath.Dir(dir); at != "/"; at = filepath.Dir(at) {
 		if info, err := os.Stat(at); err == nil && info.Mode()&0o001 == 0 {
@@ -219,6 +227,11 @@ func (l *Layout) makeOwnDir(a *account.Account, home string) error {
 	}
 	if err == nil {
 		err = os.Lchown(dir, int(a.UID), int(a.GID))
+	}
+	if err == nil {
+		if err := reachable(filepath.Dir(dir), a); err != nil {
+			return err
+		}
 	}
 	for _, below := range []string{home, filepath.Join(dir, installedDir)} {
 		if err == nil && filepath.Dir(below) == dir {
