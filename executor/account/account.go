@@ -93,6 +93,25 @@ func (a *Account) Confine() error {
 		return nil
 	}
 	_, _ = unix.KeyctlJoinSessionKeyring("") // some kernels have no keyring support
+	if err := DropCapabilities(); err != nil {
+		return err
+	}
+	if a.MayGain {
+		return nil
+	}
+	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_READ, c, 0, 0, 0) == nil; c++ {
+		// Some containers forbid this even for root. no_new_privs, set below, makes the bounding
+		// set unusable anyway.
+		_ = unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
+	}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("forbid new privileges: %w", err)
+	}
+	return nil
+}
+
+// DropCapabilities clears the capabilities that the calling thread would pass on to a program.
+func DropCapabilities() error {
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
 		return fmt.Errorf("drop capabilities: %w", err)
 	}
@@ -105,16 +124,24 @@ func (a *Account) Confine() error {
 	if err := unix.Capset(&head, &sets[0]); err != nil {
 		return fmt.Errorf("drop capabilities: %w", err)
 	}
-	if a.MayGain {
+	return nil
+}
+
+// Become confines the calling thread, which must be locked, and permanently switches the process to
+// the account. It is for a process that is about to execute the user's program.
+func (a *Account) Become() error {
+	if a == nil {
 		return nil
 	}
-	for c := uintptr(0); unix.Prctl(unix.PR_CAPBSET_READ, c, 0, 0, 0) == nil; c++ {
-		// Some containers forbid this even for root. no_new_privs, set below, makes the bounding
-		// set unusable anyway.
-		_ = unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
+	if err := a.Confine(); err != nil {
+		return err
 	}
-	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("forbid new privileges: %w", err)
+	groups := []int{int(a.GID)}
+	for _, gid := range a.Groups {
+		groups = append(groups, int(gid))
+	}
+	if err := errors.Join(syscall.Setgroups(groups), syscall.Setgid(int(a.GID)), syscall.Setuid(int(a.UID))); err != nil {
+		return fmt.Errorf("switch to user %d: %w", a.UID, err)
 	}
 	return nil
 }

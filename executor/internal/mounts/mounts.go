@@ -1,0 +1,134 @@
+// Package mounts makes files and directories appear at other paths in a process's private mount
+// namespace. It creates missing mount points, also where the process's user cannot write.
+package mounts
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/account"
+)
+
+// Mount makes the file or directory Source appear at Target. Target is a real path afterwards: none
+// of its components is a symlink.
+type Mount struct {
+	Source   string `json:"source"`
+	Target   string `json:"target"`
+	ReadOnly bool   `json:"read_only,omitempty"`
+	// Optional lets the job run without this mount if it fails.
+	Optional bool `json:"optional,omitempty"`
+	// Foreign, if set, is an ancestor of Target that belongs to another program. Nothing is created
+	// in it, and changes to it do not affect the mount. The job cannot add entries to it, and sees
+	// only Target in the entry that leads there.
+	Foreign string `json:"foreign,omitempty"`
+}
+
+// Validate returns an error if a path of m is malformed.
+func (m Mount) Validate() error {
+	for _, path := range []string{m.Source, m.Target} {
+		if !filepath.IsAbs(path) || filepath.Clean(path) != path || strings.ContainsRune(path, 0) {
+			return fmt.Errorf("mount path %q is not clean and absolute", path)
+		}
+	}
+	if m.Target == "/" {
+		return errors.New("cannot mount over /")
+	}
+	if m.Foreign != "" && !strings.HasPrefix(m.Target, m.Foreign+"/") {
+		return fmt.Errorf("%q is not an ancestor of the mount target %q", m.Foreign, m.Target)
+	}
+	return nil
+}
+
+// Required reports whether a job cannot run without one of the mounts.
+func Required(list []Mount) bool {
+	return slices.ContainsFunc(list, func(m Mount) bool { return !m.Optional })
+}
+
+// Outside returns the path outside the namespace of a path inside it.
+func Outside(list []Mount, path string) string {
+	for _, m := range slices.Backward(list) {
+		if rest, ok := strings.CutPrefix(path, m.Target); ok && (rest == "" || rest[0] == '/') {
+			return m.Source + rest
+		}
+	}
+	return path
+}
+
+// Apply performs the mounts in order, for a job that will run as user. The calling process must be
+// alone in a new mount namespace.
+func Apply(list []Mount, user *account.Account) error {
+	// As a slave, the namespace receives the machine's later mounts and exports none of its own.
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		if !Required(list) {
+			return nil
+		}
+		return fmt.Errorf("isolate the mount namespace: %w", err)
+	}
+	defer unix.Umask(unix.Umask(0o022))
+	// Open all sources first, because one mount may hide the source of another.
+	sources, errs := make([]*os.File, len(list)), make([]error, len(list))
+	for i, m := range list {
+		if sources[i], errs[i] = os.OpenFile(m.Source, unix.O_PATH, 0); errs[i] == nil {
+			defer sources[i].Close()
+		}
+	}
+	t := &tree{user: user, own: map[string]bool{}}
+	for i, m := range list {
+		if errs[i] == nil {
+			errs[i] = t.mount(m, sources[i])
+		}
+		if errs[i] != nil && !m.Optional {
+			return fmt.Errorf("mount %s: %w", m.Target, errs[i])
+		}
+	}
+	return t.seal()
+}
+
+func (t *tree) mount(m Mount, source *os.File) error {
+	info, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	if err := t.makePoint(m, info.IsDir()); err != nil {
+		return err
+	}
+	if err := bind(pathOf(source), m.Target); err != nil {
+		return err
+	}
+	delete(t.own, m.Target)
+	if !m.ReadOnly {
+		return nil
+	}
+	if unix.MountSetattr(unix.AT_FDCWD, m.Target, unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}) == nil {
+		return nil
+	}
+	// Before Linux 5.12, mounts below the target stay writable.
+	if err := remountReadOnly(m.Target); err != nil {
+		return errors.Join(err, unix.Unmount(m.Target, unix.MNT_DETACH))
+	}
+	return nil
+}
+
+func bind(source, target string) error {
+	return unix.Mount(source, target, "", unix.MS_BIND|unix.MS_REC, "")
+}
+
+func remountReadOnly(path string) error {
+	var s unix.Statfs_t
+	if err := unix.Statfs(path, &s); err != nil {
+		return err
+	}
+	// A user namespace may not clear these flags. Their ST_ and MS_ values are equal.
+	kept := uintptr(s.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
+	return unix.Mount("", path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|kept, "")
+}
+
+// pathOf returns a path that leads to an open file even after a mount has hidden it.
+func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }
