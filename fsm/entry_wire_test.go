@@ -140,6 +140,9 @@ func grownCommands() map[string]fsm.Command {
 			Method: fsm.SearchTPE, Trials: 20, Seed: ptr(uint64(0)), Metric: "val_acc", Goal: fsm.Max, Stop: fsm.StopHalving, FirstCheck: 2, Factor: 3,
 			Ranges: []fsm.Range{{Key: "width", Min: 16, Max: 256, Step: 16, Log: true, Integer: true}, {Key: "amp", Choices: []json.RawMessage{json.RawMessage(`true`)}}},
 		}}},
+		"submit-script": &fsm.Submit{Spec: fsm.Spec{
+			Project: "p", Command: []string{"job.sh"}, Script: "srun train\n", Sbatch: true, Stdin: "yes\n", ActiveEnvironments: []string{"/opt/conda"},
+		}},
 		"assign-point": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Point: fsm.Point{0.003, 1}},
 		"drain-now":    &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
 		"start-restored": &fsm.Start{

@@ -54,6 +54,15 @@ type Spec struct {
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the
 	// machine's default.
 	Environment string `json:"environment,omitempty" since:"3"`
+	// ActiveEnvironments are the directories of the environments that were active at submission,
+	// outermost first. A machine activates those that it has, below Environment.
+	ActiveEnvironments []string `json:"active_environments,omitempty" since:"13"`
+	// Script is the text of a script to run. Command then holds its name and arguments.
+	Script string `json:"script,omitempty" since:"13"`
+	// Stdin is the command's standard input.
+	Stdin string `json:"stdin,omitempty" since:"13"`
+	// Sbatch provides the run with srun, scontrol and Slurm's variables.
+	Sbatch bool `json:"sbatch,omitempty" since:"13"`
 	// Image is a container image that a command runs in; empty without one.
 	Image string `json:"image,omitempty" since:"3"`
 	// Files are files of earlier runs that are brought to where it starts.

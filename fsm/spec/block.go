@@ -29,7 +29,9 @@ type block struct {
 }
 
 // runs says whether there is a command.
-func (b *block) runs() bool { return len(b.spec.Command) > 0 || b.spec.Shell != "" }
+func (b *block) runs() bool {
+	return len(b.spec.Command) > 0 || b.spec.Shell != "" || b.spec.Script != ""
+}
 
 // readBlock reads the cvlab: block; all that is wrong with it goes into the report.
 func readBlock(root *value, r *report) *block {

@@ -48,7 +48,7 @@ func written(s *fsm.Spec) []*string {
 			all = append(all, &(*list)[i])
 		}
 	}
-	return all
+	return append(all, &s.Script, &s.Stdin)
 }
 
 // Secrets returns the likely secrets in a spec, in the order of its texts.
@@ -269,7 +269,7 @@ func secretAt(stored func(uint64) (*fsm.Spec, bool), submission, at string) (*Se
 }
 
 func requestTexts(r *Request) []*string {
-	all := []*string{&r.Config, &r.Name, &r.Image}
+	all := []*string{&r.Config, &r.Name, &r.Image, &r.Script, &r.Stdin}
 	for _, list := range [][]string{r.Command, r.Set, r.Search, r.Notify} {
 		for i := range list {
 			all = append(all, &list[i])

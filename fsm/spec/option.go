@@ -65,6 +65,12 @@ type Request struct {
 	Lease         string            `json:"lease,omitempty"`
 	Notify        []string          `json:"notify,omitempty"`
 	NotifyOn      []string          `json:"notify_on,omitempty"`
+
+	// Script is the text of a script to run. Command, if set, holds its name and arguments.
+	Script             string   `json:"script,omitempty"`
+	Sbatch             bool     `json:"sbatch,omitempty"`
+	Stdin              string   `json:"stdin,omitempty"`
+	ActiveEnvironments []string `json:"active_environments,omitempty"`
 }
 
 // Option describes one submission option.
@@ -73,7 +79,7 @@ type Option struct {
 	Key string
 	// Config is the option's config key, such as cvlab.gpus, or "" if only a request can set it.
 	Config string
-	// Flag is the flag of "cvlab run", or "" if only a config can set the option.
+	// Flag is the flag of "cvlab run", or "" if it has none.
 	Flag string
 	// Values describes the accepted values.
 	Values message.Message
@@ -89,6 +95,9 @@ func Options() []Option { return options() }
 var options = sync.OnceValue(func() []Option {
 	return []Option{
 		option("command", readCommand, nil, message.New("config.hint_command")),
+		stored("script", func(s *fsm.Spec) *string { return &s.Script }, readText, message.New("sbatch.hint_text")),
+		stored("sbatch", func(s *fsm.Spec) *bool { return &s.Sbatch }, readBool, message.New("config.hint_sweep")),
+		stored("stdin", func(s *fsm.Spec) *string { return &s.Stdin }, readText, message.New("sbatch.hint_text")),
 		stored("priority", func(s *fsm.Spec) *fsm.Priority { return &s.Priority }, readPriority, message.New("config.hint_priority")),
 		option("gpus", readGPUs, askedGPUs, message.New("config.hint_gpus", "max", MaxGPUs)),
 		option("gpu_memory", readMemory, askedMemory, message.New("config.hint_gpu_memory")),
@@ -108,6 +117,7 @@ var options = sync.OnceValue(func() []Option {
 		option("files", readFiles, func(s *fsm.Spec) any { return FilesOf(s) }, message.New("config.hint_files")),
 		elsewhere("", stored("code", func(s *fsm.Spec) *string { return &s.Code }, readCode, message.Message{})),
 		stored("environment", func(s *fsm.Spec) *string { return &s.Environment }, readWord, message.New("config.hint_environment")),
+		stored("active_environments", func(s *fsm.Spec) *[]string { return &s.ActiveEnvironments }, readEnvironments, message.New("sbatch.hint_environments")),
 		stored("image", func(s *fsm.Spec) *string { return &s.Image }, readWord, message.New("config.hint_image")),
 		stored("launcher", func(s *fsm.Spec) *string { return &s.Launcher }, oneOf("none", "torchrun"), message.New("config.hint_launcher")),
 		stored("interactive", func(s *fsm.Spec) *bool { return &s.Interactive }, readBool, message.New("config.hint_sweep")),
@@ -135,7 +145,9 @@ func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spe
 	switch {
 	case key == "files":
 		o.Flag = "file"
-	case o.field >= 0 && key != "command":
+	case slices.Contains([]string{"command", "script", "stdin", "active_environments"}, key):
+		// The CLI takes these from its arguments, its input and its environment.
+	case o.field >= 0:
 		o.Flag = strings.ReplaceAll(key, "_", "-")
 	}
 	return o
@@ -216,7 +228,7 @@ func (r *Request) Check() error {
 // over overwrites the options in b with those that the request sets.
 func (r *Request) over(b *block, found *report) {
 	for _, o := range options() {
-		if o.read == nil || o.Flag == "" {
+		if o.read == nil || o.field < 0 || o.Key == "command" {
 			continue
 		}
 		v := saidIn(o.Of(r))

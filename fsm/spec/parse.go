@@ -31,6 +31,9 @@ type Result struct {
 // {key} in the command stands for the value. The kit is what the checkout has that will read the config; nil when nobody knows. The error is an
 // *Error with all that is wrong, as far as can be seen at once.
 func Make(r Request, kit *Inventory) (*Result, error) {
+	if r.Script != "" && r.Config == "" && len(r.Command) == 0 {
+		r.Command = []string{scriptName}
+	}
 	if r.Interactive && r.Config == "" && len(r.Command) == 0 {
 		r.Command = []string{usualShell}
 	}
@@ -89,6 +92,10 @@ type maker struct {
 }
 
 func (m *maker) make() (*Result, error) {
+	job, err := m.directives()
+	if err != nil {
+		return nil, err
+	}
 	b := readBlock(m.root, &m.report)
 	if len(m.request.Command) > 0 {
 		if b.runs() {
@@ -106,6 +113,7 @@ func (m *maker) make() (*Result, error) {
 	}
 	m.slot(b, wish{})
 	m.ask()
+	m.completeScript(job)
 	m.complete(b.places)
 	if b.search != nil {
 		m.search(b)

@@ -230,7 +230,7 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 		return
 	}
 	unused := func(key string, count int) {
-		if !used[key] {
+		if !used[key] && (!s.Sbatch || key != ArrayKey) {
 			r.warn(Problem{Key: key, Message: message.New("config.swept_unused", "key", message.Clip(key, 60), "count", count),
 				Hint: message.New("config.hint_swept_unused", "value", "{"+key+"}", "option", "{--"+key+"}", "file", "{"+ConfigFile+"}")})
 		}

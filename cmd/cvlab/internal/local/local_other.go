@@ -13,6 +13,7 @@ const Supported = false
 // Running is a stub, since there is no local node on this system.
 type Running struct {
 	PID  int
+	Node string
 	HTTP string
 }
 

@@ -1,6 +1,7 @@
 package prepare
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,7 +30,7 @@ func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
 	if s.Image != "" {
 		err = p.contain(s, job, env)
 	} else {
-		err = p.activate(s.Environment, job, env)
+		err = p.activate(s, job, env)
 	}
 	if err != nil {
 		return notHere{err}
@@ -47,34 +48,63 @@ func asMap(list []string) map[string]string {
 	return env
 }
 
-// activate has the same effect as activating a Python environment in a shell.
-func (p *Preparer) activate(named string, job *executor.Job, env map[string]string) error {
-	if named == fsm.EnvironmentNone {
+// activate has the same effect as activating a spec's Python environments in a shell.
+func (p *Preparer) activate(s *fsm.Spec, job *executor.Job, env map[string]string) error {
+	if s.Environment == fsm.EnvironmentNone {
 		return nil
 	}
+	var stack []pythonEnvironment
+	var missing []string
+	for _, dir := range s.ActiveEnvironments {
+		if e, err := openEnvironment(dir); err == nil {
+			stack = append(stack, e)
+		} else {
+			missing = append(missing, dir)
+		}
+	}
+	// conda activates its base by itself, so that is no reason to skip the machine's default.
+	chosen := slices.ContainsFunc(stack, func(e pythonEnvironment) bool { return !e.isBase() })
+	if _, has := p.cfg.Environments[DefaultEnvironment]; s.Environment != "" || has && !chosen {
+		e, err := p.findEnvironment(cmp.Or(s.Environment, DefaultEnvironment), env)
+		if err != nil {
+			return err
+		}
+		stack = append(stack, e)
+	}
+	for _, e := range stack {
+		e.enter(env)
+	}
+	offerConda(env)
+	for _, e := range slices.Backward(stack) {
+		if e.conda {
+			job.Argv = e.withScripts(job.Argv)
+			break
+		}
+	}
+	if s.Environment == "" && len(missing) > 0 && findProgram(job.Argv[0], env["PATH"], job.Dir) != "" {
+		note := message.New("sbatch.environment_absent", "node", p.cfg.NodeName, "directories", strings.Join(missing, ", "))
+		job.Argv = append([]string{"sh", "-c", `printf 'cvlab: %s\n' "$1" >&2; shift; exec "$@"`, "sh", note.String()}, job.Argv...)
+	}
+	return nil
+}
+
+// findEnvironment opens the environment with a name or a path.
+func (p *Preparer) findEnvironment(named string, env map[string]string) (pythonEnvironment, error) {
 	dir, known := p.cfg.Environments[named]
 	switch {
-	case named == "":
-		if dir, known = p.cfg.Environments[DefaultEnvironment]; !known {
-			return nil
-		}
 	case known:
 	case strings.Contains(named, "/") || named[0] == '~':
 		dir = named
 	default:
 		if dir = condaNamed(named, env); dir == "" {
-			return message.Err("job.environment_unknown", "name", named)
+			return pythonEnvironment{}, message.Err("job.environment_unknown", "name", named)
 		}
 	}
 	e, err := openEnvironment(expandHome(dir, env["HOME"]))
 	if err != nil {
-		return message.Err("job.environment_missing", "directory", dir)
+		return e, message.Err("job.environment_missing", "directory", dir)
 	}
-	e.enter(env)
-	if e.conda {
-		job.Argv = e.withScripts(job.Argv)
-	}
-	return nil
+	return e, nil
 }
 
 func expandHome(dir, home string) string {
@@ -86,15 +116,7 @@ func expandHome(dir, home string) string {
 
 // condaNamed finds a conda environment by name, as "conda activate NAME" does.
 func condaNamed(name string, env map[string]string) string {
-	var places []string
-	if exe := env["CONDA_EXE"]; exe != "" {
-		places = append(places, filepath.Dir(filepath.Dir(exe)))
-	}
-	for _, root := range []string{"miniconda3", "anaconda3", "miniforge3", "mambaforge", ".conda"} {
-		places = append(places, filepath.Join(env["HOME"], root))
-	}
-	places = append(places, "/opt/conda")
-	for _, root := range places {
+	for _, root := range condaRoots(env) {
 		if dir := filepath.Join(root, "envs", name); isDir(filepath.Join(dir, "conda-meta")) {
 			return dir
 		}
@@ -123,6 +145,9 @@ func openEnvironment(dir string) (pythonEnvironment, error) {
 	}
 	return pythonEnvironment{}, os.ErrNotExist
 }
+
+// isBase reports whether the environment is a conda installation itself.
+func (e pythonEnvironment) isBase() bool { return isDir(filepath.Join(e.dir, "condabin")) }
 
 func (e pythonEnvironment) enter(env map[string]string) {
 	bin := filepath.Join(e.dir, "bin")

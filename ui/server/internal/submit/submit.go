@@ -234,7 +234,7 @@ func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
 		return nil, api.NewError(http.StatusRequestEntityTooLarge, message.New("api.config_too_large"), message.New("api.data_in_files"))
 	case q.Config != "" && len(q.Command) > 0:
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.config_or_command"), message.New("api.command_in_config"))
-	case q.Config == "" && len(q.Command) == 0 && !q.Interactive:
+	case q.Config == "" && len(q.Command) == 0 && q.Script == "" && !q.Interactive:
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.submission_empty"), message.New("api.submission_example"))
 	}
 	if err := r.Check(); err != nil {
