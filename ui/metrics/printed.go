@@ -23,12 +23,18 @@ const (
 //	Epoch 3/10 - loss: 0.41 - acc: 0.9
 //	step 250: train loss 2.11, val loss 2.24
 //
+// Indented lines below an epoch's heading belong to that epoch:
+//
+//	Epoch [1/100] ━━━━━━━━ 100%
+//	  train_loss: 2.305
+//
 // It is used for runs that write no metrics file.
 type printedReader struct {
 	rest    []byte // current version of the line
 	drawn   []byte // previous version, if a progress bar redraws it
 	skips   bool   // too long: skip until the next CR or LF
 	epoch   int    // from a Keras-style epoch line; -1 for none
+	heading *Point // position of the epoch heading above the current indented lines, or nil
 	known   map[string]bool
 	rows    int
 	dropped int
@@ -88,17 +94,37 @@ var (
 	worded = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\b(train|training|val|valid|validation|test|eval|best)[ _-]+)?\b([a-z_]*(?:loss|acc|accuracy|acc@\d|f1|auc|iou|map|psnr|mse|mae|lr))\s+([-+]?(?:\d+\.?\d*(?:e[-+]?\d+)?|nan\b|inf\b))(.?)`)
 	})
+	// Epoch [1/100], Epoch 3: but not the setting "epoch: 3"
+	epochHeading = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(?:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
+	})
+	// A line that starts with a named number, which excludes source code in tracebacks.
+	leadingValue = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^[\s*•-]+[\p{L}_][\p{L}\d_./@ -]*?(?:\s*:\s*|=)[-+]?(?:\d|nan\b|inf\b)`)
+	})
 	stepped = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\b(?:global[_ ]?step|step|iter|iteration)s?['"]?\s*[:=#]?\s*\[?\s*(\d{1,12})`)
 	})
 )
 
 func (r *printedReader) line(line []byte, sink Sink) {
-	if !containsEpoch(line) && r.epoch < 0 && !bytes.Contains(line, []byte("tep")) && !bytes.Contains(line, []byte("ter")) {
+	if !containsEpoch(line) && r.epoch < 0 && r.heading == nil && !bytes.Contains(line, []byte("tep")) && !bytes.Contains(line, []byte("ter")) {
 		return
 	}
 	line = escapes().ReplaceAll(line, nil)
+	if len(bytes.TrimSpace(line)) == 0 {
+		return
+	}
+	indented := line[0] == ' ' || line[0] == '\t'
 	p, ok := r.place(line)
+	switch {
+	case ok && epochHeading().Match(line):
+		r.heading = &Point{Step: p.Step, Wall: p.Wall}
+	case !indented:
+		r.heading = nil
+	case r.heading != nil && leadingValue().Match(line) && !ok:
+		p, ok = *r.heading, true
+	}
 	if !ok {
 		return
 	}

@@ -21,6 +21,8 @@ func TestPrintedMetrics(t *testing.T) {
 		{"steps alone", "step 250: train loss 2.5, val loss 2.25\niter 260: loss 2.125, time 120.11ms\n", "loss: 260=2.125\ntrain_loss: 250=2.5\nval_loss: 250=2.25\n"},
 		{"PyTorch's ImageNet example", "Epoch: [0][ 50/100]\tTime  0.3 ( 0.4)\tLoss 2.5e+00 (2.6e+00)\tAcc@1  12.5 ( 11.5)\n", "Acc@1: 0.5=12.5\nLoss: 0.5=2.5\n"},
 		{"Hugging Face", "{'loss': 0.5, 'learning_rate': 5e-05, 'epoch': 1.5}\n", "learning_rate: 1.5=5e-05\nloss: 1.5=0.5\n"},
+		{"values below a heading", "Epoch [1/3] ━━━━━━ 100%\n  train_loss: 2.305\n  val_acc: 0.112\n\n\rEpoch [2/3] ━━━╺━━ 50%\rEpoch [2/3] ━━━━━━ 100%\r\n\ttrain_loss: 1.5\r\n\tval acc: 0.25\r\nsaved\n  size: 1.5\n", "train_loss: 1=2.305 2=1.5\nval_acc: 1=0.112 2=0.25\n"},
+		{"an indented config", "train:\n  epoch: 10\n  lr: 0.1\n", ""},
 		{"lines without an epoch", "loss: 0.5\nlistening on http://x:80\nlr=0.1\n", ""},
 		{"settings", "10:00:00 epochs=10, batch=32, started 2026-12-20\nbest epoch 3, best loss: 0.1\n", ""},
 	} {
@@ -48,5 +50,14 @@ func TestPrintedMetrics(t *testing.T) {
 	readAll(long, []byte(strings.Repeat("x", 1<<20)), 1000)
 	if cap(long.rest) > 2*maxRest {
 		t.Errorf("holds %d bytes of a line without an end", cap(long.rest))
+	}
+}
+
+// A bar that has only a percentage tells how far its epoch is.
+func TestProgressOfAPercentBar(t *testing.T) {
+	var tracker Tracker
+	tracker.Read([]byte("Epoch [1/4] ━━━━━━ 100%\n  train_loss: 2.305\nEpoch [2/4] ━━━╺━━ 50%"), false, 0)
+	if got, ok := tracker.Now(); !ok || got != (Progress{Epoch: 2, Epochs: 4, Fraction: 0.375}) {
+		t.Errorf("progress is %+v, %v", got, ok)
 	}
 }

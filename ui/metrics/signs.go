@@ -57,6 +57,8 @@ var (
 	bar = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`\d{1,3}%?\s*(?:\|[^|]*\||[━╸╺─]+)\s*(\d{1,12})/(\d{1,12})\b`)
 	})
+	// ━━━━╸━━━ 40% from rich, which prints no count by default
+	barPercent = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[━╸╺─█░]{3}\s*(\d{1,3})%`) })
 	// 50/126 [====>....] and 50/126 ━━━━ from Keras
 	barAfter = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[[=>.]|[━╸╺─])`)
@@ -122,6 +124,9 @@ func readSign(line []byte) (s sign, ok bool) {
 			}
 		}
 		s.bar, _ = pair(inEpoch(), behind)
+		if m := barPercent().FindSubmatch(behind); m != nil && s.bar.all == 0 {
+			s.bar = counted{done: float64(number(m[1])), all: 100}
+		}
 	}
 	if s.epoch >= 0 {
 		if bytes.Contains(line, []byte("(val)")) { // this epoch's training is finished
