@@ -55,16 +55,20 @@ func New(o Options) *Server {
 	}
 	f.server.TLSConfig = f.tls.Clone() // of which the server only reads whether to speak HTTP/2
 	if !o.PlainHTTP {
-		f.server.Handler = plainOnLoopback(o.Handler)
+		f.server.Handler = plainOnLoopback(o.Handler, o.Cert)
 	}
 	return f
 }
 
 // plainOnLoopback serves this machine in the clear and sends everybody else to HTTPS, so that no token crosses the network in the clear.
-func plainOnLoopback(h http.Handler) http.Handler {
+func plainOnLoopback(h http.Handler, cert certificateFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS != nil || fromHere(r) {
 			h.ServeHTTP(w, r)
+			return
+		}
+		if needsInstructions(r) {
+			explainHTTPS(w, r, verifiableHost(r, cert))
 			return
 		}
 		http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusPermanentRedirect)

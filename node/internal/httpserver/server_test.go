@@ -140,6 +140,7 @@ func TestPlainHTTPIsForThisMachine(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := httptest.NewRequest(http.MethodPost, "http://lab.example:8000/api/v1/queue?q=a%20b", nil)
 			r.RemoteAddr = c.from
+			r.Header.Set("User-Agent", "cvlab")
 			r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, own))
 			w := httptest.NewRecorder()
 			d.server.Handler.ServeHTTP(w, r)
