@@ -200,6 +200,8 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	how := w.refine(token, t, outcome.Classify(t.afterRequest(exit), tail, cancelled))
 	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
 		how = how.OfInteractive()
+	} else if !cancelled && how.Class != fsm.ClassNodeLost && w.preparer.Requeued(t.about.experiment, t.about.number) {
+		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Message: message.New("sbatch.requeued")}
 	}
 	w.report(ctx, token, w.orBrokenKit(ctx, token, how, tail))
 }
