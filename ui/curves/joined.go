@@ -68,7 +68,7 @@ type Before struct {
 func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, known Curves) Before {
 	ctx, cancel := context.WithTimeout(ctx, earlierTime)
 	defer cancel()
-	resumed := q.Attempt.Resumed != nil
+	resumed := q.Attempt.Continues()
 	b := Before{pieces: []piece{{of: q.Attempt}}}
 	own, first := known.Series, known.First
 	next := q.Attempt
@@ -92,7 +92,7 @@ func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, k
 			b.From = append(b.From, a.Number)
 			b.Series = Join(got.Series, b.Series, q)
 		}
-		resumed = resumed && a.Resumed != nil
+		resumed = resumed && a.Continues()
 	}
 	b.Complete = true
 	return b
@@ -103,6 +103,9 @@ func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, k
 func earlier(v fsm.View, a *fsm.Attempt) *fsm.Attempt {
 	if a.Resumed != nil {
 		return v.Attempt(a.Resumed.Token)
+	}
+	if a.Restored != nil {
+		return v.Attempt(a.Restored.Token)
 	}
 	return v.Attempt(a.Previous)
 }

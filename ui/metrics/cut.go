@@ -58,10 +58,14 @@ func (r *Run) Before(cut Cut) (left []Series, shift map[string]float64, err erro
 		end := cut.at(&s, all)
 		if on, is := again[s.Key]; is {
 			end = on.end
+		}
+		if len(again) > 0 {
 			if shift == nil {
 				shift = map[string]float64{}
 			}
-			shift[s.Key] = on.shift
+			if _, continues := cut.Steps[s.Key]; continues || again[s.Key] != (recounted{}) {
+				shift[s.Key] = again[s.Key].shift
+			}
 		}
 		kept, err := r.cut(&s, end)
 		if err != nil {
@@ -124,6 +128,9 @@ type Later struct {
 // consecutively. File system clocks have limited resolution.
 const clockNoise = 0.01
 
+// hpMetric is a placeholder that Lightning logs at step 0 on every start.
+const hpMetric = "hp_metric"
+
 // nearby is the number of values examined on each side of the checkpoint.
 const nearby = 4
 
@@ -152,7 +159,7 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 	again := false
 	for i := range all {
 		s := &all[i]
-		if s.File == SystemFile {
+		if s.File == SystemFile || s.Key == hpMetric {
 			continue
 		}
 		c, err := r.countTo(s, cut.Later)
@@ -280,6 +287,9 @@ func (r *Run) learnedAnew(list []reached, l *Later) (bool, error) {
 		first := l.First[c.Key]
 		if len(first) == 0 || worth(c.Key) > worthless {
 			continue
+		}
+		if repeats(c.First, first) {
+			return true, nil
 		}
 		n := int64(len(first))
 		start, err := r.points(c.Series, 0, n)

@@ -36,8 +36,8 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 		return nil, fmt.Errorf("find metrics: %w", err)
 	}
 	defer root.Close()
-	seen := 0
-	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+	seen, top := 0, "."
+	visit := func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
 			if name == "." {
 				return err
@@ -48,18 +48,24 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			return fs.SkipAll
 		}
 		if e.IsDir() {
-			if name != "." && (skipped(e.Name()) || strings.Count(name, "/") >= maxDirs) {
+			if name != top && (skipped(e.Name()) || strings.Count(name, "/") >= maxDirs) {
 				return fs.SkipDir
 			}
 			return nil
 		}
-		if e.Type().IsRegular() && newReader(name) != nil {
+		if e.Type().IsRegular() && Holds(name) {
 			if info, err := e.Info(); err == nil {
 				found = append(found, runs.File{Path: name, Size: info.Size(), Modified: info.ModTime()})
 			}
 		}
 		return nil
-	})
+	}
+	err = fs.WalkDir(root.FS(), top, visit)
+	// Searched last, so that large checkpoints do not use up the limit.
+	if info, statErr := root.Lstat(checkpointDir); err == nil && statErr == nil && info.IsDir() {
+		top = checkpointDir
+		err = fs.WalkDir(root.FS(), top, visit)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("find metrics: %w", err)
 	}

@@ -96,14 +96,22 @@ func (r *textReader) Told() told {
 	return r.reader.Told()
 }
 
+// checkpointDir is CVLAB_CKPT_DIR below the run directory.
+const checkpointDir = "checkpoints"
+
 // Holds says whether a run's file, by its path with slashes, is one that metrics are read from.
 func Holds(name string) bool {
+	if below, is := strings.CutPrefix(name, checkpointDir+"/"); is {
+		// A program may use it as its output directory. Tables inside a checkpoint are not curves.
+		base := path.Base(below)
+		return (base == below || base == trainerState || base == "metrics.csv" || isEvents(base)) && Holds(below)
+	}
 	return newReader(name) != nil && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), func(dir string) bool { return dir != "." && skipped(dir) })
 }
 
 // skipped are directories that hold no metrics: what the run reads, and what it resumes from.
 func skipped(name string) bool {
-	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "checkpoints", "resume", "node_modules", "__pycache__"}, name)
+	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", checkpointDir, "resume", "node_modules", "__pycache__"}, name)
 }
 
 // mostLikely gives those of a run's files that are read, and says how many more there are than may be.
@@ -112,7 +120,7 @@ func mostLikely(files []runs.File) (found []string, left int) {
 	for _, f := range files {
 		switch {
 		case !Holds(f.Path) || f.Modified.Equal(fsm.CodeTime()): // what came with shipped code is a table of data
-		case path.Base(f.Path) != "trainer_state.json":
+		case path.Base(f.Path) != trainerState:
 			found = append(found, f.Path)
 		case !f.Modified.Before(state.Modified):
 			state = f

@@ -63,7 +63,7 @@ func (r *Run) seriesLocked() []Series {
 			continue
 		}
 		metric := canonical(e.Key)
-		if i := slices.IndexFunc(byMetric[metric], func(o *entry) bool { return o.of != e.of && o.same(e) }); i >= 0 {
+		if i := slices.IndexFunc(byMetric[metric], func(o *entry) bool { return o.of != e.of && (o.same(e) || o.covers(e) || e.covers(o)) }); i >= 0 {
 			// A newer copy.
 			if o := byMetric[metric][i]; path.Base(o.File) == path.Base(e.File) && e.All.N > o.All.N {
 				e.Key = o.Key

@@ -191,6 +191,9 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			return false, nil
 		}
 		s, anew = newSource(name), true
+		if err := s.skipInherited(ctx, r.files, f); err != nil {
+			return false, err
+		}
 	}
 	began := time.Now()
 	size := f.Size

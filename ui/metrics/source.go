@@ -43,7 +43,8 @@ type source struct {
 	reader  reader
 	rest    time.Time // until then it is not read whole again
 	pending map[string][]Point
-	waiting int // points in pending
+	waiting int            // points in pending
+	skip    map[string]int // inherited points that are still to be dropped, by series
 }
 
 // key is one series of a file.
@@ -158,6 +159,10 @@ func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*source) error) error {
 	buf := make([]byte, min(piece, max(size-s.Offset, 0)))
 	sink := func(name string, p Point) {
+		if s.skip[name] > 0 {
+			s.skip[name]--
+			return
+		}
 		s.pending[name] = append(s.pending[name], p)
 		s.waiting++
 	}
@@ -240,6 +245,9 @@ func (s *source) readOnce(ctx context.Context, files Files) error {
 		return err
 	}
 	defer f.Close()
+	if err := s.skipInherited(ctx, files, f); err != nil {
+		return err
+	}
 	return s.read(f, f.Size, true, func(s *source) error {
 		for name, points := range s.pending {
 			s.key(name).sum(points)

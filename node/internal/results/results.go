@@ -63,7 +63,7 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own cu
 		needed = v.Spec(e).Search.Metric
 	}
 	r := summary(all, at, v.Version(), needed)
-	if !whole && r != nil && e != nil && e.Earlier != nil && a.Resumed != nil {
+	if !whole && r != nil && e != nil && e.Earlier != nil && a.Continues() {
 		recall(r, e.Earlier)
 	}
 	return r

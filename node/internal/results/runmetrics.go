@@ -23,10 +23,21 @@ type runFiles struct {
 	run  runs.Ref
 	// dir is the run's directory if the run is local. It is scanned every second, and only in part.
 	dir metrics.Dir
+	// inherited is nil for a first attempt.
+	inherited *inheritedList
 }
 
-// Find implements metrics.Files.
+// Find implements metrics.Files. It omits inherited files that the attempt has not written.
 func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
+	found, err := f.list(ctx)
+	if len(found) == 0 {
+		return nil, err
+	}
+	inherited := f.Inherited(ctx)
+	return slices.DeleteFunc(found, func(x runs.File) bool { return untouched(inherited, x) }), err
+}
+
+func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
 	if f.dir != "" {
 		if found, err := f.dir.Find(ctx); !errors.Is(err, fs.ErrNotExist) {
 			return found, err
@@ -60,6 +71,9 @@ func nameOf(a *fsm.Attempt) string {
 
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 	f := runFiles{runs: c.Files, run: runs.Of(a)}
+	if a.Number > 1 {
+		f.inherited = new(inheritedList)
+	}
 	if a.Node == c.Self {
 		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
 	}

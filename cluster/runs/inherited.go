@@ -1,0 +1,28 @@
+package runs
+
+import "time"
+
+// InheritedFile is the file in a run's directory that lists Inherited entries, as JSON. The job can
+// change it, so readers must not trust it.
+const InheritedFile = ".cvlab-inherited"
+
+// MaxInherited is the maximum number of bytes of InheritedFile that are read.
+const MaxInherited = 64 << 20
+
+// Inherited describes a file as an attempt received it from an earlier one. Only metrics files and
+// shared files are listed.
+type Inherited struct {
+	Path     string    `json:"path"`
+	Size     int64     `json:"size"`
+	Modified time.Time `json:"modified"`
+	// Head and Tail are checksums of the first and the last bytes of a metrics file.
+	Head uint32 `json:"head,omitempty"`
+	Tail uint32 `json:"tail,omitempty"`
+	// Shared marks a file of rank 0 in the directory of another rank.
+	Shared bool `json:"shared,omitempty"`
+}
+
+// Unchanged reports whether the file still has the size and modification time that it came with.
+func (i Inherited) Unchanged(size int64, modified time.Time) bool {
+	return i.Size == size && i.Modified.Equal(modified)
+}
