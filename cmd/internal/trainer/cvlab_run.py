@@ -2,7 +2,8 @@
 
     cvlab example python > cvlab_run.py       put it beside your script
 
-cvlab asks a run for a checkpoint (SIGUSR1) before it moves it to another machine, and starts it again with the newest one. Outside of
+A script that resumes from its own files needs none of this: every attempt starts with the files of the earlier ones. With this module,
+a run also saves a checkpoint when cvlab is about to move it (SIGUSR1), and cvlab verifies that checkpoint and copies it first. Outside of
 cvlab the same script works as it is: files go to the working directory.
 
 Plain PyTorch, a whole script; put your own model and data in the place of the first lines:
@@ -48,6 +49,7 @@ Hugging Face:
 import json
 import math
 import os
+import re
 import shutil
 import signal
 import sys
@@ -119,6 +121,8 @@ class Run:
         if os.path.isdir(final):
             _remove(final)  # a directory cannot be renamed over another
         os.replace(hidden, final)  # cvlab takes what was renamed, never what is still being written
+        if not self._saved and resume_from():  # those of earlier attempts count too
+            self._saved = _numbered_like(self.checkpoints, name)
         self._saved = [old for old in self._saved if old != final] + [final]
         while len(self._saved) > self.keep:
             _remove(self._saved.pop(0))
@@ -168,6 +172,13 @@ def _remove(path):
         os.remove(path)
 
 
+def _numbered_like(directory: str, name: str) -> list:
+    """Return the paths in directory whose names differ from name only in numbers, lowest first."""
+    pattern = re.compile(r"\d+".join(re.escape(part) for part in re.split(r"\d+", name)))
+    paths = [os.path.join(directory, other) for other in os.listdir(directory) if pattern.fullmatch(other)]
+    return sorted(paths, key=lambda path: [int(n) for n in re.findall(r"\d+", os.path.basename(path))])
+
+
 def _numbers(values):
     """The scalars among what a trainer has measured."""
     found = {}
@@ -182,29 +193,51 @@ def _numbers(values):
 def lightning():
     """A callback for Lightning: a checkpoint after each epoch and when asked, curves of all that is logged."""
     try:
-        from lightning.pytorch import Callback
+        from lightning.pytorch import Callback, callbacks
     except ImportError:
-        from pytorch_lightning import Callback
+        from pytorch_lightning import Callback, callbacks
+
+    run = Run()
+
+    def save(trainer) -> None:
+        part = os.path.join(run.checkpoints, ".lightning.part")
+        trainer.save_checkpoint(part)  # every rank takes part in it, and rank 0 publishes
+        run.save("last.ckpt", lambda path: os.replace(part, path))
+
+    def save_if_asked(trainer) -> None:
+        asked = run.asked()
+        if trainer.world_size > 1:
+            asked = trainer.strategy.reduce_boolean_decision(asked, all=False)
+        if asked:
+            save(trainer)
+
+    # Lightning calls checkpoint callbacks last. A checkpoint saved before them would name a best
+    # checkpoint that they are about to replace.
+    class AfterCheckpoints(getattr(callbacks, "Checkpoint", Callback)):
+        def on_train_batch_end(self, trainer, *_) -> None:
+            save_if_asked(trainer)
+
+        def on_train_epoch_end(self, trainer, _) -> None:
+            save(trainer)
 
     class Cvlab(Callback):
         def __init__(self):
-            self.run = Run()
+            self.run, self.saves = run, True
 
-        def save(self, trainer):
-            part = os.path.join(self.run.checkpoints, ".lightning.part")
-            trainer.save_checkpoint(part)  # every rank takes part in it, and rank 0 publishes
-            self.run.save("last.ckpt", lambda path: os.replace(part, path))
+        def on_fit_start(self, trainer, _) -> None:
+            # Added only now, because a Trainer that is given a checkpoint callback omits its own.
+            self.saves = not trainer.checkpoint_callbacks
+            if not self.saves and not any(isinstance(c, AfterCheckpoints) for c in trainer.callbacks):
+                trainer.callbacks.append(AfterCheckpoints())
 
         def on_train_batch_end(self, trainer, *_):
-            asked = self.run.asked()
-            if trainer.world_size > 1:
-                asked = trainer.strategy.reduce_boolean_decision(asked, all=False)
-            if asked:
-                self.save(trainer)
+            if self.saves:
+                save_if_asked(trainer)
 
         def on_train_epoch_end(self, trainer, _):
-            self.run.log(trainer.current_epoch + 1, **_numbers(trainer.callback_metrics))
-            self.save(trainer)
+            run.log(trainer.current_epoch + 1, **_numbers(trainer.callback_metrics))
+            if self.saves:
+                save(trainer)
 
     return Cvlab()
 
@@ -216,6 +249,14 @@ def hugging_face():
     class Cvlab(TrainerCallback):
         def __init__(self):
             self.run = Run()
+
+        def on_train_begin(self, args, state, control, **_) -> None:
+            if os.path.realpath(args.output_dir) == os.path.realpath(self.run.checkpoints):
+                self.run.keep = math.inf  # the Trainer deletes old checkpoints, and spares the best
+            best, resumed = state.best_model_checkpoint, resume_from()
+            if self.run.first and best and resumed and os.path.basename(best) == os.path.basename(resumed):
+                # A machine that fails may have copied only the published form of its last checkpoint.
+                shutil.copytree(resumed, best, copy_function=_copy_missing, dirs_exist_ok=True)
 
         def on_step_end(self, args, state, control, **_):
             if self.run.asked():
@@ -237,4 +278,9 @@ def _link(source, target):
     try:
         os.link(source, target)
     except OSError:
+        shutil.copy2(source, target)
+
+
+def _copy_missing(source: str, target: str) -> None:
+    if not os.path.exists(target):
         shutil.copy2(source, target)
