@@ -157,6 +157,8 @@ type Unsaved struct {
 	Name  string    `json:"name"`
 	User  string    `json:"user"`
 	Since time.Time `json:"since"` // when it began
+	// Clean is set if it would restart without its files, because its resume option is clean.
+	Clean bool `json:"clean,omitempty"`
 }
 
 // Astray is an experiment that computes on a GPU which it was not given, since its program chooses one by itself.

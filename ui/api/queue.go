@@ -16,6 +16,8 @@ const (
 // ActionBody is the optional body of an action on one experiment.
 type ActionBody struct {
 	Reason string `json:"reason,omitempty"`
+	// Resume is as in BulkRequest.
+	Resume string `json:"resume,omitempty"`
 }
 
 // RerunRequest resubmits an experiment with different options or config values (Set). Config and
@@ -96,6 +98,8 @@ type BulkRequest struct {
 	Reason message.Message `json:"reason,omitzero"`
 	// Hold makes a retry restore experiments as held, as they were before a cancel.
 	Hold bool `json:"hold,omitempty"`
+	// Resume makes a retry change the resume option to in-place or clean.
+	Resume string `json:"resume,omitempty"`
 }
 
 // BulkSelect selects experiments. At least one field must be set.

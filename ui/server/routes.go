@@ -47,7 +47,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.NewsOfExperiment, summary: "Get an experiment and its attempts", out: api.Detail{}},
 		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, name, tags or notes", in: api.Patch{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/cancel", role: fsm.Member, handle: s.experiments.Act("cancel"), summary: "Cancel an experiment", in: api.ActionBody{}, out: api.Changed{}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), summary: "Requeue a failed or cancelled experiment", out: api.Changed{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), summary: "Requeue a failed or cancelled experiment", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/hold", role: fsm.Member, handle: s.experiments.Act("hold"), summary: "Hold a pending experiment so that it does not start", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/release", role: fsm.Member, handle: s.experiments.Act("release"), summary: "Release a held experiment back to the queue", out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/move", role: fsm.Member, handle: s.experiments.Act("move"), summary: "Move a pending experiment within its priority; undo it with another move", in: api.MoveRequest{}, out: api.Moved{}},

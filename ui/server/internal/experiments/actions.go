@@ -1,6 +1,7 @@
 package experiments
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -33,7 +34,7 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 		default:
 			var body api.ActionBody
 			err = handler.ReadBody(r, &body, true)
-			b.Reason = message.Plain(body.Reason)
+			b.Reason, b.Resume = message.Plain(body.Reason), body.Resume
 		}
 		if err != nil {
 			return err
@@ -125,7 +126,10 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 	case "cancel":
 		return &fsm.Cancel{Experiments: ids, Reason: b.Reason}, nil
 	case "retry":
-		return &fsm.Retry{Experiments: ids, Hold: b.Hold, Reason: b.Reason}, nil
+		if b.Resume != "" && b.Resume != fsm.ResumeInPlace && b.Resume != fsm.ResumeClean {
+			return nil, api.NewError(http.StatusBadRequest, message.New("resume.mode_invalid", "value", fmt.Sprintf("%.40s", b.Resume)), message.New("resume.hint_option"))
+		}
+		return &fsm.Retry{Experiments: ids, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}, nil
 	case "hold":
 		return &fsm.Hold{Experiments: ids, Reason: b.Reason}, nil
 	case "release":

@@ -61,8 +61,12 @@ func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
 	d.Running, d.Unsaved = []uint64{}, nil
 	for a := range view.Open(n.ID) {
 		d.Running = append(d.Running, a.Experiment)
-		if e := view.Experiment(a.Experiment); e != nil && a.State == fsm.AttemptStarted && len(view.Checkpoints(e.ID)) == 0 {
-			d.Unsaved = append(d.Unsaved, api.Unsaved{ID: e.ID, Name: e.Name, User: e.User, Since: a.StartedAt})
+		e := view.Experiment(a.Experiment)
+		if e == nil || a.State != fsm.AttemptStarted {
+			continue
+		}
+		if clean := e.ResumeMode(view.Spec(e)) == fsm.ResumeClean; clean || len(view.Checkpoints(e.ID)) == 0 {
+			d.Unsaved = append(d.Unsaved, api.Unsaved{ID: e.ID, Name: e.Name, User: e.User, Since: a.StartedAt, Clean: clean})
 		}
 	}
 	slices.Sort(d.Running)

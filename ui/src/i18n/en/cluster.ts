@@ -32,7 +32,7 @@ export const cluster = {
   "cluster.version": "version {version}",
   "cluster.drain": "Drain",
   "cluster.drain.now": "Drain and move running experiments",
-  "cluster.unsaved": "These experiments have no checkpoint and will restart from the beginning: {list}",
+  "cluster.unsaved": "These experiments may lose their progress. They resume only if they restart with their files and their program loads them: {list}",
   "cluster.unsaved.one": "#{id} {name} ({user}, running for {age})",
   "cluster.unsaved.yes": "Stop experiments",
   "cluster.drained": "Drained {node}: no new experiments will start on it",

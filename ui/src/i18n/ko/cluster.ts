@@ -34,7 +34,7 @@ export const cluster = {
   "cluster.version": "버전 {version}",
   "cluster.drain": "배정 중지",
   "cluster.drain.now": "배정 중지 및 실행 중인 실험 이동",
-  "cluster.unsaved": "체크포인트가 없어 처음부터 다시 시작하게 되는 실험: {list}",
+  "cluster.unsaved": "다음 실험은 진행 상황을 잃을 수 있습니다. 이전 파일과 함께 다시 시작하고 프로그램이 그 파일을 읽을 때만 이어집니다: {list}",
   "cluster.unsaved.one": "#{id} {name} ({user}, {age}째 실행 중)",
   "cluster.unsaved.yes": "실험 중지",
   "cluster.drained": "{node}: 새 작업을 받지 않습니다",

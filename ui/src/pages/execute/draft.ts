@@ -18,6 +18,7 @@ export interface Draft {
   config: string;
   priority?: (typeof priorities)[number];
   preemptible?: boolean;
+  resume?: "in-place" | "clean";
   name?: string;
   retries?: string;
   from?: Origin;
@@ -77,7 +78,7 @@ export function request(d: Draft, device: string): AddRequest {
   return {
     config: d.config, ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
     ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
-    ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }),
+    ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
   };
 }
 

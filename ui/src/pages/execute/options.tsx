@@ -34,6 +34,9 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
         <input type="checkbox" name="preemptible" checked={d.preemptible ?? planned.preemptible === true} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}
       </label>
       <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries ?? ""} placeholder={`${spec?.retries ?? 0}`} onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
+      <label class="rare" title={t("resume.clean.what")}>
+        <input type="checkbox" name="resume" checked={(d.resume ?? planned.resume) === "clean"} onChange={(e) => revise({ resume: e.currentTarget.checked ? "clean" : "in-place" })} />{t("resume.clean")}
+      </label>
       <label class={d.name ? "" : "rare"}>{t("execute.name")}<input type="text" maxLength={200} value={d.name ?? ""} placeholder={t("execute.name.hint")} onInput={(e) => revise({ name: e.currentTarget.value })} /></label>
       {picking && <DevicePicker device={device} take={place} close={() => pick(false)} />}
     </>

@@ -224,6 +224,7 @@ function Actions({ run }: { run: Detail }) {
       <a class="button" href={`/execute?from=${run.id}`}>{t("run.clone")}</a>
       <MenuButton label={t("more")} items={() => [
         { text: t("run.link"), run: () => void copy(location.href).then((ok) => ok && toast(t("copied"))) },
+        ...(run.status === "failed" || run.status === "cancelled" ? (["clean", "in-place"] as const).map((resume) => ({ text: t(`resume.retry.${resume}`), off, run: () => change<Changed>("POST", `${path}/retry`, { resume }) })) : []),
         run.status === "pending" && { text: t("hold"), off, run: () => post("hold") },
         run.status === "held" && { text: t("release"), off, run: () => post("release") },
         hasFiles(run) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles([run]) },

@@ -3,6 +3,7 @@ package machines
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -27,8 +29,9 @@ func drainCommand(env *cli.Env) *cobra.Command {
 
 With --now, running experiments are also moved elsewhere: each receives SIGUSR1 and has up to a
 minute to write a checkpoint. When the command returns, the machine can be powered off.
-Experiments without a checkpoint would restart from the beginning, so drain lists them and asks
-for confirmation. Without a terminal, it lists them on standard error and continues.`,
+Experiments restart with their files. Those without a checkpoint may lose their progress, so drain
+lists them and asks for confirmation. Without a terminal, it lists them on standard error and
+continues.`,
 		Args: cli.ExactArgs(1, "node name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			drain := c.Drain
@@ -68,16 +71,51 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	if err != nil || len(d.Unsaved) == 0 {
 		return nil //nolint:nilerr // the drain itself says what is wrong with the name
 	}
+	atRisk := false
 	for _, e := range d.Unsaved {
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Experiment %d %s (%s, running for %s) has no checkpoint and would restart from the beginning", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)))))
+		fate, saved := fateOf(ctx, c, e)
+		atRisk = atRisk || !saved
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Experiment %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), fate)))
 	}
-	if yes || !term.IsTerminal(ios.Stdin) {
+	if yes || !atRisk || !term.IsTerminal(ios.Stdin) {
 		return nil
 	}
 	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop the experiments on %s anyway?", term.Plain(d.Name))); err != nil || sure {
 		return err
 	}
 	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the experiments to finish instead: cvlab drain %s --wait", node)}
+}
+
+// fateOf describes how an experiment without a published checkpoint would restart, and reports whether
+// it has saved a checkpoint of its own.
+func fateOf(ctx context.Context, c *client.Client, e api.Unsaved) (fate string, saved bool) {
+	const withFiles = "would restart with its files, and resumes if its program loads them"
+	if e.Clean {
+		return "would restart from the beginning, because its resume option is clean", false
+	}
+	list, err := c.Files(ctx, client.FilesQuery{ID: e.ID, Limit: 10_000})
+	if err != nil {
+		return withFiles, false
+	}
+	bookkeeping := []string{"system.jsonl", "gang.json", "resume.json", "config.json"}
+	var newest api.RunFile
+	wrote := list.Next != ""
+	for _, f := range list.Files {
+		if strings.HasPrefix(f.Path, ".cvlab") || f.ModifiedAt.Equal(fsm.CodeTime()) {
+			continue
+		}
+		wrote = wrote || f.Kind == "other" && !slices.Contains(bookkeeping, f.Path) && !strings.Contains(f.Path, "__pycache__/")
+		if f.Kind == "checkpoint" && f.ModifiedAt.After(newest.ModifiedAt) {
+			newest = f
+		}
+	}
+	switch {
+	case newest.Path != "":
+		return fmt.Sprintf("saved %s %s ago; it %s", newest.Path, term.Duration(time.Since(newest.ModifiedAt)), withFiles), true
+	case wrote:
+		return withFiles, false
+	}
+	return "has no checkpoint and would restart from the beginning", false
 }
 
 // device finds one node as the server would.

@@ -39,13 +39,18 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 		{"release", "Return held experiments to the queue", "released:", "View the queue: cvlab queue"},
 	} {
 		var s selection
-		list = append(list, s.flags(&cobra.Command{
+		request := api.BulkRequest{Action: a.verb}
+		c := s.flags(&cobra.Command{
 			Use:   a.verb + " ID… | " + a.verb + " --project P --status S",
 			Short: a.short,
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return bulk(env, cmd, api.BulkRequest{Action: a.verb}, args, s, a.done, a.next)
+				return bulk(env, cmd, request, args, s, a.done, a.next)
 			},
-		}))
+		})
+		if a.verb == "retry" {
+			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
+		}
+		list = append(list, c)
 	}
 	return append(list, priorityCommand(env), tagCommand(env))
 }
