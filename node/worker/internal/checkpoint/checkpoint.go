@@ -77,6 +77,7 @@ type publisher struct {
 	Options
 	preempted <-chan struct{} // closed when a preemption waits for the next checkpoint
 	token     fsm.Token
+	late      bool             // see fsm.Publish.Late
 	rights    *account.Account // of the attempt, nil for the node's own
 	kept      archive.Publisher
 	journal   journal
@@ -125,11 +126,24 @@ func (w *Watcher) Publish(ctx context.Context, token fsm.Token, rights *account.
 	}
 }
 
+// PublishLast publishes the last checkpoint of an attempt that has exited. If the machine has rebooted
+// since, it does so even if the cluster has closed the attempt.
+func (w *Watcher) PublishLast(ctx context.Context, token fsm.Token, rights *account.Account, rebooted bool) {
+	p := &publisher{Options: w.o, token: token, rights: rights, kept: w.kept(token)}
+	p.readJournal(ctx)
+	w.o.Replica.AwaitAttempt(ctx, token)
+	p.late = rebooted && w.o.Replica.View().Version() >= fsm.VersionOfResume
+	reading, stop := context.WithTimeout(ctx, FinalTimeout)
+	defer stop()
+	p.look(ctx, reading, true)
+}
+
 // look publishes the newest checkpoint that is not known yet. Older ones were overtaken and are left out. Reading ends with
 // reading; what was read is proposed for as long as ctx lives.
 func (p *publisher) look(ctx, reading context.Context, last bool) {
-	a := p.Replica.View().Attempt(p.token)
-	if a == nil || !a.Open() || a.Node != p.Replica.ID() {
+	v := p.Replica.View()
+	a := v.Attempt(p.token)
+	if a == nil || !a.Open() && (!p.late || v.Superseded(a)) || a.Node != p.Replica.ID() {
 		return // not known here yet, or closed: then nobody wants its checkpoints any more
 	}
 	if !last && time.Since(p.proposed) < p.between() {
@@ -286,13 +300,13 @@ func (p *publisher) tryPublish(ctx, reading context.Context, run *archive.RunDir
 	p.Logger.InfoContext(ctx, "checkpoint read", "token", p.token.String(), "path", at, "files", len(files), "bytes", m.Size(), "took", time.Since(begun).Round(time.Millisecond))
 	r, err := p.Replica.Propose(ctx, &fsm.Publish{
 		Token: p.token, Node: p.Replica.ID(), Seq: p.journal.Seq, Path: at, Files: len(files), Size: m.Size(), Digest: digest,
-		Written: p.written(run, files, begun),
+		Written: p.written(run, files, begun), Late: p.late,
 	})
 	if err != nil {
 		return false // the daemon ends; the next one reads it again
 	}
 	if r.Refused() {
-		p.complain(ctx, at, errors.New(r.Message.String()))
+		p.complain(ctx, at, errors.Join(errors.New(r.Message.String()), p.kept.Withdraw(p.journal.Seq)))
 		return true
 	}
 	p.journal.Path, p.journal.Digest, p.proposed, p.size = at, digest, time.Now(), m.Size()
