@@ -16,6 +16,9 @@ const (
 	CodeBesideDir = ".cvlab/beside"
 	// CodeInsideDir holds links to paths in the tree that are not shipped, such as its data.
 	CodeInsideDir = ".cvlab/inside"
+	// CodeOriginDir holds links that record where the tree was taken; see spec.Origin. They do not
+	// appear in a run's copy.
+	CodeOriginDir = ".cvlab/origin"
 )
 
 // LeadsOut reports whether a symlink points outside its tree. Both paths are slash-separated.

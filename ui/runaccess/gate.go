@@ -183,13 +183,23 @@ func (g *grant) holdsCredentials(name string) error {
 	return message.Err("api.file_private", "file", message.Clip(g.names.Text(name), 100), "user", g.experiment.User).Because(ErrDenied)
 }
 
-// codeDir is the directory that contains a run's shipped code. The run starts in it.
+// codeDir is the directory that contains a run's shipped code.
 const codeDir = "code/"
 
 // origin is a name that a file has, or had before --file copied it.
 type origin struct {
 	experiment *fsm.Experiment
 	name       string
+}
+
+// placesOf returns where --file may have put a copy named name, given a file of the run. A run with
+// shipped code may start in any subdirectory of it.
+func placesOf(name, file string) []string {
+	places := []string{name}
+	for dir := path.Dir(file); strings.HasPrefix(dir+"/", codeDir); dir = path.Dir(dir) {
+		places = append(places, dir+"/"+name)
+	}
+	return places
 }
 
 // maxOrigins bounds the search through copies of copies.
@@ -201,7 +211,7 @@ func (g *grant) origins(name string) []origin {
 	all := []origin{{g.experiment, name}}
 	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {
 		for _, f := range g.view.Spec(all[i].experiment).Files {
-			for _, place := range []string{f.Name, codeDir + f.Name} {
+			for _, place := range placesOf(f.Name, all[i].name) {
 				rest, ok := strings.CutPrefix(all[i].name, place)
 				if !ok || rest != "" && rest[0] != '/' {
 					continue

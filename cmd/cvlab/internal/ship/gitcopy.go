@@ -24,7 +24,7 @@ func (s *Snapshot) repository(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Join(at, "objects", "pack"), 0o755); err != nil {
 		return err
 	}
-	withheld, err := s.pack(ctx, filepath.Join(at, "objects", "pack", "pack"))
+	withheld, err := s.pack(ctx, filepath.Join(at, "objects", "pack", "pack-"+s.Commit+".pack"))
 	if err != nil {
 		return err
 	}
@@ -39,9 +39,9 @@ func (s *Snapshot) repository(ctx context.Context) error {
 		"HEAD": s.Commit, "shallow": s.Commit,
 		"config": "[core]\n\trepositoryformatversion = 0\n\tbare = false\n" + s.remote(ctx),
 	}
-	exclude := "/.cvlab/" // hide cvlab's files and links to ignored directories
+	exclude := "/.cvlab/\n/.venv" // hide cvlab's files and links to ignored directories
 	for _, f := range s.Files {
-		if f.Link != "" {
+		if f.Link != "" && !strings.HasPrefix(f.Path, fsm.CodeOriginDir+"/") {
 			exclude += "\n/" + strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
 		}
 	}
@@ -100,7 +100,17 @@ func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err 
 			fmt.Fprintln(&objects, f[2])
 		}
 	}
-	_, err = askWith(ctx, s.dir, nil, strings.NewReader(objects.String()), "-c", "pack.threads=1", "pack-objects", "-q", "--no-reuse-delta", "--no-reuse-object", "--window=0", to)
+	// Given a file name, git would write into the repository and then rename, which fails across
+	// file systems.
+	file, err := os.Create(to)
+	if err != nil {
+		return nil, err
+	}
+	err = runGit(ctx, s.dir, nil, strings.NewReader(objects.String()), file, "-c", "pack.threads=1", "pack-objects", "-q", "--no-reuse-delta", "--no-reuse-object", "--window=0", "--stdout")
+	if err = errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	_, err = ask(ctx, s.dir, "index-pack", to)
 	return withheld, err
 }
 

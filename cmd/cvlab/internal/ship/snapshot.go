@@ -10,10 +10,8 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -24,32 +22,63 @@ import (
 type Snapshot struct {
 	api.CodeSnapshot
 	dir string
+	// start is Tree.Start.
+	start string
 	// made is a directory of generated files that are not in the tree, under their shipped paths.
 	made string
 	// Notes describe files that a run will not find, or will find elsewhere.
 	Notes []string
 	// withheld lists the files that are not shipped because they contain credentials.
 	withheld []string
+	// paths holds the paths of Files[:indexed], and their directories.
+	paths   map[string]bool
+	indexed int
 }
 
-// Take reads a directory. mentioned holds the run's arguments; paths that they name are included
-// even if Git ignores them.
-func Take(ctx context.Context, dir string, mentioned, with []string) (*Snapshot, error) {
-	code, err := readWorktree(ctx, dir)
+// Tree describes what to ship.
+type Tree struct {
+	// Dir is the root of the tree.
+	Dir string
+	// Start is the subdirectory of Dir in which the command starts, with slashes; "" for Dir itself.
+	Start string
+	// Mentioned holds the run's arguments. Paths that they name, relative to Start, are included
+	// even if Git ignores them.
+	Mentioned []string
+	// With lists further ignored paths to include, relative to Start.
+	With []string
+	// Editable lists the absolute paths from which the run's Python environment imports source code.
+	Editable []string
+	// FormerRoots are paths of an earlier version of the tree, which the command may contain.
+	FormerRoots []string
+}
+
+// Take reads a tree.
+func Take(ctx context.Context, t Tree) (*Snapshot, error) {
+	code, err := readWorktree(ctx, t.Dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{CodeSnapshot: code}
-	if s.dir, err = filepath.Abs(dir); err != nil {
+	s := &Snapshot{CodeSnapshot: code, start: t.Start}
+	if s.dir, err = filepath.Abs(t.Dir); err != nil {
 		return nil, fmt.Errorf("read the code: %w", err)
+	}
+	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
+	named := slices.Concat(mentioned, with)
+	if err := s.ignoredStart(ctx, named); err != nil {
+		return nil, err
 	}
 	s.links()
 	s.pointers()
-	if err := s.leftOut(ctx, mentioned, with); err != nil {
+	s.recordOrigin(t)
+	above := s.referencesAbove(t.Mentioned)
+	if err := s.buildProducts(ctx, t.Editable, named); err != nil {
 		return nil, err
 	}
-	s.withhold(append(slices.Clone(mentioned), with...))
-	s.beside(mentioned)
+	if err := s.leftOut(ctx, mentioned, with, above); err != nil {
+		return nil, err
+	}
+	s.withhold(named)
+	s.beside(above)
 	if err := s.emptyDirectories(ctx); err != nil {
 		return nil, err
 	}
@@ -90,9 +119,32 @@ func (s *Snapshot) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// has reports whether anything is shipped at or below a path.
+// has reports whether anything is shipped or linked at or below a path.
 func (s *Snapshot) has(name string) bool {
-	return slices.ContainsFunc(s.Files, func(f api.CodeFile) bool { return f.Path == name || strings.HasPrefix(f.Path, name+"/") })
+	if s.paths == nil {
+		s.paths, s.indexed = map[string]bool{}, 0
+	}
+	for ; s.indexed < len(s.Files); s.indexed++ {
+		at := strings.TrimPrefix(s.Files[s.indexed].Path, fsm.CodeInsideDir+"/")
+		for ; at != "." && !s.paths[at]; at = path.Dir(at) {
+			s.paths[at] = true
+		}
+	}
+	return s.paths[name]
+}
+
+// remove drops the files that match.
+func (s *Snapshot) remove(match func(api.CodeFile) bool) {
+	s.Files = slices.DeleteFunc(s.Files, match)
+	s.paths = nil
+}
+
+// local returns the local path of a path in the tree.
+func (s *Snapshot) local(name string) string { return filepath.Join(s.dir, filepath.FromSlash(name)) }
+
+// linkInside makes runs read a path of the tree from its original location.
+func (s *Snapshot) linkInside(name string) {
+	s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(s.local(name)))
 }
 
 func (s *Snapshot) link(name, to string) {
@@ -143,12 +195,12 @@ const mostIgnored = 100 << 20
 // leftOut handles the paths that Git ignores. Data and paths that the run names are made available:
 // small files as copies, the rest as links to the originals. Other directories are shipped empty,
 // since programs write results into them.
-func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error {
+func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string) error {
 	entries, err := listDirectories(ctx, s.dir, "--ignored")
 	if err != nil {
 		return err
 	}
-	var others []string
+	var others, linked []string
 	for _, entry := range entries {
 		name, isDir := strings.CutSuffix(entry, "/")
 		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) {
@@ -166,8 +218,11 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error 
 				return err
 			}
 		case needed || isDir && fsm.IsDataName(path.Base(name)):
-			s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(at))
+			s.linkInside(name)
 			s.note("%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
+		case slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
+			s.linkInside(name)
+			linked = append(linked, entry)
 		case isDir:
 			s.Files = append(s.Files, emptyFile(name))
 			others = append(others, entry)
@@ -175,14 +230,25 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with []string) error 
 			others = append(others, name)
 		}
 	}
-	if n := len(others); n > 0 {
-		more := ""
-		if n > maxNoted {
-			more = fmt.Sprintf(" and %d more", n-maxNoted)
-		}
-		s.note("not uploaded (ignored by git): %s%s; include one with --with PATH", strings.Join(others[:min(n, maxNoted)], ", "), more)
+	s.noteLinked(linked)
+	if len(others) > 0 {
+		s.note("not uploaded (ignored by git): %s; include one with --with PATH", List(s.fromStart(others)))
 	}
 	return nil
+}
+
+func (s *Snapshot) noteLinked(names []string) {
+	if len(names) > 0 {
+		s.note("ignored by git, so runs read them from %s on machines where that path exists: %s", s.dir, List(names))
+	}
+}
+
+// List joins the first names for a note, and counts the rest.
+func List(names []string) string {
+	if n := len(names); n > maxNoted {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNoted], ", "), n-maxNoted)
+	}
+	return strings.Join(names, ", ")
 }
 
 // maxNoted is the maximum number of names in a note.
@@ -274,53 +340,4 @@ func listDirectories(ctx context.Context, dir string, args ...string) ([]string,
 		return nil, err
 	}
 	return slices.DeleteFunc(strings.Split(listed, "\x00"), func(name string) bool { return name == "" }), nil
-}
-
-// parent matches references to siblings of the project directory, such as ../datasets/coco128.
-var parent = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?m)(?:^|[\s"'=(\[:,])\.\./([A-Za-z0-9_][A-Za-z0-9_.-]*)`)
-})
-
-const (
-	// readForParents and readAllForParents limit the bytes scanned for such references, per file
-	// and in total.
-	readForParents    = 256 << 10
-	readAllForParents = 64 << 20
-)
-
-// beside makes siblings of the project directory available to runs if the code or the command
-// refers to them.
-func (s *Snapshot) beside(mentioned []string) {
-	var found []string
-	look := func(text string) {
-		for _, m := range parent().FindAllStringSubmatch(text, -1) {
-			found = append(found, m[1])
-		}
-	}
-	for _, word := range mentioned {
-		look(word)
-	}
-	left := int64(readAllForParents)
-	for _, f := range s.Files {
-		if !slices.Contains([]string{".py", ".yaml", ".yml", ".sh", ".json", ".toml", ".cfg", ".ini"}, path.Ext(f.Path)) || f.Link != "" || f.Size > readForParents || f.Size > left {
-			continue
-		}
-		text, err := os.ReadFile(filepath.Join(s.dir, filepath.FromSlash(f.Path)))
-		if err == nil {
-			look(string(text))
-		}
-		left -= f.Size
-	}
-	slices.Sort(found)
-	for _, name := range slices.Compact(found) {
-		at := filepath.Join(filepath.Dir(s.dir), name)
-		_, err := os.Stat(at)
-		if at == s.dir || err != nil && !fsm.IsDataName(name) {
-			continue
-		}
-		s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
-		if err == nil {
-			s.note("../%s is outside the code directory; runs read it from %s on machines where that path exists", name, at)
-		}
-	}
 }

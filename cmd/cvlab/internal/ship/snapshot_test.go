@@ -44,7 +44,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 	if err := os.Symlink("../elsewhere", filepath.Join(dir, "side")); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Take(t.Context(), dir, []string{"train.py", "weights/yolo.bin", "model.pt"}, nil)
+	s, err := Take(t.Context(), Tree{Dir: dir, Mentioned: []string{"train.py", "weights/yolo.bin", "model.pt"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 			t.Errorf("nobody says %q:\n%s", want, said)
 		}
 	}
-	again, err := Take(t.Context(), dir, []string{"train.py", "weights/yolo.bin", "model.pt"}, nil)
+	again, err := Take(t.Context(), Tree{Dir: dir, Mentioned: []string{"train.py", "weights/yolo.bin", "model.pt"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestASnapshotHasWhatARunNeeds(t *testing.T) {
 	if !slices.Equal(s.Files, again.Files) {
 		t.Error("the same directory gives another snapshot the second time")
 	}
-	if with, err := Take(t.Context(), dir, nil, []string{"weights", "local.yaml"}); err != nil || !with.has("weights/yolo.bin") || !with.has("local.yaml") {
+	if with, err := Take(t.Context(), Tree{Dir: dir, With: []string{"weights", "local.yaml"}}); err != nil || !with.has("weights/yolo.bin") || !with.has("local.yaml") {
 		t.Errorf("--with: %v", err)
 	} else {
 		with.Close()
@@ -123,7 +123,7 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, ".netrc")); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Take(t.Context(), dir, []string{"train.py"}, nil)
+	s, err := Take(t.Context(), Tree{Dir: dir, Mentioned: []string{"train.py"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 			t.Errorf("git %v: %v\n%s", args, err, out)
 		}
 	}
-	named, err := Take(t.Context(), dir, []string{"train.py", ".env"}, []string{"id_ed25519"})
+	named, err := Take(t.Context(), Tree{Dir: dir, Mentioned: []string{"train.py", ".env"}, With: []string{"id_ed25519"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 // lab can read shipped code. asked lists the named paths; naming a directory does not name the
 // files in it.
 func (s *Snapshot) withhold(asked []string) {
-	s.Files = slices.DeleteFunc(s.Files, func(f api.CodeFile) bool {
+	s.remove(func(f api.CodeFile) bool {
 		if f.Link != "" || strings.HasPrefix(f.Path, api.CodeOwnFiles) || !s.hasCredentials(f) {
 			return false
 		}
@@ -33,7 +33,7 @@ func (s *Snapshot) withhold(asked []string) {
 		if n > maxWithheld {
 			more = " and others"
 		}
-		s.note("not uploaded (credentials detected): %s%s; include one with --with FILE", strings.Join(s.withheld[:min(n, maxWithheld)], ", "), more)
+		s.note("not uploaded (credentials detected): %s%s; include one with --with FILE", strings.Join(s.fromStart(s.withheld[:min(n, maxWithheld)]), ", "), more)
 	}
 	s.Diff = credential.WithoutFiles(s.Diff, func(name, _ string) bool { return s.isWithheld(name) })
 }

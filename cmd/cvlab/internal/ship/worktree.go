@@ -188,20 +188,28 @@ func ask(ctx context.Context, dir string, args ...string) (string, error) {
 }
 
 func askWith(ctx context.Context, dir string, env []string, in io.Reader, args ...string) (string, error) {
+	var out strings.Builder
+	if err := runGit(ctx, dir, env, in, &out, args...); err != nil {
+		return "", err
+	}
+	return out.String(), nil
+}
+
+func runGit(ctx context.Context, dir string, env []string, in io.Reader, out io.Writer, args ...string) error {
 	c := exec.CommandContext(ctx, "git", append([]string{"-C", dir, "-c", "core.fsmonitor=false", "-c", "core.quotePath=false"}, args...)...)
 	c.Env = append(append(os.Environ(), "LC_ALL=C", "GIT_OPTIONAL_LOCKS=0"), env...)
 	c.Stdin = in
-	var out, errs bytes.Buffer
-	c.Stdout, c.Stderr = &out, &errs
+	var errs bytes.Buffer
+	c.Stdout, c.Stderr = out, &errs
 	err := c.Run()
 	if err == nil {
-		return out.String(), nil
+		return nil
 	}
 	said := strings.TrimSpace(errs.String())
 	if strings.Contains(said, "not a git repository") {
-		return "", errNoRepository
+		return errNoRepository
 	}
-	return "", fmt.Errorf("git %s: %w: %s", args[0], err, said)
+	return fmt.Errorf("git %s: %w: %s", args[0], err, said)
 }
 
 // unwanted is what nobody ships, in the form of .gitignore, where no repository says what belongs to the code.

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
-	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
@@ -26,6 +25,8 @@ import (
 type Code interface {
 	// Unpack writes a tree into a new directory, which appears when all of it is there. If it exists, the error wraps fs.ErrExist.
 	Unpack(ctx context.Context, digest, dir string) error
+	// File opens one file of a tree.
+	File(ctx context.Context, digest, name string) (io.ReadCloser, error)
 }
 
 const (
@@ -94,9 +95,6 @@ func (s *codeStore) lock(digest string) (unlock func()) {
 func (s *codeStore) home(digest string) string { return filepath.Join(s.dir, filepath.Base(digest)) }
 
 func (s *codeStore) path(digest string) string { return filepath.Join(s.home(digest), "tree") }
-
-// environment is where uv installs what a shipped kit needs, once for all its runs.
-func (s *codeStore) environment(digest string) string { return filepath.Join(s.home(digest), "venv") }
 
 // checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours until one of them is written to.
 func (s *codeStore) checkOut(ctx context.Context, from Code, digest, into string, reach reach) error {
@@ -184,6 +182,7 @@ func (s *codeStore) strip(digest, copied string) error {
 	if list, err := readCodeList(ours); err == nil { // without it the links stay, which costs nothing
 		list.removeLinks(run, root)
 	}
+	unlinkVenv(root)
 	var dirs []string
 	err = filepath.WalkDir(ours, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -295,51 +294,24 @@ func (c *shippedCode) bringCode(ctx context.Context, o Request, res *Result) err
 	if err != nil {
 		return err
 	}
-	// Questions to git leave no trace among the results. What uv installs for this code is many GB at times, no result, and the same for all its
-	// runs.
-	job.Env = append(job.Env, "CVLAB_CODE_DIR="+into, "CVLAB_GIT_COMMIT="+list.Commit, "GIT_OPTIONAL_LOCKS=0")
-	if o.Spec.Env["UV_PROJECT_ENVIRONMENT"] == "" {
-		job.Env = append(job.Env, "UV_PROJECT_ENVIRONMENT="+c.installedFor(job.Account, digest))
+	// Git queries must leave no trace among the results.
+	job.Env = append(job.Env, "CVLAB_GIT_COMMIT="+list.Commit, "GIT_OPTIONAL_LOCKS=0")
+	if err := c.provideVenv(o, job, into); err != nil {
+		return err
 	}
-	if !o.Spec.NeedsKit() {
-		job.Dir = into
-		return nil
+	if err := enterCopy(o, job, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
+		return err
 	}
 	return c.dirs.linkData(job.Account, job.Dir, Kit{Dir: into}, c.kit)
 }
 
-// installedFor is where uv installs what shipped code needs, once for all runs with it that have the same rights.
-func (c *shippedCode) installedFor(as *account.Account, digest string) string {
-	if as == nil {
-		return c.store.environment(digest)
+// startOf returns the directory in which an attempt's command starts, relative to its run directory.
+func (c *shippedCode) startOf(s *fsm.Spec) string {
+	if s.Code == "" || s.NeedsKit() {
+		return "."
 	}
-	return filepath.Join(c.dirs.ownDir(as.UID), installedDir, digest)
-}
-
-// installedDir is below what a person has on a machine.
-const installedDir = "venv"
-
-// dropInstalled deletes what was installed for people's code that nobody needs any more.
-func (c *shippedCode) dropInstalled(needed func(digest string) bool) error {
-	people, err := filepath.Glob(filepath.Join(c.dirs.ownDir(0), "..", "*")) // the pattern is right
-	for _, dir := range people {
-		root, openErr := os.OpenRoot(dir) // whatever its owner puts there, nothing outside of it is deleted
-		if openErr != nil {
-			continue
-		}
-		var entries []fs.DirEntry
-		if installed, openErr := root.Open(installedDir + onlyDir); openErr == nil { // most have none
-			entries, _ = installed.ReadDir(-1) // the rest is found the next time
-			err = errors.Join(err, installed.Close())
-		}
-		for _, e := range entries {
-			if !needed(e.Name()) {
-				err = errors.Join(err, root.RemoveAll(installedDir+"/"+e.Name()))
-			}
-		}
-		err = errors.Join(err, root.Close())
-	}
-	return err
+	list, _ := readCodeList(c.store.path(s.Code)) // unreadable only if the attempt never got its copy
+	return path.Join(codeDir, list.origin().Start)
 }
 
 // stripCode leaves of the code in a run directory what the run has made of it.
@@ -348,6 +320,7 @@ func (c *shippedCode) stripCode(ctx context.Context, token fsm.Token) {
 	if a == nil || s.Code == "" {
 		return
 	}
+	c.releaseVenv(s.Code, token)
 	if err := c.store.strip(s.Code, filepath.Join(c.dirs.RunDir(a.Experiment, a.Number), codeDir)); err != nil {
 		c.logger.InfoContext(ctx, "failed to remove the run's copy of the code", "token", token.String(), "error", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +20,10 @@ type shelf struct {
 	err   error
 	// during is called when half of it is written; nil for nothing.
 	during func()
+}
+
+func (s *shelf) File(context.Context, string, string) (io.ReadCloser, error) {
+	return nil, fs.ErrNotExist
 }
 
 func (s *shelf) Unpack(_ context.Context, _, into string) error {

@@ -16,15 +16,22 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // codeList is the part of the CodeList file that this package reads.
 type codeList struct {
-	Commit string `json:"commit"`
-	Files  []struct {
-		Path string `json:"path"`
-		Link string `json:"link"`
-	} `json:"files"`
+	Commit string     `json:"commit"`
+	Files  []codeFile `json:"files"`
+}
+
+type codeFile struct {
+	Path string `json:"path"`
+	Link string `json:"link"`
+}
+
+func (l codeList) origin() spec.Origin {
+	return spec.ReadOrigin(l.Files, func(f codeFile) (string, string) { return f.Path, f.Link })
 }
 
 func readCodeList(dir string) (codeList, error) {
@@ -70,6 +77,7 @@ func complete(dir string, reach reach) error {
 		beside, isBeside := strings.CutPrefix(f.Path, fsm.CodeBesideDir+"/")
 		inside, isInside := strings.CutPrefix(f.Path, fsm.CodeInsideDir+"/")
 		switch {
+		case path.Dir(f.Path) == fsm.CodeOriginDir:
 		case isBeside && !strings.Contains(beside, "/") && path.IsAbs(f.Link):
 			err = linkBeside(filepath.Join(filepath.Dir(dir), beside), f.Link, reach)
 		case isInside && path.IsAbs(f.Link):
@@ -97,7 +105,7 @@ func complete(dir string, reach reach) error {
 // programs for git to start, so git runs under the run's account.
 func refreshGit(ctx context.Context, o Request, res *Result) error {
 	job := &res.Job
-	dir := asMap(job.Env)["CVLAB_CODE_DIR"]
+	dir := asMap(job.Env)[codeRootVariable]
 	index := filepath.Join(dir, ".git", "index")
 	if o.Spec.Code == "" || asPerson(job.Account, func() error { _, err := os.Lstat(index); return err }) != nil {
 		return nil

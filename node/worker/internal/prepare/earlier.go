@@ -30,6 +30,7 @@ type Earlier interface {
 // earlierFiles provides runs with files from earlier runs and from their own previous attempt.
 type earlierFiles struct {
 	source  Earlier
+	code    Code
 	dirs    *Layout
 	replica *replica.Replica
 	logger  *slog.Logger
@@ -64,6 +65,11 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 	attempts := slices.Collect(e.replica.View().Attempts(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
 		err := e.source.Bring(ctx, user, a, f.Path, root, f.Name)
+		if errors.Is(err, fs.ErrNotExist) {
+			if name, ok := e.originOf(ctx, a).FromStart(f.Path); ok {
+				err = e.source.Bring(ctx, user, a, name, root, f.Name)
+			}
+		}
 		switch {
 		case err == nil:
 			return nil
@@ -81,7 +87,7 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 
 // dropEarlier removes the unchanged files that were copied in for an attempt that has ended. They
 // are not results, and the originals are stored elsewhere.
-func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token) {
+func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token, startOf func(*fsm.Spec) string) {
 	a, s := e.replica.SpecOf(token)
 	if a == nil || len(s.Files) == 0 {
 		return
@@ -93,7 +99,7 @@ func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token) {
 	defer root.Close()
 	if s.Code != "" && !s.NeedsKit() {
 		// Does not follow a symlink out of the run.
-		if root, err = root.OpenRoot(codeDir + onlyDir); err != nil {
+		if root, err = root.OpenRoot(startOf(s) + onlyDir); err != nil {
 			return
 		}
 		defer root.Close()

@@ -95,7 +95,7 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 		accounts: &accounts{nodeLogin: cfg.Login, dirs: dirs, logger: logger},
 		python:   &pythonHooks{dir: dirs.pythonDir(), logger: logger},
 		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
-		earlier:  &earlierFiles{source: cfg.Earlier, dirs: dirs, replica: r, logger: logger},
+		earlier:  &earlierFiles{source: cfg.Earlier, code: cfg.Code, dirs: dirs, replica: r, logger: logger},
 		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
 	}
 }
@@ -157,7 +157,7 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	dir := p.dirs.RunDir(experiment, attempt)
 	p.code.stripCode(ctx, token)
 	p.earlier.dropPrevious(ctx, token, dir)
-	p.earlier.dropEarlier(ctx, token)
+	p.earlier.dropEarlier(ctx, token, p.code.startOf)
 	p.dropAccess(ctx, token, dir)
 }
 

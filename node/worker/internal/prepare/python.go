@@ -18,8 +18,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// pythonFiles are loaded by every Python process of a run at startup. They prevent concurrent
-// downloads of a dataset from corrupting it.
+// pythonFiles are loaded by every Python process of a run at startup. They make editable installs
+// import the shipped code, and adapt some libraries; see sitecustomize.py.
 //
 //go:embed python/*.py
 var pythonFiles embed.FS
@@ -93,7 +93,7 @@ const PythonDir = "python"
 func (h *pythonHooks) guideDownloads(ctx context.Context, env map[string]string) {
 	dir, err := h.writePython()
 	if err != nil {
-		h.logger.WarnContext(ctx, "concurrent dataset downloads will not be coordinated", "error", err)
+		h.logger.WarnContext(ctx, "failed to install the Python hooks; editable installs will not use shipped code", "error", err)
 		return
 	}
 	if strings.ContainsRune(dir, filepath.ListSeparator) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -44,7 +45,12 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 		return out, nil
 	}
 	room := maxPatches
-	for _, c := range changes(treeA.Files, treeB.Files) {
+	all := changes(treeA.Files, treeB.Files)
+	// The same code in two checkouts differs only in its origin.
+	out.Same = out.A == out.B && len(all) > 0 && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
+		return !strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), fsm.CodeOriginDir+"/")
+	})
+	for _, c := range all {
 		if strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), api.CodeOwnFiles) {
 			continue
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -34,15 +35,19 @@ const (
 // Files serves the files of runs: downloads, media, tables and sandboxed HTML.
 type Files struct {
 	access
+	snapshot   Snapshot
 	listings   listings
 	thumbnails media.Thumbnails
 	tickets    tickets
 	longTables sync.Mutex
 }
 
+// Snapshot returns the shipped code with a digest.
+type Snapshot func(r *http.Request, digest string) (*api.CodeSnapshot, error)
+
 // NewFiles returns a Files that reads through gate.
-func NewFiles(base *handler.Base, gate *runaccess.Gate) *Files {
-	return &Files{access: access{base, gate}}
+func NewFiles(base *handler.Base, gate *runaccess.Gate, snapshot Snapshot) *Files {
+	return &Files{access: access{base, gate}, snapshot: snapshot}
 }
 
 // asked identifies the attempt that a request refers to.
@@ -183,6 +188,29 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	if q.attempt == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
 	}
+	err = s.send(w, r, q, name)
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusNotFound {
+		if other, ok := s.originOf(r, q).FromStart(name); ok && s.send(w, r, q, other) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// originOf returns the origin of an experiment's code. It is empty if that cannot be read.
+func (s *Files) originOf(r *http.Request, q asked) spec.Origin {
+	digest := q.presenter.View.Spec(q.e).Code
+	if digest == "" {
+		return spec.Origin{}
+	}
+	code, err := s.snapshot(r, digest)
+	if err != nil {
+		return spec.Origin{}
+	}
+	return spec.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
+}
+
+func (s *Files) send(w http.ResponseWriter, r *http.Request, q asked, name string) error {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	if r.URL.Query().Has("sha256") {

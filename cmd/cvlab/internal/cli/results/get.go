@@ -19,6 +19,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -98,6 +99,12 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 	if g.got+g.had == 0 {
 		if wanted == "" {
 			return fmt.Errorf("experiment %d has no files yet", q.ID)
+		}
+		// The path may be relative to the subdirectory in which the run started.
+		if origin, _ := ship.OriginOfExperiment(ctx, c, q.ID); !strings.HasPrefix(wanted+"/", "code/"+origin.Start+"/") {
+			if other, ok := origin.FromStart(wanted); ok {
+				return get(ctx, ios, c, q, other, dir)
+			}
 		}
 		return fmt.Errorf("experiment %d has no file or directory %s\nList its files with: cvlab files %d", q.ID, term.Plain(wanted), q.ID)
 	}

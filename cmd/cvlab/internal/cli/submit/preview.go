@@ -14,16 +14,16 @@ import (
 )
 
 // preview says what a submission would make, and makes nothing.
-func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, code string, at submittedCommand, with []string) error {
+func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, u upload) error {
 	made, err := c.Preview(ctx, r)
 	if err != nil {
 		return err
 	}
-	if code != "" {
-		s, err := takeCode(ctx, ios, code, at, with)
-		if err != nil {
-			return err
-		}
+	s, code, err := u.take(ctx, ios)
+	if err != nil {
+		return err
+	}
+	if s != nil {
 		defer s.Close()
 		fmt.Fprintf(ios.Stderr, "Would upload %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
 	}

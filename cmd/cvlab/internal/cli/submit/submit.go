@@ -75,22 +75,22 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 		return added, "", err
 	}
 	surround(env.IO, &request, f, at, code)
+	useProgramEnvironment(env.IO, &request, at)
 	c, err := env.Connect()
 	if err != nil {
 		return added, "", err
 	}
+	u := newUpload(ctx, c, f, request, at, code)
 	if f.fill {
 		if err := fill(ctx, env.IO, c, &request); err != nil {
 			return added, "", err
 		}
 	}
 	if f.dryRun {
-		return added, "", preview(ctx, env.IO, c, request, code, at, f.with)
+		return added, "", preview(ctx, env.IO, c, request, u)
 	}
-	if code != "" {
-		if request.Code, err = shipDir(ctx, env.IO, c, code, at, f.with); err != nil {
-			return added, "", err
-		}
+	if request.Code, err = shipDir(ctx, env.IO, c, u); err != nil {
+		return added, "", err
 	}
 	request.Followed = f.follow
 	added, err = underKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
@@ -118,10 +118,10 @@ func underKey(key *string, submit func() (api.Added, error)) (api.Added, error) 
 	return added, err
 }
 
-// shipDir ships a directory with code and gives its digest.
-func shipDir(ctx context.Context, ios *term.IO, c *client.Client, dir string, h submittedCommand, with []string) (string, error) {
-	s, err := takeCode(ctx, ios, dir, h, with)
-	if err != nil {
+// shipDir ships the code of a submission and returns its digest, or "" if it has none.
+func shipDir(ctx context.Context, ios *term.IO, c *client.Client, u upload) (string, error) {
+	s, dir, err := u.take(ctx, ios)
+	if s == nil {
 		return "", err
 	}
 	defer s.Close()
@@ -216,7 +216,11 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 				return err
 			}
 			if code := q.Code; code != "" {
-				if q.Code, err = shipDir(cmd.Context(), env.IO, c, code, submittedCommand{}, nil); err != nil {
+				u, err := rerunUpload(cmd.Context(), c, id, code)
+				if err != nil {
+					return err
+				}
+				if q.Code, err = shipDir(cmd.Context(), env.IO, c, u); err != nil {
 					return err
 				}
 			}

@@ -1,15 +1,12 @@
 package submit
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -126,18 +123,6 @@ func codeDir(f *submitFlags, h submittedCommand) (string, error) {
 		return "", exitcode.Usagef("%s is in %s, which would be uploaded in full. Move it to its own directory, or use its absolute path: %s", file, dir, filepath.Join(dir, file))
 	}
 	return ".", nil
-}
-
-// takeCode reads the code of a submission and prints notes on files that a run will not find.
-func takeCode(ctx context.Context, ios *term.IO, dir string, h submittedCommand, with []string) (*ship.Snapshot, error) {
-	s, err := ship.Take(ctx, dir, append(h.pieces(), valuesOf(h.text)...), with)
-	if err != nil {
-		return nil, err
-	}
-	for _, note := range s.Notes {
-		fmt.Fprintf(ios.Stderr, "note: %s\n", term.Plain(note))
-	}
-	return s, nil
 }
 
 // valuesOf returns the strings in a config that could be paths.

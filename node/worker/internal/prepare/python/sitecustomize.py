@@ -1,8 +1,9 @@
-"""Startup hook for every cvlab run. It only affects the modules in HOOKS.
+"""Startup hook for every cvlab run. It points editable installs at the shipped code (see
+cvlab_imports), and patches the modules in HOOKS.
 
 Your own sitecustomize still loads: this module removes itself from the path and imports the next
 one. To disable it, run: env -u PYTHONPATH python ...
-It imports only modules that Python has already loaded, and is valid Python 2.
+It imports as little as possible, and is valid Python 2.
 """
 
 import os
@@ -18,6 +19,17 @@ HOOKS = {
     "accelerate.commands.utils": ("cvlab_launchers", "guide_accelerate_parser"),
     "submitit.local.local": ("cvlab_launchers", "guide_submitit"),
 }
+
+
+def load(name):
+    # type: (str) -> object
+    """Loads a module of this directory without registering it."""
+    from importlib.machinery import SourceFileLoader
+
+    module = type(sys)(name)
+    module.__file__ = os.path.join(here, name + ".py")
+    SourceFileLoader(name, module.__file__).exec_module(module)
+    return module
 
 
 class Finder(object):
@@ -45,10 +57,7 @@ class Finder(object):
             plain(module)
             file, function = HOOKS[name]
             try:
-                ours = util.spec_from_file_location(file, os.path.join(here, file + ".py"))
-                hook = util.module_from_spec(ours)
-                ours.loader.exec_module(hook)
-                getattr(hook, function)(module)
+                getattr(load(file), function)(module)
             except Exception as error:  # this hook must never fail a run
                 sys.stderr.write("cvlab: cannot apply %s to %s: %r\n" % (file, name, error))
 
@@ -61,6 +70,11 @@ class Finder(object):
 
 if sys.version_info >= (3, 7):
     sys.meta_path.insert(0, Finder())
+if sys.version_info >= (3, 6) and os.environ.get("CVLAB_CODE_ORIGIN") and os.environ.get("CVLAB_CODE_ROOT"):
+    try:
+        load("cvlab_imports").redirect(os.environ["CVLAB_CODE_ORIGIN"].split("\n"), os.environ["CVLAB_CODE_ROOT"])
+    except Exception as error:  # this hook must never fail a run
+        sys.stderr.write("cvlab: editable installs may not use the uploaded code: %r\n" % error)
 sys.path[:] = [entry for entry in sys.path if not entry or os.path.abspath(entry) != here]
 sys.modules.pop("sitecustomize", None)
 import sitecustomize  # noqa: E402, F401  if there is none, Python gets the usual ImportError

@@ -1,0 +1,79 @@
+package ship
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// parent matches references to paths above a directory, such as ../datasets/coco128.
+var parent = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)(?:^|[\s"'=(\[:,])((?:\.\./)+[A-Za-z0-9_][A-Za-z0-9_.-]*)`)
+})
+
+const (
+	// readForParents and readAllForParents limit the bytes scanned for such references, per file
+	// and in total.
+	readForParents    = 256 << 10
+	readAllForParents = 64 << 20
+)
+
+// referencesAbove returns the paths that the code or the command reaches through "..", relative to
+// the root. Files outside the start directory are assumed to be written for the root.
+func (s *Snapshot) referencesAbove(words []string) []string {
+	var found []string
+	look := func(text, from string) {
+		for _, m := range parent().FindAllStringSubmatch(text, -1) {
+			found = append(found, path.Join(from, m[1]))
+		}
+	}
+	for _, word := range words {
+		look(word, s.start)
+	}
+	left := int64(readAllForParents)
+	for _, f := range s.Files {
+		if !slices.Contains([]string{".py", ".yaml", ".yml", ".sh", ".json", ".toml", ".cfg", ".ini"}, path.Ext(f.Path)) || f.Link != "" || f.Size > readForParents || f.Size > left {
+			continue
+		}
+		left -= f.Size
+		text, err := os.ReadFile(s.local(f.Path))
+		if err != nil {
+			continue
+		}
+		if s.start == "" || !strings.HasPrefix(f.Path, s.start+"/") {
+			look(string(text), "")
+		}
+		if s.start != "" {
+			look(string(text), s.start)
+		}
+	}
+	slices.Sort(found)
+	return slices.DeleteFunc(slices.Compact(found), func(name string) bool { return names([]string{s.start}, name) })
+}
+
+// beside makes the referenced siblings of the tree available to runs. A data directory is linked
+// even if it does not exist yet, so that runs share their downloads.
+func (s *Snapshot) beside(above []string) {
+	for _, ref := range above {
+		at := s.local(ref)
+		_, err := os.Stat(at)
+		missingData := err != nil && fsm.IsDataName(path.Base(ref))
+		name, outside := strings.CutPrefix(ref, "../")
+		switch {
+		case !outside && missingData && !s.has(ref) && (path.Dir(ref) == "." || s.has(path.Dir(ref))):
+			s.linkInside(ref)
+		case !outside || strings.Contains(name, "/") || at == s.dir || err != nil && !missingData:
+		default:
+			s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
+			if err == nil {
+				s.note("%s is outside the code directory; runs read it from %s on machines where that path exists", s.fromStart([]string{ref})[0], at)
+			}
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package ship
+
+import (
+	"encoding/json"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Editable lists what a Python environment imports from source directories.
+type Editable struct {
+	// Paths are the absolute paths of projects, source directories, packages and modules.
+	Paths []string
+	// Fixed lists the distributions that a run cannot redirect to its copy of the code, because
+	// their build backend rebuilds them in place on import.
+	Fixed []string
+}
+
+// EditableIn reads the editable installs of the environment in dir, and of the user's site
+// directory if that environment uses it. An empty dir means the system's Python.
+func EditableIn(dir string) Editable {
+	var sites []string
+	config, err := os.ReadFile(filepath.Join(dir, "pyvenv.cfg"))
+	if dir != "" {
+		sites = append(glob(dir, "lib/python*/site-packages"), glob(dir, "Lib/site-packages")...)
+	}
+	if home, homeErr := os.UserHomeDir(); homeErr == nil && (dir == "" || err != nil || strings.Contains(string(config), "site-packages = true")) {
+		sites = append(sites, glob(home, ".local/lib/python*/site-packages")...)
+	}
+	var e Editable
+	for _, site := range sites {
+		e.read(site)
+	}
+	e.Paths = slices.DeleteFunc(e.Paths, func(name string) bool {
+		return !filepath.IsAbs(name) || strings.Contains(name, "site-packages") || strings.Contains(name, "dist-packages") ||
+			!exists(name) && !exists(name+".py")
+	})
+	slices.Sort(e.Paths)
+	e.Paths = slices.Compact(e.Paths)
+	return e
+}
+
+// quotedPath matches an absolute path in a generated finder module.
+var quotedPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`['"](/[^'"\n]+)['"]`) })
+
+func (e *Editable) read(site string) {
+	for _, file := range append(glob(site, "*.pth"), glob(site, "*.egg-link")...) {
+		for line := range strings.Lines(strings.TrimPrefix(readText(file), "\ufeff")) {
+			if line = strings.TrimSpace(line); line == "" || line[0] == '#' || strings.HasPrefix(line, "import ") {
+				continue
+			}
+			if !filepath.IsAbs(line) {
+				line = filepath.Join(site, line)
+			}
+			e.Paths = append(e.Paths, filepath.Clean(line))
+		}
+	}
+	for _, file := range glob(site, "_*editable*.py") {
+		if name, ok := strings.CutSuffix(filepath.Base(file), "_editable_loader.py"); ok { // meson-python
+			e.Fixed = append(e.Fixed, strings.TrimPrefix(name, "_"))
+			continue
+		}
+		for _, m := range quotedPath().FindAllStringSubmatch(readText(file), -1) {
+			e.Paths = append(e.Paths, m[1])
+		}
+	}
+	for _, file := range glob(site, "*.dist-info/direct_url.json") {
+		var source struct {
+			URL string `json:"url"`
+			Dir struct {
+				Editable bool `json:"editable"`
+			} `json:"dir_info"`
+		}
+		if json.Unmarshal([]byte(readText(file)), &source) != nil || !source.Dir.Editable {
+			continue
+		}
+		if u, err := url.Parse(source.URL); err == nil && u.Scheme == "file" {
+			e.Paths = append(e.Paths, filepath.Clean(u.Path))
+		}
+	}
+}
+
+// glob matches a pattern below dir, whose own name may contain any character.
+func glob(dir, pattern string) []string {
+	found, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+	for i, name := range found {
+		found[i] = filepath.Join(dir, filepath.FromSlash(name))
+	}
+	return found
+}
+
+// readText returns a file's content, or "" if it is unreadable, in which case Python skips it too.
+func readText(name string) string {
+	text, _ := os.ReadFile(name)
+	return string(text)
+}

@@ -1,0 +1,173 @@
+package ship
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// Repository returns the root of the Git working tree that contains dir, or "" if there is none or
+// if it is too broad to ship, as with a home directory that tracks dotfiles.
+func Repository(ctx context.Context, dir string) string {
+	top, err := ask(ctx, dir, "rev-parse", "--show-toplevel")
+	if top = filepath.FromSlash(strings.TrimSuffix(top, "\n")); err != nil || top == "" || TooBroad(top) {
+		return ""
+	}
+	return Resolve(top)
+}
+
+// Ignored reports whether a file is in a Git repository that ignores it.
+func Ignored(ctx context.Context, file string) bool {
+	_, err := ask(ctx, filepath.Dir(file), "check-ignore", "-q", "--", "./"+filepath.Base(file))
+	return err == nil
+}
+
+// TooBroad reports whether dir is or contains the home or temporary directory, or is a top-level
+// directory such as /mnt. Such a directory holds more than one project.
+func TooBroad(dir string) bool {
+	dir = Resolve(dir)
+	home, _ := os.UserHomeDir() // an empty path is below nothing
+	_, hasHome := Below(dir, home)
+	_, hasTemp := Below(dir, os.TempDir())
+	_, err := os.Stat(filepath.Join(dir, ".git"))
+	return hasHome || err != nil && (hasTemp || filepath.Dir(filepath.Dir(dir)) == filepath.Dir(dir))
+}
+
+// Resolve returns the absolute path of name without symlinks, as far as it exists.
+func Resolve(name string) string {
+	whole, err := filepath.Abs(name)
+	if err != nil {
+		return name
+	}
+	if resolved, err := filepath.EvalSymlinks(whole); err == nil {
+		return resolved
+	}
+	if dir := filepath.Dir(whole); dir != whole {
+		return filepath.Join(Resolve(dir), filepath.Base(whole))
+	}
+	return whole
+}
+
+// Below returns the slash-separated path of name relative to dir, or "" for dir itself. It returns
+// false if name is outside dir.
+func Below(dir, name string) (string, bool) {
+	below, err := filepath.Rel(Resolve(dir), Resolve(name))
+	if name == "" || err != nil || !filepath.IsLocal(below) {
+		return "", false
+	}
+	if below == "." {
+		return "", true
+	}
+	return filepath.ToSlash(below), true
+}
+
+// OriginOf returns the origin that a snapshot records.
+func OriginOf(s api.CodeSnapshot) spec.Origin {
+	return spec.ReadOrigin(s.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
+}
+
+// OriginOfExperiment returns the origin of an experiment's code. It is empty if the experiment has
+// no code, or if the code is no longer stored.
+func OriginOfExperiment(ctx context.Context, c *client.Client, id uint64) (spec.Origin, error) {
+	e, err := c.Get(ctx, id)
+	if err != nil || e.Spec.Code == "" {
+		return spec.Origin{}, err
+	}
+	code, _ := client.Get[api.CodeSnapshot](ctx, c, api.CodePath+"/"+e.Spec.Code, nil)
+	return OriginOf(code), nil
+}
+
+// recordOrigin stores the start directory, and every spelling of the root that the command or the
+// environment uses.
+func (s *Snapshot) recordOrigin(t Tree) {
+	s.remove(func(f api.CodeFile) bool { return path.Dir(f.Path) == fsm.CodeOriginDir })
+	root := Resolve(s.dir)
+	roots := append([]string{root}, t.FormerRoots...)
+	if outer := os.Getenv("CVLAB_CODE_ROOT"); outer != "" && Resolve(outer) == root { // submitted by a run
+		roots = append(roots, strings.Split(os.Getenv("CVLAB_CODE_ORIGIN"), "\n")...)
+	}
+	cwd, _ := os.Getwd() // an empty path is skipped
+	seen := map[string]bool{}
+	for _, at := range slices.Concat([]string{s.dir, cwd}, t.Editable, t.Mentioned) {
+		for at = filepath.Clean(at); filepath.IsAbs(at) && !seen[at]; at = filepath.Dir(at) {
+			seen[at] = true
+			if resolved, err := filepath.EvalSymlinks(at); err == nil && resolved == root {
+				roots = append(roots, at)
+			}
+		}
+	}
+	o := spec.Origin{Start: s.start}
+	home, _ := os.UserHomeDir()
+	for _, at := range roots {
+		if at = filepath.ToSlash(at); at != "" && len(o.Roots) < spec.MaxRoots && !slices.Contains(o.Roots, at) {
+			o.Roots = append(o.Roots, at)
+		}
+		if home != "" && strings.HasPrefix(at, filepath.ToSlash(home)+"/") {
+			o.Home = filepath.ToSlash(home)
+		}
+	}
+	for name, to := range o.Links() {
+		s.link(name, to)
+	}
+}
+
+// fromRoot converts paths relative to the start directory to paths relative to the root.
+func (s *Snapshot) fromRoot(words []string) []string {
+	all := make([]string, len(words))
+	for i, word := range words {
+		if all[i] = word; !filepath.IsAbs(word) {
+			all[i] = path.Join(s.start, filepath.ToSlash(word))
+		}
+	}
+	return all
+}
+
+// fromStart is the inverse of fromRoot, for paths that the user may pass to --with.
+func (s *Snapshot) fromStart(names []string) []string {
+	all := slices.Clone(names)
+	for i, name := range names {
+		if below, err := filepath.Rel(s.local(s.start), s.local(name)); err == nil {
+			if all[i] = filepath.ToSlash(below); strings.HasSuffix(name, "/") {
+				all[i] += "/"
+			}
+		}
+	}
+	return all
+}
+
+// ignoredStart ships the files that the command names in a start directory that Git ignores, and
+// the scripts in it. The directory must not become a link to the original.
+func (s *Snapshot) ignoredStart(ctx context.Context, mentioned []string) error {
+	if s.start == "" || s.has(s.start) || !Ignored(ctx, s.local(s.start)) {
+		return nil
+	}
+	entries, err := os.ReadDir(s.local(s.start))
+	if err != nil {
+		return fmt.Errorf("read the code: %w", err)
+	}
+	s.Files = append(s.Files, emptyFile(s.start))
+	for _, e := range entries {
+		name := path.Join(s.start, e.Name())
+		info, err := e.Info()
+		switch named := names(mentioned, name); {
+		case err != nil:
+		case info.Mode().IsRegular() && info.Size() <= mostIgnored && (named || spec.IsScript(name)):
+			if err := s.add(ctx, s.dir, name); err != nil {
+				return err
+			}
+		case named || fsm.IsDataName(e.Name()):
+			s.linkInside(name)
+		}
+	}
+	s.note("git ignores the current directory, so runs find only its scripts, its data directory and the paths that the command names")
+	return nil
+}
