@@ -99,7 +99,7 @@ func (s *sharedMachine) up(as *person) {
 	if as != nil {
 		id := int(as.as.Uid)
 		l.must(os.Chown(s.dir, id, id))
-		argv = append([]string{needs.Program(l.t, "setpriv", "util-linux"), "--reuid", fmt.Sprint(id), "--regid", fmt.Sprint(id), "--clear-groups"}, argv...)
+		argv = append([]string{needs.Program(l.t, "setpriv", "util-linux"), "--reuid", fmt.Sprint(id), "--regid", fmt.Sprint(id), "--init-groups"}, argv...)
 		env = append(env, as.env...)
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)

@@ -77,7 +77,7 @@ func (j *job) unfinished() bool {
 // endInOrder first signals the processes that may save something. If there are none, it signals all
 // processes together.
 func (j *job) endInOrder(grace time.Duration) {
-	first, hold := lookAround(os.Getpid()).endFirst()
+	first, hold := j.look().endFirst()
 	if len(first) == 0 {
 		j.endAll()
 		return
@@ -110,7 +110,7 @@ func (j *job) awaitFirst() {
 	j.hangUp()
 	ended := !j.saving()
 	j.first = nil
-	for _, s := range descendants(os.Getpid()) {
+	for _, s := range j.programs() {
 		if !told[s.Proc] {
 			j.tell(s.Proc, unix.SIGTERM)
 			j.tell(s.Proc, unix.SIGCONT)
@@ -133,7 +133,7 @@ func (j *job) saving() bool {
 }
 
 func (j *job) endAll() {
-	j.signal(unix.SIGTERM)
+	j.terminate()
 	j.hangUp()
 	j.signal(unix.SIGCONT)
 }
@@ -208,7 +208,7 @@ func (j *job) lookAtRest() {
 	}
 	why := idled(left)
 	j.log.Info("stopping the job's remaining processes", "processes", why)
-	if !j.rest.main.failed && j.reason == "" && len(left) > 0 {
+	if !j.rest.main.failed && j.reason == "" && len(left) > 0 && !onlyPauses(left) {
 		j.message = why.Encode()
 		j.say(why.String())
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"syscall"
 	"time"
 
@@ -180,7 +179,7 @@ func (j *job) hand(sig unix.Signal, why request) int {
 		return 0 // only idle helpers are left
 	}
 	n := 0
-	for _, p := range lookAround(os.Getpid()).waitFor(sig) {
+	for _, p := range j.look().waitFor(sig) {
 		if j.tell(p.Proc, sig) {
 			n++
 		}

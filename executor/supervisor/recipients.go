@@ -30,9 +30,6 @@ type tree struct {
 	children map[int][]*process
 }
 
-// lookAround returns the tree of all processes below root.
-func lookAround(root int) tree { return inspect(root, descendants(root)) }
-
 // inspect returns the tree of the given processes, with all the information needed to choose signal
 // recipients.
 func inspect(root int, processes []stat) tree {

@@ -59,6 +59,8 @@ func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 		o.Class, o.Message = fsm.ClassTimeLimit, message.Decode(x.Message)
 	case supervisor.ReasonStartFailed:
 		o.Class, o.Message = fsm.ClassStartFailed, message.Decode(x.Message)
+	case supervisor.ReasonNoContainer:
+		o = o.MachineFault(fsm.ClassStartFailed, message.Decode(x.Message))
 	case supervisor.ReasonLost:
 		o = Outcome{Class: fsm.ClassSupervisorLost, Message: message.Decode(x.Message)}
 	default:

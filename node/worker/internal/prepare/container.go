@@ -1,180 +1,151 @@
 package prepare
 
 import (
-	"os"
+	"context"
+	"crypto/rand"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/supervisor"
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// contain wraps the command to run in a container with its GPUs. The run directory and users' files
-// have the same paths as on the host.
-func (p *Preparer) contain(s *fsm.Spec, job *executor.Job, env map[string]string) error {
-	c := container{image: s.Image, job: job, env: env, runs: []string{filepath.Dir(p.cfg.RunsDir)}, uid: os.Geteuid(), gid: os.Getegid()}
-	if as := job.Account; as != nil { // only the user's files, none of the node's
-		c.runs = []string{filepath.Dir(env["CVLAB_RUN_DIR"]), p.dirs.ownDir(as.UID), p.dirs.pythonDir(), p.dirs.dataDir()}
-		c.uid, c.gid = int(as.UID), int(as.GID)
+// contain plans the container of a job. The run directory and users' files have the same paths as
+// on the host. It starts processes, so it must not be called from asPerson.
+func (p *Preparer) contain(ctx context.Context, o Request, job *executor.Job) error {
+	env := asMap(job.Env)
+	login := p.accounts.login(ctx)
+	if o.person != nil {
+		login = p.accounts.loginOf(ctx, o.person)
 	}
-	for _, kind := range []struct {
-		program string
-		argv    func(program string) []string
-	}{{"apptainer", c.apptainer}, {"singularity", c.apptainer}, {"podman", c.podman}, {"docker", c.docker}} {
-		if isFileOfApptainer(s.Image) && kind.program != "apptainer" && kind.program != "singularity" {
-			continue
-		}
-		if program := findProgram(kind.program, env["PATH"], job.Dir); program != "" {
-			// The container would outlive a killed client.
-			if kind.program == "docker" && job.Terminal != nil {
-				return message.Err("job.no_terminal_in_docker", "image", s.Image)
-			}
-			job.Argv = kind.argv(program)
+	plan := &container.Plan{
+		Image: o.Spec.Image, Name: "cvlab-" + job.Token + "-" + strings.ToLower(rand.Text()[:8]), Dir: job.Dir,
+		Shell: o.Spec.Shell != "" || o.Spec.Interactive, Terminal: job.Terminal != nil, GPUs: job.GPUs,
+	}
+	host := splitEnvironment(plan, env, login, o.Spec.Env)
+	locate := func(name string) (path string) {
+		_ = asPerson(job.Account, func() error { // on error, the program is not found
+			path = findProgram(name, env["PATH"]+":"+login["PATH"], "/")
 			return nil
-		}
+		})
+		return path
 	}
-	if isFileOfApptainer(s.Image) {
-		return message.Err("job.no_apptainer", "image", s.Image)
+	var err error
+	o.HoldLease() // a runtime may be slow to respond
+	caller := container.Caller{Account: job.Account, Env: asList(host)}
+	if plan.Runtime, err = container.Find(ctx, caller, plan.Image, plan.Terminal, locate); err != nil {
+		return notHere{err}
 	}
-	return message.Err("job.no_container_runtime", "image", s.Image)
-}
-
-// isFileOfApptainer reports whether an image is a file or a directory that only Apptainer can run.
-func isFileOfApptainer(image string) bool {
-	return strings.HasSuffix(image, ".sif") || strings.HasPrefix(image, "/") || strings.HasPrefix(image, "./") || strings.Contains(image, "://")
-}
-
-type container struct {
-	image string
-	job   *executor.Job
-	env   map[string]string
-	runs  []string // the directories of runs and their data
-	// The user and group that the program runs as.
-	uid, gid int
-}
-
-// apptainer returns the Apptainer command line. Apptainer runs as an ordinary child, passes on the
-// environment, and mounts the home directory itself.
-func (c *container) apptainer(program string) []string {
-	argv := []string{program, "exec", "--pwd", c.job.Dir}
-	if len(c.job.GPUs) > 0 {
-		argv = append(argv, "--nv")
+	if kind := plan.Runtime.Kind; (kind == container.Podman || kind == container.Docker) && len(job.GPUs) > 0 && !container.UsesAMD(job.GPUs) {
+		host[visibleDevices] = firstIndexes(len(job.GPUs)) // the container has only these GPUs
 	}
-	for _, dir := range c.mounts() {
-		argv = append(argv, "--bind", dir)
-	}
-	image := c.image
-	if !isFileOfApptainer(image) {
-		image = "docker://" + image
-	}
-	return append(append(argv, image), c.job.Argv...)
-}
-
-// podman returns the Podman command line. Podman also runs as a child. The host's PID namespace is
-// used so that a program exits on SIGTERM as it does outside a container; PID 1 would ignore the
-// signal.
-func (c *container) podman(program string) []string {
-	argv := []string{program, "run", "--pid", "host"}
-	for _, uuid := range c.job.GPUs {
-		argv = append(argv, "--device", "nvidia.com/gpu="+uuid)
-	}
-	if c.job.Terminal != nil {
-		argv = append(argv, "--interactive", "--tty")
-	}
-	if c.uid != 0 {
-		argv = append(argv, "--userns", "keep-id")
-	}
-	return slices.Concat(argv, c.common(), []string{c.image}, c.job.Argv)
-}
-
-// Docker's processes belong to its daemon. To make them exit however the run ends, the client holds
-// both ends of a pipe, and a watcher in the container kills the program when the pipe closes, which
-// stops the container.
-const (
-	holdPipe  = `p=$(mktemp -u) && mkfifo "$p" && exec 3<>"$p" && exec 0<"$p" && rm "$p" && exec "$@"`
-	watchPipe = `exec 3<&0; (cat <&3 >/dev/null; kill -9 $$) & exec "$@" 3<&- </dev/null`
-)
-
-func (c *container) docker(program string) []string {
 	// Another daemon's processes cannot be frozen, so the job is killed if contact with the cluster
 	// is lost.
-	if c.job.ContactLoss == "freeze" {
-		c.job.ContactLoss = "kill"
+	if plan.Runtime.Kind == container.Docker && job.ContactLoss == supervisor.ContactFreeze {
+		job.ContactLoss = supervisor.ContactKill
 	}
-	argv := []string{"sh", "-c", holdPipe, "sh", program, "run", "--interactive", "--init", "--user", strconv.Itoa(c.uid) + ":" + strconv.Itoa(c.gid)}
-	if as := c.job.Account; as != nil && !as.MayGain {
-		argv = append(argv, "--security-opt", "no-new-privileges")
+	if err := p.portable.provide(plan); err != nil {
+		p.logger.WarnContext(ctx, "the cvlab command will be missing in the container", "error", err)
 	}
-	if len(c.job.GPUs) > 0 {
-		argv = append(argv, "--gpus", `"device=`+strings.Join(c.job.GPUs, ",")+`"`)
+	if err := asPerson(job.Account, func() error { p.addMounts(plan, job, login["HOME"], env["HOME"]); return nil }); err != nil {
+		return err
 	}
-	return slices.Concat(argv, c.common(), []string{c.image, "sh", "-c", watchPipe, "sh"}, c.job.Argv)
+	job.Env, job.Container = asList(host), plan
+	return nil
 }
 
-// common returns the arguments that Podman and Docker share. Variables are passed by name only, to
-// keep their values out of process listings.
-func (c *container) common() []string {
-	argv := []string{"--rm", "--name", "cvlab-" + c.job.Token, "--network", "host", "--ipc", "host", "--entrypoint", "", "--workdir", c.job.Dir}
-	for _, dir := range c.mounts() {
-		argv = append(argv, "--volume", dir+":"+dir)
+// addMounts adds the directories that every run needs: its own, cvlab's, and the user's home.
+func (p *Preparer) addMounts(plan *container.Plan, job *executor.Job, homes ...string) {
+	dirs := []string{filepath.Dir(p.cfg.RunsDir)}
+	if as := job.Account; as != nil { // only the user's files, none of the node's
+		dirs = []string{filepath.Dir(p.dirs.RunDir(job.Experiment, job.Attempt)), p.dirs.ownDir(as.UID), p.dirs.pythonDir(), p.dirs.dataDir()}
 	}
-	if cards := len(c.job.GPUs); cards > 0 { // the container sees only these, numbered from 0
-		numbers := make([]string, cards)
-		for i := range numbers {
-			numbers[i] = strconv.Itoa(i)
-		}
-		c.env[visibleDevices] = strings.Join(numbers, ",")
-	}
-	for _, name := range append(sortedNames(c.env), supervisor.MarkVariable) {
-		if !ofTheMachine(name) {
-			argv = append(argv, "--env", name)
+	for _, dir := range append(dirs, homes...) {
+		if dir = filepath.Clean(dir); filepath.IsAbs(dir) && dir != "/" && isDir(dir) {
+			plan.Mounts = append(plan.Mounts, container.Mount{Source: dir, Target: dir})
 		}
 	}
-	return argv
 }
 
-// ofTheMachine reports whether a variable refers to locations on the host, outside the container.
-func ofTheMachine(name string) bool {
+// splitEnvironment records in plan which of a job's variables reach the container, and returns the
+// environment of the runtime. Variables that the user or cvlab set always reach the container;
+// those of the login do unless they describe the host.
+func splitEnvironment(plan *container.Plan, env, login, asked map[string]string) map[string]string {
+	host := maps.Clone(env)
+	plan.Set, plan.Search = map[string]string{}, map[string]container.SearchPath{}
+	plan.Inherit = []string{supervisor.MarkVariable}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		usual, inLogin := login[name]
+		_, isAsked := asked[name]
+		explicit := isAsked || !inLogin || usual != env[name] || name == visibleDevices || name == hipDevices
+		switch {
+		case name == "PATH" || name == "PYTHONPATH":
+			plan.Search[name] = searchPath(name, env[name], usual, isAsked)
+		case explicit && affectsRuntime(name):
+			plan.Set[name] = env[name]
+		case explicit && isShellName(name) && !hasAnyPrefix(name, "APPTAINER", "SINGULARITY"):
+			plan.Override = append(plan.Override, name)
+		case explicit || !describesHost(name):
+			plan.Inherit = append(plan.Inherit, name)
+		}
+		if affectsRuntime(name) {
+			if host[name] = usual; !inLogin {
+				delete(host, name)
+			}
+		}
+	}
+	return host
+}
+
+// searchPath puts the entries that the user or cvlab added before the image's. Of the login's
+// entries, Python's follow the image's, and programs are left out.
+func searchPath(name, value, login string, asked bool) (search container.SearchPath) {
+	usual := filepath.SplitList(login)
+	for _, dir := range filepath.SplitList(value) {
+		switch {
+		case asked || !slices.Contains(usual, dir):
+			search.Before = append(search.Before, dir)
+		case name != "PATH":
+			search.After = append(search.After, dir)
+		}
+	}
+	return search
+}
+
+// affectsRuntime reports whether a variable determines where a runtime finds its own programs,
+// libraries, settings or images.
+func affectsRuntime(name string) bool {
+	return name == "PATH" || name == "HOME" || name == "TMPDIR" || hasAnyPrefix(name, "XDG_", "LD_", "DBUS_")
+}
+
+// describesHost reports whether a login variable refers to locations outside the container.
+func describesHost(name string) bool {
 	switch name {
-	case "PATH", "SHELL", "TMPDIR", "LD_LIBRARY_PATH", "LD_PRELOAD", "LIBRARY_PATH", "CPATH", "PYTHONHOME", "VIRTUAL_ENV", "BASH_ENV", "ENV", "MANPATH", "DBUS_SESSION_BUS_ADDRESS", "HOSTNAME":
+	case "SHELL", "TMPDIR", "LD_LIBRARY_PATH", "LD_PRELOAD", "LIBRARY_PATH", "CPATH", "PYTHONHOME", "VIRTUAL_ENV", "BASH_ENV", "ENV", "MANPATH", "DBUS_SESSION_BUS_ADDRESS", "HOSTNAME":
 		return true
 	}
-	for _, start := range []string{"CONDA_", "XDG_", "BASH_FUNC_", "SSH_", "CUDA_HOME"} {
-		if strings.HasPrefix(name, start) {
-			return true
-		}
-	}
-	return strings.ContainsAny(name, " %()")
+	return hasAnyPrefix(name, "CONDA_", "XDG_", "BASH_FUNC_", "SSH_", "CUDA_HOME") || strings.ContainsAny(name, " %()")
 }
 
-// mounts returns the directories that a run may need: the runs and their data, the home directory,
-// and the host's non-system top-level directories.
-func (c *container) mounts() []string {
-	system := []string{"bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "lost+found", "opt", "proc", "root", "run", "sbin", "sys", "tmp", "usr", "var"}
-	dirs := slices.Clone(c.runs)
-	if home := c.env["HOME"]; isDir(home) && home != "/" {
-		dirs = append(dirs, home)
-	}
-	entries, _ := os.ReadDir("/") // on error, mount only the others
-	for _, e := range entries {
-		if e.IsDir() && !slices.Contains(system, e.Name()) {
-			dirs = append(dirs, "/"+e.Name())
-		}
-	}
-	return slices.DeleteFunc(dirs, func(dir string) bool {
-		return strings.Contains(dir, ":") || slices.ContainsFunc(dirs, func(other string) bool { return other != dir && strings.HasPrefix(dir, other+"/") })
-	})
+// isShellName reports whether a shell can assign to a variable, as Apptainer's startup script does.
+func isShellName(name string) bool {
+	const digits, letters = "0123456789", "_ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	return strings.Trim(name, digits+letters) == "" && strings.IndexAny(name, digits) != 0
 }
 
-func sortedNames(env map[string]string) []string {
-	names := make([]string, 0, len(env))
-	for name := range env {
-		names = append(names, name)
+func hasAnyPrefix(s string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s, prefix) })
+}
+
+// firstIndexes returns "0,1,...,n-1".
+func firstIndexes(n int) string {
+	indexes := make([]string, n)
+	for i := range indexes {
+		indexes[i] = strconv.Itoa(i)
 	}
-	slices.Sort(names)
-	return names
+	return strings.Join(indexes, ",")
 }

@@ -81,6 +81,7 @@ type Preparer struct {
 	dirs     *Layout
 	accounts *accounts
 	python   *pythonHooks
+	portable *portableProgram
 	code     *shippedCode
 	earlier  *earlierFiles
 	resumer  *resumer
@@ -94,6 +95,7 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 		cfg: cfg, bootID: bootID, replica: r, logger: logger, dirs: dirs,
 		accounts: &accounts{nodeLogin: cfg.Login, dirs: dirs, logger: logger},
 		python:   &pythonHooks{dir: dirs.pythonDir(), logger: logger},
+		portable: newPortableProgram(dirs),
 		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
 		earlier:  &earlierFiles{source: cfg.Earlier, code: cfg.Code, dirs: dirs, replica: r, logger: logger},
 		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
@@ -140,7 +142,10 @@ func (p *Preparer) transferOwnership(_ context.Context, o Request, res *Result) 
 	return handOver(p.dirs.RunDir(o.Attempt.Experiment, o.Attempt.Number), res.Job.Account)
 }
 
-func (p *Preparer) wrapCommand(_ context.Context, o Request, res *Result) error {
+func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) error {
+	if o.Spec.Image != "" && !o.Spec.NeedsKit() {
+		return p.contain(ctx, o, &res.Job)
+	}
 	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job) })
 }
 

@@ -16,8 +16,8 @@ import (
 // none.
 const DefaultEnvironment = "default"
 
-// surround wraps an experiment's command in its container or Python environment. It runs last, when
-// the directory and variables are known.
+// surround wraps an experiment's command in its Python environment. It runs last, when the
+// directory and variables are known.
 func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
 	if s.NeedsKit() {
 		return nil
@@ -26,13 +26,7 @@ func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
 	if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && findProgram("bash", env["PATH"], job.Dir) == "" {
 		job.Argv[0] = "sh"
 	}
-	var err error
-	if s.Image != "" {
-		err = p.contain(s, job, env)
-	} else {
-		err = p.activate(s, job, env)
-	}
-	if err != nil {
+	if err := p.activate(s, job, env); err != nil {
 		return notHere{err}
 	}
 	job.Env = asList(env)

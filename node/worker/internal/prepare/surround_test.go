@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -114,55 +113,5 @@ func TestShellCommandsRunInBash(t *testing.T) {
 	job := executor.Job{Argv: []string{"bash", "-c", "true"}, Env: []string{"PATH=" + dir}, Dir: dir}
 	if err := w.surround(&fsm.Spec{Shell: "true"}, &job); err != nil || job.Argv[0] != "sh" {
 		t.Errorf("%q, %v", job.Argv, err)
-	}
-}
-
-func TestContainers(t *testing.T) {
-	dir := t.TempDir()
-	w := preparerIn("/var/lib/cvlab/runs", Kit{})
-	surround := func(image string, gpus []string, there ...string) (executor.Job, error) {
-		bin := t.TempDir()
-		for _, name := range there {
-			program(t, filepath.Join(bin, name), "")
-		}
-		job := executor.Job{
-			Token: "1-42", Argv: []string{"python", "train.py"}, Dir: "/var/lib/cvlab/runs/7/1", GPUs: gpus, ContactLoss: "freeze",
-			Env: []string{"PATH=" + bin, "HOME=" + dir, "LD_LIBRARY_PATH=/opt", "WANDB_API_KEY=secret", "CUDA_VISIBLE_DEVICES=2,5"},
-		}
-		err := w.surround(&fsm.Spec{Command: []string{"python"}, Image: image}, &job)
-		for i, word := range job.Argv {
-			job.Argv[i] = strings.TrimPrefix(word, bin+"/")
-			if strings.Contains(word, "secret") || strings.Contains(word, "LD_LIBRARY_PATH") {
-				t.Errorf("%q", job.Argv)
-			}
-		}
-		return job, err
-	}
-	has := func(argv []string, words ...string) bool {
-		for i := range argv {
-			if len(argv) >= i+len(words) && slices.Equal(argv[i:i+len(words)], words) {
-				return true
-			}
-		}
-		return false
-	}
-	job, err := surround("pytorch/pytorch:2.5", []string{"GPU-b", "GPU-e"}, "docker", "podman", "apptainer")
-	if err != nil || !has(job.Argv, "--nv") || !has(job.Argv, "docker://pytorch/pytorch:2.5", "python", "train.py") || !slices.Contains(job.Env, "CUDA_VISIBLE_DEVICES=2,5") {
-		t.Errorf("apptainer: %q %v", job.Argv, err)
-	}
-	job, err = surround("pytorch/pytorch:2.5", []string{"GPU-b", "GPU-e"}, "docker", "podman")
-	if err != nil || !has(job.Argv, "--device", "nvidia.com/gpu=GPU-b", "--device", "nvidia.com/gpu=GPU-e") || !has(job.Argv, "--env", "WANDB_API_KEY") ||
-		!has(job.Argv, "pytorch/pytorch:2.5", "python", "train.py") || !slices.Contains(job.Env, "CUDA_VISIBLE_DEVICES=0,1") || job.ContactLoss != "freeze" {
-		t.Errorf("podman: %q %q %v", job.Argv, job.Env, err)
-	}
-	job, err = surround("pytorch/pytorch:2.5", []string{"GPU-b"}, "docker")
-	if err != nil || !has(job.Argv, "--gpus", `"device=GPU-b"`) || !has(job.Argv, "--volume", "/var/lib/cvlab:/var/lib/cvlab") || job.ContactLoss != "kill" {
-		t.Errorf("docker: %q %v", job.Argv, err)
-	}
-	if _, err = surround("/images/a.sif", nil, "docker", "podman"); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "Apptainer") {
-		t.Errorf("a file of Apptainer without it: %v", err)
-	}
-	if _, err = surround("alpine", nil); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("no runtime: %v", err)
 	}
 }
