@@ -31,6 +31,15 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.HydraSweep {
+		swept, _, err := withHydraSweep(&made.Spec)
+		if err != nil {
+			return nil, err
+		}
+		if made, err = remade(swept, swept.Config); err != nil {
+			return nil, err
+		}
+	}
 	m := maker{request: &r, spec: merged(old, &before.Spec, &made.Spec)}
 	if m.spec.Launcher == usualLauncher(&m.spec) {
 		m.spec.Launcher = "" // it follows the number of GPUs

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Proposal is a config completed with the components that its agent requires.
+// Proposal is an edited config that the user may accept.
 type Proposal struct {
 	Config string
-	// Changes lists the added or replaced settings, such as "metric: accuracy", in the order in
-	// which they were applied.
+	// Changes lists the added settings, such as "metric: accuracy", in the order in which they
+	// were applied.
 	Changes []string
 }
 
@@ -25,138 +25,244 @@ func usual() []habit {
 		{"transform.weak", `random_flip | to_tensor | normalize`}, {"transform", `to_tensor | normalize`},
 		{"dataloader.train", `basic(shuffle=True)`}, {"dataloader.labeled", `basic(shuffle=True)`}, {"dataloader.unlabeled", `basic(shuffle=True)`},
 		{"dataloader", `basic(shuffle=False)`},
-		{"model", `resnet18(num_classes=10)`}, {"optimizer", `adam(lr=0.001)`}, {"loss", `cross_entropy`}, {"metric", `accuracy`},
+		{"model", `resnet18`}, {"optimizer", `adam`}, {"loss", `cross_entropy`}, {"metric", `accuracy`},
 		{"sampler", `subset_random`}, {"logger", `csv`},
 	}
 }
 
-// usualAgent is the default agent, which trains on labeled data.
-const usualAgent = "supervised"
+const (
+	// usualAgent is the default agent, which trains on labeled data, and usualDataset is its
+	// default dataset.
+	usualAgent   = "supervised"
+	usualDataset = "cifar10"
+	// usualBatchSize replaces cvlab-kit's default of 1, with which batch normalization fails.
+	usualBatchSize = "128"
+)
 
-// Fill proposes a config that adds the lines that its agent needs, and replaces components that the
-// kit lacks with the nearest names. Comments and everything else are preserved. It returns nil if
-// there is nothing to propose.
+// Fill proposes a config that adds the lines that its agent needs, and a logger. It never replaces
+// a component, and it preserves comments. It returns nil if there is nothing to propose.
 func Fill(text string, sets []string, kit *Inventory) *Proposal {
 	text, _ = tidied(text)
-	text, _, err := withSettings(text, sets)
-	if err != nil || kit == nil {
+	text, root, err := withSettings(text, sets)
+	if err != nil || kit == nil || readBlock(root, &report{}).runs() {
 		return nil
 	}
-	f := filler{text: text, kit: kit}
-	if !f.read() {
-		return nil
-	}
-	f.agent()
-	if agent, has := kit.Agents[f.name()]; has {
-		f.rename(agent)
-		for _, key := range f.missing(agent) {
-			f.set(key, f.usualOf(key))
-		}
-		if f.get("logger") == nil && agent.asks("logger") {
-			f.set("logger", f.usualOf("logger"))
-		}
-	}
+	f := newFiller(text, root, kit)
+	f.required()
+	f.logger()
 	if len(f.changes) == 0 {
 		return nil
 	}
 	return &Proposal{Config: f.text, Changes: f.changes}
 }
 
+// filled returns the result for the config with the required parts that it omits. It returns asIs
+// if the kit can start the config, or if the config is not evidently meant for the kit.
+func (m *maker) filled(asIs *Result) (*Result, error) {
+	if m.kit == nil || !asIs.Spec.NeedsKit() {
+		return asIs, nil
+	}
+	f := newFiller(asIs.Spec.Config, m.root, m.kit)
+	if !f.meantForKit() {
+		return asIs, nil
+	}
+	if f.required(); len(f.changes) == 0 {
+		return asIs, nil
+	}
+	f.logger()
+	whole := maker{request: m.request, kit: m.kit, root: f.root}
+	whole.spec.Config, whole.warnings = f.text, slices.Clone(m.tidying)
+	made, err := whole.make()
+	if err != nil {
+		return nil, err
+	}
+	made.Filled = f.changes
+	// Positions refer to the text that the user wrote.
+	for _, list := range [][]Problem{made.Warnings, made.Unknown} {
+		for i, p := range list {
+			if j := slices.IndexFunc(asIs.Warnings, func(w Problem) bool { return w.Key == p.Key && w.Message == p.Message }); j >= 0 {
+				list[i].Line, list[i].Column = asIs.Warnings[j].Line, asIs.Warnings[j].Column
+			}
+		}
+	}
+	return made, nil
+}
+
 // filler edits a config step by step. Each step parses the output of the previous one.
 type filler struct {
 	kitCheck
 	text    string
-	kit     *Inventory
 	changes []string
 }
 
-func (f *filler) read() bool {
-	root, err := load(f.text)
-	if err != nil || takesCommand(root) {
-		return false
-	}
-	f.kitCheck = kitCheck{kit: f.kit, root: root, r: &report{}}
-	return true
+func newFiller(text string, root *value, kit *Inventory) *filler {
+	return &filler{kitCheck: kitCheck{kit: kit, root: root, r: &report{}}, text: text}
 }
 
-func takesCommand(root *value) bool { return readBlock(root, &report{}).runs() }
+// meantForKit reports whether the config names an agent, a model or a dataset, and is not another
+// tool's.
+func (f *filler) meantForKit() bool {
+	if len(f.chosen()) > 0 {
+		return true
+	}
+	tool, _ := toolOf(f.root)
+	return tool == "" && (f.get("model") != nil || f.get("dataset") != nil)
+}
+
+// required adds the agent and the components without which the kit does not start.
+func (f *filler) required() {
+	if _, has := f.kit.Agents[usualAgent]; has && len(f.chosen()) == 0 {
+		f.set("agent", usualAgent)
+	}
+	for _, name := range f.agents() {
+		missing := f.missing(f.kit.Agents[name])
+		loaders := false
+		for _, key := range missing {
+			category, part, _ := strings.Cut(key, ".")
+			loaders = loaders || category == "dataloader"
+			if v := f.get(category); part != "" && v != nil && v.isScalar() && !v.isNull() && v.text != "" {
+				f.spread(category, v.text, missing)
+			} else if f.lacks(key) {
+				f.set(key, f.usualOf(name, key))
+			}
+		}
+		if loaders && f.lacks("batch_size") && !strings.Contains(f.text, "batch_size=") && !f.searches("batch_size") {
+			f.set("batch_size", usualBatchSize)
+		}
+	}
+}
+
+func (f *filler) searches(key string) bool { return readBlock(f.root, &report{}).search.ranges(key) }
+
+// logger adds the logger that produces curves, unless the config mentions one.
+func (f *filler) logger() {
+	for _, name := range f.agents() {
+		if f.get("logger") == nil && f.kit.Agents[name].asks("logger") {
+			f.set("logger", f.usualOf(name, "logger"))
+		}
+	}
+}
 
 func (f *filler) set(key, val string) {
 	if val == "" {
-		return // no sensible default, as for a dataset
+		return // no sensible default
 	}
-	word := val
-	if strings.ContainsAny(val, "|") {
-		word = strconv.Quote(val)
+	if category, _, dotted := strings.Cut(key, "."); dotted && f.get(category) != nil && f.lacks(category) {
+		f.edit(category, "{}")
 	}
-	before := f.text
-	text, err := withSet(f.text, key, word, true)
+	if f.edit(key, inlineCall(val)) {
+		f.changes = append(f.changes, key+": "+val)
+	}
+}
+
+// inlineCall quotes a component if YAML would otherwise split it inside braces.
+func inlineCall(val string) string {
+	if strings.ContainsAny(val, `|,:#[]{}'"`) {
+		return strconv.Quote(val)
+	}
+	return val
+}
+
+// edit sets a key to a YAML value and reports whether it succeeded.
+func (f *filler) edit(key, val string) bool {
+	text, err := withSet(f.text, key, val, true)
 	if err != nil {
-		return
+		return false
 	}
-	if f.text = text; !f.read() {
-		f.text = before
-		f.read()
-		return
+	root, err := load(text)
+	if err != nil {
+		return false
 	}
-	f.changes = append(f.changes, key+": "+val)
+	f.text, f.root = text, root
+	return true
 }
 
-// agent sets the default agent if none is named, or corrects a misspelled name to one that the kit
-// has.
-func (f *filler) agent() {
-	switch name := f.name(); {
-	case name == "" && len(f.chosen()) > 0: // a sweep over agents, or not a string
-	case name == "":
-		if _, has := f.kit.Agents[usualAgent]; has {
-			f.set("agent", usualAgent)
-		}
-	default:
-		if _, has := f.kit.Agents[name]; !has {
-			f.set("agent", Nearest(name, f.names("agent")))
-		}
-	}
-}
-
-func (f *filler) name() string {
-	if v := f.get("agent"); v != nil && v.isScalar() && !v.isNull() {
-		return strings.TrimSpace(v.text)
-	}
-	return ""
-}
-
-// rename replaces components that the kit lacks with the nearest name that it has, and keeps their
-// settings.
-func (f *filler) rename(a Agent) {
-	for _, key := range slices.Concat(a.Needs, a.May) {
-		category, _, _ := strings.Cut(key, ".")
-		v, has := f.get(key), f.names(category)
-		if v == nil || !v.isScalar() || len(has) == 0 {
+// spread uses a single component, as in "dataset: cifar10", for each part that the agent creates.
+func (f *filler) spread(category, call string, missing []string) {
+	var parts, changes []string
+	for _, key := range missing {
+		part, is := strings.CutPrefix(key, category+".")
+		if !is {
 			continue
 		}
-		m := component().FindStringSubmatchIndex(v.text)
-		if m == nil || strings.Contains(v.text, "|") || slices.Contains(has, v.text[m[2]:m[3]]) {
-			continue
+		val := call
+		if category == "dataset" {
+			if val = splitOf(call, part); val == "" {
+				return
+			}
 		}
-		if near := Nearest(v.text[m[2]:m[3]], has); near != "" {
-			f.set(key, v.text[:m[2]]+near+v.text[m[3]:])
-		}
+		parts, changes = append(parts, part+": "+inlineCall(val)), append(changes, key+": "+val)
+	}
+	if f.edit(category, "{"+strings.Join(parts, ", ")+"}") {
+		f.changes = append(f.changes, changes...)
 	}
 }
 
-// usualOf returns the default for a component, or "" if the kit has nothing suitable.
-func (f *filler) usualOf(key string) string {
-	category, _, _ := strings.Cut(key, ".")
+var splitArgument = pattern(`(\bsplit\s*=\s*["']?)(train|TRAIN)\b`)
+
+// splitOf returns the call that reads the train or val part of a dataset, given the call for the
+// whole dataset or its training split. It returns "" if the dataset's splits are unknown.
+func splitOf(call, part string) string {
+	split := map[string]string{"train": "train", "val": "test", "test": "test"}[part]
+	m := component().FindStringSubmatch(call)
+	if split == "" || m == nil {
+		return ""
+	}
+	if at := splitArgument().FindStringSubmatchIndex(call); at != nil {
+		if call[at[4]:at[5]] == "TRAIN" {
+			split = strings.ToUpper(split)
+		}
+		return call[:at[4]] + split + call[at[5]:]
+	}
+	if !libraryOf("dataset").has(m[1]) || strings.Contains(call, "split") {
+		return ""
+	}
+	arguments := []string{"split=" + split}
+	if own := strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(call[len(m[0]):]), ")")); own != "" {
+		arguments = append(arguments, own)
+	}
+	if !strings.Contains(call, "download") {
+		arguments = slices.Insert(arguments, 1, "download=True")
+	}
+	return m[1] + "(" + strings.Join(arguments, ", ") + ")"
+}
+
+// usualOf returns the default for a component of an agent, or "" if the kit has nothing suitable.
+// A default has no argument that would override a top-level key of the config.
+func (f *filler) usualOf(agent, key string) string {
+	category, part, _ := strings.Cut(key, ".")
 	has := f.names(category)
+	if category == "dataset" {
+		return f.usualDataset(agent, part)
+	}
 	for _, u := range usual() {
-		if strings.HasPrefix(key, u.key) && !slices.ContainsFunc(steps(u.value), func(step string) bool {
+		if !strings.HasPrefix(key, u.key) || slices.ContainsFunc(steps(u.value), func(step string) bool {
 			return !slices.Contains(has, component().FindStringSubmatch(step)[1])
 		}) {
-			return u.value
+			continue
 		}
+		switch train := f.get("dataset.train"); {
+		case category == "optimizer" && f.lacks("lr") && !f.searches("lr"):
+			return u.value + "(lr=0.001)"
+		case category == "model" && f.lacks("num_classes") && train != nil && componentName(train.text) == usualDataset:
+			return u.value + "(num_classes=10)"
+		}
+		return u.value
 	}
 	if len(has) == 1 {
 		return has[0]
 	}
 	return ""
+}
+
+// usualDataset returns the other split of the config's training set, or the default dataset if the
+// config names none.
+func (f *filler) usualDataset(agent, part string) string {
+	if train := f.get("dataset.train"); train != nil && train.isScalar() && !train.isNull() {
+		return splitOf(train.text, part)
+	}
+	if all := f.get("dataset"); agent != usualAgent || all != nil && !all.isNull() && (!all.isMap() || len(all.pairs) > 0) {
+		return ""
+	}
+	return splitOf(usualDataset, part)
 }

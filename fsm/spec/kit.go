@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -16,6 +15,12 @@ type kitCheck struct {
 	kit  *Inventory
 	root *value
 	r    *report
+}
+
+// kitFindings is what a check learns besides its warnings.
+type kitFindings struct {
+	supplied []string  // see Result.Supplied
+	fatal    []Problem // see Result.Unknown
 }
 
 // chosen returns the agents that the config names. There are several if it sweeps over them.
@@ -35,42 +40,60 @@ func choices(v *value) []*value {
 	return []*value{v}
 }
 
-// agents returns the config's agents that the kit has, and warns about the others.
+// agents returns the config's agents that the kit has.
 func (c kitCheck) agents() []string {
 	var known []string
 	for _, v := range c.chosen() {
 		name := strings.TrimSpace(v.text)
-		switch _, has := c.kit.Agents[name]; {
-		case !v.isScalar() || strings.Contains(name, "{{"):
-		case has:
+		if _, has := c.kit.Agents[name]; has && v.isScalar() {
 			known = append(known, name)
-		default:
-			c.unknown(v, "agent", name, c.names("agent"))
 		}
 	}
 	return known
 }
 
+// unknownAgents warns about the config's agents that the kit lacks.
+func (c kitCheck) unknownAgents(found *kitFindings) {
+	var unknown []Problem
+	for _, v := range c.chosen() {
+		name := strings.TrimSpace(v.text)
+		if _, has := c.kit.Agents[name]; !has && v.isScalar() && !strings.Contains(name, "{{") {
+			unknown = append(unknown, c.unknown(v, "agent", name))
+		}
+	}
+	if len(unknown) == len(c.chosen()) {
+		found.fatal = append(found.fatal, unknown...)
+	}
+}
+
 // names returns the kit's component names in a category.
 func (c kitCheck) names(category string) []string {
 	if category == "agent" {
-		return slices.Sorted(maps.Keys(c.kit.Agents))
+		return c.kit.Choices(category)
 	}
 	return c.kit.Components[category]
 }
 
-func (c kitCheck) unknown(v *value, category, name string, has []string) {
+// unknown warns about a name that the kit lacks, and returns the warning.
+func (c kitCheck) unknown(v *value, category, name string) Problem {
+	has := c.names(category)
 	hint := message.New("kit.has", "names", has[:min(len(has), 12)])
-	if near := Nearest(name, has); near != "" {
-		hint = message.New("kit.did_you_mean", "name", near)
+	switch near := nearestNames(name, c.kit.Choices(category)); {
+	case len(near) == 1:
+		hint = message.New("kit.did_you_mean", "name", near[0])
+	case len(near) > 1:
+		hint = message.New("kit.nearest", "names", near)
 	}
-	c.r.warn(at(v.place(), Problem{Key: category, Message: message.New("kit.unknown", "category", category, "name", message.Clip(name, 60)), Hint: hint}))
+	p := at(v.place(), Problem{Key: category, Message: message.New("kit.unknown", "category", category, "name", message.Clip(name, 60)), Hint: hint})
+	c.r.warn(p)
+	return p
 }
 
 // check warns about errors that the kit will raise: missing components that its agent needs,
 // unknown names, and files that a run cannot see. It reports whether curves depend on the config's
 // logger.
-func (c kitCheck) check() (logger bool) {
+func (c kitCheck) check(found *kitFindings) (logger bool) {
+	c.unknownAgents(found)
 	agents := c.agents()
 	if _, has := c.kit.Agents[usualAgent]; has && len(c.chosen()) == 0 {
 		agents = []string{usualAgent} // report other missing components in the same pass
@@ -84,7 +107,10 @@ func (c kitCheck) check() (logger bool) {
 		}
 		for _, key := range slices.Concat(agent.Needs, agent.May) {
 			if v := c.get(key); v != nil {
-				c.components(key, v)
+				fatal := c.components(key, v, found)
+				if len(c.chosen()) <= 1 && slices.Contains(agent.Needs, key) {
+					found.fatal = append(found.fatal, fatal...)
+				}
 			}
 		}
 	}
@@ -97,11 +123,17 @@ func (c kitCheck) missing(a Agent) []string {
 	var keys []string
 	for _, key := range a.Needs {
 		category, _, _ := strings.Cut(key, ".")
-		if v := c.get(key); len(c.kit.Components[category]) > 0 && (v == nil || v.isScalar() && (v.isNull() || v.text == "")) {
+		if len(c.kit.Components[category]) > 0 && c.lacks(key) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// lacks reports whether a key is absent or empty.
+func (c kitCheck) lacks(key string) bool {
+	v := c.get(key)
+	return v == nil || v.isNull() || v.isScalar() && v.text == ""
 }
 
 // get returns the value of a dotted key, or nil if there is none.
@@ -126,24 +158,44 @@ func valueOf(p *pair) *value {
 
 var component = pattern(`^\s*([A-Za-z_][A-Za-z0-9_]*)\s*(?:\(|$)`)
 
-// components warns about names that the kit lacks. A value may be one component, a pipeline of
-// components, or a list of choices.
-func (c kitCheck) components(key string, v *value) {
+// componentName returns the name in a component's text, or "" if the text is no component.
+func componentName(text string) string {
+	if m := component().FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// components warns about names that neither the kit nor a library has. A value may be one
+// component, a pipeline of components, or a list of choices. It returns the warnings if every choice
+// has one.
+func (c kitCheck) components(key string, v *value, found *kitFindings) []Problem {
 	category, _, _ := strings.Cut(key, ".")
-	has := c.names(category)
+	has, library := c.names(category), libraryOf(category)
+	var unknown []Problem
+	usable := false
 	for _, v := range choices(v) {
 		if p := v.get("_type"); v.isMap() && p != nil {
 			v = p.val
 		}
-		if !v.isScalar() || len(has) == 0 {
-			continue
-		}
+		before := len(unknown)
 		for _, step := range steps(v.text) {
-			if m := component().FindStringSubmatch(step); m != nil && !slices.Contains(has, m[1]) {
-				c.unknown(v, category, m[1], has)
+			switch name := componentName(step); {
+			case name == "" || !v.isScalar() || v.isNull() || len(has) == 0 || slices.Contains(has, name):
+			case !library.has(name):
+				unknown = append(unknown, c.unknown(v, category, name))
+			default:
+				if line := category + ": " + name + " (" + library.source + ")"; !slices.Contains(found.supplied, line) {
+					found.supplied = append(found.supplied, line)
+				}
 			}
 		}
+		usable = usable || len(unknown) == before
 	}
+	if usable {
+		return nil
+	}
+	return unknown
 }
 
 // steps splits a pipeline such as "a | b(x=1)", ignoring separators in brackets or quotes.

@@ -103,11 +103,10 @@ log_dir: ./checkpoints
 		{"whole", whole, ""},
 		{"an agent that writes its own tables", "agent: tables\nmodel: resnet18\n", ""},
 		{"nobody can know", "agent: '{{which}}'\nlogger: csv\n", ""},
-		{"missing parts, all at once", strings.NewReplacer("sampler: subset_random\n", "", "val: to_tensor", "strong: to_tensor", "metric: accuracy", "metric:").Replace(whole),
-			"line 1, column 1: agent: agent supervised also requires: metric, sampler, transform.val (add them with cvlab run --fill, or with the Fix button on the Execute page)"},
-		{"a name that is wrong", strings.Replace(whole, "resnet18", "resnet50(num_classes=10)", 1), "line 9, column 8: model: cvlab-kit has no model named resnet50 (did you mean resnet18?)"},
-		{"one of a pipeline", strings.Replace(whole, "random_flip", "flip", 1), `line 5, column 20: transform: cvlab-kit has no transform named flip (available: compose, normalize, random_flip, to_tensor)`},
-		{"one of a sweep", strings.Replace(whole, "[adam,", "[adma,", 1), "line 10, column 13: optimizer: cvlab-kit has no optimizer named adma (did you mean adam?)"},
+		{"a part without a default", strings.Replace(whole, ", val: mstar(split=TEST)", "", 1), "line 1, column 1: agent: agent supervised also requires: dataset.val (add them to the config)"},
+		{"a name that is wrong", strings.Replace(whole, "resnet18", "alexnt(num_classes=10)", 1), "line 9, column 8: model: cvlab-kit has no model named alexnt (did you mean alexnet?)"},
+		{"one of a pipeline", strings.Replace(whole, "random_flip", "flip", 1), `line 5, column 20: transform: cvlab-kit has no transform named flip (did you mean random_flip?)`},
+		{"one of a sweep", strings.Replace(whole, "[adam,", "[adma,", 1), "line 10, column 13: optimizer: cvlab-kit has no optimizer named adma (nearest names: adam, "},
 		{"an agent that is wrong", strings.Replace(whole, "supervised", "superviesd", 1), "line 1, column 8: agent: cvlab-kit has no agent named superviesd (did you mean supervised?)"},
 		{"a file of the checkout", whole + "flow: {from: ./checkpoints/flow/latest.pt, to: checkpoints/flow/new.pt}\n",
 			"line 12, column 14: flow.from: ./checkpoints/flow/latest.pt is in the cvlab-kit checkout, which is not visible to runs"},
@@ -156,7 +155,7 @@ func TestFill(t *testing.T) {
 				t.Errorf("more is proposed: %v", again.Changes)
 			}
 			for line := range strings.Lines(string(text)) {
-				if !strings.Contains(line, "resnet50") && !slices.Contains(slices.Collect(strings.Lines(p.Config)), strings.TrimSuffix(line, "\n")+"\n") {
+				if !slices.Contains(slices.Collect(strings.Lines(p.Config)), strings.TrimSuffix(line, "\n")+"\n") {
 					t.Errorf("this line is gone: %q", line)
 				}
 			}

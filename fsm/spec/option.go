@@ -66,6 +66,9 @@ type Request struct {
 	Notify        []string          `json:"notify,omitempty"`
 	NotifyOn      []string          `json:"notify_on,omitempty"`
 
+	// HydraSweep makes a sweep of the Hydra multirun in the command.
+	HydraSweep bool `json:"hydra_sweep,omitempty"`
+
 	// Script is the text of a script to run. Command, if set, holds its name and arguments.
 	Script             string   `json:"script,omitempty"`
 	Sbatch             bool     `json:"sbatch,omitempty"`
@@ -128,6 +131,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("notify_on", func(s *fsm.Spec) *[]fsm.Event { return &s.NotifyOn }, readNotifyOn, message.New("config.hint_notify_on")),
 		option("sweep", readSweep, nil, message.New("config.hint_sweep")),
 		option(searchKey, nil, askedSearch, message.New("search.hint_block")),
+		elsewhere("", option("hydra_sweep", nil, nil, message.Message{})),
 		elsewhere("", option("set", nil, nil, message.New("config.hint_setting"))),
 		elsewhere("run_name", stored("name", func(s *fsm.Spec) *string { return &s.Name }, readName, message.New("config.hint_name"))),
 		elsewhere("project", stored("project", func(s *fsm.Spec) *string { return &s.Project }, readProject, message.New("config.hint_name"))),

@@ -25,6 +25,13 @@ type Result struct {
 	Mistake Problem
 	// Lists says that a key has a list of values, perhaps of only one.
 	Lists bool
+	// Filled lists the required settings that were added to the config, such as "metric: accuracy".
+	Filled []string
+	// Supplied lists the components that come from PyTorch or torchvision, such as
+	// "model: resnet50 (torchvision.models)".
+	Supplied []string
+	// Unknown holds the warnings about unknown names that keep every experiment from starting.
+	Unknown []Problem
 }
 
 // Make checks a request and makes a spec of it. A command may have settings in r.Set, which are the config of such a run: a list sweeps, and
@@ -40,11 +47,12 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 	m := maker{request: &r, kit: kit}
 	var err error
 	if len(r.Command) == 0 {
-		m.spec.Config, m.warnings = tidied(r.Config)
+		m.spec.Config, m.tidying = tidied(r.Config)
+		m.warnings = slices.Clone(m.tidying)
 		if m.spec.Config, m.root, err = withSettings(m.spec.Config, r.settings()); err != nil {
 			return nil, err
 		}
-		return m.make()
+		return m.makeComplete()
 	}
 	if err := checkWords(r.Command); err != nil {
 		return nil, refuse(Problem{Key: "command", Message: message.Of(err)})
@@ -58,7 +66,20 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 			return nil, err
 		}
 	}
-	return m.make()
+	return m.makeComplete()
+}
+
+// makeComplete makes the spec, then makes it again if the config must be extended: with the lists of
+// a Hydra multirun, or with the parts that the kit requires.
+func (m *maker) makeComplete() (*Result, error) {
+	made, err := m.make()
+	switch {
+	case err != nil:
+		return nil, err
+	case m.request.HydraSweep:
+		return m.hydraSwept(&made.Spec)
+	}
+	return m.filled(made)
 }
 
 // withSettings gives a text with the settings of a request, and its data.
@@ -88,6 +109,7 @@ type maker struct {
 	root    *value
 	spec    fsm.Spec
 	lists   bool
+	tidying []Problem // warnings about characters that were reinterpreted
 	report
 }
 
@@ -125,9 +147,11 @@ func (m *maker) make() (*Result, error) {
 		m.spec.Axes, m.lists = shownAxes(axes), len(axes) > 0
 	}
 	warnCommas(m.root, &m.report)
+	var found kitFindings
 	if m.spec.NeedsKit() {
-		warnKit(m.root, m.kit, &m.report)
+		found = warnKit(m.root, m.kit, &m.report)
 	} else {
+		warnMultirun(&m.spec, &m.report)
 		warnPlaceholders(&m.spec, m.root, &m.report)
 	}
 	if err := m.err(); err != nil {
@@ -136,7 +160,7 @@ func (m *maker) make() (*Result, error) {
 	if err := m.tryOut(); err != nil {
 		return nil, err
 	}
-	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists}
+	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal}
 	if m.spec.NeedsKit() {
 		made.Mistake = mistake(m.root)
 	}
@@ -260,8 +284,8 @@ func (m *maker) ask() {
 	b := &block{spec: m.spec}
 	m.request.over(b, &m.report)
 	m.spec = b.spec
-	if b.gpus != nil && b.gpus.cpu && (b.device.counted || b.device.node != "") {
-		b.gpus = nil // programs send 0 for no number
+	if b.gpus != nil && b.gpus.cpu && b.device.counted {
+		b.gpus = nil // beside a device that lists GPUs, programs send 0 for no number
 	}
 	m.slot(b, wishIn(m.spec.Device))
 }

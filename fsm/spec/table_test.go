@@ -51,6 +51,8 @@ func TestDevice(t *testing.T) {
 		{name: "memory", text: "cvlab: {gpu_memory: 20GB}", want: fsm.Device{Kind: fsm.DeviceAuto, Count: 1, Memory: 20_000_000_000}},
 
 		{name: "request any", text: "device: cpu", o: spec.Request{Device: "any"}, want: cpu},
+		{name: "request no GPU on a node", text: "a: 1", o: spec.Request{Device: "box", GPUs: new(0)}, want: fsm.Device{Kind: fsm.DeviceCPU, Node: "box"}},
+		{name: "no GPU on a node", text: "device: box\ncvlab: {gpus: 0}", want: fsm.Device{Kind: fsm.DeviceCPU, Node: "box"}},
 		{name: "request cpu", text: "device: [0, 1]", o: spec.Request{Device: "cpu"}, want: cpu},
 		{name: "request card", text: "device: cpu", o: spec.Request{Device: "cuda:0"}, want: gpus(1)},
 		{name: "request node keeps count", text: "device: [0, 1]", o: spec.Request{Device: "box"}, want: there(2, "box")},

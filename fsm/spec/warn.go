@@ -9,10 +9,10 @@ import (
 )
 
 // warnKit tells what cvlab-kit will trip over later. It never refuses: a kit of another version may do better.
-func warnKit(root *value, kit *Inventory, r *report) {
+func warnKit(root *value, kit *Inventory, r *report) (found kitFindings) {
 	curves := true
 	if kit != nil {
-		curves = kitCheck{kit: kit, root: root, r: r}.check()
+		curves = kitCheck{kit: kit, root: root, r: r}.check(&found)
 	}
 	if p := root.get("agent"); p == nil || p.val.isNull() {
 		r.warn(at(keyOr(p, root), Problem{Key: "agent", Message: message.New("config.no_agent"), Hint: message.New("config.hint_agent")}))
@@ -26,6 +26,7 @@ func warnKit(root *value, kit *Inventory, r *report) {
 			w.walk(p.val)
 		}
 	}
+	return found
 }
 
 func keyOr(p *pair, root *value) *yaml.Node {

@@ -261,6 +261,10 @@ type Added struct {
 	Warnings []Problem    `json:"warnings,omitempty"`
 	// Secrets are the stored secrets that the experiments would receive if they started now.
 	Secrets []ReceivedSecret `json:"secrets"`
+	// Filled lists the settings that cvlab-kit requires and that were added to the config, such as
+	// "metric: accuracy". Supplied lists the components that come from PyTorch or torchvision.
+	Filled   []string `json:"filled,omitempty"`
+	Supplied []string `json:"supplied,omitempty"`
 	// Index is the log index of the submission (header X-Cvlab-Index).
 	Index uint64 `json:"-"`
 }
@@ -283,6 +287,12 @@ type Preview struct {
 	Fits *Fits `json:"fits"`
 	// Proposal is the config with what its agent asks for and it does not have; null when nothing is missing, or nobody can tell.
 	Proposal *Proposal `json:"proposal"`
+	// Filled lists the settings that cvlab-kit requires and that were added to the config, such as
+	// "metric: accuracy". Supplied lists the components that come from PyTorch or torchvision.
+	Filled   []string `json:"filled,omitempty"`
+	Supplied []string `json:"supplied,omitempty"`
+	// HydraSweep is the config with the Hydra multirun of its command as a sweep, if it has one.
+	HydraSweep *Proposal `json:"hydra_sweep,omitempty"`
 }
 
 // Proposal is a config that was completed. What Set said is in it.

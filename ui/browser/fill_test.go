@@ -6,7 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// One click adds the lines that the kit requires to a config and preserves the user's own lines.
+// The plan lists the lines that will be added to a config, and one click puts them in the editor.
 func TestMissingLinesAreOneClickAway(t *testing.T) {
 	l := furnished(t)
 	l.kit.Store(&spec.Inventory{
@@ -16,12 +16,23 @@ func TestMissingLinesAreOneClickAway(t *testing.T) {
 	x := l.open("/execute")
 	x.see(".cm-content")
 	x.click(".cm-content")
-	x.write("# mine\nmodel: resnet18\nepochs: 2\n")
-	x.read("This config will fail to start", ".plan")
+	x.write("# mine\nmodel: resnet50\nepochs: 2\n")
+	x.read("metric: accuracy", "#execute-filled")
+	x.read("resnet50 (torchvision.models)", "#execute-supplied")
 	x.picture("fill")
-	x.click("#execute-fill button", "Fix")
+	x.click("#execute-filled button", "Add to editor")
 	x.read("agent: supervised", ".cm-content")
 	x.read("metric: accuracy", ".cm-content")
 	x.read("# mine", ".cm-content")
-	x.until(`!document.querySelector("#execute-fill")`)
+	x.until(`!document.querySelector("#execute-filled")`)
+}
+
+func TestHydraMultirunBecomesASweep(t *testing.T) {
+	x := furnished(t).open("/execute")
+	x.see(".cm-content")
+	x.click(".cm-content")
+	x.write("cvlab: {command: 'python train.py -m lr=0.1,0.2,0.3'}\n")
+	x.click("#execute-hydra button", "Run as a sweep")
+	x.read("3 experiments", ".plan")
+	x.read("python train.py lr=0.1", ".plan-command")
 }

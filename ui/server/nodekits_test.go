@@ -85,8 +85,11 @@ func TestThePreviewKnowsTheKit(t *testing.T) {
 		}
 	}
 	p := decoded[api.Preview](t, l.ask("POST", "/api/queue/preview", tokenViewer, `{"config":"# mine\nmodel: resnet50\n","set":["epochs=2"]}`))
-	if p.Proposal == nil || !strings.HasPrefix(p.Proposal.Config, "# mine\nmodel: resnet18\nepochs: 2\nagent: supervised\nmetric: accuracy\n") || len(p.Proposal.Changes) != 3 {
+	if p.Proposal == nil || !strings.HasPrefix(p.Proposal.Config, "# mine\nmodel: resnet50\nepochs: 2\nagent: supervised\nmetric: accuracy\n") || len(p.Filled) != 2 {
 		t.Errorf("it proposes %+v", p.Proposal)
+	}
+	if w := l.ask("POST", "/api/queue/add", tokenAna, `{"config":"model: resnet51\n"}`); w.Code != 422 || !strings.Contains(w.Body.String(), "resnet50") {
+		t.Errorf("an unknown model: %d %s", w.Code, w.Body)
 	}
 	for _, body := range []string{`{"config":"agent: supervised\nmodel: resnet18\nmetric: accuracy\n"}`, `{"command":["make"]}`} {
 		if p := decoded[api.Preview](t, l.ask("POST", "/api/queue/preview", tokenViewer, body)); p.Proposal != nil {

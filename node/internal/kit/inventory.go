@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -22,53 +23,83 @@ type Inventory struct {
 	Peers  *peer.Client
 	Logger *slog.Logger
 
-	mu   sync.Mutex
-	read time.Time
-	last *spec.Inventory // nil if unknown
+	mu    sync.Mutex
+	until time.Time       // when last expires
+	last  *spec.Inventory // nil if unknown
 }
 
 const (
 	// inventoryFor is how long an inventory is cached. It is short because users resubmit a config
-	// right after writing a component for it.
-	inventoryFor = 5 * time.Second
-	// elsewhereFor is how long another machine's inventory is cached.
-	elsewhereFor = time.Minute
-	askInventory = 2 * time.Second
+	// right after writing a component for it, and an unknown name is rejected.
+	inventoryFor = time.Second
+	// unansweredFor is how long to wait before asking again if no machine has answered.
+	unansweredFor = 10 * time.Second
+	askInventory  = 3 * time.Second
 )
 
 // Get returns the inventory, or nil if none is known. The returned value is never modified.
 func (k *Inventory) Get(ctx context.Context) *spec.Inventory {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	good := inventoryFor
-	if k.Kit.Dir == "" {
-		good = elsewhereFor
-	}
-	if !k.read.IsZero() && time.Since(k.read) < good {
+	if time.Now().Before(k.until) {
 		return k.last
 	}
-	if k.last = k.Kit.Inventory(); k.last == nil {
-		k.last = k.elsewhere(ctx)
+	found, good := k.Kit.Inventory(), inventoryFor
+	if found == nil {
+		nodes := k.others()
+		if len(nodes) == 0 {
+			k.last = nil
+			return nil // the first machine with a kit may join at any moment
+		}
+		if found = k.elsewhere(ctx, nodes); found == nil {
+			found, good = k.last, unansweredFor
+		}
 	}
-	k.read = time.Now()
-	return k.last
+	k.last, k.until = found, time.Now().Add(good)
+	return found
 }
 
-// elsewhere requests the inventory from the first machine that has a kit.
-func (k *Inventory) elsewhere(ctx context.Context) *spec.Inventory {
+// others returns the other machines that have a kit.
+func (k *Inventory) others() []*fsm.Node {
+	var nodes []*fsm.Node
 	for n := range k.View().Nodes() {
-		if n.ID == k.Self || !n.Kit || n.KitCode == "" {
-			continue
+		if n.ID != k.Self && n.Kit {
+			nodes = append(nodes, n)
 		}
-		ctx, cancel := context.WithTimeout(ctx, askInventory)
-		defer cancel()
-		var i *spec.Inventory
-		if err := k.Peers.GetJSON(ctx, n.ID, "/kit", nil, &i); err != nil {
-			k.Logger.DebugContext(ctx, "could not fetch another machine's kit inventory", "node", n.Name, "error", err)
-		}
-		return i
 	}
-	return nil
+	return nodes
+}
+
+// elsewhere returns the first inventory that one of the machines sends. They are asked in order with
+// a head start each, so that one that is down does not delay a submission for long.
+func (k *Inventory) elsewhere(ctx context.Context, nodes []*fsm.Node) *spec.Inventory {
+	// The result is shared, so a client that gives up must not cut it short.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askInventory)
+	defer cancel()
+	var first atomic.Pointer[spec.Inventory]
+	var asking sync.WaitGroup
+	for _, n := range nodes {
+		answered := make(chan struct{})
+		asking.Go(func() {
+			defer close(answered)
+			var i *spec.Inventory
+			if err := k.Peers.GetJSON(ctx, n.ID, "/kit", nil, &i); err != nil {
+				k.Logger.DebugContext(ctx, "could not fetch another machine's kit inventory", "node", n.Name, "error", err)
+			} else if i != nil && first.CompareAndSwap(nil, i) {
+				cancel()
+			}
+		})
+		select {
+		case <-answered:
+		case <-time.After(askInventory / 15):
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	asking.Wait()
+	return first.Load()
 }
 
 // Mount registers the handler that returns this machine's inventory to other nodes.

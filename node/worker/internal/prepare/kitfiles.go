@@ -12,7 +12,7 @@ import (
 
 // Limits on how much of a checkout is read for its inventory.
 const (
-	maxKitSources = 500     // for agents and for components
+	maxKitSources = 5000    // for agents and for components
 	maxKitSource  = 1 << 20 // bytes per agent
 	maxKitFiles   = 5000    // non-code files
 )
@@ -25,12 +25,18 @@ func (k Kit) Inventory() *spec.Inventory {
 	}
 	i := &spec.Inventory{Agents: map[string]spec.Agent{}, Components: map[string][]string{}}
 	for _, file := range sources(filepath.Join(k.Dir, "cvlabkit", "agent", "*.py")) {
-		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || info.Size() > maxKitSource {
+		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+			continue
+		} else if info.Size() > maxKitSource {
+			i.Agents[moduleOf(file)] = spec.Agent{}
 			continue
 		}
 		if text, err := os.ReadFile(file); err == nil {
 			i.Agents[moduleOf(file)] = spec.ReadAgent(string(text))
 		}
+	}
+	for _, dir := range packages(filepath.Join(k.Dir, "cvlabkit", "agent")) {
+		i.Agents[filepath.Base(dir)] = spec.Agent{}
 	}
 	if len(i.Agents) == 0 {
 		return nil
@@ -40,6 +46,11 @@ func (k Kit) Inventory() *spec.Inventory {
 			i.Components[category] = append(i.Components[category], moduleOf(file))
 		}
 	}
+	for _, file := range packages(filepath.Join(k.Dir, "cvlabkit", "component", "*")) {
+		category := filepath.Base(filepath.Dir(file))
+		i.Components[category] = append(i.Components[category], filepath.Base(file))
+		slices.Sort(i.Components[category])
+	}
 	i.Files = k.looseFiles()
 	return i
 }
@@ -48,6 +59,16 @@ func (k Kit) Inventory() *spec.Inventory {
 func sources(pattern string) []string {
 	files, _ := filepath.Glob(pattern) // the pattern is valid
 	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasPrefix(filepath.Base(f), "_") })
+	return files[:min(len(files), maxKitSources)]
+}
+
+// packages returns the Python packages in the directories that match a pattern. The kit imports
+// them like modules.
+func packages(pattern string) []string {
+	files, _ := filepath.Glob(filepath.Join(pattern, "*", "__init__.py")) // the pattern is valid
+	for i, file := range files {
+		files[i] = filepath.Dir(file)
+	}
 	return files[:min(len(files), maxKitSources)]
 }
 

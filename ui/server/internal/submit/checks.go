@@ -61,6 +61,18 @@ func mistaken(v fsm.View, made *spec.Result) *api.Problem {
 	return &p
 }
 
+// sameKitEverywhere reports whether a name that one machine's kit lacks is missing on all machines.
+// Kits outside git cannot be compared, so several of them count as the same only if assume is set.
+func sameKitEverywhere(v fsm.View, assume bool) bool {
+	var codes []string
+	for n := range v.Nodes() {
+		if n.Kit {
+			codes = append(codes, n.KitCode)
+		}
+	}
+	return len(codes) <= 1 || (assume || codes[0] != "") && len(slices.Compact(codes)) == 1
+}
+
 // maySubmit rejects a submission if the caller may not read its project or the files that it takes
 // from earlier runs. The worker checks the files again when it copies them.
 func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) error {

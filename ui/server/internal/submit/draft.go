@@ -35,8 +35,10 @@ func (s *Handlers) ConfigKeys(w http.ResponseWriter, r *http.Request) error {
 	}
 	if s.Kit != nil {
 		if kit := s.Kit(r.Context()); kit != nil {
-			maps.Copy(out.Kit, kit.Components)
-			out.Kit["agent"] = slices.Sorted(maps.Keys(kit.Agents))
+			for category := range kit.Components {
+				out.Kit[category] = kit.Choices(category)
+			}
+			out.Kit["agent"] = kit.Choices("agent")
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
@@ -109,7 +111,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 		q.Env = env
 	}
 	var lacks []api.Problem
-	made, err := parseAdd(q, s.kitFor(r.Context(), q))
+	made, err := parseAdd(s.View(r), q, s.kitFor(r.Context(), q))
 	if err == nil {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
@@ -120,6 +122,5 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	made.Spec.Rerun = e.ID
-	warnings := slices.Concat(api.ProblemsOf(made.Warnings), lacks, warnSecrets(&made.Spec))
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, lacks), made.Lists)
 }

@@ -48,7 +48,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var lacks []api.Problem
-	made, err := parseAdd(q, s.kitFor(r.Context(), q))
+	made, err := parseAdd(s.View(r), q, s.kitFor(r.Context(), q))
 	if err == nil {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
@@ -61,7 +61,17 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: slices.Concat(api.ProblemsOf(made.Warnings), lacks, warnSecrets(&made.Spec))}, made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, lacks), made.Lists)
+}
+
+// addedOf begins the response to a submission. Filled settings are also a warning, which is all that
+// older clients show.
+func addedOf(made *spec.Result, more []api.Problem) api.Added {
+	out := api.Added{Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec))}
+	if len(made.Filled) > 0 {
+		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("kit.filled", "settings", made.Filled)))
+	}
+	return out
 }
 
 // submit stores a submission and responds with out plus the new experiments. A submission is a
@@ -125,7 +135,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	kit := s.kitFor(r.Context(), q)
-	made, err := parseAdd(q, kit)
+	made, err := parseAdd(s.View(r), q, kit)
 	if err == nil && q.Code != "" {
 		_, err = s.Code.Snapshot(r, q.Code)
 	}
@@ -142,6 +152,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
+		Filled: made.Filled, Supplied: made.Supplied,
 		Mistake: mistaken(s.View(r), made), Secrets: secrets.ForSubmission(s.View(r), r, &made.Spec),
 		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
@@ -149,6 +160,8 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 		if p := spec.Fill(q.Config, q.Set, kit); p != nil {
 			out.Proposal = &api.Proposal{Config: p.Config, Changes: p.Changes}
 		}
+	} else if p := spec.HydraSweep(&made.Spec); p != nil {
+		out.HydraSweep = &api.Proposal{Config: p.Config, Changes: p.Changes}
 	}
 	shown, count := withExamples(s.View(r), shown)
 	for i := range count {
@@ -227,7 +240,7 @@ func keyOf(r *http.Request, inBody string) (string, error) {
 }
 
 // parseAdd converts a submission to a spec, or returns its problems with their positions.
-func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
+func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
 	r := spec.Request(q)
 	switch {
 	case len(q.Config) > MaxConfig:
@@ -243,6 +256,9 @@ func parseAdd(q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
 	made, err := spec.Make(r, kit)
 	if err != nil {
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
+	}
+	if len(made.Unknown) > 0 && !q.Hold && sameKitEverywhere(v, len(made.Filled) > 0) {
+		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
 	}
 	return made, nil
 }

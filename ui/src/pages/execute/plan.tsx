@@ -21,6 +21,10 @@ function Places({ list, go }: { list: readonly Problem[]; go: (line: number, col
   );
 }
 
+function Settings({ list }: { list: readonly string[] }) {
+  return <ul class="muted">{list.map((line) => <li key={line}><code>{line}</code></li>)}</ul>;
+}
+
 const codeOf = (p: Problem) => (Object(p.codes?.message) as { code?: string }).code ?? "";
 
 /** The warnings of a plan that mean that cvlab-kit will fail to start. */
@@ -92,10 +96,13 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   const reasons = p.mistake && (!refused.length || !remedy(p, config)) ? [p.mistake] : refused;
   const warnings = (p.warnings ?? []).filter((w) => !refused.includes(w));
   const fix = remedy(p, config);
-  const fixer = fix && (
+  const filled = p.filled ?? [];
+  const supplied = p.supplied ?? [];
+  const hydra = p.hydra_sweep;
+  const fixer = fix && !filled.length && (
     <div id="execute-fill" class="fix">
       <button type="button" class={reasons.length ? "main" : ""} onClick={() => (write(fix.config), go(1, 1))}>{t(reasons.length ? "execute.fix" : "execute.fill")}</button>
-      <ul class="muted">{fix.changes?.map((change) => <li key={change}><code>{change}</code></li>)}</ul>
+      <Settings list={fix.changes ?? []} />
     </div>
   );
   const command = p.experiments?.[0]?.command ?? [];
@@ -120,6 +127,22 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
         </section>
       )}
       {warnings.length > 0 && <section><h2 class="warn">{t("execute.warnings")}</h2><Places list={warnings} go={go} /></section>}
+      {hydra && (
+        <div id="execute-hydra" class="fix">
+          <button type="button" onClick={() => write(hydra.config)}>{t("execute.hydra")}</button>
+          <Settings list={hydra.changes ?? []} />
+        </div>
+      )}
+      {filled.length > 0 && (
+        <section id="execute-filled">
+          <h2>{t("execute.filled")}</h2>
+          <div class="fix">
+            {fix && <button type="button" onClick={() => (write(fix.config), go(1, 1))}>{t("execute.filled.edit")}</button>}
+            <Settings list={filled} />
+          </div>
+        </section>
+      )}
+      {supplied.length > 0 && <section id="execute-supplied"><h2>{t("execute.supplied")}</h2><Settings list={supplied} /></section>}
       {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
       {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
