@@ -149,7 +149,11 @@ func (s *Store) slice(ctx context.Context, from io.Reader, pass func(*Piece) err
 
 // Write keeps content and says how to find it again. What is here already is not written a second time.
 func (s *Store) Write(ctx context.Context, from io.Reader, pins *Pins) (Content, error) {
-	var list Lister
+	return s.write(ctx, &Lister{}, from, pins)
+}
+
+// write stores content that follows the chunks in list.
+func (s *Store) write(ctx context.Context, list *Lister, from io.Reader, pins *Pins) (Content, error) {
 	err := s.Split(ctx, from, func(p *Piece) error {
 		defer p.Free()
 		lacks, err := s.Lacks(list.Add(p), pins)
@@ -161,7 +165,7 @@ func (s *Store) Write(ctx context.Context, from io.Reader, pins *Pins) (Content,
 	if err != nil {
 		return Content{}, err
 	}
-	content, _, err := s.End(&list, pins)
+	content, _, err := s.End(list, pins)
 	return content, err
 }
 

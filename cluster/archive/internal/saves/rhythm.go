@@ -1,0 +1,38 @@
+package saves
+
+import "time"
+
+// Settle is how long a job must not write for a save to count as finished.
+const Settle = time.Second
+
+// Rhythm learns the pauses of a job that saves more often than Settle. The longest of them separate
+// the saves, and the shorter ones the files of a save. The zero value is ready to use.
+type Rhythm struct {
+	last   time.Time
+	pauses [6]time.Duration // the longest quiet time that was observed after each recent write
+	writes int
+}
+
+// Observe records the time of the newest write, and returns how much longer the job must be quiet.
+func (r *Rhythm) Observe(written, now time.Time) time.Duration {
+	if !written.Equal(r.last) {
+		r.last = written
+		r.writes++
+	}
+	quiet := now.Sub(written)
+	r.pauses[r.writes%len(r.pauses)] = quiet
+	return r.Quiet() - quiet
+}
+
+// Quiet returns the pause after which a save counts as finished.
+func (r *Rhythm) Quiet() time.Duration {
+	if r.writes < len(r.pauses) {
+		return Settle
+	}
+	// The floor exceeds the granularity of timestamps, so that any later write changes them.
+	longest := 30 * time.Millisecond
+	for _, pause := range r.pauses {
+		longest = max(longest, pause)
+	}
+	return min(Settle, longest/3*2)
+}
