@@ -4,12 +4,15 @@ import (
 	"context"
 	"net"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -19,6 +22,7 @@ func (n *Node) openArchive(context.Context) error {
 		Dir: filepath.Join(n.o.DataDir, "archive"), RunsDir: filepath.Join(n.o.DataDir, "runs"), Self: n.member.ID(),
 		Records: func(token string) string { return filepath.Dir(n.runner.LogPath(token)) },
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
+		Job: n.jobState, Resumable: func(run runs.Ref) bool { return resumable(n.member.State().View(), run) },
 		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: func() map[archive.Digest]bool { return neededCode(n.member.State().View(), n.member.Now()) },
 	})
 	if err != nil {
@@ -26,6 +30,39 @@ func (n *Node) openArchive(context.Context) error {
 	}
 	n.closers.add("archive", n.archive.Close)
 	return nil
+}
+
+// jobState implements archive.Options.Job.
+func (n *Node) jobState(token string) archive.Job {
+	running := slices.Contains(n.runner.Running(), token) // first: the exit is recorded before this changes
+	exit, err := supervisor.ReadExit(filepath.Dir(n.runner.LogPath(token)))
+	switch {
+	case err != nil && running:
+		return archive.JobRunning
+	case err != nil || exit.Code < 0:
+		return archive.JobLost
+	case exit.Code == 0:
+		return archive.JobSucceeded
+	case exit.Signal != 0 || exit.Code == 128+int(syscall.SIGKILL): // the latter through a shell
+		return archive.JobKilled
+	}
+	return archive.JobFailed
+}
+
+// resumable reports whether a run is one of the last two that started of an unfinished experiment.
+func resumable(v fsm.View, run runs.Ref) bool {
+	a := v.Attempt(run.Token)
+	if a == nil {
+		return false
+	}
+	later := 0
+	for other := range v.Attempts(a.Experiment) {
+		if other.Number > a.Number && !other.StartedAt.IsZero() {
+			later++
+		}
+	}
+	e := v.Experiment(a.Experiment)
+	return e != nil && !e.Status.Ended() && later < 2
 }
 
 // keepCode is how long the code of a run that has ended is kept, however little room there is.

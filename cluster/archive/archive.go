@@ -44,6 +44,12 @@ type Options struct {
 	Size int64
 	// Code gives the trees that something that waits or runs needs, or that ran lately; nil means all. Others may be given up for room.
 	Code func() map[Digest]bool
+	// Job returns the state of an attempt's processes on this machine. If nil, there are no restore
+	// points.
+	Job func(token string) Job
+	// Resumable reports whether an unfinished experiment may resume from a run, whose copies are then
+	// not evicted. It may be nil.
+	Resumable func(runs.Ref) bool
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
 }
@@ -116,7 +122,7 @@ func open(o Options) (*Archive, error) {
 
 // assemble connects the components of an archive. It does not access the disk.
 func assemble(o Options, s *store.Store) *Archive {
-	a := &Archive{o: o, store: s, topo: &topology{self: o.Self, copies: o.Copies, cluster: o.Cluster}}
+	a := &Archive{o: o, store: s, topo: &topology{self: o.Self, copies: o.Copies, cluster: o.Cluster, resumable: o.Resumable}}
 	if o.Cluster != nil {
 		a.topo.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
 		a.topo.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
@@ -125,10 +131,11 @@ func assemble(o Options, s *store.Store) *Archive {
 	a.catalog = &catalog{dir: o.Dir, self: o.Self, store: s, logger: o.Logger, revs: revTable{}, taken: map[string]bool{}, tailed: map[string]bool{}}
 	out := &transport{peers: a.topo.peers, limit: &limiter{rate: o.Rate}, store: s}
 	local := &localReader{store: s, files: a.files, topo: a.topo, catalog: a.catalog}
+	judge := &verdicts{state: o.Job, files: a.files, topo: a.topo, catalog: a.catalog, logger: o.Logger, seen: map[string]*surveyor{}}
 	a.trees = &treeStore{dir: o.Dir, code: o.Code, store: s, topo: a.topo, transport: out, logger: o.Logger}
-	a.reader = &reader{store: s, topo: a.topo, catalog: a.catalog, local: local}
-	a.server = &server{who: o.Who, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, logger: o.Logger}
-	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, logger: o.Logger, own: map[string]*ownRun{}}
+	a.reader = &reader{store: s, topo: a.topo, catalog: a.catalog, local: local, verdicts: judge}
+	a.server = &server{who: o.Who, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, verdicts: judge, logger: o.Logger}
+	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, verdicts: judge, logger: o.Logger, own: map[string]*ownRun{}}
 	a.repairer = &repairer{patience: o.Patience, store: s, topo: a.topo, catalog: a.catalog, transport: out, trees: a.trees, reader: a.reader, replicator: a.replicator, logger: o.Logger}
 	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}
 	return a
@@ -148,6 +155,7 @@ func (a *Archive) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return a.server.serve(ctx, l) })
 	g.Go(func() error { return a.replicator.mirror(ctx) })
 	g.Go(func() error { return a.replicator.feed(ctx) })
+	g.Go(func() error { return a.replicator.watch(ctx) })
 	g.Go(func() error { return a.repairer.repair(ctx) })
 	g.Go(func() error { return a.catalog.flushing(ctx) })
 	g.Go(func() error { return a.evictor.keepSpace(ctx) })

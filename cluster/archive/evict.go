@@ -22,6 +22,8 @@ const (
 	spaceEvery = 2 * time.Second
 	// largeFile is from how many bytes on a copy may be given up.
 	largeFile = 1 << 20
+	// minGarbage is how many bytes of replaced restore points are worth a pruning.
+	minGarbage = 256 << 20
 )
 
 // evictor removes copies, to stay within the size limit or because their run was deleted.
@@ -94,6 +96,15 @@ func (ev *evictor) keepSpace(ctx context.Context) error {
 			return
 		}
 		over := max(used-budget, int64(spare)-int64(free))
+		ev.catalog.room.Store(max(1, min(budget/2, int64(free)-int64(spare))))
+		if garbage := ev.catalog.garbage.Load(); garbage > max(minGarbage, used/4) || over > 0 && garbage > 0 {
+			ev.catalog.garbage.Store(0)
+			freed, err := ev.prune(ctx)
+			if err != nil && ctx.Err() == nil {
+				ev.logger.Warn("could not remove old restore points", "error", err)
+			}
+			over -= freed
+		}
 		if over > 0 {
 			freed, err := ev.evict(ctx, over)
 			if err != nil && ctx.Err() == nil {
@@ -130,6 +141,9 @@ func (ev *evictor) victims() ([]victim, error) {
 		if err != nil {
 			continue // there are only tails
 		}
+		if r.Ended && ev.topo.needed(run) {
+			continue
+		}
 		var large []store.Entry
 		for _, e := range r.entries {
 			if e.Content.Size >= largeFile && !grows(e.Path) && !e.Dropped {
@@ -156,8 +170,12 @@ func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	points, err := ev.dropPoints()
+	if err != nil {
+		return 0, err
+	}
 	freed := int64(0)
-	if trees > 0 {
+	if trees+points > 0 {
 		if freed, err = ev.prune(ctx); err != nil || freed >= enough {
 			return freed, err
 		}
@@ -254,7 +272,7 @@ func (ev *evictor) dropRuns(ctx context.Context, enough int64) error {
 		if enough <= 0 || ctx.Err() != nil {
 			break
 		}
-		if !ev.catalog.revOf(run).Ended || !ev.catalog.take(run) {
+		if !ev.catalog.revOf(run).Ended || ev.topo.needed(run) || !ev.catalog.take(run) {
 			continue
 		}
 		n, err := ev.catalog.drop(run, ev.reader.others(ctx, run, ev.topo.places(run)))
@@ -265,6 +283,21 @@ func (ev *evictor) dropRuns(ctx context.Context, enough int64) error {
 		enough -= n
 	}
 	return nil
+}
+
+// dropPoints removes the restore points of finished experiments, and returns their number.
+func (ev *evictor) dropPoints() (dropped int, err error) {
+	list, err := ev.catalog.allRuns()
+	for _, run := range list {
+		if !ev.topo.over(run) || ev.topo.needed(run) {
+			continue
+		}
+		if r, rerr := ev.catalog.readPoint(run); rerr == nil && len(r.entries) > 0 {
+			err = errors.Join(err, ev.catalog.dropPoint(run))
+			dropped++
+		}
+	}
+	return dropped, err
 }
 
 // youngTree is for how long a tree stays that nothing needs yet: it was just shipped, and is submitted next.
@@ -298,15 +331,15 @@ func (ev *evictor) prune(ctx context.Context) (int64, error) {
 			return err
 		}
 		for _, run := range list {
-			r, err := ev.catalog.readRecord(run)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			if err := keepAll(r.entries, keep); err != nil {
-				return err
+			// The restore point comes first: a keeper removes it after the final record is written.
+			for _, read := range []func(runs.Ref) (*record, error){ev.catalog.readPoint, ev.catalog.readRecord} {
+				r, err := read(run)
+				if err == nil {
+					err = keepAll(r.entries, keep)
+				}
+				if err != nil && (r != nil || !errors.Is(err, fs.ErrNotExist)) {
+					return err
+				}
 			}
 		}
 		trees, err := ev.trees.list()

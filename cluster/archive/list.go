@@ -55,10 +55,14 @@ func (rf *runFiles) pageHere(ctx context.Context, run runs.Ref, after string, li
 	page := &runs.Page{Source: rf.self, Files: []runs.File{}}
 	w := walker{dir: d, batch: max(limit, 256), looks: maxLooks, visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
-		case len(page.Files) == limit:
+		case len(page.Files)+len(page.Links) == limit:
 			return errEnough
 		case why != nil:
-			page.Omitted++
+			if link, ok := d.linked(run, name); ok {
+				page.Links = append(page.Links, link)
+			} else {
+				page.Omitted++
+			}
 		default:
 			page.Files = append(page.Files, fileOf(name, StampOf(info)))
 		}
@@ -87,18 +91,31 @@ func pageOf(l *Listing, after string, limit int) (runs.Page, error) {
 	if err != nil {
 		return runs.Page{}, err
 	}
+	for _, link := range l.Links {
+		l.Files = append(l.Files, link.File)
+	}
 	slices.SortFunc(l.Files, func(a, b runs.File) int { return inPageOrder(a.Path, b.Path) })
-	page := runs.Page{Source: l.Source, Omitted: len(l.Omitted)}
+	page := runs.Page{Source: l.Source, Omitted: max(0, len(l.Omitted)-len(l.Links))}
+	links := map[string]runs.Link{}
+	for _, link := range l.Links {
+		links[link.Path] = link
+	}
+	previous := ""
 	for _, f := range l.Files {
 		record := strings.HasPrefix(f.Path, runs.Records+"/")
 		switch {
 		case record && f.Path != runs.Output, last != "" && inPageOrder(f.Path, last) <= 0:
 			continue
-		case len(page.Files) == limit:
-			page.Next = encodeCursor(page.Files[limit-1].Path)
+		case len(page.Files)+len(page.Links) == limit:
+			page.Next = encodeCursor(previous)
 			return page, nil
 		}
-		page.Files = append(page.Files, f)
+		if link, is := links[f.Path]; is {
+			page.Links = append(page.Links, link)
+		} else {
+			page.Files = append(page.Files, f)
+		}
+		previous = f.Path
 	}
 	return page, nil
 }
@@ -152,6 +169,9 @@ func (c *catalog) listKept(run runs.Ref) (answer, error) {
 	}
 	if len(files) == 0 && r == nil {
 		return answer{}, fmt.Errorf("list the files of attempt %s: %w", run.Token, fs.ErrNotExist)
+	}
+	if r != nil {
+		l.Links = r.linksOf(files)
 	}
 	for _, f := range files {
 		l.Files = append(l.Files, f)

@@ -48,7 +48,7 @@ func (c *catalog) checkAll(ctx context.Context) {
 	list, err := c.keptRuns()
 	for _, run := range list {
 		if ctx.Err() == nil && c.revOf(run).Rev > 0 && c.take(run) {
-			err = errors.Join(err, c.check(run))
+			err = errors.Join(err, c.check(run), c.checkPoint(run))
 			c.release(run)
 		}
 	}
@@ -88,6 +88,7 @@ type replicator struct {
 	topo      *topology
 	catalog   *catalog
 	transport *transport
+	verdicts  *verdicts
 	logger    *slog.Logger
 
 	mu  sync.Mutex
@@ -187,7 +188,7 @@ func (rp *replicator) addOwn(run runs.Ref) {
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
 	if rp.own[keyOf(run)] == nil {
-		rp.own[keyOf(run)] = &ownRun{run: run, added: time.Now(), done: map[string]uint64{}, later: map[string]time.Time{}}
+		rp.own[keyOf(run)] = &ownRun{run: run, added: time.Now(), done: map[string]uint64{}, later: map[string]time.Time{}, pointSent: map[string]pointSent{}}
 	}
 }
 
@@ -202,6 +203,7 @@ func (rp *replicator) lacking(run runs.Ref, node string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.done, node)
+	delete(o.pointSent, node)
 }
 
 // ownRuns gives some of the runs of this machine that are being copied, the newest first.
@@ -231,6 +233,9 @@ func (rp *replicator) bringTo(ctx context.Context, o *ownRun, to, awake []string
 			continue
 		}
 		_, err := rp.bring(ctx, o, node, over)
+		if !over {
+			err = cmp.Or(rp.bringPoint(ctx, o, node), err)
+		}
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errBusy) {
 			rp.logger.Info("a run is not replicated yet", "experiment", o.run.Experiment, "to", node, "error", err)
 		}

@@ -31,6 +31,10 @@ type ownRun struct {
 	busy   atomic.Bool // it is being brought to others
 	fed    atomic.Bool // it has had a growing file that was not empty
 
+	watched bool                   // only watch uses it
+	point   atomic.Pointer[record] // the newest restore point while the job runs
+	noRoom  atomic.Bool            // the last restore point could not be stored
+
 	mu     sync.Mutex
 	tree   *tree // as it was found last
 	walked time.Time
@@ -38,6 +42,8 @@ type ownRun struct {
 	doubt  bool                 // what was published is not what lies there
 	done   map[string]uint64    // what each other machine has, as a hash of what it should have
 	later  map[string]time.Time // who is not tried again before
+
+	pointSent map[string]pointSent
 }
 
 // A file that was not written to for this long is taken for whole, until it is written to again.
@@ -184,7 +190,10 @@ func (rp *replicator) bring(ctx context.Context, o *ownRun, node string, over bo
 		return false, err
 	}
 	list := wishes(t, over)
-	want := hashOf(list, over)
+	want := hashOf(list, over) ^ t.shape.hash()
+	if o.noRoom.Load() {
+		want ^= 2
+	}
 	o.mu.Lock()
 	has, later, doubt := o.done[node], o.later[node], o.doubt
 	o.mu.Unlock()
@@ -193,9 +202,9 @@ func (rp *replicator) bring(ctx context.Context, o *ownRun, node string, over bo
 	}
 	var known []store.Entry
 	if !doubt {
-		known = t.content()
+		known = append(o.point.Load().contentOf(list), t.content()...)
 	}
-	err = rp.transport.send(ctx, node, func(s *sender) error { return rp.bringAll(ctx, s, o.run, t, list, known, over) })
+	err = rp.transport.send(ctx, node, func(s *sender) error { return rp.bringAll(ctx, s, o, t, list, known, over) })
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if errors.Is(err, store.ErrDamaged) { // a file is not what it was, though nobody has written to it: read all anew
@@ -216,7 +225,8 @@ func (rp *replicator) bring(ctx context.Context, o *ownRun, node string, over bo
 }
 
 // bringAll sends files, of which some are known already, and commits what has arrived every now and then, so that a checkpoint counts before the next file is sent.
-func (rp *replicator) bringAll(ctx context.Context, s *sender, run runs.Ref, t *tree, list []wish, known []store.Entry, over bool) error {
+func (rp *replicator) bringAll(ctx context.Context, s *sender, o *ownRun, t *tree, list []wish, known []store.Entry, over bool) error {
+	run := o.run
 	theirs, err := s.begin(run)
 	if err != nil {
 		return err
@@ -239,13 +249,23 @@ func (rp *replicator) bringAll(ctx context.Context, s *sender, run runs.Ref, t *
 	old := own.Ended // what is removed from an old run is not removed elsewhere
 	theirs.Omitted, own.Omitted = t.omitted, t.omitted
 	var changed []store.Entry
+	if theirs.NoRoom = o.noRoom.Load(); !old || theirs.Shape.Dirs == nil {
+		theirs.Shape = t.shape
+	}
+	if over && theirs.Verdict == nil {
+		if err := rp.bringVerdict(ctx, s, t, theirs); err != nil {
+			return err
+		}
+	}
 	commit := func(last, end bool) error {
 		own.put(changed...)
 		theirs.put(changed...)
 		changed = nil
 		if !old {
 			spare := theirs.spare(t.published)
-			theirs.keep(func(p string) bool { return there[p] || spare[p] && (!end || !over) })
+			theirs.keep(func(p string) bool {
+				return there[p] || strings.HasPrefix(p, previousPrefix) || spare[p] && (!end || !over)
+			})
 			own.keep(func(p string) bool { return there[p] })
 		}
 		own.Rev = max(time.Now().UnixNano(), own.Rev+1, theirs.Rev+1)

@@ -100,12 +100,16 @@ func (p *presence) now() (present, awake []string) {
 // topology tracks which machines are reachable, and in which order to query them about a run.
 // Without a cluster, only self is set.
 type topology struct {
-	self     string
-	copies   int
-	cluster  Cluster
-	presence *presence
-	peers    *peers
+	self      string
+	copies    int
+	cluster   Cluster
+	presence  *presence
+	peers     *peers
+	resumable func(runs.Ref) bool // Options.Resumable
 }
+
+// needed reports whether an unfinished experiment may resume from a run.
+func (tp *topology) needed(run runs.Ref) bool { return tp.resumable != nil && tp.resumable(run) }
 
 // errDeleted is why nothing of a run is read or kept any more. The replicated state says so, and other machines may hear of it later.
 var errDeleted = fmt.Errorf("the files of this run were deleted: %w", fs.ErrNotExist)

@@ -19,10 +19,11 @@ import (
 
 // reader reads a run from whichever machine has the best version of it.
 type reader struct {
-	store   *store.Store
-	topo    *topology
-	catalog *catalog
-	local   *localReader
+	store    *store.Store
+	topo     *topology
+	catalog  *catalog
+	local    *localReader
+	verdicts *verdicts
 }
 
 // copiesPatience is how long machines may take to say what they have; one that does not answer counts as having nothing.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unique"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -30,6 +31,16 @@ type record struct {
 	Rev     int64    `json:"rev"`   // grows with every change; the run's own machine counts
 	Ended   bool     `json:"ended"` // nothing will be added
 	Omitted []string `json:"omitted,omitempty"`
+
+	// Older binaries drop the following fields.
+	Shape shape `json:"shape,omitzero"`
+	// Verdict is set once the run's own machine has checked the final directory.
+	Verdict *verdict `json:"verdict,omitempty"`
+	// NoRoom is set while the run's own machine cannot store restore points.
+	NoRoom bool `json:"no_room,omitempty"`
+	// At and Streams are the time of a restore point, and its files that belong to no save.
+	At      time.Time `json:"at,omitzero"`
+	Streams []string  `json:"streams,omitempty"`
 
 	entries []store.Entry // sorted by path
 }
@@ -132,6 +143,10 @@ type catalog struct {
 	logger *slog.Logger
 
 	full atomic.Bool // nothing more is taken for now
+	// room is the size in bytes of the largest restore point that fits, or 0 if it is unknown.
+	room atomic.Int64
+	// garbage estimates the bytes of replaced restore points since the last pruning.
+	garbage atomic.Int64
 	// recalled returns once revs and tailed are filled. With years of runs that takes seconds, for which the start of a node does not wait.
 	recalled func()
 
@@ -156,7 +171,7 @@ func (c *catalog) runDir(r runs.Ref) string { return filepath.Join(c.runsDir(), 
 
 // readRecord reads what is kept of a run here. A damaged one is put aside: its files come again.
 func (c *catalog) readRecord(run runs.Ref) (*record, error) {
-	name := filepath.Join(c.runDir(run), "record")
+	name := filepath.Join(c.runDir(run), recordFile)
 	data, err := os.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the file record of attempt %s: %w", run.Token, err)
@@ -186,13 +201,22 @@ func (c *catalog) recordOf(run runs.Ref) (*record, error) {
 // its chunks. The record of an own run only saves work: it is rebuilt from the files.
 func (c *catalog) writeRecord(r *record) error {
 	c.recalled()
+	if err := c.writeAs(recordFile, r, r.Run.Node != c.self); err != nil {
+		return err
+	}
+	c.note(r)
+	return nil
+}
+
+// writeAs replaces the record or the restore point of a run.
+func (c *catalog) writeAs(file string, r *record, durable bool) error {
 	data, err := r.encode()
 	if err != nil {
 		return err
 	}
 	dir := c.runDir(r.Run)
-	name := filepath.Join(dir, "record")
-	if r.Run.Node == c.self {
+	name := filepath.Join(dir, file)
+	if !durable {
 		if err = os.MkdirAll(dir, 0o700); err == nil {
 			err = atomicfile.WriteCached(name, data, 0o600)
 		}
@@ -202,7 +226,6 @@ func (c *catalog) writeRecord(r *record) error {
 	if err != nil {
 		return fmt.Errorf("write the file record of a run: %w", err)
 	}
-	c.note(r)
 	return nil
 }
 
@@ -227,7 +250,7 @@ func (c *catalog) check(run runs.Ref) error {
 		return nil
 	}
 	c.logger.Warn("local copies were lost or damaged; they will be restored from other machines", "token", run.Token, "files", lost)
-	r.Rev, r.Ended = 1, false
+	r.Rev, r.Ended, r.Verdict = 1, false, nil
 	return c.writeRecord(r)
 }
 

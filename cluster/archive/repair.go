@@ -84,6 +84,9 @@ func (rep *repairer) letGoRun(ctx context.Context, run runs.Ref, to []string) er
 	if err != nil {
 		return err
 	}
+	if _, err := rep.catalog.readPoint(run); err == nil && rep.topo.needed(run) {
+		return nil // the other machines may have only the single files
+	}
 	have := rep.reader.others(ctx, run, to)
 	if slices.ContainsFunc(r.entries, func(e store.Entry) bool { return !e.Dropped && !have(e) }) {
 		return nil // this copy is still needed
@@ -127,7 +130,7 @@ func (rep *repairer) adoptRun(ctx context.Context, run runs.Ref) error {
 		return err
 	}
 	r.put(tails...)
-	r.Ended = true
+	r.Ended, r.Verdict = true, nil // the final state has not arrived completely
 	r.Rev++
 	if err := rep.catalog.writeRecord(r); err != nil {
 		return err
@@ -219,6 +222,11 @@ func (rep *repairer) passRecord(ctx context.Context, s *sender, r *record) error
 		}
 		if err != nil {
 			return fmt.Errorf("replicate %s of attempt %s: %w", e.Path, run.Token, err)
+		}
+	}
+	if point, err := rep.catalog.readPoint(run); err == nil {
+		if err := s.point(ctx, point); err != nil && !errors.Is(err, store.ErrMissing) && !errors.Is(err, store.ErrDamaged) {
+			return err
 		}
 	}
 	rep.logger.Info("a run was copied to another machine", "token", run.Token, "to", node, "bytes", s.sent)

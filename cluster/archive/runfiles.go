@@ -158,7 +158,7 @@ func (rf *runFiles) findOwn(ctx context.Context, run runs.Ref) (*tree, error) {
 			all.files = append(all.files, f)
 		}
 		if !place.records {
-			all.omitted = t.omitted
+			all.omitted, all.shape = t.omitted, t.shape
 		}
 	}
 	if missing == 2 {

@@ -36,17 +36,24 @@ const (
 	askPlant  = "plant"  // the listing of a tree follows, to be kept
 	askHas    = "has"    // which runs and trees it has, and how new
 	askSum    = "sum"    // the SHA-256 of a part of a file
+
+	// Binaries before state version 13 reject the following requests.
+	askPoint     = "point"      // the restore point that it keeps of a run
+	askKeepPoint = "keep-point" // a restore point follows; answered when it is durable
+	askState     = "state"      // the best state of a run that it can restore
+	askResolve   = "resolve"    // the path that a name leads to through links
 )
 
 // server responds to the archives of other machines.
 type server struct {
-	who     func(net.Conn) string
-	store   *store.Store
-	topo    *topology
-	catalog *catalog
-	trees   *treeStore
-	local   *localReader
-	logger  *slog.Logger
+	who      func(net.Conn) string
+	store    *store.Store
+	topo     *topology
+	catalog  *catalog
+	trees    *treeStore
+	local    *localReader
+	verdicts *verdicts
+	logger   *slog.Logger
 }
 
 // serve answers the archives of other machines until ctx ends.
@@ -306,11 +313,11 @@ func (s *session) question(ctx context.Context, p []byte) error {
 
 func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer, data []byte, err error) {
 	switch q.Ask {
-	case askList, askRead, askSum, askBegin, askRecord, askTails:
+	case askList, askRead, askSum, askBegin, askRecord, askTails, askPoint, askState, askResolve:
 		if err := checkRun(q.Run); err != nil {
 			return a, nil, err
 		}
-	case askCommit, askSettle:
+	case askCommit, askSettle, askKeepPoint:
 		if s.taken == (runs.Ref{}) {
 			return a, nil, fmt.Errorf("%w: no run is selected", fs.ErrInvalid)
 		}
@@ -334,6 +341,20 @@ func (s *session) answer(ctx context.Context, q question, rest []byte) (a answer
 			s.reset()
 			a.Released = true
 		}
+	case askPoint, askState:
+		var r *record
+		if q.Ask == askPoint {
+			r, err = s.srv.catalog.readPoint(q.Run)
+		} else {
+			r, err = s.srv.verdicts.stateHere(ctx, q.Run)
+		}
+		if err == nil {
+			data, err = r.encode()
+		}
+	case askKeepPoint:
+		err = s.keepPoint(rest)
+	case askResolve:
+		a.Path, err = s.srv.local.resolveHere(q.Run, q.Path)
 	case askTails:
 		a.Tails, err = s.srv.catalog.tailMarks(q.Run)
 	case askTailed:
@@ -430,6 +451,9 @@ func (s *session) commit(data []byte) (answer, error) {
 	}
 	if r.Ended {
 		err = s.srv.catalog.dropTails(r.Run)
+	}
+	if r.Ended && r.Verdict != nil {
+		err = errors.Join(err, s.srv.catalog.dropPoint(r.Run))
 	}
 	return answer{Rev: r.Rev, Ended: r.Ended}, err
 }

@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/saves"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -32,6 +33,8 @@ type walker struct {
 	batch int
 	// visit is called for each file, and with why for everything else, which is passed over. Its error ends the walk.
 	visit func(name string, info fs.FileInfo, why error) error
+	// enter, if not nil, is called for each directory.
+	enter func(name string, info fs.FileInfo)
 	// looks is how many more entries may be looked at.
 	looks int
 
@@ -88,7 +91,9 @@ func (w *walker) look(ctx context.Context, name string, below []string, seen boo
 	case info.IsDir() && depth <= 1:
 		err = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 	case info.IsDir():
-		w.last = name
+		if w.last = name; w.enter != nil {
+			w.enter(name, info)
+		}
 		return w.walk(ctx, name, below, depth-1)
 	}
 	if seen {
@@ -149,13 +154,14 @@ func foundOf(name string, info fs.FileInfo) found {
 
 const (
 	// maxFiles is how many files of one run are copied.
-	maxFiles   = store.MaxEntries / 2
+	maxFiles   = store.MaxEntries / 4 * 3
 	maxOmitted = 100
 )
 
 // tree is what was found below a run directory.
 type tree struct {
 	files   []found // sorted
+	shape   shape
 	omitted []string
 	partly  bool // the run directory is gone, the records are not
 
@@ -164,7 +170,9 @@ type tree struct {
 
 // walk lists all files, most of them at most. What cannot be kept is left out with a sentence, and never ends the walk.
 func walk(ctx context.Context, d *RunDir, most int) (*tree, error) {
-	t := &tree{}
+	t := &tree{shape: shape{map[string]string{}, map[string]dirInfo{}}}
+	var media []int // indexes of the files that give way to others at the limit
+	full := false
 	omit := func(format string, args ...any) {
 		if len(t.omitted) < maxOmitted {
 			t.omitted = append(t.omitted, fmt.Sprintf(format, args...))
@@ -173,15 +181,33 @@ func walk(ctx context.Context, d *RunDir, most int) (*tree, error) {
 	w := walker{dir: d, batch: most, looks: math.MaxInt, visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
 		case why != nil:
+			if target := d.readlink(name); target != "" && store.ValidPath(name) && len(t.shape.Links) < most {
+				t.shape.Links[name] = target
+			}
 			omit("%s: %v", name, why)
 		case len(t.files) == most:
-			omit("there are more than %d files; the others are not copied", most)
-			return errEnough
+			if !full {
+				omit("there are more than %d files; the others are not copied", most)
+			}
+			if full = true; len(media) == 0 {
+				return errEnough
+			}
+			if last := len(media) - 1; !saves.IsMedia(name) {
+				t.files[media[last]], media = foundOf(name, info), media[:last]
+			}
 		default:
+			if saves.IsMedia(name) {
+				media = append(media, len(t.files))
+			}
 			t.files = append(t.files, foundOf(name, info))
 		}
 		return nil
 	}}
+	w.enter = func(name string, info fs.FileInfo) {
+		if len(t.shape.Dirs) < most {
+			t.shape.Dirs[name] = dirInfo{info.Mode().Perm(), info.ModTime().UnixNano()}
+		}
+	}
 	if err := w.walk(ctx, ".", nil, maxDepth); err != nil && !errors.Is(err, errEnough) {
 		return nil, err
 	}

@@ -70,6 +70,7 @@ type question struct {
 // Listing is all that a machine has of a run.
 type Listing struct {
 	Files []runs.File `json:"files"` // sorted by path
+	Links []runs.Link `json:"links,omitempty"`
 	// Omitted has a sentence for what is not kept, such as links and pipes; at most 100.
 	Omitted []string `json:"omitted,omitempty"`
 	// Source is the ID of the machine whose files these are: the run's own, or one that has a copy.
@@ -81,6 +82,7 @@ type answer struct {
 	Listing *Listing   `json:"listing,omitempty"`
 	Page    *runs.Page `json:"page,omitempty"`
 	Sum     []byte     `json:"sum,omitempty"`
+	Path    string     `json:"path,omitempty"`
 	// Partly says that the run's own machine has lost its run directory, and lists what it has left.
 	Partly bool `json:"partly,omitempty"`
 	// Rev and Ended are of the copy that the other has of a run; 0 is none.

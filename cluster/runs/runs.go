@@ -52,11 +52,20 @@ type File struct {
 	Final bool `json:"final"`
 }
 
+// Link is a symbolic link inside a run, with the size and time of its target.
+type Link struct {
+	File
+	Target string `json:"target"` // path in the run
+	Dir    bool   `json:"dir,omitempty"`
+}
+
 // Page is a part of a run's file listing, sorted by path component with the output first. It may be
 // short or even empty although more pages follow.
 type Page struct {
 	Files []File
-	// Omitted counts the entries that are neither stored nor shown: links, pipes, devices, names
+	// Links has the symbolic links of this part that point to a file or directory of the run.
+	Links []Link `json:",omitempty"`
+	// Omitted counts the entries that are not shown: links that leave the run, pipes, devices, names
 	// that are not valid text, and paths that are too deep.
 	Omitted int
 	Next    string // cursor of the next page; empty after the last

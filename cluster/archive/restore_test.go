@@ -1,0 +1,259 @@
+package archive
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// training is a lab in which machine a runs a job.
+type training struct {
+	*lab
+	a   *machine
+	job atomic.Int64
+}
+
+func newTraining(t *testing.T, machines int) *training {
+	t.Parallel()
+	tr := &training{}
+	tr.job.Store(int64(JobRunning))
+	tr.lab = newLab(t, machines, func(o *Options) { o.Job = func(string) Job { return Job(tr.job.Load()) } })
+	tr.a = tr.machines["a"]
+	return tr
+}
+
+func (tr *training) end(job Job) {
+	tr.job.Store(int64(job))
+	tr.finish(tr.a.run)
+}
+
+func (tr *training) wipe() {
+	tr.a.stop()
+	must(tr.t.(*testing.T), os.RemoveAll(tr.a.dir))
+	tr.finish(tr.a.run)
+}
+
+// awaitPoint waits until a machine has a restore point with these files.
+func (tr *training) awaitPoint(m *machine, want map[string]string) {
+	until(tr.t, "a restore point on "+m.id, func() error {
+		r, err := m.catalog.readPoint(tr.a.run)
+		if err != nil {
+			return err
+		}
+		for name, text := range want {
+			if e, _ := r.entry(name); e.Content.Size != int64(len(text)) {
+				return fmt.Errorf("%s has %d bytes", name, e.Content.Size)
+			}
+		}
+		return nil
+	})
+}
+
+// restored returns the files that a machine restores; links as "-> target", empty directories as "/".
+func (tr *training) restored(t *testing.T, m *machine) (map[string]string, Restored, string) {
+	t.Helper()
+	into := filepath.Join(t.TempDir(), "into")
+	res, err := m.Restore(t.Context(), tr.a.run, into, nil)
+	must(t, err)
+	got := map[string]string{}
+	must(t, filepath.WalkDir(into, func(name string, d fs.DirEntry, err error) error {
+		rel := strings.TrimPrefix(name, into+"/")
+		if target, lerr := os.Readlink(name); lerr == nil {
+			got[rel] = "-> " + target
+		} else if data, rerr := os.ReadFile(name); rerr == nil {
+			got[rel] = string(data)
+		} else if entries, _ := os.ReadDir(name); len(entries) == 0 {
+			got[rel] = "/"
+		}
+		return err
+	}))
+	return got, res, into
+}
+
+func wantFiles(t *testing.T, where string, got, want map[string]string) {
+	t.Helper()
+	short := cmp.Transformer("short", func(s string) string { return fmt.Sprintf("%.20q, %d bytes, %x", s, len(s), hashText([]byte(s))) })
+	if diff := cmp.Diff(want, got, cmp.FilterValues(func(a, b string) bool { return len(a)+len(b) > 400 }, short)); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", where, diff)
+	}
+}
+
+func zipped(t *testing.T, seed byte) string {
+	var out bytes.Buffer
+	z := zip.NewWriter(&out)
+	w, err := z.CreateHeader(&zip.FileHeader{Name: "weights"})
+	must(t, err)
+	_, err = w.Write(noise(seed, 700<<10))
+	must(t, errors.Join(err, z.Close()))
+	return out.String()
+}
+
+func TestTornSaveFallsBack(t *testing.T) {
+	tr := newTraining(t, 2)
+	a, b := tr.a, tr.machines["b"]
+	want := map[string]string{"out/best.pt": zipped(t, 1), "out/last.pt": zipped(t, 2), "out/epoch.txt": "1", "log.csv": "epoch\n1\n", "run.sh": "true"}
+	for name, text := range want {
+		a.write(t, name, text)
+	}
+	must(t, errors.Join(os.Chmod(a.path("run.sh"), 0o750), os.Mkdir(a.path("empty"), 0o755), os.Symlink("last.pt", a.path("out/link.pt"))))
+	saved, err := os.Stat(a.path("out/last.pt"))
+	must(t, err)
+	tr.awaitPoint(a, want)
+	a.stop() // as in a reboot
+	a.write(t, "out/epoch.txt", "2")
+	a.write(t, "out/best.pt", zipped(t, 3))
+	a.write(t, "out/last.pt", zipped(t, 4)[:300<<10])
+	a.write(t, "log.csv", "epoch\n1\n2\n3,0.")
+	at := time.Now()
+	for i, name := range []string{"out/epoch.txt", "out/best.pt", "out/last.pt"} {
+		must(t, os.Chtimes(a.path(name), at, at.Add(time.Duration(i)*time.Millisecond)))
+	}
+	tr.end(JobKilled)
+	a.start()
+	want["log.csv"], want["empty"], want["out/link.pt"] = "epoch\n1\n2\n", "/", "-> last.pt"
+	check := func(where string, m *machine) {
+		got, res, into := tr.restored(t, m)
+		wantFiles(t, where, got, want)
+		if !res.Final || !res.Complete || !slices.Equal(res.Reverted, []string{"out/best.pt", "out/epoch.txt", "out/last.pt"}) {
+			t.Errorf("%s: %+v", where, res)
+		}
+		last, err1 := os.Stat(into + "/out/last.pt")
+		script, err2 := os.Stat(into + "/run.sh")
+		if must(t, errors.Join(err1, err2)); !last.ModTime().Equal(saved.ModTime()) || script.Mode() != 0o750 {
+			t.Errorf("%s: time %v, mode %v", where, last.ModTime(), script.Mode())
+		}
+	}
+	_, err = a.evictor.prune(t.Context())
+	must(t, err)
+	check("on the same machine", a)
+	check("from the original", b)
+	until(t, "the final copy", func() error {
+		if !b.catalog.revOf(a.run).Ended {
+			return errors.New("not ended")
+		}
+		return nil
+	})
+	tr.wipe()
+	check("from the copy", b)
+}
+
+// The format of the file is unknown, so only the open descriptor reveals that it is unfinished.
+func TestOpenFileStaysOutOfRestorePoints(t *testing.T) {
+	tr := newTraining(t, 1)
+	want := map[string]string{"ckpt_1.bin": string(noise(1, 100<<10))}
+	tr.a.write(t, "ckpt_1.bin", want["ckpt_1.bin"])
+	log, err := os.Create(tr.a.path("train.log"))
+	must(t, err)
+	defer log.Close()
+	tr.awaitPoint(tr.a, want)
+	next, err := os.Create(tr.a.path("ckpt_2.bin"))
+	must(t, err)
+	defer next.Close()
+	_, err = next.Write(noise(2, 99<<10))
+	must(t, err)
+	_, err = log.WriteString("saving\nhalf")
+	must(t, err)
+	want["train.log"] = "saving\n"
+	tr.awaitPoint(tr.a, want)
+	tr.end(JobKilled)
+	got, res, _ := tr.restored(t, tr.a)
+	if wantFiles(t, "restored", got, want); !slices.Equal(res.LeftOut, []string{"ckpt_2.bin"}) || !res.Complete {
+		t.Errorf("%+v", res)
+	}
+}
+
+func TestFrequentSavesSurviveTheirMachine(t *testing.T) {
+	tr := newTraining(t, 2)
+	b := tr.machines["b"]
+	tr.a.write(t, "inherited.pt", "old")
+	must(t, os.Chtimes(tr.a.path("inherited.pt"), time.Time{}, time.Now().Add(-time.Hour)))
+	tick := time.NewTicker(300 * time.Millisecond)
+	defer tick.Stop()
+	epoch := 0
+	until(t, "a restore point", func() error {
+		<-tick.C
+		epoch++
+		tr.a.write(t, "model.pt", fmt.Sprintf("%06d", epoch))
+		tr.a.write(t, "optimizer.pt", fmt.Sprintf("%06d", epoch))
+		r, err := b.catalog.readPoint(tr.a.run)
+		if err == nil && len(r.entries) < 3 {
+			err = errors.New("no checkpoint yet")
+		}
+		return err
+	})
+	tr.wipe()
+	got, res, _ := tr.restored(t, b)
+	if got["model.pt"] == "" || got["model.pt"] != got["optimizer.pt"] || got["inherited.pt"] != "old" || res.Final || !res.Complete {
+		t.Errorf("%v, %+v", got, res)
+	}
+}
+
+func TestRestoreWithoutARestorePoint(t *testing.T) {
+	t.Parallel()
+	tr := &training{lab: newLab(t, 2, nil)}
+	tr.a = tr.machines["a"]
+	b := tr.machines["b"]
+	lost := tr.a.run
+	lost.Token.Index, lost.Attempt = 99, 2
+	if _, err := b.Restore(t.Context(), lost, t.TempDir(), nil); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a run that its machine lacks: %v", err)
+	}
+	whole, torn := zipped(t, 1), zipped(t, 2)[:1000]
+	tr.a.write(t, "1.pt", whole)
+	tr.a.write(t, "2.pt", torn)
+	until(t, "the copies", func() error { return errors.Join(b.copied(tr.a.run, "1.pt", whole), b.copied(tr.a.run, "2.pt", torn)) })
+	tr.wipe()
+	got, res, _ := tr.restored(t, b)
+	if wantFiles(t, "restored", got, map[string]string{"1.pt": whole}); res.Complete || res.Final {
+		t.Errorf("%+v", res)
+	}
+	if _, err := b.Restore(t.Context(), lost, t.TempDir(), nil); err == nil || errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a run whose machine is unreachable: %v", err)
+	}
+}
+
+func TestLinksInsideARun(t *testing.T) {
+	tr := newTraining(t, 2)
+	a, b := tr.a, tr.machines["b"]
+	a.write(t, "out/e1/model.ckpt", "weights")
+	for name, target := range map[string]string{
+		"out/last.ckpt": "latest/model.ckpt", "out/latest": "e1", "absolute": "/data/runs/3/work/out/e1/model.ckpt",
+		"up": "../2/x", "away": t.TempDir(), "loop": "loop", "records": runs.Output,
+	} {
+		must(t, os.Symlink(target, a.path(name)))
+	}
+	check := func() {
+		for _, name := range []string{"out/last.ckpt", "out/latest/model.ckpt", "absolute"} {
+			if to, err := b.Resolve(t.Context(), a.run, name); to != "out/e1/model.ckpt" {
+				t.Errorf("%s leads to %q: %v", name, to, err)
+			}
+		}
+		for _, name := range []string{"up", "away", "away/x", "loop", "records"} {
+			if to, err := b.Resolve(t.Context(), a.run, name); !errors.Is(err, runs.ErrNotRegular) {
+				t.Errorf("%s leads to %q: %v", name, to, err)
+			}
+		}
+		page, err := b.List(t.Context(), a.run, "", 100)
+		if err != nil || len(page.Files) != 1 || len(page.Links) != 3 || page.Omitted != 4 || page.Links[1].Size != 7 || !page.Links[2].Dir {
+			t.Errorf("%+v, %v", page, err)
+		}
+	}
+	check()
+	tr.end(JobSucceeded)
+	until(t, "the copy", func() error { return b.copied(a.run, "out/e1/model.ckpt", "weights") })
+	tr.wipe()
+	check()
+}
