@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -47,6 +48,8 @@ type Options struct {
 	Environments map[string]string
 	// CPUSlots is how many experiments without a GPU run here at once; default: a quarter of the cores, at least 1.
 	CPUSlots int
+	// ExcludeGPUs are the indexes and UUIDs of GPUs that get no work.
+	ExcludeGPUs []string
 	// SimulatedGPUs makes that many pretended GPUs instead of looking for real ones; SimulatedFile describes them.
 	SimulatedGPUs int
 	SimulatedFile string
@@ -155,6 +158,10 @@ func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 	}
 	if o.CPUSlots < 0 || o.SimulatedGPUs < 0 || o.SimulatedGPUs > 64 {
 		return o, errors.New("--cpu-slots must be 0 or more, and --sim-gpus between 0 and 64")
+	}
+	var err error
+	if o.ExcludeGPUs, err = gpu.ParseExclusions(o.ExcludeGPUs); err != nil {
+		return o, fmt.Errorf("--exclude-gpu: %w", err)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -174,7 +174,7 @@ func (m *machine) addCards() {
 
 func (c *card) measure(h *GPUHealth) {
 	c.state, c.foreignUser, c.astray = cmp.Or(h.State, "without a state"), h.ForeignUser, h.Astray
-	c.total, c.shared = cmp.Or(h.MemoryTotal, c.Memory), h.Shared
+	c.total, c.shared, c.exclusive = cmp.Or(h.MemoryTotal, c.Memory), h.Shared, h.Exclusive
 	c.free = c.total - min(h.MemoryUsed, c.total)
 	switch {
 	case h.Foreign:

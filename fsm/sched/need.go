@@ -132,7 +132,7 @@ func (n *need) standing(c *card) standing {
 		return usable
 	case len(c.runs) > 0 && !n.fitsBeside(c):
 		return held
-	case c.tier == tierForeign && (c.shared || c.free < max(n.room(c), c.total/2)):
+	case c.tier == tierForeign && (c.shared || c.exclusive || c.free < max(n.room(c), c.total/2)):
 		return foreign
 	case c.free < n.room(c):
 		return short

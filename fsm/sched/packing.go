@@ -26,9 +26,9 @@ func (s *survey) shareOf(q *fsm.Queued, k *needKey) uint64 {
 }
 
 // shareOn returns the need's share of a GPU. It returns 0 if that would leave no space for another
-// run, or if the GPU uses the machine's memory.
+// run, or if the GPU uses the machine's memory or admits only one process.
 func (n *need) shareOn(c *card) uint64 {
-	if c.shared || n.share > c.Memory/4*3 {
+	if c.shared || c.exclusive || n.share > c.Memory/4*3 {
 		return 0
 	}
 	return n.share

@@ -9,11 +9,12 @@ import (
 
 // The states of a card, as its machine's monitor reports them. Only an ok card gets work.
 const (
-	StateOK      = "ok"
-	StateSuspect = "suspect" // it does not answer just now
-	StateBad     = "bad"     // it has reported a fault
-	StateLost    = "lost"    // it is no longer there
-	StateDivided = "divided" // it is in MIG mode and shows no instances
+	StateOK       = "ok"
+	StateSuspect  = "suspect"  // it does not answer just now
+	StateBad      = "bad"      // it has reported a fault
+	StateLost     = "lost"     // it is no longer there
+	StateDivided  = "divided"  // it is in MIG mode and shows no instances
+	StateExcluded = "excluded" // its machine's settings keep it out of the queue
 )
 
 // GPUHealth is how one card feels.
@@ -24,6 +25,8 @@ type GPUHealth struct {
 	MemoryUsed, MemoryTotal uint64
 	// Shared says that the card computes in its machine's memory, and that the figures are the machine's.
 	Shared bool
+	// Exclusive is set if its compute mode admits only one process.
+	Exclusive bool
 	// Utilization is 0 to 100 per cent.
 	Utilization int
 	// LoadUnknown says that the driver does not tell it.

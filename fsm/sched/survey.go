@@ -33,6 +33,7 @@ type card struct {
 	tier        tier
 	free, total uint64 // bytes
 	shared      bool   // its memory is the machine's
+	exclusive   bool   // as GPUHealth.Exclusive
 	foreignUser string
 	astray      uint64 // as GPUHealth.Astray
 	runs        []*run // that hold it, also those of this plan

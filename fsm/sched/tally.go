@@ -142,6 +142,8 @@ func health(state string) message.Message {
 		return message.New("plan.gpu_bad")
 	case StateDivided:
 		return message.New("plan.gpu_divided")
+	case StateExcluded:
+		return message.New("gpu.state_excluded")
 	case StateLost:
 		return message.New("plan.gpu_lost")
 	case StateSuspect:

@@ -31,8 +31,9 @@ type Finding struct {
 
 // Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes that obey. It leaves nothing behind.
 // supervisor is the program with its first arguments that stands over experiments.
-func Examine(ctx context.Context, dataDir string, supervisor []string) []Finding {
-	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx), examineProcesses(ctx, supervisor)}
+// excluded is the setting exclude_gpus.
+func Examine(ctx context.Context, dataDir string, supervisor, excluded []string) []Finding {
+	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx, excluded), examineProcesses(ctx, supervisor)}
 }
 
 // littleRoom is below what a node works with for long: its reserve, its log, and output of a few runs.
@@ -86,9 +87,14 @@ func examineSync(dataDir string) Finding {
 	return f
 }
 
-func examineGPUs(ctx context.Context) Finding {
+func examineGPUs(ctx context.Context, excluded []string) Finding {
 	f := Finding{Check: "GPUs"}
-	m, err := gpu.Open(ctx, gpu.Options{Logger: slog.New(slog.DiscardHandler)})
+	exclude, err := gpu.ParseExclusions(excluded)
+	if err != nil {
+		f.Detail, f.Fix = err.Error(), "correct the setting exclude_gpus"
+		return f
+	}
+	m, err := gpu.Open(ctx, gpu.Options{Exclude: exclude, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		f.Detail, f.Fix = err.Error(), "check the output of nvidia-smi"
 		return f
@@ -111,7 +117,7 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 		bad, fixes = append(bad, what), append(fixes, fix)
 	}
 	for _, g := range r.GPUs {
-		if g.State != gpu.OK && g.Trouble.IsZero() {
+		if g.State != gpu.OK && g.State != gpu.Excluded && g.Trouble.IsZero() {
 			bad = append(bad, fmt.Sprintf("GPU %d is %s", g.Index, g.State))
 			fixes = append(fixes, "check the output of nvidia-smi -q and sudo dmesg; a reboot often helps")
 		}

@@ -17,6 +17,9 @@ type condition struct {
 	// remain after a program exits and are evicted when a program needs the space.
 	hostPages bool
 
+	// prohibited and exclusive are the compute modes that admit no process and only one.
+	prohibited, exclusive bool
+
 	errors  uint64 // uncorrectable memory errors since driver init
 	pending bool   // a reset will remap faulty memory to a spare
 	failed  bool   // no spare memory was left
@@ -47,6 +50,8 @@ func (c condition) trouble(index int) message.Message {
 		return message.New("gpu.memory_errors", "gpu", index, "count", c.errors, "remedy", again)
 	case c.pending:
 		return message.New("gpu.memory_pending", "gpu", index, "remedy", again)
+	case c.prohibited:
+		return message.New("gpu.prohibited", "gpu", index)
 	}
 	return message.Message{}
 }
@@ -67,6 +72,7 @@ func (c condition) settle(g *GPU, index, xid int) {
 	if !t.IsZero() {
 		g.State, g.Trouble = Bad, t
 	}
+	g.Exclusive = c.exclusive
 	if c.hostPages {
 		g.MemoryUsed = min(g.MemoryUsed, usedBy(g.Processes))
 	}

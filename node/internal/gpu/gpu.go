@@ -23,6 +23,8 @@ const (
 	Lost State = "lost"
 	// Divided is a card in MIG mode that shows no instance. Instances are GPUs of their own, and their card is none then.
 	Divided State = "divided"
+	// Excluded is a GPU that the node's settings keep out of the queue.
+	Excluded State = "excluded"
 )
 
 // Process is a program that computes on a GPU. Programs that only draw, such as a desktop, are not listed.
@@ -62,6 +64,8 @@ type GPU struct {
 	// SharedMemory is set for a GPU that computes in the machine's own memory (GB10, Jetson); MemoryUsed and MemoryTotal are
 	// the machine's.
 	SharedMemory bool `json:"shared_memory,omitempty"`
+	// Exclusive is set if the GPU's compute mode admits only one process.
+	Exclusive bool `json:"exclusive,omitempty"`
 }
 
 // share gives a GPU without memory of its own that of its machine.
@@ -91,6 +95,11 @@ type Reading struct {
 	Source string `json:"source"`
 	// Answered is set once the source has ever told which GPUs there are.
 	Answered bool `json:"-"`
+	// Alerts describe problems that belong to no listed GPU.
+	Alerts []message.Message `json:"-"`
+	// Renumbered is set if CUDA's device numbers may differ from Index, because a GPU is lost,
+	// faulty or cannot be opened.
+	Renumbered bool `json:"-"`
 	// Taken is when the measurement ended, on the monotonic clock of this process; zero before the first.
 	Taken time.Time `json:"-"`
 }

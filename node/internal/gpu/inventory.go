@@ -70,6 +70,23 @@ func (v *inventory) silence() {
 	}
 }
 
+// renumbered reports whether CUDA may number the GPUs differently from the inventory. CUDA counts
+// only the GPUs that it can use. got is the latest probe, which has the driver's current indexes.
+func (v *inventory) renumbered(got []GPU) bool {
+	next := 0
+	for _, g := range v.gpus {
+		if g.Parent != "" {
+			return false // programs get UUIDs on machines with MIG instances
+		}
+		moved := slices.ContainsFunc(got, func(o GPU) bool { return o.UUID == g.UUID && o.Index != g.Index })
+		if g.Index != next || moved || g.State == Lost || g.State == Bad {
+			return true
+		}
+		next++
+	}
+	return false
+}
+
 // freeIndex is the wanted index, or the lowest free one if a card has it already, even a lost one.
 func (v *inventory) freeIndex(want int) int {
 	taken := func(i int) bool {

@@ -21,10 +21,11 @@ const (
 // Monitor measures this machine's GPUs and the machine itself, and remembers the latest. All methods may be called from
 // several goroutines. Create it with Open.
 type Monitor struct {
-	log   *slog.Logger
-	guard *guard
-	host  *host
-	every int // Run asks the source each so many measurements
+	log     *slog.Logger
+	guard   *guard
+	host    *host
+	exclude Exclusions
+	every   int // Run asks the source each so many measurements
 
 	mu        sync.Mutex
 	changed   chan struct{} // closed at the next change of cards or states, then replaced
@@ -145,17 +146,22 @@ func (m *Monitor) take(number uint64, gpus []GPU, err error) {
 	}
 	m.taken = number
 	m.note(err)
-	if gpus == nil && err != nil {
+	switch {
+	case gpus == nil && errors.Is(err, errMismatch):
+		markUpgraded(m.inventory.gpus)
+	case gpus == nil && err != nil:
 		m.inventory.silence()
-	} else {
+	default:
 		m.inventory.answer(gpus)
-		m.reading.Answered = true
+		_, unopened := errors.AsType[unopenedError](err)
+		m.reading.Answered, m.reading.Renumbered = true, unopened || m.inventory.renumbered(gpus)
 	}
 	before := m.reading.GPUs
 	m.reading.GPUs = cloneGPUs(m.inventory.gpus)
 	for i := range m.reading.GPUs {
 		m.reading.GPUs[i].share(m.reading.Host)
 	}
+	m.reading.Alerts = append(alertsOf(err), m.exclude.apply(m.reading.GPUs)...)
 	m.reading.Taken = time.Now()
 	close(m.measured)
 	m.measured = make(chan struct{})

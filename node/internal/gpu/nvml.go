@@ -35,7 +35,9 @@ type nvmlSource struct {
 	found    error // those of them that could not be named
 	memoryV2 bool  // the driver tells memory without what it keeps for itself
 	divides  bool  // the driver knows instances of cards
+	hasModes bool  // the driver reports compute modes
 	mayMove  bool  // a card can be divided, so instances come and go
+	file     libraryFile
 	kernel   *kernelLog
 }
 
@@ -97,6 +99,15 @@ func (s *nvmlSource) Probe(context.Context) ([]GPU, error) {
 	if err := s.init(); err != nil {
 		return nil, err
 	}
+	gpus, err := s.readAll()
+	if s.file.replaced() {
+		markUpgraded(gpus) // running experiments continue, so their GPUs are still measured
+		err = errors.Join(err, errMismatch)
+	}
+	return gpus, err
+}
+
+func (s *nvmlSource) readAll() ([]GPU, error) {
 	count, ret := s.lib.DeviceGetCount()
 	if ret != nvml.SUCCESS {
 		s.open = ret != nvml.ERROR_UNINITIALIZED
@@ -127,14 +138,20 @@ func (s *nvmlSource) init() error {
 		return s.openErr
 	}
 	s.tried = s.probes
-	if ret := s.lib.Init(); ret != nvml.SUCCESS {
+	s.cards, s.counted = nil, 0
+	switch ret := s.lib.Init(); ret {
+	case nvml.SUCCESS:
+	case nvml.ERROR_LIB_RM_VERSION_MISMATCH:
+		s.openErr = fmt.Errorf("nvml: open the driver: %w", errMismatch)
+		return s.openErr
+	default:
 		s.openErr = fmt.Errorf("%w; check that nvidia-smi works", nvmlError("open the driver", ret))
 		return s.openErr
 	}
-	s.open, s.openErr = true, nil
+	s.open, s.openErr, s.file = true, nil, loadedLibrary()
 	s.memoryV2 = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMemoryInfo_v2") == nil
 	s.divides = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMigDeviceHandleByIndex") == nil
-	s.cards, s.counted = nil, 0
+	s.hasModes = s.lib.Extensions().LookupSymbol("nvmlDeviceGetComputeMode") == nil
 	return nil
 }
 
@@ -215,8 +232,9 @@ func (s *nvmlSource) memory(d nvml.Device) (used, total uint64, ret nvml.Return)
 // list asks which programs compute on the card. They cannot without taking memory, so memory that has not changed
 // means, for a few seconds, the same programs.
 func (s *nvmlSource) list(c *nvmlCard, used uint64) {
-	infos, ret := c.device.GetComputeRunningProcesses()
+	infos, ret := computeProcesses(c.device)
 	if !c.has(ret) {
+		c.procs, c.listed = nil, 0 // the old processes may have exited; the used memory still counts
 		return
 	}
 	c.procs = make([]Process, 0, len(infos))

@@ -31,6 +31,7 @@ func dgx(t *testing.T) (*dgxa100.Server, []*dgxa100.Device) {
 		device.GetTemperatureFunc = func(nvml.TemperatureSensors) (uint32, nvml.Return) { return 45, nvml.SUCCESS }
 		device.GetPowerUsageFunc = func() (uint32, nvml.Return) { return 61500, nvml.SUCCESS }
 		device.GetComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return nil, nvml.SUCCESS }
+		device.GetComputeModeFunc = func() (nvml.ComputeMode, nvml.Return) { return nvml.COMPUTEMODE_DEFAULT, nvml.SUCCESS }
 		tell(device, nil)
 		devices = append(devices, device)
 	}
@@ -165,7 +166,7 @@ func TestACardThatIsBrokenFromTheStartIsTriedAgain(t *testing.T) {
 	}
 	s := newNVML(server)
 	gpus, err := s.Probe(t.Context())
-	if len(gpus) != 7 || err == nil || !strings.Contains(err.Error(), "gpu 1") {
+	if len(gpus) != 7 || err == nil || !strings.Contains(err.Error(), "GPU 1") {
 		t.Fatalf("got %d cards, %v; want 7 and a word about gpu 1", len(gpus), err)
 	}
 	broken = false

@@ -47,7 +47,7 @@ func (s *nvmlSource) find(count int) {
 			c.device, c.failed = nil, ret
 			s.cards = append(s.cards, c)
 		default:
-			errs = append(errs, nvmlError(fmt.Sprintf("gpu %d", i), ret))
+			errs = append(errs, unopenedError{index: i, reason: ret.Error()})
 		}
 	}
 	s.counted, s.found = count, errors.Join(errs...)
@@ -117,6 +117,11 @@ func (s *nvmlSource) instances(c *nvmlCard) []*nvmlCard {
 // inspect periodically queries a GPU's condition. A field that the driver or the GPU does not
 // support is not a fault.
 func (s *nvmlSource) inspect(w *nvmlWhole) {
+	if s.hasModes { // on every probe, because administrators change it between runs
+		mode, ret := w.device.GetComputeMode()
+		w.prohibited = ret == nvml.SUCCESS && mode == nvml.COMPUTEMODE_PROHIBITED
+		w.exclusive = ret == nvml.SUCCESS && (mode == nvml.COMPUTEMODE_EXCLUSIVE_PROCESS || mode == nvml.COMPUTEMODE_EXCLUSIVE_THREAD)
+	}
 	if w.inspected > 0 && s.probes-w.inspected < nvmlInspectEvery {
 		return
 	}

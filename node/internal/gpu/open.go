@@ -28,6 +28,8 @@ type Options struct {
 	// Pretended returns the processes that jobs pretend to have on pretended GPUs, by UUID. A GPU with an entry, even an empty one, has
 	// only the memory of its processes in use. It must be quick and may be nil.
 	Pretended func() map[string][]Process
+	// Exclude names the GPUs that get no work.
+	Exclude Exclusions
 	// DataDir is the directory whose disk is measured; empty measures none.
 	DataDir string
 	// Logger must not be nil.
@@ -47,6 +49,7 @@ func Open(ctx context.Context, o Options) (*Monitor, error) {
 		return nil, fmt.Errorf("open gpu monitor: %w", err)
 	}
 	m := newMonitor(s, newHost(o.DataDir), log)
+	m.exclude = o.Exclude
 	m.measureHost(ctx)
 	return m, nil
 }

@@ -170,6 +170,7 @@ func (s *smi) mustList(gpus []GPU) bool {
 func (s *smi) list(ctx context.Context, gpus []GPU) error {
 	out, err := s.run(ctx, "--query-compute-apps="+smiAppFields, smiFormat)
 	if err != nil {
+		s.procs = nil // the old processes may have exited
 		return err
 	}
 	apps, err := parseSMIApps(out)
@@ -198,6 +199,8 @@ func (s *smi) run(ctx context.Context, args ...string) ([]byte, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("run nvidia-smi: %w", errSilent)
+	case err != nil && strings.Contains(out.String()+complaint.String(), "Driver/library version mismatch"):
+		return nil, fmt.Errorf("run nvidia-smi: %w", errMismatch)
 	case err != nil:
 		said := strings.TrimSpace(complaint.String())
 		return out.Bytes(), fmt.Errorf("run nvidia-smi: %w: %.200s; run it manually to diagnose the problem", err, said)

@@ -45,6 +45,7 @@ type smiXML struct {
 		Bus        string        `xml:"id,attr"`
 		UUID       string        `xml:"uuid"`
 		Addressing string        `xml:"addressing_mode"`
+		Mode       string        `xml:"compute_mode"`
 		MIG        string        `xml:"mig_mode>current_mig"`
 		Instances  []smiInstance `xml:"mig_devices>mig_device"`
 		Processes  []smiProcess  `xml:"processes>process_info"`
@@ -99,6 +100,7 @@ func parseSMIDetails(out []byte) (map[string]smiDetail, error) {
 		d.condition = condition{
 			bus: busAddress(g.Bus), divided: g.MIG == "Enabled", hostPages: g.Addressing == "ATS",
 			errors: g.Errors.uncorrected(), pending: g.Retiring == "Yes" || g.Remapping == "Yes", failed: g.Failed == "Yes",
+			prohibited: g.Mode == "Prohibited", exclusive: strings.HasPrefix(g.Mode, "Exclusive"),
 		}
 		switch action := strings.ToLower(g.Recovery); {
 		case strings.Contains(action, "reboot"):

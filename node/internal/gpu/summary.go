@@ -12,7 +12,7 @@ import (
 
 // Troubles returns messages that name the GPUs that get no work because of a fault, and the remedy.
 func Troubles(r Reading) []message.Message {
-	var list []message.Message
+	list := slices.Clone(r.Alerts)
 	for _, g := range r.GPUs {
 		// Instances of one GPU share its fault.
 		if !g.Trouble.IsZero() && !slices.Contains(list, g.Trouble) {

@@ -105,6 +105,7 @@ type GPUReport struct {
 	Power       float64         `json:"w,omitempty"`
 	Foreign     []processReport `json:"f,omitempty"` // non-experiment processes, at most maxForeign
 	Shared      bool            `json:"h,omitempty"` // uses host memory; Used and Total refer to it
+	Exclusive   bool            `json:"x,omitempty"` // admits only one process
 }
 
 type processReport struct {
@@ -156,7 +157,7 @@ func NewReport(r gpu.Reading, held func(uuid string) bool) Report {
 		gb := GPUReport{
 			Index: g.Index, State: g.State, Used: g.MemoryUsed / mib, Total: g.MemoryTotal / mib,
 			Utilization: g.Utilization, Temperature: Tenths(g.Temperature), Power: Tenths(g.Power),
-			Shared: g.SharedMemory, LoadUnknown: g.LoadUnknown,
+			Shared: g.SharedMemory, LoadUnknown: g.LoadUnknown, Exclusive: g.Exclusive,
 		}
 		if gb.State == gpu.OK {
 			gb.State = ""
@@ -267,6 +268,7 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 			gh = sched.GPUHealth{
 				UUID: g.UUID, State: string(gb.state()), MemoryUsed: gb.Used * mib, MemoryTotal: gb.Total * mib,
 				Utilization: gb.Utilization, LoadUnknown: gb.LoadUnknown, Foreign: len(gb.Foreign) > 0, Shared: gb.Shared,
+				Exclusive: gb.Exclusive,
 			}
 			if gh.Foreign {
 				gh.ForeignUser, gh.Astray = gb.Foreign[0].User, gb.Foreign[0].Experiment

@@ -19,7 +19,7 @@ import (
 type NodeFlags struct {
 	Name, HTTP, Mesh, Gossip, Advertise, ClusterName, Accounts string
 	KitDir, KitCommand                                         string
-	Labels, Environments                                       []string
+	Labels, Environments, ExcludeGPUs                          []string
 	CPUSlots, SimGPUs                                          int
 	SimFile                                                    string
 	ServerOnly, ClientOnly, PlainHTTP, Verbose                 bool
@@ -64,6 +64,7 @@ func (f *NodeFlags) settings() []Setting {
 		{to: &f.TLSKey, Key: "tls_key", Flag: "tls-key", path: true, join: true},
 		{to: &f.Labels, Key: "labels", Flag: "label", join: true},
 		{to: &f.CPUSlots, Key: "cpu_slots", Flag: "cpu-slots", join: true},
+		{to: &f.ExcludeGPUs, Key: "exclude_gpus", Flag: "exclude-gpu", join: true},
 		{to: &f.Environments, Key: "environments", Flag: "environment", path: true, join: true},
 		{to: &f.KitDir, Key: "kit.dir", Flag: "kit-dir", path: true, join: true},
 		{to: &f.KitCommand, Key: "kit.command", Flag: "kit-command", join: true},
@@ -163,6 +164,10 @@ func (s *Settings) read(file *yaml.Node, above string) error {
 			return fmt.Errorf("line %d: unknown setting %s", file.Content[i].Line, key)
 		}
 		list, isList := table[at].to.(*[]string)
+		if isList && value.Kind == yaml.ScalarNode && value.ShortTag() != "!!null" {
+			*list = []string{value.Value} // a single value needs no brackets
+			continue
+		}
 		if !isList || value.Kind != yaml.MappingNode {
 			if err := value.Decode(table[at].to); err != nil {
 				return fmt.Errorf("%s: %w", key, err)

@@ -46,8 +46,8 @@ func ReadToken(dir string) (string, error) { return datadir.ReadToken(dir) }
 func IsOptionError(err error) bool { return errors.Is(err, node.ErrOption) }
 
 // Examine checks whether this machine can run a node on dir.
-func Examine(ctx context.Context, dir string) []Finding {
-	return doctor.Examine(ctx, dir, executor.OwnSupervisor())
+func Examine(ctx context.Context, dir string, excludedGPUs []string) []Finding {
+	return doctor.Examine(ctx, dir, executor.OwnSupervisor(), excludedGPUs)
 }
 
 // PortInUseMessage returns the advice for a user who tries to start a node on a machine where

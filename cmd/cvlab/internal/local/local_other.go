@@ -41,4 +41,4 @@ func OtherOwner(int) string { return "" }
 func IsOptionError(error) bool { return false }
 
 // Examine returns no findings.
-func Examine(context.Context, string) []Finding { return nil }
+func Examine(context.Context, string, []string) []Finding { return nil }

@@ -31,6 +31,7 @@ export const shell = {
   "power": "Power",
   "release": "Release",
   "role": "Role",
+  "gpu.excluded": "excluded",
   "save": "Save",
   "log.see": "View in log",
   "clear": "Clear filters",

@@ -33,6 +33,7 @@ export const shell = {
   "power": "전력",
   "release": "보류 해제",
   "role": "역할",
+  "gpu.excluded": "제외됨",
   "save": "저장",
   "log.see": "로그에서 보기",
   "clear": "필터 초기화",

@@ -19,7 +19,7 @@ const power = (g: GPU) => (known(g) && g.power ? `${number(g.power)} W` : t("clu
 const used = (g: GPU) => (known(g) ? percent(g.utilization / 100) : t("cluster.na"));
 const gib = (n: number) => number(n / 2 ** 30, n < 100 * 2 ** 30 ? 1 : 0);
 const memory = (g: GPU) => (g.memory_total ? `${known(g) ? gib(g.memory_used) : "–"} / ${number(g.memory_total / 2 ** 30)} GiB${g.shared_memory ? ` ${t("cluster.shared")}` : ""}` : t("cluster.na"));
-const states: Record<string, Text> = { bad: "cluster.bad", lost: "cluster.lost", suspect: "cluster.suspect", divided: "cluster.divided" };
+const states: Record<string, Text> = { bad: "cluster.bad", lost: "cluster.lost", suspect: "cluster.suspect", divided: "cluster.divided", excluded: "gpu.excluded" };
 const state = (g: GPU) => (states[g.state] ? t(states[g.state]!) : g.state);
 
 /** For whom a GPU is kept. Beside the experiment that still holds it there is room only for a name. */

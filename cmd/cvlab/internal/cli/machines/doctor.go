@@ -42,7 +42,7 @@ Exits with 1 if a check fails.`,
 				return err
 			}
 			dir, _ := env.DataDir(s)
-			found := local.Examine(cmd.Context(), dir)
+			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
 			here, err := local.ReadRunning(dir)
 			switch {
 			case len(args) == 1:
