@@ -15,7 +15,9 @@ const (
 
 // ActionBody is the optional body of an action on one experiment.
 type ActionBody struct {
-	Reason string `json:"reason,omitempty"`
+	// TimeLimit is as in BulkRequest.
+	TimeLimit *Duration `json:"time_limit,omitempty"`
+	Reason    string    `json:"reason,omitempty"`
 	// Resume is as in BulkRequest.
 	Resume string `json:"resume,omitempty"`
 }
@@ -81,6 +83,9 @@ type Patch struct {
 	// concurrently.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
+	// TimeLimit replaces the time limit, also of a running attempt. It is seconds or a string such as
+	// 12h, and 0 removes the limit.
+	TimeLimit *Duration `json:"time_limit,omitempty"`
 }
 
 // BulkRequest applies one action to many experiments: those listed in IDs, or else those that match
@@ -96,6 +101,8 @@ type BulkRequest struct {
 	// Reason is the reason for a cancel, a hold, or a retry with Hold. It is either user text or a
 	// message from the codes of a response.
 	Reason message.Message `json:"reason,omitzero"`
+	// TimeLimit makes a retry replace the time limit, as in Patch.
+	TimeLimit *Duration `json:"time_limit,omitempty"`
 	// Hold makes a retry restore experiments as held, as they were before a cancel.
 	Hold bool `json:"hold,omitempty"`
 	// Resume makes a retry change the resume option to in-place or clean.

@@ -156,24 +156,36 @@ type changeInput struct {
 }
 
 func (t tools) cancel(ctx context.Context, in changeInput) (string, error) {
-	return t.change(ctx, "cancel", in)
+	return t.change(ctx, api.BulkRequest{Action: "cancel", IDs: in.IDs, Reason: message.Plain(clean(in.Reason))})
 }
 
-func (t tools) retry(ctx context.Context, in changeInput) (string, error) {
-	return t.change(ctx, "retry", in)
+type retryInput struct {
+	changeInput
+	TimeLimit string `json:"time_limit,omitempty" jsonschema:"a new maximum run time, such as 12h; 0 removes the limit"`
+}
+
+func (t tools) retry(ctx context.Context, in retryInput) (string, error) {
+	q := api.BulkRequest{Action: "retry", IDs: in.IDs}
+	if in.TimeLimit != "" {
+		q.TimeLimit = new(api.Duration)
+		if err := q.TimeLimit.Set(in.TimeLimit); err != nil {
+			return "", fmt.Errorf("time_limit: %w", err)
+		}
+	}
+	return t.change(ctx, q)
 }
 
 // change applies an action to experiments of the assistant's user. An administrator may change
 // other users' experiments, but an assistant should not.
-func (t tools) change(ctx context.Context, action string, in changeInput) (string, error) {
-	if len(in.IDs) == 0 || len(in.IDs) > 100 {
+func (t tools) change(ctx context.Context, q api.BulkRequest) (string, error) {
+	if len(q.IDs) == 0 || len(q.IDs) > 100 {
 		return "", errors.New("specify 1 to 100 experiments")
 	}
 	me, err := t.client.Me(ctx)
 	if err != nil {
 		return "", err
 	}
-	for _, id := range in.IDs {
+	for _, id := range q.IDs {
 		d, err := t.client.Get(ctx, id)
 		if err != nil {
 			return "", err
@@ -182,16 +194,12 @@ func (t tools) change(ctx context.Context, action string, in changeInput) (strin
 			return "", fmt.Errorf("experiment %d belongs to %s, but the current user is %s; nothing was changed", id, clean(d.User), clean(me.User))
 		}
 	}
-	q := api.BulkRequest{Action: action, IDs: in.IDs}
-	if action == "cancel" {
-		q.Reason = message.Plain(clean(in.Reason))
-	}
 	changed, err := t.client.Bulk(ctx, q)
 	if err != nil {
 		return "", err
 	}
 	var l list
-	l.line("%s: %s", action, numbers(changed.Experiments))
+	l.line("%s: %s", q.Action, numbers(changed.Experiments))
 	l.unless(changed.Message, "%s")
 	return l.String(), nil
 }

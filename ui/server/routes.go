@@ -45,7 +45,7 @@ func (s *Server) routes() []route {
 		{method: "POST", path: "/api/queue/delete", role: fsm.Member, personal: true, handle: s.experiments.DeleteFiles, summary: "Delete the files of finished runs on all machines; dry_run only reports the runs and their size", in: api.DeleteRequest{}, out: api.Deleted{}},
 		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.NewsOfList, summary: "List experiments", out: api.Queue{}, query: list},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.NewsOfExperiment, summary: "Get an experiment and its attempts", out: api.Detail{}},
-		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, name, tags or notes", in: api.Patch{}, out: api.Changed{}},
+		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, time limit, name, tags or notes", in: api.Patch{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/cancel", role: fsm.Member, handle: s.experiments.Act("cancel"), summary: "Cancel an experiment", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), summary: "Requeue a failed or cancelled experiment", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/hold", role: fsm.Member, handle: s.experiments.Act("hold"), summary: "Hold a pending experiment so that it does not start", in: api.ActionBody{}, out: api.Changed{}},

@@ -44,9 +44,11 @@ type Event struct {
 	Status     string `json:"status,omitempty"`
 	// Class and Reason describe why the experiment failed. ExitCode is the exit code of its
 	// program.
-	Class     string     `json:"class,omitempty"`
-	Reason    string     `json:"reason,omitempty"`
-	ExitCode  *int       `json:"exit_code,omitempty"`
+	Class    string `json:"class,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	ExitCode *int   `json:"exit_code,omitempty"`
+	// Warning is set if the experiment completed although its output shows a failed command.
+	Warning   string     `json:"warning,omitempty"`
 	Machine   string     `json:"machine,omitempty"`
 	Back      bool       `json:"back,omitempty"` // an offline machine is reachable again
 	StartedAt *time.Time `json:"started_at,omitempty"`
@@ -64,8 +66,10 @@ type Sweep struct {
 	Failed    int `json:"failed"`
 	Cancelled int `json:"cancelled"`
 	// Stopped counts the trials that a search stopped early. They are not included in Cancelled.
-	Stopped int   `json:"stopped_early,omitempty"`
-	Best    *Best `json:"best,omitempty"`
+	Stopped int `json:"stopped_early,omitempty"`
+	// Warned counts the completed experiments that have a warning.
+	Warned int   `json:"warned,omitempty"`
+	Best   *Best `json:"best,omitempty"`
 }
 
 // Best is the best result of a sweep, by the metric that its project is compared by.
@@ -185,6 +189,9 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if status == fsm.Failed {
 		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", x.Name)
 	}
+	if status == fsm.Completed && fsm.IsWarning(reason) {
+		x.Title, x.Warning = w.say("notify.title_warned", "experiment", e.ID, "name", x.Name), x.Reason
+	}
 	var lines []string
 	if a != nil && !a.StartedAt.IsZero() {
 		ended := a.EndedAt
@@ -237,6 +244,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		switch one.Status {
 		case fsm.Completed:
 			s.Completed++
+			if one.Warned() {
+				if s.Warned++; s.Warned == 1 {
+					x.Warning = one.Message.In(w.language)
+				}
+			}
 		case fsm.Cancelled:
 			if one.StoppedEarly() {
 				s.Stopped++
@@ -254,6 +266,9 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
 	if best, value := analysis.Best(slices.DeleteFunc(members, func(one *fsm.Experiment) bool { return one.Status != fsm.Completed }), ranking); best != nil {
 		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID}
+	}
+	if s.Warned > 0 {
+		lines = append(lines, w.say("notify.warned", "count", s.Warned, "warning", x.Warning))
 	}
 	if s.Stopped > 0 {
 		lines = append(lines, w.say("search.stopped_count", "count", s.Stopped))

@@ -7,6 +7,7 @@ import { toast } from "../parts/toast";
 import { get } from "../lib/http";
 import { go } from "../lib/router";
 import { bulk, change } from "./change";
+import { changeTimeLimit, retryWithTimeLimit } from "./timelimit";
 import { health } from "../live/health";
 import { order, ownOnly } from "../live/live";
 import { foresee, move, named, peers } from "./moves";
@@ -138,11 +139,13 @@ export function actions(list: readonly Experiment[], sweep = false): Item[] {
     "-",
     ...(open.length ? priorities.map((p) => ({ text: `${t("queue.priority")}: ${t(`queue.priority.${p}`)}`, on: open.every((e) => e.priority === p), off: off || reserved(p), run: () => prioritize(open, p) })) : []),
     "-",
+    line(`${t("queue.limit")}…`, open, changeTimeLimit),
     line(t("hold"), is("pending"), (some) => hold(some, true)),
     line(t("release"), is("held"), (some) => hold(some, false)),
     ...(sweep
       ? [line(t("queue.retry.failed"), is("failed"), retry), line(t("queue.retry.cancelled"), is("cancelled").filter((e) => !e.stopped_early), retry)]
       : [line(t("queue.retry"), ended.filter((e) => !e.stopped_early), retry)]),
+    line(`${t("queue.limit.retry")}…`, ended.filter((e) => e.class === "time limit"), retryWithTimeLimit),
     line(t("queue.continue"), ended.filter((e) => e.stopped_early), retry),
     one && !one.hidden && { text: t("queue.clone"), run: () => go(`/execute?from=${one.id}`) },
     !one && !sweep && { text: t("compare"), keys: "v", run: () => compare(list) },

@@ -29,7 +29,7 @@ func completing(env *cli.Env, root *cobra.Command) {
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Completed, fsm.Failed, fsm.Cancelled})
 		case "retry":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
-		case "cancel", "hold", "priority", "move", "wait":
+		case "cancel", "hold", "priority", "time-limit", "move", "wait":
 			c.ValidArgsFunction = completeExperiments(env, waiting)
 		case "release":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Held})

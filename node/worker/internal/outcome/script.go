@@ -55,6 +55,9 @@ const tracebackHeader = "Traceback (most recent call last)"
 // IsScript reports whether a shell decides an experiment's exit code. A Python program that exits
 // with 0 has handled the errors that it printed.
 func IsScript(s *fsm.Spec) bool {
+	if s.Script != "" {
+		return true
+	}
 	if s.Shell != "" {
 		return isScriptText(s.Shell)
 	}

@@ -35,6 +35,7 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 			var body api.ActionBody
 			err = handler.ReadBody(r, &body, true)
 			b.Reason, b.Resume = message.Plain(body.Reason), body.Resume
+			b.TimeLimit = body.TimeLimit
 		}
 		if err != nil {
 			return err
@@ -71,6 +72,7 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 		return err
 	}
 	if edit, is := c.(*fsm.Annotate); is {
+		edit.Overrule = edit.TimeLimit != nil && handler.CallerOf(r).Role == fsm.Admin
 		if edit.Seen, err = handler.SeenTag(r); err != nil {
 			return err
 		}
@@ -129,7 +131,11 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 		if b.Resume != "" && b.Resume != fsm.ResumeInPlace && b.Resume != fsm.ResumeClean {
 			return nil, api.NewError(http.StatusBadRequest, message.New("resume.mode_invalid", "value", fmt.Sprintf("%.40s", b.Resume)), message.New("resume.hint_option"))
 		}
-		return &fsm.Retry{Experiments: ids, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}, nil
+		limit, err := handler.ParseTimeLimit(b.TimeLimit)
+		if err != nil {
+			return nil, err
+		}
+		return &fsm.Retry{Experiments: ids, TimeLimit: limit, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}, nil
 	case "hold":
 		return &fsm.Hold{Experiments: ids, Reason: b.Reason}, nil
 	case "release":

@@ -3,12 +3,14 @@ package handler
 import (
 	"net/http"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -78,6 +80,17 @@ func NFC(name *string) *string {
 	return &c
 }
 
+// ParseTimeLimit validates a new time limit. It returns nil if none is given.
+func ParseTimeLimit(given *api.Duration) (*fsm.Duration, error) {
+	if given == nil {
+		return nil, nil
+	}
+	if time.Duration(*given) > spec.MaxTimeLimit {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("exit.limit_out_of_range", "max_days", int(spec.MaxTimeLimit/(24*time.Hour))))
+	}
+	return new(fsm.Duration(*given)), nil
+}
+
 func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 	if p == nil || *p == (api.Patch{}) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.experiment_fields"))
@@ -102,6 +115,9 @@ func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.priority_unknown", "priority", message.Clip(*p.Priority, 50)))
 		}
 		c.Priority = &v
+	}
+	if c.TimeLimit, err = ParseTimeLimit(p.TimeLimit); err != nil {
+		return nil, err
 	}
 	if p.Order != nil {
 		c.Places = *p.Order

@@ -54,6 +54,7 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
     case "failed":
       return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
   }
+  if (e.warning) return <a class="warn" href={`/runs/${e.id}`} title={said(e, "message")}><span class="clip2"><Said of={e} field="message" /></span></a>;
   return <span class="muted clip2">{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 

@@ -11,6 +11,7 @@ import { go, place, setQuery } from "../../lib/router";
 import { deleteFiles, hasFiles } from "../../actions/experiments";
 import { change } from "../../actions/change";
 import { reserved } from "../../actions/experiments";
+import { changeTimeLimit, retryWithTimeLimit } from "../../actions/timelimit";
 import { anew, devices, experiments, me, take } from "../../live/live";
 import { useRead } from "../../live/read";
 import { LogView } from "../../log/view";
@@ -196,6 +197,7 @@ function About({ run, goal }: { run: Detail; goal: string }) {
       </div>
       {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
+      {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
     </section>
   );
@@ -227,6 +229,8 @@ function Actions({ run }: { run: Detail }) {
         ...(run.status === "failed" || run.status === "cancelled" ? (["clean", "in-place"] as const).map((resume) => ({ text: t(`resume.retry.${resume}`), off, run: () => change<Changed>("POST", `${path}/retry`, { resume }) })) : []),
         run.status === "pending" && { text: t("hold"), off, run: () => post("hold") },
         run.status === "held" && { text: t("release"), off, run: () => post("release") },
+        !over && { text: `${t("queue.limit")}…`, off, run: () => changeTimeLimit([run]) },
+        over && run.status !== "completed" && { text: `${t("queue.limit.retry")}…`, off, run: () => retryWithTimeLimit([run]) },
         hasFiles(run) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles([run]) },
         !over && "-",
         ...(over ? [] : (["low", "normal", "high", "urgent"] as const).map((p) => ({ text: t(`queue.priority.${p}`), on: run.priority === p, off: off || reserved(p), run: () => change("PATCH", path, { priority: p }) }))),

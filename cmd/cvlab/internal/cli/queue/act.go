@@ -48,6 +48,7 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 			},
 		})
 		if a.verb == "retry" {
+			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
 			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
 		}
 		list = append(list, c)

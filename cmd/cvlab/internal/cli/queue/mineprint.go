@@ -118,7 +118,7 @@ func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
 	result := x.best(e)
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Status == fsm.Failed }); e.Sweep != nil && i >= 0 {
 		result = strings.TrimPrefix(fmt.Sprintf("%s; %d failed: %s", result, line[i].ID, display.Note(line[i])), "; ")
-	} else if e.Sweep == nil && e.Status != fsm.Completed {
+	} else if e.Sweep == nil && (e.Status != fsm.Completed || e.Warning != "") {
 		result = display.Note(e)
 	}
 	return []string{statesOf(line), display.Since(e, now), result}

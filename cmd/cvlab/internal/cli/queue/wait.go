@@ -213,6 +213,9 @@ func (a *waitedFor) look() error {
 			if e.StoppedEarly {
 				line += " (stopped early)"
 			}
+			if e.Warning != "" {
+				fmt.Fprintf(a.ios.Stderr, "Experiment %d: %s\n", id, term.Plain(e.Warning))
+			}
 			fmt.Fprintln(a.ios.Stdout, term.Plain(line))
 		}
 		a.told[id] = true

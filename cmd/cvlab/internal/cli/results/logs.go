@@ -88,6 +88,9 @@ func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o cl
 	if err := errors.Join(err, out.Flush()); err != nil {
 		return err
 	}
+	if w := final.Experiment.Warning; w != "" {
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
+	}
 	return outcome(id, final)
 }
 

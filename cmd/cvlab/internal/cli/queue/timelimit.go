@@ -1,0 +1,67 @@
+package queue
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// parseLimit parses a time limit. "none" and 0 mean no limit.
+func parseLimit(text string) (*api.Duration, error) {
+	limit := new(api.Duration)
+	if text = strings.TrimSpace(text); strings.EqualFold(text, "none") || strings.EqualFold(text, "unlimited") {
+		return limit, nil
+	}
+	// A leading + would be read as an absolute limit, although it looks like an extension.
+	if err := limit.Set(text); err != nil || *limit < 0 || strings.HasPrefix(text, "+") {
+		return nil, exitcode.Usagef("Invalid time limit %q: expected the total run time, such as 12h or 1d12h, or none", text)
+	}
+	return limit, nil
+}
+
+// limitFlag is the --time-limit flag of retry. It leaves its target nil unless it is given.
+type limitFlag struct{ to **api.Duration }
+
+func (limitFlag) String() string { return "" }
+
+func (limitFlag) Type() string { return "duration" }
+
+func (f limitFlag) Set(text string) (err error) {
+	*f.to, err = parseLimit(text)
+	return err
+}
+
+func timeLimitCommand(env *cli.Env) *cobra.Command {
+	var s selection
+	return s.flags(&cobra.Command{
+		Use:   "time-limit ID… LIMIT | time-limit --project P --status S LIMIT",
+		Short: "Change the time limit of pending or running experiments",
+		Long: `Change the time limit of pending or running experiments. The limit counts from the start of the
+attempt, and a run that is already past it is stopped. Only an administrator can extend a run that
+was backfilled, or extend a run into someone else's reservation.
+
+  cvlab time-limit 17 20-25 36h
+  cvlab time-limit 17 none            # remove the limit
+  cvlab retry 17 --time-limit 36h     # continue a run that has timed out`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
+				return cli.UsageError(cmd, "Missing experiment IDs or limit (such as 12h, or none)")
+			}
+			limit, err := parseLimit(args[len(args)-1])
+			if err != nil {
+				return err
+			}
+			done := "time limit removed:"
+			if *limit > 0 {
+				done = "time limit now " + api.DurationText(time.Duration(*limit)) + ":"
+			}
+			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{TimeLimit: limit}}
+			return bulk(env, cmd, r, args[:len(args)-1], s, done, "View the queue: cvlab queue")
+		},
+	})
+}
