@@ -11,7 +11,7 @@ setup_full_run() {
 	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false'
 
 	local need missing=() needs=( # COMMAND:DEBIAN_PACKAGE
-		gcc:gcc git:git python3:python3
+		gcc:gcc git:git python3:python3 curl:curl
 		ip:iproute2 nft:nftables                # hosts in network namespaces
 		mkfs.ext4:e2fsprogs fsfreeze:util-linux # disks that hang
 		systemd-analyze:systemd                 # the unit file

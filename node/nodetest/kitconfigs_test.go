@@ -23,7 +23,7 @@ import (
 // completed as the page completes them.
 func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
 	t.Helper()
-	source, err := os.ReadFile("../../ui/src/pages/execute-templates.ts")
+	source, err := os.ReadFile("../../ui/src/pages/execute/templates.ts")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package submit
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
@@ -30,7 +31,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	if ios.JSON {
 		return ios.PrintJSON(made)
 	}
-	display.PrintWarnings(ios, made.Warnings)
+	printNotes(ios, made.Warnings, made.Filled, made.Supplied)
 	noteSecrets(ios, made.Secrets)
 	each := ""
 	if made.Count > 1 {
@@ -60,6 +61,21 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 		printFirst(ios, made.Experiments[0], made.Count)
 	}
 	return nil
+}
+
+// printNotes prints a submission's warnings, the settings that were added to its config, and the
+// components that come from a library.
+func printNotes(ios *term.IO, warnings []api.Problem, filled, supplied []string) {
+	display.PrintWarnings(ios, slices.DeleteFunc(slices.Clone(warnings), func(w api.Problem) bool { return w.Codes["message"].Code() == "kit.filled" }))
+	if len(filled) > 0 {
+		fmt.Fprintln(ios.Stderr, "note: cvlab-kit requires settings that the config omits")
+	}
+	for _, setting := range filled {
+		fmt.Fprintf(ios.Stderr, "added: %s\n", term.Plain(setting))
+	}
+	for _, component := range supplied {
+		fmt.Fprintf(ios.Stderr, "supplied: %s, which cvlab-kit lacks\n", term.Plain(component))
+	}
 }
 
 // printFirst shows what the first experiment is given; the others differ in the values that were listed.

@@ -46,7 +46,7 @@ func runCommand(env *cli.Env) *cobra.Command {
 	flags.BoolVar(&f.noCode, "no-code", false, "do not upload any code")
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.BoolVar(&f.yes, "yes", false, "submit without confirmation, even if the sweep is large or cannot start")
-	flags.BoolVar(&f.fill, "fill", false, "add missing keys that the config's agent requires")
+	flags.BoolVar(&f.fill, "fill", false, "also add a csv logger if the config has none; required keys are always added")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the experiments without submitting them")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the experiment's exit code; a sweep is shown one run at a time")
 	return c
@@ -161,7 +161,7 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 			Key string `json:"key"`
 		}{a, key})
 	}
-	display.PrintWarnings(ios, a.Warnings)
+	printNotes(ios, a.Warnings, a.Filled, a.Supplied)
 	noteSecrets(ios, a.Secrets)
 	switch n := len(a.Experiments); {
 	case n == 1:
