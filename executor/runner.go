@@ -70,8 +70,18 @@ type Job struct {
 	Terminal *supervisor.Terminal
 	// Account is under which it runs; nil: this process's own.
 	Account *account.Account
+	// Mounts apply in a mount namespace of the job's own. Dir, Argv and Env are as seen inside it.
+	Mounts []Mount
 	// Container is set if Argv runs in a container.
 	Container *container.Plan
+}
+
+// Mount makes a file or directory appear at another path for one job.
+type Mount = supervisor.Mount
+
+// CheckMounts returns an error if a job of user cannot get the mounts on this machine.
+func (r *Runner) CheckMounts(ctx context.Context, user *account.Account, mounts []Mount) error {
+	return supervisor.CheckMounts(ctx, r.opts.Supervisor, user, mounts)
 }
 
 // Exit says how an attempt ended; the supervisor's record as it is on disk.
@@ -226,7 +236,7 @@ func (r *Runner) record(job Job) supervisor.Record {
 		BootID: r.opts.BootID, Argv: slices.Clone(job.Argv), Env: slices.Clone(job.Env), Dir: job.Dir,
 		Limits:    supervisor.Limits{Grace: grace, TimeLimit: job.TimeLimit, Lease: job.Lease, Linger: r.opts.Linger},
 		CreatedAt: time.Now().UTC(), LeaseStart: leaseStart, ContactLoss: job.ContactLoss,
-		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Container: job.Container,
+		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Mounts: slices.Clone(job.Mounts), Container: job.Container,
 	}
 }
 

@@ -22,6 +22,10 @@ type Start struct {
 	KitCode string `json:"kit_code,omitempty"`
 	// Anew says why it begins from the start although earlier attempts have run.
 	Anew message.Message `json:"anew,omitzero" since:"3"`
+	// WorkDir is the path of the run directory on the node; see Experiment.WorkDir.
+	WorkDir string `json:"work_dir,omitempty" since:"13"`
+	// Displaced explains why the node cannot provide Experiment.WorkDir.
+	Displaced message.Message `json:"displaced,omitzero" since:"13"`
 	// Restored and Clean are as in Attempt.
 	Restored *Restored       `json:"restored,omitempty" since:"13"`
 	Clean    message.Message `json:"clean,omitzero" since:"13"`
@@ -73,6 +77,9 @@ func (c *Start) apply(t *tx) Result {
 		}
 	}
 	e := t.experiment(a.Experiment)
+	if t.meta.version() >= VersionOfResume {
+		c.noteWorkDir(e, a)
+	}
 	if a.start(c, t.now); a.State == AttemptStarted {
 		a.Waited = t.endWait(e, t.now)
 		if e.StartedAt.IsZero() {

@@ -125,6 +125,9 @@ type Experiment struct {
 	WholeGPU    bool   `json:"whole_gpu,omitempty"`
 	LeastMemory uint64 `json:"least_memory,omitempty"`
 
+	// WorkDir is the path at which all its attempts see their run directory; "" until one starts.
+	WorkDir string `json:"work_dir,omitempty"`
+
 	// Place is where it stands among the waiting ones of its priority, smaller first; 0 where its number puts it.
 	Place int64 `json:"place,omitempty"`
 	Moved Moved `json:"moved,omitempty"`
@@ -204,6 +207,8 @@ type Attempt struct {
 	Clean message.Message `json:"clean,omitzero"`
 	// Refused is as in Finish.
 	Refused bool `json:"refused,omitempty"`
+	// Displaced explains why it, or one of its ranks, ran at another path than Experiment.WorkDir.
+	Displaced message.Message `json:"displaced,omitzero"`
 	// KitCode is the code of cvlab-kit that it ran, as Node.KitCode; empty for a command of its own.
 	KitCode string `json:"kit_code,omitempty"`
 	// Preempting is why its node is to stop it, nothing if it is not: the experiment goes on elsewhere.

@@ -99,7 +99,7 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 	l.must(syscall.Kill(pid, syscall.SIGKILL))
 	_, from = l.trained(id, 2)
 	l.wantResumed(id, 2, from, 1, others[0].name)
-	if !strings.HasPrefix(from, filepath.Join(others[0].dir, "runs", word(id), "2", "resume", "epoch_")) {
+	if !strings.HasPrefix(from, filepath.Join(host.dir, "runs", word(id), "work", "resume", "epoch_")) {
 		t.Errorf("the second attempt reads %s", from)
 	}
 	l.published(others[0], id, 2)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/internal/mounts"
 )
 
 const defaultPath = "/usr/local/bin:/usr/bin:/bin"
@@ -32,6 +34,14 @@ type startError struct {
 
 func (e *startError) Error() string { return e.err.Error() }
 func (e *startError) Unwrap() error { return e.err }
+
+// codeOf returns the exit code for a job that could not be started.
+func codeOf(err error) int {
+	if se, ok := errors.AsType[*startError](err); ok {
+		return se.code
+	}
+	return codeNotExecutable
+}
 
 // death is what reap has to tell: the main process ended, or one that had lost its parent, or nothing of the job is left.
 type death struct {
@@ -84,17 +94,6 @@ func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, births chan
 
 // start forks the job: its own session, output straight to the file or to its terminal, in its group if there is one.
 func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, error) {
-	var path string
-	var err error
-	if as := rec.Account.Do(func() { path, err = locate(rec) }); as != nil {
-		err = as
-	}
-	if err != nil {
-		return 0, err
-	}
-	if err := rec.Account.Confine(); err != nil {
-		return 0, err
-	}
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return 0, &startError{codeNotExecutable, fmt.Errorf("open input: %w", err)}
@@ -113,9 +112,31 @@ func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, erro
 	if rec.Account != nil {
 		defer unix.Umask(unix.Umask(int(rec.Account.Umask)))
 	}
+	if len(rec.Mounts) > 0 && rec.Container == nil { // a container runtime mounts them itself
+		pid, err := startStaged(rec, *attr, group, log)
+		if !errors.Is(err, errNoNamespace) || mounts.Required(rec.Mounts) {
+			return pid, err
+		}
+		log.Info("starting the job without its optional mounts", "error", err)
+	}
+	var path string
+	if as := rec.Account.Do(func() { path, err = locate(rec) }); as != nil {
+		err = as
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := rec.Account.Confine(); err != nil {
+		return 0, err
+	}
+	return fork(path, rec.Argv, attr, group, log)
+}
+
+// fork starts a process, in the group if there is one.
+func fork(path string, argv []string, attr *syscall.ProcAttr, group *cgroup, log *slog.Logger) (int, error) {
 	if group != nil {
 		attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = true, int(group.dir.Fd())
-		pid, err := syscall.ForkExec(path, rec.Argv, attr)
+		pid, err := syscall.ForkExec(path, argv, attr)
 		if err == nil {
 			return pid, nil
 		}
@@ -131,7 +152,7 @@ func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, erro
 			}
 		}()
 	}
-	pid, err := syscall.ForkExec(path, rec.Argv, attr)
+	pid, err := syscall.ForkExec(path, argv, attr)
 	if err != nil {
 		return 0, &startError{codeNotExecutable, fmt.Errorf("run %s: %w", path, err)}
 	}

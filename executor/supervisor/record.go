@@ -57,6 +57,8 @@ type Record struct {
 	Terminal *Terminal `json:"terminal,omitempty"`
 	// Account is under which the program runs; nil for the supervisor's own.
 	Account *account.Account `json:"account,omitempty"`
+	// Mounts apply in a mount namespace of the job's own. Dir, Argv and Env are as seen inside it.
+	Mounts []Mount `json:"mounts,omitempty"`
 	// Container is set for a job whose Argv runs in a container.
 	Container *container.Plan `json:"container,omitempty"`
 }
@@ -159,6 +161,11 @@ func (r Record) Validate() error {
 	}
 	if err := r.Account.Validate(); err != nil {
 		return err
+	}
+	for _, m := range r.Mounts {
+		if err := m.Validate(); err != nil {
+			return err
+		}
 	}
 	return r.checkStrings()
 }

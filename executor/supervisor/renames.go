@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
@@ -115,7 +116,7 @@ func (s *standing) noteRenames() func() {
 	if i < 0 {
 		return func() {}
 	}
-	dir := s.rec.Env[i][len(checkpointVar)+1:]
+	dir := mounts.Outside(s.rec.Mounts, s.rec.Env[i][len(checkpointVar)+1:])
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	if r, err := s.watchRenames(dir); err == nil {

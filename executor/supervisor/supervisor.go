@@ -35,6 +35,9 @@ func Command(args []string, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "usage: supervise DIR (the directory of one attempt; started by the daemon, not by hand)")
 		return 2
 	}
+	if args[0] == stageWord {
+		return stage()
+	}
 	if strings.HasPrefix(args[0], trialWord) {
 		return trialPart(args[0], stderr)
 	}
@@ -350,14 +353,10 @@ func noCore(log *slog.Logger) {
 
 // startFailed writes down that the job never ran, where programs look and where people look.
 func (s *standing) startFailed(ctx context.Context, ready, out *os.File, begun time.Time, why error) error {
-	code := codeNotExecutable
-	if se, ok := errors.AsType[*startError](why); ok {
-		code = se.code
-	}
 	if out != nil {
 		fmt.Fprintf(out, "cvlab: could not start: %v\n", why)
 	}
-	e := Exit{Token: s.rec.Token, Reason: ReasonStartFailed, Code: code, Message: why.Error(), StartedAt: begun}
+	e := Exit{Token: s.rec.Token, Reason: ReasonStartFailed, Code: codeOf(why), Message: why.Error(), StartedAt: begun}
 	if errors.Is(why, errLeaseOver) {
 		e.Reason, e.Code = ReasonLeaseExpired, -1
 	}

@@ -86,6 +86,9 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, re
 	if w.replica.View().Version() >= 3 { // older machines do not know the field
 		start.Anew = res.Anew
 	}
+	if w.replica.View().Version() >= fsm.VersionOfResume {
+		start.WorkDir, start.Displaced = res.WorkDir, res.Displaced
+	}
 	r, err := w.replica.Propose(ctx, start)
 	if errors.Is(err, replica.ErrRejected) {
 		w.discard(ctx, token)
@@ -115,7 +118,11 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, re
 		return
 	}
 	reached(w.o.At, StepLaunching)
-	if err := w.o.Processes.Launch(ctx, token.String()); err != nil {
+	err = w.preparer.Occupy(t.about.experiment, t.about.number)
+	if err == nil {
+		err = w.o.Processes.Launch(ctx, token.String())
+	}
+	if err != nil {
 		if ctx.Err() == nil {
 			w.launchFailed(ctx, token, t, err)
 		}
@@ -158,6 +165,7 @@ func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why
 		w.attend(ctx, token, t)
 		return
 	}
+	w.preparer.Vacate(ctx, token, t.about.experiment, t.about.number)
 	w.report(ctx, token, outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)})
 }
 

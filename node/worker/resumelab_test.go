@@ -106,7 +106,7 @@ func (l *lab) wantResumed(o Order, from *run, seq uint64, text string) {
 	l.t.Helper()
 	path := l.resumesFrom(o)
 	got, err := os.ReadFile(path)
-	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, prepare.ResumeDir)+"/") {
+	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, "../work", prepare.ResumeDir)+"/") {
 		l.t.Errorf("resumes from %s, %q, %v; want %q", path, got, err, text)
 	}
 	want := &fsm.Resumed{Token: from.order.Attempt.Token, Seq: seq}

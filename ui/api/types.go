@@ -114,6 +114,8 @@ type Detail struct {
 	// Secrets are the stored secrets that it would receive now or, once started, those it received
 	// that are unchanged since. The owner's own are listed only to the owner.
 	Secrets []ReceivedSecret `json:"secrets"`
+	// WorkDir is CVLAB_RUN_DIR of all attempts. It is absent until one has started.
+	WorkDir string `json:"work_dir,omitempty"`
 }
 
 // Spec is what an experiment asks for, in words people use.
@@ -168,6 +170,8 @@ type Attempt struct {
 	Resumed *CheckpointRef `json:"resumed"`
 	// Anew says why it began from the start although earlier attempts had run; "" if that is not known, or if it did not.
 	Anew string `json:"anew,omitempty"`
+	// Displaced explains why it ran at another path than the experiment's work_dir, if it did.
+	Displaced string `json:"displaced,omitempty"`
 	// KitCode is the code of cvlab-kit that it ran, as in Device; "" for a command of its own.
 	KitCode  string `json:"kit_code"`
 	Sentence string `json:"sentence"` // how it ended, or that it has not

@@ -114,7 +114,7 @@ func (a *accounts) withoutAccount(ctx context.Context, name string, id uint32) (
 	if other != "" {
 		return nil, notHere{message.Err("job.user_id_taken", "id", id, "user", name, "account", other)}
 	}
-	home := filepath.Join(a.dirs.ownDir(id), "home")
+	home := a.dirs.generatedHome(id)
 	p := &account.Person{Account: account.Account{UID: id, GID: id, Groups: gpuGroups(), Umask: 0o022}, Name: name, Home: home, Shell: "/bin/sh"}
 	if _, err := os.Stat("/bin/bash"); err == nil {
 		p.Shell = "/bin/bash"

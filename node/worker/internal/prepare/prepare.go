@@ -48,6 +48,8 @@ type Config struct {
 	CodeDir string
 	// Earlier fetches files of earlier runs.
 	Earlier Earlier
+	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
+	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
 }
 
 // Request is one attempt to prepare. Attempt.GPUs lists only the GPUs of this machine.
@@ -61,6 +63,7 @@ type Request struct {
 	HoldLease func()
 
 	person *account.Person // local account to run as; nil means the node's
+	place  placement
 }
 
 // Result is a prepared job, with the details that its fsm.Start reports.
@@ -69,6 +72,9 @@ type Result struct {
 	Resumed *fsm.Resumed    // the checkpoint from which it resumes, or nil
 	Anew    message.Message // why a later attempt does not resume
 	KitCode string          // see Kit.Code; empty unless it runs the machine's kit
+
+	WorkDir   string          // this machine's path for the running attempt
+	Displaced message.Message // why the job does not get the path of the first attempt
 }
 
 // Preparer prepares the attempts of one machine. It is safe for concurrent use.
@@ -120,6 +126,9 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	if res.Job, err = p.job(ctx, o, meeting); err != nil {
 		return res, err
 	}
+	if o.place, err = p.place(ctx, o, &res); err != nil {
+		return res, err
+	}
 	if RunsKit(&o.Spec) {
 		res.KitCode = p.KitCode(ctx)
 	}
@@ -135,6 +144,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 			return res, err
 		}
 	}
+	p.finishMounts(ctx, o, &res.Job)
 	return res, nil
 }
 
@@ -143,7 +153,8 @@ func (p *Preparer) transferOwnership(_ context.Context, o Request, res *Result) 
 }
 
 func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) error {
-	if o.Spec.Image != "" && !o.Spec.NeedsKit() {
+	if inContainer(&o.Spec) { // the runtime performs the mount
+		p.relocate(o, &res.Job)
 		return p.contain(ctx, o, &res.Job)
 	}
 	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job) })
@@ -153,12 +164,14 @@ func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) erro
 // the rendezvous port if this machine is rank 0 of a gang.
 func (p *Preparer) Recover(ctx context.Context, token fsm.Token, experiment uint64, attempt int) (res Result, port int) {
 	res = Result{Resumed: p.dirs.resumedFrom(experiment, attempt), KitCode: p.kitCodeOf(ctx, token)}
+	p.recoverPlace(experiment, attempt, &res)
 	return res, p.dirs.portOf(experiment, attempt)
 }
 
 // Cleanup removes the inputs from the run directory of an attempt that has exited, so that only its
 // results remain. Call it before the exit is reported.
 func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint64, attempt int) {
+	p.Vacate(ctx, token, experiment, attempt)
 	dir := p.dirs.RunDir(experiment, attempt)
 	p.code.stripCode(ctx, token)
 	p.earlier.dropPrevious(ctx, token, dir)

@@ -63,6 +63,7 @@ export const run = {
   "run.epochs": "Epochs",
   "run.sweep": "Sweep",
   "run.code": "Code",
+  "run.directory": "Run directory",
   "run.command": "Command",
   "run.interactive": "Connect",
   "run.interactive.terminal": "Terminal",

@@ -65,6 +65,7 @@ export const run = {
   "run.epochs": "에폭",
   "run.sweep": "스윕",
   "run.code": "코드",
+  "run.directory": "실험 디렉터리",
   "run.command": "명령어",
   "run.interactive": "대화형 작업",
   "run.interactive.terminal": "터미널",

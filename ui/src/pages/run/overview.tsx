@@ -74,6 +74,7 @@ export function Overview({ run, goal }: { run: Detail; goal: string }) {
               </Pair>
             ))}
             {(run.disk_bytes > 0 || run.files_deleted) && <Pair name={t("run.files")}><Disk run={run} /></Pair>}
+            {run.work_dir && <Pair name={t("run.directory")}><code>{run.work_dir}</code><Copy text={run.work_dir} /></Pair>}
             {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
             {command && <Pair name={t("run.command")}><code>{command}</code><Copy text={command} /></Pair>}
           </dl>
@@ -154,6 +155,7 @@ function Timeline({ run }: { run: Detail }) {
             <div>
               <p><b>{all.length > 1 ? t("run.attempt.n", { n: a.number }) : t("run.started")}</b> · {where(a.node, a.gpus, devices.value)}{a.share > 0 && ` · ${t("attempt.share", { memory: bytes(a.share) })}`}{a.backfill && <> · <a href="/help/scheduling">{t("attempt.backfill")}</a></>}{from && <> · <span class="from">{from}</span></>}</p>
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
+              {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}
               <p class="muted small">
                 {waited >= 1 && <>{t("run.waited", { time: duration(waited) })} · </>}
                 <a href="?tab=log" onClick={(e) => {

@@ -63,6 +63,12 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 			line("kit", api.KitWords(code))
 		}
 	}
+	line("directory", d.WorkDir)
+	for _, a := range d.Attempts {
+		if a.Displaced != "" {
+			line("warning", fmt.Sprintf("attempt %d: %s", a.Number, a.Displaced))
+		}
+	}
 	line("files", filesLine(d.Experiment))
 	line("notes", d.Notes)
 	if len(d.Attempts) > 0 {

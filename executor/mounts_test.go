@@ -1,0 +1,105 @@
+package executor
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+)
+
+func TestMountsAppearAtAnyPath(t *testing.T) {
+	needs.Root(t)
+	a := someone()
+	lab, run := homeOf(t, a), homeOf(t, a)
+	for _, dir := range []string{"other/runs/1/work", "private/x", "disk/kept"} {
+		if err := os.MkdirAll(filepath.Join(lab, dir), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(
+		os.Chown(lab, 0, 0), os.Chmod(lab, 0o755), os.Chmod(lab+"/private", 0o700), os.Symlink("disk", lab+"/link"),
+		os.Mkdir(run+"/checkpoints", 0o755), os.Chown(run+"/checkpoints", int(a.UID), int(a.GID)),
+	); err != nil {
+		t.Fatal(err)
+	}
+	work, top := lab+"/other/runs/1/work", "/"+filepath.Base(lab)+"/data"
+	b := newBench(t)
+	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null
+		echo ready; until [ -e go ]; do sleep 0.01; done
+		echo 1 >checkpoints/.new; mv checkpoints/.new "$CVLAB_CKPT_DIR/last"
+		id -u; grep CapEff /proc/self/status
+		realpath . "$0/link/run" "$0/private/run"; cat "$1/checkpoints/last"; ls "$0/link"; ls "$0/private/x"
+		touch "$1/new" || touch "$0/new" || echo read-only`, lab, top)
+	j.Account, j.Dir, j.Env = a, work, append(j.Env, "CVLAB_CKPT_DIR="+work+"/checkpoints")
+	j.Mounts = []Mount{
+		{Source: run, Target: top, ReadOnly: true},
+		{Source: run, Target: work, Foreign: lab + "/other"},
+		{Source: run, Target: lab + "/link/run"},
+		{Source: run, Target: lab + "/private/run"},
+		{Source: run + "/missing", Target: lab + "/skipped", Optional: true},
+	}
+	b.start(j)
+	b.untilLog(j.Token, "ready")
+	if err := errors.Join(os.RemoveAll(lab+"/other"), os.WriteFile(run+"/go", nil, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	b.wait(j.Token)
+	want := strings.ReplaceAll("ready\n2100000001\nCapEff:\t0000000000000000\nL/other/runs/1/work\nL/link/run\nL/private/run\n1\nkept\nrun\nread-only\n", "L", lab)
+	if got := b.log(j.Token); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := b.renamed(j.Token); !slices.Contains(got, "last") {
+		t.Errorf("noted the renames %q, want last", got)
+	}
+	for _, path := range []string{top, lab + "/disk/run", lab + "/private/run"} {
+		if _, err := os.Lstat(path); err == nil {
+			t.Errorf("%s was created outside the namespace", path)
+		}
+	}
+}
+
+func TestOrdinaryUsersGetMounts(t *testing.T) {
+	if os.Geteuid() == 0 {
+		a := someone()
+		home := homeOf(t, a)
+		program, err := os.ReadFile("/proc/self/exe")
+		if err = errors.Join(err, os.WriteFile(home+"/test", program, 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		c := exec.CommandContext(t.Context(), home+"/test", "-test.run", "^"+t.Name()+"$")
+		c.Dir, c.Env, c.SysProcAttr = home, append(os.Environ(), "TMPDIR="+home), &syscall.SysProcAttr{Credential: a.Credential()}
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Errorf("as an ordinary user: %v\n%s", err, out)
+		}
+		return
+	}
+	if err := exec.Command(needs.Program(t, "unshare", "util-linux"), "-Urm", "true").Run(); err != nil {
+		needs.Missing(t, "user namespaces are not available: %v", err)
+	}
+	b, run := newBench(t), t.TempDir()
+	for _, data := range []string{"/cvlab-test-data", "/var/lib/cvlab-test-data", filepath.Join(t.TempDir(), "data")} {
+		work := data + "/runs/1/work"
+		j := b.job("1-"+string(rune('1'+strings.Count(data, "/"))), "sh", "-c", `pwd -P; grep -E 'Cap(Inh|Prm|Eff|Amb)' /proc/self/status | cut -f2 | uniq; echo x >made`)
+		j.Dir, j.Mounts = work, []Mount{{Source: run, Target: work, Foreign: data}}
+		if err := b.CheckMounts(t.Context(), nil, j.Mounts); err != nil {
+			t.Fatal(err)
+		}
+		b.start(j)
+		b.wait(j.Token)
+		if got, want := b.log(j.Token), work+"\n0000000000000000\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if err := os.Remove(run + "/made"); err != nil {
+			t.Error(err)
+		}
+		if left, _ := os.ReadDir(data); len(left) > 0 {
+			t.Errorf("%s has %v outside the namespace", data, left)
+		}
+	}
+}
