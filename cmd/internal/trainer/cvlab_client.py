@@ -310,6 +310,20 @@ class Lab:
         """Submits one run for each combination of the lists in values, or in the config. See submit() for the other arguments."""
         return self._submit(what, values, code, options, one=False)
 
+    def sbatch(self, script: Union[str, "os.PathLike[str]"], *args: str, code: Optional[str] = None, **options: Any) -> Sweep:
+        """Submits a Slurm job script, given by its file name, and returns its runs: one per array task.
+
+        Its #SBATCH lines are defaults. See submit() for the other arguments.
+        """
+        options["sbatch"] = True
+        if code is None:
+            data = Path(script).read_bytes()
+            options["script"] = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
+        name = os.path.join(".", script)
+        if code is not None and not os.path.isfile(name):
+            name = os.path.join(code, script)
+        return self._submit([name, *args], None, code, options, one=False)
+
     def run(self, id: int) -> Run:
         """Returns the run with this ID."""
         return Run(self, self.request("GET", f"/api/queue/{int(id)}"))
@@ -360,8 +374,8 @@ class Lab:
                 raise ValueError(f"this creates {count} runs; submit them with lab.sweep(...)")
         added = send(False)
         for problem in added.get("warnings") or []:
-            if problem.get("codes", {}).get("message", {}).get("code", "").startswith("api.preempt_"):
-                warnings.warn(f"{problem['message']}; {problem['hint']}", stacklevel=3)
+            if problem.get("codes", {}).get("message", {}).get("code", "").startswith(("api.preempt_", "sbatch.")):
+                warnings.warn("; ".join(filter(None, [problem["message"], problem.get("hint")])), stacklevel=3)
         return Sweep(self, added["experiments"][0]["id"])
 
     def _by_program(self, command: List[str], config: str, sets: List[str], code: str, options: Mapping[str, Any], dry: bool) -> Dict[str, Any]:
