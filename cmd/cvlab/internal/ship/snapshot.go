@@ -26,6 +26,8 @@ type Snapshot struct {
 	start string
 	// made is a directory of generated files that are not in the tree, under their shipped paths.
 	made string
+	// replaced holds the paths of the tree's files that are shipped from made instead.
+	replaced map[string]bool
 	// Notes describe files that a run will not find, or will find elsewhere.
 	Notes []string
 	// withheld lists the files that are not shipped because they contain credentials.
@@ -85,6 +87,9 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if s.made, err = os.MkdirTemp("", "cvlab-git-"); err != nil {
 		return nil, fmt.Errorf("read the code: %w", err)
 	}
+	if err := s.convertScripts(ctx, t.Mentioned); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	if err := s.repository(ctx); err != nil {
 		s.note("git will not work inside the run (%v); use CVLAB_GIT_COMMIT to identify the commit", err)
 	}
@@ -104,7 +109,7 @@ func (s *Snapshot) Open(f api.CodeFile) (*os.File, error) {
 		return os.Open(os.DevNull)
 	}
 	from := s.dir
-	if strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") {
+	if strings.HasPrefix(f.Path, fsm.CodeGitDir+"/") || s.replaced[f.Path] {
 		from = s.made
 	}
 	root, err := os.OpenRoot(from)

@@ -82,6 +82,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if err := maySearch(view, &c.Spec); err != nil {
 		return err
 	}
+	waitForArrays(view, &c.Spec)
 	user := handler.CallerOf(r).User
 	// A repeated request gets its original result.
 	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) {

@@ -1,5 +1,7 @@
 export const execute = {
   "execute.config": "Config (YAML)",
+  "execute.sbatch": "Slurm job",
+  "execute.sbatch.what": "Read the #SBATCH lines as defaults, and provide srun and the SLURM_* variables",
   "execute.templates": "Templates",
   "execute.recent": "Recent",
   "execute.recent.none": "No recent submissions",

@@ -2,6 +2,8 @@ import type { execute as en } from "../en/execute";
 
 export const execute = {
   "execute.config": "Config (YAML)",
+  "execute.sbatch": "Slurm 작업",
+  "execute.sbatch.what": "#SBATCH 줄을 기본값으로 읽고 srun과 SLURM_* 변수를 제공합니다",
   "execute.templates": "템플릿",
   "execute.recent": "최근 제출",
   "execute.recent.none": "아직 제출한 실험이 없습니다",

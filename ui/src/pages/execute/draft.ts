@@ -18,6 +18,8 @@ export interface Draft {
   config: string;
   priority?: (typeof priorities)[number];
   preemptible?: boolean;
+  /** Whether a script runs as a Slurm job. By default it does if it has #SBATCH lines. */
+  sbatch?: boolean;
   resume?: "in-place" | "clean";
   name?: string;
   retries?: string;
@@ -70,13 +72,25 @@ export async function cloneOf(id: number, sets: string[], whole: boolean): Promi
   return { config, name, edited: false, from: { ...rest, id, whole, sets } };
 }
 
+const directive = /^#SBATCH\s/m;
+
+/** Whether a text is a script. A config may also start with "#!", but then a key follows. */
+export function isScript(text: string): boolean {
+  const first = text.split("\n").find((line) => /^\s*[^#\s]/.test(line)) ?? "";
+  return (/^\s*#!/.test(text) || directive.test(text)) && !/^(\{"|---|[\w.-]+:(\s|$))/.test(first);
+}
+
+/** Whether a draft's script runs as a Slurm job. */
+export const isSlurmJob = (d: Draft): boolean => d.sbatch ?? directive.test(d.config);
+
 /**
  * The request whose plan is shown. The device is not part of a draft: it is in the URL, and is lost
  * when the user leaves the page.
  */
 export function request(d: Draft, device: string): AddRequest {
   return {
-    config: d.config, ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
+    ...(isScript(d.config) ? { script: d.config, sbatch: isSlurmJob(d) } : { config: d.config }),
+    ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
     ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
     ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
   };

@@ -203,7 +203,7 @@ export default function Execute() {
                 "-", { text: t("execute.template.blank"), run: () => replace({ config: "" }) },
               ]}>{t("execute.templates")}</MenuButton>
               <MenuButton label={t("execute.recent")} items={() => (recent.length ? recentItems() : [{ text: t("execute.recent.none"), off: t("execute.recent.none"), run: () => {} }])}>{t("execute.recent")}</MenuButton>
-              <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,text/plain" onChange={(e) => {
+              <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,.sh,.sbatch,.slurm,text/plain" onChange={(e) => {
                 void load(e.currentTarget.files?.[0]);
                 e.currentTarget.value = ""; // allows reopening the same file after a change
               }} /></label>

@@ -5,7 +5,7 @@ import { t } from "../../i18n/i18n";
 import { setQuery } from "../../lib/router";
 import { MenuButton } from "../../parts/menu";
 import { deviceOf, DevicePicker, words } from "./device";
-import { draft, revise } from "./draft";
+import { draft, isScript, isSlurmJob, revise } from "./draft";
 
 /**
  * The options next to the config. Each shows the plan's value, which comes from the config unless
@@ -33,6 +33,11 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
       <label title={t("preemptible.what")}>
         <input type="checkbox" name="preemptible" checked={d.preemptible ?? planned.preemptible === true} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}
       </label>
+      {isScript(d.config) && (
+        <label title={t("execute.sbatch.what")}>
+          <input type="checkbox" name="sbatch" checked={isSlurmJob(d)} onChange={(e) => revise({ sbatch: e.currentTarget.checked })} />{t("execute.sbatch")}
+        </label>
+      )}
       <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries ?? ""} placeholder={`${spec?.retries ?? 0}`} onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
       <label class="rare" title={t("resume.clean.what")}>
         <input type="checkbox" name="resume" checked={(d.resume ?? planned.resume) === "clean"} onChange={(e) => revise({ resume: e.currentTarget.checked ? "clean" : "in-place" })} />{t("resume.clean")}

@@ -55,7 +55,7 @@ function commandAt(config: string): [line: number, column: number] {
 }
 
 /** Options that the "Each needs" line or the page footer already shows. */
-const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search"];
+const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search", "script"];
 
 function valueText(v: unknown): string {
   if (Array.isArray(v)) return v.map(valueText).join(", ");

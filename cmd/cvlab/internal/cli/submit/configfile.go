@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -24,34 +25,58 @@ func readConfig(ios *term.IO, file string) (string, error) {
 	if runner := map[string]string{".py": "python", ".sh": "bash"}[filepath.Ext(file)]; runner != "" {
 		return "", isProgram(runner, file)
 	}
-	in, name := ios.Stdin, "standard input"
-	if file != "-" {
-		f, err := os.Open(filepath.Clean(file))
-		if err != nil {
-			return "", exitcode.Usagef("Cannot read the config: %w", err)
-		}
-		defer f.Close()
-		in, name = f, file
-	}
-	data, err := io.ReadAll(io.LimitReader(in, maxConfig))
+	text, err := readText(ios, file, "config")
 	if err != nil {
-		return "", fmt.Errorf("read the config: %w", err)
+		return "", err
 	}
-	text, encoding := spec.Decode(data)
-	line, _, _ := strings.Cut(text, "\n")
+	line, _, _ := strings.Cut(spec.UnixText(text), "\n")
 	switch script, is := strings.CutPrefix(line, "#!"); {
-	case strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) == "":
-		return "", exitcode.Usagef("%s is empty. A config is a YAML file of key: value lines", name)
+	case strings.TrimSpace(spec.UnixText(text)) == "":
+		return "", exitcode.Usagef("%s is empty. A config is a YAML file of key: value lines", inputName(file))
 	case is && file != "-":
 		return "", isProgram(interpreter(script), file)
-	}
-	if encoding != spec.UTF8 && encoding != spec.UTF16 {
-		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8 and was decoded as %s: %s\n         If this looks wrong, save the file as UTF-8\n", name, encoding, term.Plain(foreign(text)))
 	}
 	return text, nil
 }
 
+// readText reads and decodes a file, or standard input for "-". kind names its content in errors.
+func readText(ios *term.IO, file, kind string) (string, error) {
+	in := ios.Stdin
+	if file != "-" {
+		f, err := os.Open(filepath.Clean(file))
+		if err != nil {
+			return "", exitcode.Usagef("Cannot read the %s: %w", kind, err)
+		}
+		defer f.Close()
+		in = f
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxConfig))
+	if err != nil {
+		return "", fmt.Errorf("read the %s: %w", kind, err)
+	}
+	return decodeText(ios, inputName(file), data), nil
+}
+
+func inputName(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
+}
+
+// decodeText decodes a text, with a warning if its encoding had to be guessed.
+func decodeText(ios *term.IO, name string, data []byte) string {
+	text, encoding := spec.Decode(data)
+	if encoding != spec.UTF8 && encoding != spec.UTF16 {
+		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8 and was decoded as %s: %s\n         If this looks wrong, save the file as UTF-8\n", name, encoding, term.Plain(foreign(text)))
+	}
+	return text
+}
+
 func isProgram(runner, file string) error {
+	if sbatch.HasDirectives(head(file, maxScript)) {
+		return exitcode.Usagef("%s is a Slurm job script, not a config. Run it with: cvlab run --sbatch %s", file, file)
+	}
 	return exitcode.Usagef("%s is a script, not a config. Run it with: cvlab run -- %s %s", file, runner, file)
 }
 

@@ -30,12 +30,13 @@ type submitFlags struct {
 func runCommand(env *cli.Env) *cobra.Command {
 	f := &submitFlags{}
 	c := &cobra.Command{
-		Use:   "run FILE.yaml | run [flags] -- CMD ARG…",
+		Use:   "run FILE.yaml | run [flags] -- CMD ARG… | run --sbatch SCRIPT [ARG…]",
 		Short: "Submit an experiment or a sweep",
 		Example: `  cvlab run config.yaml                          # a cvlab-kit config; lists in it are swept
   cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key from the command line
   cvlab run --gpus 2 -- python train.py          # any command
   cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
+  cvlab run --sbatch job.sh                      # a Slurm job script
   cvlab run config.yaml --dry-run                # preview without submitting
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runSubmit(env, cmd, f, args) },
@@ -69,7 +70,7 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 
 // place completes a request by what is here, ships the code and submits; a dry run shows what would be made. It gives the key, too.
 func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
-	at := lookHere(request)
+	at := withScriptFiles(&request, lookHere(request))
 	code, err := codeDir(f, at)
 	if err != nil {
 		return added, "", err
@@ -80,6 +81,8 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 	if err != nil {
 		return added, "", err
 	}
+	passEnvironments(ctx, env, c, &request, at)
+	suggestSbatch(env.IO, &request, at)
 	u := newUpload(ctx, c, f, request, at, code)
 	if f.fill {
 		if err := fill(ctx, env.IO, c, &request); err != nil {
@@ -143,15 +146,22 @@ func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []strin
 		return api.AddRequest{}, exitcode.Usagef("%w", err)
 	}
 	var err error
+	request := api.AddRequest(r)
 	switch dash := cmd.ArgsLenAtDash(); {
+	case r.Sbatch:
+		err = addJobScript(cmd.Context(), ios, &request, args, dash == 0)
 	case dash == 0 && len(args) > 0:
-		r.Command = args
+		request.Command = args
+		err = addStdin(cmd.Context(), ios, &request)
 	case dash < 0 && len(args) == 1:
-		r.Config, err = readConfig(ios, args[0])
+		request.Config, err = readConfig(ios, args[0])
+		if args[0] == "-" && isScriptText(request.Config) {
+			request.Script, request.Command, request.Config = request.Config, []string{stdinScript}, ""
+		}
 	default:
 		err = cli.UsageError(cmd, "Expected one FILE.yaml, or -- followed by a command")
 	}
-	return api.AddRequest(r), err
+	return request, err
 }
 
 func printAdded(ios *term.IO, a api.Added, key string) error {
