@@ -137,7 +137,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 		p.resumer.resume, p.earlier.bringPrevious, p.code.bringCode, p.earlier.bringEarlier,
 		p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
-		refreshGit, p.wrapCommand,
+		refreshGit, p.addScript(meeting), p.wrapCommand,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {
@@ -179,9 +179,11 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.dropAccess(ctx, token, dir)
 }
 
-// DropResumeCopy removes the checkpoint copy of an attempt once the replica has recorded its end.
+// DropResumeCopy removes the checkpoint copy and the script of an attempt once the replica has
+// recorded its end.
 func (p *Preparer) DropResumeCopy(ctx context.Context, token fsm.Token) {
 	p.resumer.dropCopy(ctx, token)
+	p.dropScript(ctx, token)
 }
 
 // PruneCode deletes unpacked code that no unfinished experiment needs. held returns the code

@@ -154,8 +154,8 @@ func readScript(job *executor.Job, name string) (text string) {
 	return text
 }
 
-// DropScript removes the script directory of an attempt whose end is recorded.
-func (p *Preparer) DropScript(ctx context.Context, token fsm.Token) {
+// dropScript removes the script directory of an attempt whose end is recorded.
+func (p *Preparer) dropScript(ctx context.Context, token fsm.Token) {
 	a, _ := p.replica.SpecOf(token)
 	if a == nil {
 		return
