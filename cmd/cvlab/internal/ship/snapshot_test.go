@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // A run's copy contains everything that the program finds in its directory, or the submission
@@ -174,5 +175,20 @@ func TestCredentialsAreNotShipped(t *testing.T) {
 	defer named.Close()
 	if !named.has(".env") || !named.has("id_ed25519") || named.has("server.pem") {
 		t.Errorf("ships %s", shipped(named.CodeSnapshot))
+	}
+}
+
+func TestGitWorksWithTemporaryFilesOnAnotherFileSystem(t *testing.T) {
+	needs.Root(t)
+	dir, temp := clitest.GitTree(t), t.TempDir()
+	needs.Disk(t, temp, "size=8m")
+	t.Setenv("TMPDIR", temp)
+	s, err := Take(t.Context(), Tree{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if out, err := exec.Command("git", "--git-dir", filepath.Join(s.made, ".cvlab/git"), "log", "-1", "--format=%H").CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != s.Commit {
+		t.Errorf("git log: %v: %s\nnotes: %q", err, out, s.Notes)
 	}
 }
