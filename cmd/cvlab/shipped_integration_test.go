@@ -42,7 +42,7 @@ func TestRealEditableInstalls(t *testing.T) {
 		{name: "setuptools finder", script: project + "project . setuptools.build_meta; install; grep -q mynet ~/env/lib/*/site-packages/__editable__*finder.py; check", want: twice},
 		{name: "setuptools strict", script: project + "project src setuptools.build_meta; install -C editable_mode=strict; check", want: twice},
 		{name: "hatchling", script: project + "project src hatchling.build; install; check", want: twice},
-		{name: "hatchling exact", script: project + "project src hatchling.build $'[tool.hatch.build]\\ndev-mode-exact = true'; install; check", want: twice},
+		{name: "hatchling exact", script: project + "project src hatchling.build $'[tool.hatch.build]\\ndev-mode-exact = true'; install; ln -s $FRAMEWORKS/lib/python3.??/site-packages/editables ~/env/lib/*/site-packages/; check", want: twice},
 		{name: "torchrun and spawn", script: project + `project src setuptools.build_meta; install
 put train.py 'import multiprocessing, os, mynet
 def work(): os.write(1, (mynet.V + "\n").encode())

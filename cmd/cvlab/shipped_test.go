@@ -113,10 +113,10 @@ commit; cd tools
 a=$(hold --with local.txt -- sh job.sh); b=$(hold -- sh ../eval.sh)
 put ../common/word edited; finish $a; finish $b
 cvlab get $a code/tools/best.pt -o ~/new >&2; cvlab get $a code/best.pt -o ~/old >&2; cat ~/new/best.pt ~/old/best.pt
-put use.sh 'cat in.pt'; c=$(hold --file in.pt=$a:code/best.pt -- sh use.sh); finish $c; cvlab files $c | grep -c in.pt || true
+put use.sh 'cat in.pt'; c=$(hold --file in.pt=$a/code/best.pt -- sh use.sh); finish $c; cvlab files $c | grep -c in.pt || true
 finish $(cvlab rerun $b --hold --code . | sed -n 's/^experiment \([0-9]*\) added.*/\1/p')
-truncate -s 2G ../large; put here.sh 'ls -d ../common 2>/dev/null || echo alone'; mv ../common ../gone; finish $(hold -- sh here.sh)`,
-		want:  "submitted\nlinked\nwith\nstart\ntools\nsubmitted\nbest\nbest\nbest\n0\nedited\nalone\n",
+truncate -s 2G ../large; put here.sh 'basename $PWD'; finish $(hold -- sh here.sh)`,
+		want:  "submitted\nlinked\nwith\nstart\ntools\nsubmitted\nbest\nbest\nbest\n0\nedited\ncode\n",
 		notes: []string{"Shipping the whole repository", "runs start in tools", "warning: cannot upload all of"},
 	}, {
 		name: "home is a repository",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // notes describes how a run will differ from the same command in the terminal. s is nil if no code
@@ -28,6 +29,9 @@ func (u upload) notes(s *ship.Snapshot) []string {
 		if slices.Sort(names); len(names) > 0 {
 			notes = append(notes, fmt.Sprintf(format, ship.List(slices.Compact(names))))
 		}
+	}
+	if origin.Start != "" && !metrics.Holds(origin.Start+"/metrics.csv") {
+		add("metrics files below %s are not read; to get curves, write them to $CVLAB_RUN_DIR or pass --code .", []string{origin.Start})
 	}
 	moved, kept := u.absolutePaths(origin)
 	shipped, live := u.editablePaths(s)
