@@ -31,7 +31,7 @@ func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
 	for _, m := range regexp.MustCompile("(?s)id: \"(\\w+)\".*?config: `(.*?)`").FindAllStringSubmatch(string(source), -1) {
 		configs["starter "+m[1]] = m[2]
 	}
-	if len(configs) != 4 {
+	if len(configs) != 5 {
 		t.Fatalf("found %d templates", len(configs))
 	}
 	for _, name := range []string{"tutorial", "four-gpus"} {
@@ -119,7 +119,9 @@ func TestEveryConfigOfTheKitTrains(t *testing.T) {
 	python, kit := realKit(t)
 	smallData(t, python, kit)
 	configs := starterConfigs(t, worker.Kit{Dir: kit}.Inventory())
-	delete(configs, "starter sample") // runs a command instead of cvlab-kit
+	// These run a command instead of cvlab-kit.
+	delete(configs, "starter sample")
+	delete(configs, "starter search")
 	if err := filepath.WalkDir(filepath.Join(kit, "config"), func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && filepath.Ext(path) == ".yaml" {
 			text, err := os.ReadFile(path)
