@@ -54,9 +54,9 @@ func (x *tab) enter(selector string) {
 // Steps 3 and 4 of cvlab-kit's tutorial: paste the config, add it, see which GPU it got, follow it
 // in the queue and in its log.
 func TestTutorialSteps3And4(t *testing.T) {
-	words := map[string]struct{ refused, one, queued, free, pending, running, completed string }{
-		"en": {"This config will fail to start", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
-		"ko": {"이대로는 시작하지 못합니다", "실험 1개", "#1 추가됨", "빈 GPU 5 / 6개", "대기", "실행 중", "완료"},
+	words := map[string]struct{ filled, one, queued, free, pending, running, completed string }{
+		"en": {"Added because cvlab-kit requires it", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
+		"ko": {"cvlab-kit에 필요해서 추가되는 항목", "실험 1개", "#1 추가됨", "빈 GPU 5 / 6개", "대기", "실행 중", "완료"},
 	}
 	for language, w := range words {
 		for _, hand := range []string{"mouse", "keyboard"} {
@@ -84,10 +84,8 @@ func TestTutorialSteps3And4(t *testing.T) {
 				x.see(".cm-content")
 				use(".cm-content", "/")
 				x.paste(tutorialConfig)
-				x.read(w.refused, ".plan .refused")
-				x.picture("tutorial-fix-" + language)
-				use(".refused .fix button")
-				x.until(`!document.querySelector(".refused")`)
+				x.read(w.filled, "#execute-filled")
+				x.picture("tutorial-filled-" + language)
 				x.read(w.one, ".plan")
 				x.read("특정 디바이스 지정", ".cm-content")
 				x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`)
@@ -101,7 +99,7 @@ func TestTutorialSteps3And4(t *testing.T) {
 				l.print(token, "Epoch [1/100]\n  train_loss: 2.305\n")
 				v := l.state.View()
 				if got := l.asked(1).Config; !strings.Contains(got, "agent: supervised\nmetric: accuracy\nlogger: csv") {
-					t.Errorf("what was queued lacks the fix:\n%s", got)
+					t.Errorf("what was queued lacks the required keys:\n%s", got)
 				}
 
 				use(".rail a[href='"+clusterPage+"']", "g", "c")
