@@ -190,7 +190,7 @@ echo "$PYTHONPATH $LD_LIBRARY_PATH $XDG_DATA_HOME"; echo "$MODE" | tr a-z A-Z; e
 		t.Errorf("checkpoints: %s", out)
 	}
 
-	c.submit(c.ana, fmt.Sprintf("sbatch: true\n  script: %q", "#!/bin/sh\nsrun echo job $SLURM_JOB_ID\n"))
+	c.submit(c.ana, fmt.Sprintf("sbatch: true\n  script: %q", "#!/bin/sh\ncommand -v srun && echo job $SLURM_JOB_ID\n"))
 	c.expectEnd(c.last, fsm.Completed)
 	c.await("logs", c.last, "job "+word(c.last))
 

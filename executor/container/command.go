@@ -43,7 +43,8 @@ func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
 	for _, name := range l.Override {
 		values[name] = lookup(l.env, name)
 	}
-	argv := []string{l.Runtime.Program, "exec", "--pwd", l.Dir}
+	// Without --quiet, a notice would follow the program's last line, which explains a failure.
+	argv := []string{l.Runtime.Program, "--quiet", "exec", "--pwd", l.Dir}
 	if home, ok := values["HOME"]; ok { // Apptainer refuses to set it like other variables
 		if isDir(home) {
 			argv = append(argv, "--home", home)
