@@ -27,11 +27,13 @@ setup_full_run() {
 	# Trainings are tested with Debian's PyTorch, the manual's examples with its requests.
 	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests' 2>/dev/null ||
 		missing+=(python3-torch python3-torchvision python3-yaml python3-requests)
-	if ((${#missing[@]})); then
-		apt-get update -q
-		DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
-			-o Dpkg::Options::=--force-unsafe-io "${missing[@]}"
-	fi
+	((${#missing[@]} == 0)) || install_packages "${missing[@]}"
+}
+
+install_packages() {
+	apt-get update -q
+	DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
+		-o Dpkg::Options::=--force-unsafe-io "$@"
 }
 
 # check_layout fails if the top level has an entry that does not belong there, or if a Go file is

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [properties, fuzz, faults, fsync]
+        step: [properties, fuzz, faults, fsync, frameworks, containers]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -28,6 +28,11 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.step == 'frameworks' || matrix.step == 'containers'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/nightly "$STEP"
         env:
           STEP: ${{ matrix.step }}
