@@ -234,7 +234,7 @@ func TestUnknownKeyNamesTheNearest(t *testing.T) {
 	for key, want := range map[string]string{"gpu": "gpus", "prioritty": "priority", "retry": "retries", "Time_limit": "time_limit", "evn": "env"} {
 		_, err := parse("cvlab: {"+key+": 1}", spec.Request{})
 		if key == "retry" { // three letters away from anything: the list of known keys helps
-			want = "known keys: after, after_any"
+			want = "known keys: active_environments, after, after_any"
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "line 1, column 9") {
 			t.Errorf("%s: %v, want the place and %q", key, err, want)

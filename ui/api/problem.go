@@ -73,8 +73,11 @@ func NewProblem(key string, m message.Message, hint ...message.Message) Problem 
 // String gives "line 3, column 5: message (hint)".
 func (p Problem) String() string {
 	var b strings.Builder
-	if p.Line > 0 {
+	switch {
+	case p.Line > 0 && p.Column > 0:
 		fmt.Fprintf(&b, "line %d, column %d: ", p.Line, p.Column)
+	case p.Line > 0:
+		fmt.Fprintf(&b, "line %d: ", p.Line)
 	}
 	b.WriteString(p.Message)
 	if p.Hint != "" {

@@ -38,6 +38,7 @@ export const execute = {
   "execute.refused": "This config will fail to start",
   "execute.fix": "Fix",
   "execute.place": "Line {line}, column {column}",
+  "execute.line": "Line {line}",
   "execute.warnings": "Warnings",
   "execute.filled": "Added because cvlab-kit requires it",
   "execute.filled.edit": "Add to editor",

@@ -40,6 +40,7 @@ export const execute = {
   "execute.refused": "이대로는 시작하지 못합니다",
   "execute.fix": "수정",
   "execute.place": "{line}행 {column}열",
+  "execute.line": "{line}행",
   "execute.warnings": "경고",
   "execute.filled": "cvlab-kit에 필요해서 추가되는 항목",
   "execute.filled.edit": "편집기에 추가",

@@ -12,7 +12,7 @@ function Places({ list, go }: { list: readonly Problem[]; go: (line: number, col
     <ul class="places">
       {list.map((p, i) => (
         <li key={i}>
-          {p.line > 0 && <button type="button" onClick={() => go(p.line, p.column)}>{t("execute.place", { line: p.line, column: p.column })}{p.key && ` · ${p.key}`}</button>}
+          {p.line > 0 && <button type="button" onClick={() => go(p.line, p.column)}>{t(p.column > 0 ? "execute.place" : "execute.line", { line: p.line, column: p.column })}{p.key && ` · ${p.key}`}</button>}
           <span><Said of={p} field="message" /></span>
           {p.hint && <span class="muted"><Said of={p} field="hint" /></span>}
         </li>
