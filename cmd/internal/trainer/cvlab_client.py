@@ -197,9 +197,15 @@ class Run:
         self.lab.request("POST", self._path + "/cancel")
         return self.refresh()
 
-    def retry(self) -> "Run":
-        """Requeues a failed or cancelled run."""
-        self.lab.request("POST", self._path + "/retry")
+    def retry(self, time_limit: Union[str, float, None] = None) -> "Run":
+        """Requeues a failed or cancelled run, optionally with a new limit as in set_time_limit."""
+        body = None if time_limit is None else {"time_limit": time_limit}
+        self.lab.request("POST", self._path + "/retry", body=body)
+        return self.refresh()
+
+    def set_time_limit(self, limit: Union[str, float, None]) -> "Run":
+        """Changes the time limit to seconds or a text such as "12h". None or 0 removes it."""
+        self.lab.request("PATCH", self._path, body={"time_limit": limit or 0})
         return self.refresh()
 
     def tag(self, *tags: str) -> "Run":
