@@ -93,3 +93,6 @@ func (n *Node) onWrongGPU() []health.WrongGPU {
 	}
 	return health.OnWrongGPU(n.monitor.Reading(), open, health.ExperimentOf)
 }
+
+// gpuFault returns the fault of one of the given GPUs, or zero if they work.
+func (n *Node) gpuFault(uuids []string) message.Message { return n.monitor.Reading().Fault(uuids) }

@@ -182,7 +182,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 	var err error
 	n.monitor, err = gpu.Open(ctx, gpu.Options{
 		Simulated: n.o.SimulatedGPUs, SimulatedFile: n.o.SimulatedFile, NodeID: n.id.ID(), Held: n.heldGPUs, Pretended: n.simulatedProcesses,
-		DataDir: n.o.DataDir, Logger: n.o.Logger,
+		Exclude: n.o.ExcludeGPUs, DataDir: n.o.DataDir, Logger: n.o.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("detect GPUs: %w", err)
@@ -314,8 +314,10 @@ func (n *Node) Run(ctx context.Context) error {
 		Renewals:    renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
+		GPUFault: n.gpuFault,
 		Jobs: worker.JobConfig{
-			Secrets: n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate},
+			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate},
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,

@@ -50,7 +50,7 @@ func (p *Preparer) environment(ctx context.Context, o Request, dir string, meeti
 	if o.Attempt.Share > 0 {
 		env["CVLAB_GPU_MEMORY"] = strconv.FormatUint(o.Attempt.Share, 10)
 	}
-	show(env, p.gpus(), o.Attempt.GPUs, o.Spec.Env[visibleDevices])
+	show(env, p.gpus(), o.Attempt.GPUs, p.naming(o.Spec.Env[visibleDevices]))
 	meeting.tell(env, len(o.Attempt.GPUs))
 	groupReports(env, o)
 	if o.Spec.Interactive {

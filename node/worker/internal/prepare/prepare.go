@@ -28,6 +28,8 @@ type Config struct {
 	RunsDir string
 	// NodeName is the node name that is passed to jobs.
 	NodeName string
+	// Renumbered reports whether CUDA may number the GPUs differently from the node. It may be nil.
+	Renumbered func() bool
 	// NodeUser is the user who runs the node. Only that user's jobs inherit the node's credentials.
 	NodeUser string
 	// ServerURL is the URL at which jobs reach this node. AccessToken creates an attempt's token

@@ -15,6 +15,15 @@ const (
 	hipDevices     = "HIP_VISIBLE_DEVICES"
 )
 
+// naming returns "uuid" if an index could select another experiment's GPU, and otherwise the naming
+// that the experiment asked for.
+func (p *Preparer) naming(asked string) string {
+	if p.cfg.Renumbered != nil && p.cfg.Renumbered() {
+		return "uuid"
+	}
+	return asked
+}
+
 // show sets the variables in env that restrict a program to its assigned GPUs. given holds their
 // UUIDs, and known lists the machine's GPUs.
 func show(env map[string]string, known []fsm.GPU, given []string, asked string) {
