@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
@@ -67,6 +68,8 @@ func TestPowerLossKeepsEveryAttempt(t *testing.T) {
 	first, second := attempts(t, disk.Dir)
 	disk.Settle()
 	must(t, Occupy(first), Release(first), Occupy(second), Occupy(first))
+	// The repair of an interrupted swap must survive a power cut too.
+	must(t, atomicfile.Rename(first, first+swapSuffix), Release(first))
 	disk.EachCrash(func(c powerloss.Crash) error {
 		first, second := filepath.Join(c.Dir, "1"), filepath.Join(c.Dir, "2")
 		return errors.Join(
