@@ -125,6 +125,17 @@ func TestContainerIsRemoved(t *testing.T) {
 	}
 }
 
+func TestContainerDirectoryNeedNotExistOnTheHost(t *testing.T) {
+	b := newBench(t)
+	j, _ := b.containerJob(container.Podman, "echo started")
+	j.Mounts = []Mount{{Source: j.Dir, Target: filepath.Join(j.Dir, "of", "another", "machine")}}
+	j.Dir = j.Mounts[0].Target
+	b.start(j)
+	if e := b.wait("1-1"); e.Reason != supervisor.ReasonExited || !strings.Contains(b.log("1-1"), "started") {
+		t.Errorf("%+v: %s", e, b.log("1-1"))
+	}
+}
+
 func TestPodmanPauseProcessDoesNotDelayTheExit(t *testing.T) {
 	b := newBench(t)
 	b.start(b.job("1-1", "bash", "-c", `mkfifo ready never

@@ -80,6 +80,7 @@ func planMounts(root string, required []Mount, list lister) ([]Mount, []message.
 			both = append(both, m.merge(dir, inImage[dir], depth)...)
 		}
 		if shared = both; len(shared) == 0 {
+			m.makeRoom()
 			return m.result(), m.notes, nil
 		}
 		if inImage, err = list(shared); err != nil {
@@ -177,6 +178,31 @@ func (m *mounter) linkTargets(dirs []string) (targets []string) {
 	}
 	slices.Sort(targets)
 	return slices.Compact(targets)
+}
+
+// makeRoom provides mount points for required targets that the host lacks, such as the run
+// directory of another machine. A runtime would try to create them inside the mount of a parent,
+// and thus on the host, so that mount is replaced by mounts of its entries.
+func (m *mounter) makeRoom() {
+	for _, r := range m.required {
+		if r.Source == r.Target || isDir(m.root+r.Target) {
+			continue
+		}
+		inWay := func(parent Mount) bool { return parent != r && within(r.Target, parent.Target) }
+		keep := slices.ContainsFunc(m.required, inWay) // a home must stay writable
+		for i := slices.IndexFunc(m.mounts, inWay); i >= 0 && !keep; i = slices.IndexFunc(m.mounts, inWay) {
+			entries := m.entries(m.mounts[i].Target, maxMerged+1)
+			if keep = len(entries) > maxMerged; !keep {
+				m.mounts = slices.Delete(m.mounts, i, i+1)
+				for _, entry := range entries {
+					m.add(entry, false)
+				}
+			}
+		}
+		if keep {
+			_ = os.MkdirAll(m.root+r.Target, 0o700) // on error, the runtime reports the mount
+		}
+	}
 }
 
 // result returns the mounts, parents first, without those that a parent already provides.

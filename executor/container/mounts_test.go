@@ -70,6 +70,10 @@ func TestMounts(t *testing.T) {
 			want: "/home/ana:/home/ana /home/bo:/home/bo",
 		},
 		"too many to merge": {host: crowded, image: []string{"/data/a"}, want: "/data:/data", notes: "container.host_wins"},
+		"a missing target below a data directory": {
+			host: []string{"/var/runs/7/", "/data/coco/", "/data/nodes/b/"}, required: []Mount{{Source: "/var/runs/7", Target: "/data/nodes/a/7"}},
+			want: "/data/coco:/data/coco /var/runs/7:/data/nodes/a/7 /data/nodes/b:/data/nodes/b",
+		},
 		"another path in the container": {
 			host: []string{"/srv/runs/7/"}, required: []Mount{{Source: "/srv/runs/7", Target: "/var/other/7", ReadOnly: true}},
 			want: "/srv:/srv /srv/runs/7:/var/other/7:ro",

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/internal/mounts"
 )
 
 // launchWord is the argument of Command that selects container.Launch.
@@ -20,6 +21,7 @@ const launchWord = "--launch-container"
 func launcherOf(rec Record) Record {
 	if plan := rec.Container; plan != nil {
 		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, "/proc/self/exe"), "supervise", launchWord}, rec.Argv)
+		rec.Dir = mounts.Outside(rec.Mounts, rec.Dir) // it may exist only in the container
 		rec.Env = slices.Concat(rec.Env, []string{plan.Variable()})
 	}
 	return rec
