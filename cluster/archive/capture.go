@@ -131,14 +131,14 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 // plan decides what a restore point would leave out, or how long to wait for a save to finish.
 // urgent is set if more than logs and media have changed.
 func (w *watcher) plan(v *survey, begun time.Time) (plan saves.Plan, wait time.Duration, urgent bool) {
-	newest := map[bool]time.Time{} // by whether the file is heavy
+	newest := map[bool]time.Time{} // of the closed files, by whether they are heavy
 	for _, f := range v.changed {
 		if v.logs[f.path] || saves.IsMedia(f.path) {
 			continue
 		}
 		heavy := saves.File{Path: f.path, Size: f.id.size}.Heavy()
 		written := time.Unix(0, min(f.id.mtime.Nano(), f.id.ctime.Nano())) // a job may set any mtime
-		if urgent = true; written.After(newest[heavy]) {
+		if urgent = true; written.After(newest[heavy]) && w.probes[f.path].openSince.IsZero() {
 			newest[heavy] = written
 		}
 	}

@@ -8,20 +8,27 @@ const Settle = time.Second
 // Rhythm learns the pauses of a job that saves more often than Settle. The longest of them separate
 // the saves, and the shorter ones the files of a save. The zero value is ready to use.
 type Rhythm struct {
-	last   time.Time
-	pauses [6]time.Duration // the longest quiet time that was observed after each recent write
-	writes int
+	last     time.Time
+	pauses   [6]time.Duration // the longest quiet time that was observed after each recent write
+	writes   int
+	finished bool // the pause after the last write was long enough
 }
 
 // Observe records the time of the newest write, and returns how much longer the job must be quiet.
 func (r *Rhythm) Observe(written, now time.Time) time.Duration {
 	if !written.Equal(r.last) {
+		// Observations end when a save is stored, so they do not show how long that pause was.
+		if pause := &r.pauses[r.writes%len(r.pauses)]; r.finished {
+			*pause = max(*pause, written.Sub(r.last))
+		}
 		r.last = written
 		r.writes++
 	}
 	quiet := now.Sub(written)
 	r.pauses[r.writes%len(r.pauses)] = quiet
-	return r.Quiet() - quiet
+	wait := r.Quiet() - quiet
+	r.finished = wait <= 0
+	return wait
 }
 
 // Quiet returns the pause after which a save counts as finished.
