@@ -51,6 +51,9 @@ type RunFile struct {
 	View   string `json:"view"`
 	Node   string `json:"node"` // the node on which the run wrote it
 	NodeID string `json:"node_id"`
+	// Link is set if the path is a symbolic link to another file of the run. It is the path of that
+	// file, whose size, time and content the link has.
+	Link string `json:"link,omitempty"`
 }
 
 // RunFiles is one page of the files of an attempt.
@@ -59,7 +62,10 @@ type RunFiles struct {
 	// Next is the cursor of the next page, and is empty on the last page. A short or even empty
 	// page may be followed by others.
 	Next string `json:"next"`
-	// Passed counts the symlinks, pipes and devices on this page, which are not followed.
+	// DirLinks maps the symbolic links on this page that point to a directory of the run to the path
+	// of that directory. Its files are listed once, and can be fetched through either path.
+	DirLinks map[string]string `json:"dir_links,omitempty"`
+	// Passed counts the pipes, devices and links that leave the run on this page. They are not followed.
 	Passed int `json:"passed"`
 	// Source is the machine that provides these files: the run's own, or one with a copy.
 	Source string `json:"source"`

@@ -51,6 +51,8 @@ func (f runsOf) Open(_ context.Context, run runs.Ref, path string) (*runs.Reader
 	return &runs.Reader{File: runs.File{Path: path, Size: int64(len(w.data)), Modified: w.at}, Version: fmt.Sprint(len(w.data)), Content: held{bytes.NewReader([]byte(w.data))}}, nil
 }
 
+func (runsOf) Resolve(_ context.Context, _ runs.Ref, path string) (string, error) { return path, nil }
+
 // Sum implements api.Runs; no page asks for it.
 func (runsOf) Sum(context.Context, runs.Ref, string, runs.Part) ([]byte, error) {
 	return nil, errors.ErrUnsupported

@@ -22,7 +22,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	}
 	var page runs.Page
 	for hidden := false; ; after = page.Next {
-		more, err := f.gate.store.List(ctx, run, after, max(1, limit-len(page.Files)))
+		more, err := f.gate.store.List(ctx, run, after, max(1, limit-len(page.Files)-len(page.Links)))
 		if err != nil {
 			return runs.Page{}, err
 		}
@@ -34,10 +34,17 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 				hidden = true
 			}
 		}
+		for _, link := range more.Links {
+			if g.check(link.Path) == nil && g.check(link.Target) == nil {
+				page.Links = append(page.Links, link)
+			} else {
+				hidden = true
+			}
+		}
 		// The cursor is the last name, so a page must not end at a secret name. Nor may the page
 		// length reveal where such a name sorts.
 		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
-		if page.Next == "" || !g.names.Contains(last) && (!hidden || len(page.Files) >= limit) {
+		if page.Next == "" || !g.names.Contains(last) && (!hidden || len(page.Files)+len(page.Links) >= limit) {
 			return page, nil
 		}
 	}
@@ -51,7 +58,7 @@ func (f Files) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	return f.gate.store.Copies(ctx, run)
 }
 
-// Open implements Source.
+// Open implements Source. If name leads through a link, the result has the path of the target.
 func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
 	g, err := f.grant(run.Experiment)
 	if err != nil {
@@ -60,11 +67,11 @@ func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reade
 	if err := g.check(name); err != nil {
 		return nil, err
 	}
-	file, err := f.gate.store.Open(ctx, run, name)
+	file, target, err := f.openLinked(ctx, run, name)
 	if err != nil {
 		return nil, err
 	}
-	masked, err := g.inspect(run, name, file)
+	masked, err := g.inspect(run, target, file)
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
@@ -114,7 +121,7 @@ func (f Files) Sum(ctx context.Context, run runs.Ref, name string, part runs.Par
 	}
 	defer file.Close()
 	if _, masked := file.Content.(*maskedFile); !masked {
-		return f.gate.store.Sum(ctx, run, name, part) // computed on the machine that has the file
+		return f.gate.store.Sum(ctx, run, file.Path, part) // computed on the machine that has the file
 	}
 	if part.From+int64(part.Most) > file.Size {
 		return nil, runs.ErrChanged

@@ -40,6 +40,9 @@ type Store interface {
 	Follow(ctx context.Context, run runs.Ref, path string, part runs.Part) (runs.Chunk, error)
 	// Sum returns the SHA-256 of a part of a file, or runs.ErrChanged if the file is too short.
 	Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error)
+	// Resolve returns the path that a name leads to through symbolic links inside the run, or
+	// runs.ErrNotRegular if one leaves it.
+	Resolve(ctx context.Context, run runs.Ref, path string) (string, error)
 	// Copies returns the number of machines, besides the run's own, that have a copy of all its
 	// files.
 	Copies(ctx context.Context, run runs.Ref) (int, error)

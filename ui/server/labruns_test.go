@@ -72,6 +72,8 @@ type nopCloser struct{ *bytes.Reader }
 
 func (nopCloser) Close() error { return nil }
 
+func (runsOf) Resolve(_ context.Context, _ runs.Ref, path string) (string, error) { return path, nil }
+
 func (f runsOf) Sum(ctx context.Context, run runs.Ref, path string, part runs.Part) ([]byte, error) {
 	file, err := f.Open(ctx, run, path)
 	if err != nil {

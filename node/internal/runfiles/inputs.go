@@ -24,7 +24,11 @@ type Inputs struct{ Gate *runaccess.Gate }
 
 // Bring implements worker.Earlier.
 func (j Inputs) Bring(ctx context.Context, user string, of *fsm.Attempt, from string, root *os.Root, name string) error {
-	return earlierFiles{j.Gate.ForJob(user)}.Bring(ctx, of, from, root, name)
+	files := j.Gate.ForJob(user)
+	if target, err := files.Resolve(ctx, runs.Of(of), from); err == nil { // Bring reports any error
+		from = target
+	}
+	return earlierFiles{files}.Bring(ctx, of, from, root, name)
 }
 
 // earlierFiles copies files that earlier runs wrote into runs on this machine.
@@ -46,6 +50,11 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 			return lerr
 		}
 		after = page.Next
+		for _, link := range page.Links {
+			if !link.Dir {
+				page.Files = append(page.Files, link.File)
+			}
+		}
 		for _, x := range page.Files {
 			rest, below := strings.CutPrefix(x.Path, from+"/")
 			if from == "." {

@@ -136,10 +136,22 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))
 	}
 	published := q.presenter.View.Checkpoints(q.e.ID)
-	for _, f := range page.Files {
+	add := func(f runs.File, link string) {
 		out.Files = append(out.Files, api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
+			Link: link,
 		})
+	}
+	for _, f := range page.Files {
+		add(f, "")
+	}
+	out.DirLinks = map[string]string{}
+	for _, link := range page.Links {
+		if link.Dir {
+			out.DirLinks[link.Path] = link.Target
+		} else {
+			add(link.File, link.Target)
+		}
 	}
 	return handler.Answer(w, http.StatusOK, out)
 }

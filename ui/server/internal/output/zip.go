@@ -56,6 +56,9 @@ func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page
 		return packer, nil
 	})
 	for {
+		for _, link := range page.Links {
+			page.Files = append(page.Files, link.File) // addFile skips those of directories
+		}
 		for _, f := range page.Files {
 			if err := s.addFile(z, r, q, dir, f.Path); err != nil {
 				return fmt.Errorf("add %s: %w", f.Path, err)

@@ -139,8 +139,12 @@ func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, f fsm.Earli
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
 			return true, output.Refusal(err)
 		}
+		dir, err := files.Resolve(ctx, runs.Of(a), f.Path)
+		if err != nil {
+			dir = f.Path
+		}
 		page, err := files.List(ctx, runs.Of(a), "", output.MaxFiles)
-		if err != nil || page.Next != "" || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, f.Path+"/") }) {
+		if err != nil || page.Next != "" || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }) {
 			return true, nil
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,13 +44,16 @@ const filesShown = 1000
 
 func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
 	all := api.RunFiles{Files: []api.RunFile{}}
+	dirLinks := map[string]string{}
 	for {
 		page, err := c.Files(ctx, q)
 		if err != nil {
 			return err
 		}
 		page.Files, page.Passed, page.Copies = append(all.Files, page.Files...), all.Passed+page.Passed, all.Copies+page.Copies
+		maps.Copy(dirLinks, page.DirLinks)
 		all = page
+		all.DirLinks = dirLinks
 		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
 			break
 		}
@@ -66,7 +71,13 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		if kind == "other" {
 			kind = cmp.Or(f.View, kind)
 		}
+		if f.Link != "" {
+			f.Path += " -> " + f.Link
+		}
 		t.Row(f.Path, kind, term.Size(uint64(f.Size)), f.ModifiedAt.Local().Format(time.DateTime))
+	}
+	for _, name := range slices.Sorted(maps.Keys(dirLinks)) {
+		t.Row(name+" -> "+dirLinks[name]+"/", "link", "", "")
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -74,7 +85,9 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	if all.Next == "" {
 		sum := uint64(0)
 		for _, f := range all.Files {
-			sum += uint64(f.Size)
+			if f.Link == "" {
+				sum += uint64(f.Size)
+			}
 		}
 		fmt.Fprintf(ios.Stdout, "%s, %s\n", term.Count(len(all.Files), "file"), term.Size(sum))
 	}
@@ -82,7 +95,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		fmt.Fprintf(ios.Stderr, "Showing the first %d files. Use --json to list all\n", len(all.Files))
 	}
 	if all.Passed > 0 {
-		fmt.Fprintf(ios.Stderr, "Not shown: %d links, pipes or devices\n", all.Passed)
+		fmt.Fprintf(ios.Stderr, "Not shown: %d pipes, devices or links that leave the run\n", all.Passed)
 	}
 	f := all.Files[0]
 	if all.Source != f.Node {

@@ -74,13 +74,14 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 	}
 	defer root.Close()
 	g := &getter{client: c, query: q, into: root}
+	source, linked := wanted, "" // if wanted leads through a link to a directory, a second pass lists that
 	for {
 		page, err := c.Files(ctx, q)
 		if err != nil {
 			return err
 		}
 		for _, f := range page.Files {
-			name, ok := placed(f.Path, wanted)
+			name, ok := placed(f.Path, source, wanted)
 			if !ok {
 				continue
 			}
@@ -92,8 +93,16 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 			}
 		}
 		g.passed += page.Passed
+		for link, target := range page.DirLinks {
+			if strings.HasPrefix(wanted+"/", link+"/") && source == wanted {
+				linked = target + wanted[len(link):]
+			}
+		}
 		if q.Cursor = page.Next; q.Cursor == "" {
-			break
+			if linked == "" {
+				break
+			}
+			source, linked = linked, ""
 		}
 	}
 	if g.got+g.had == 0 {
@@ -109,7 +118,7 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		return fmt.Errorf("experiment %d has no file or directory %s\nList its files with: cvlab files %d", q.ID, term.Plain(wanted), q.ID)
 	}
 	if g.passed > 0 && wanted == "" {
-		fmt.Fprintf(ios.Stderr, "Skipped %d links, pipes or devices\n", g.passed)
+		fmt.Fprintf(ios.Stderr, "Skipped %d pipes, devices or links that leave the run\n", g.passed)
 	}
 	answer := map[string]any{"directory": dir, "fetched": g.got, "already_there": g.had, "bytes": g.bytes}
 	text := fmt.Sprintf("%s in %s, %s downloaded", term.Count(g.got+g.had, "file"), dir, term.Size(uint64(g.bytes)))
@@ -119,15 +128,14 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 	return ios.Done(answer, "%s", text)
 }
 
-// placed says whether a file is wanted, and under which name it is put: as cp would.
-func placed(file, wanted string) (name string, ok bool) {
+// placed reports whether a file is at or below source, and returns the name that cp would give it.
+// wanted is the user's name for source.
+func placed(file, source, wanted string) (name string, ok bool) {
 	switch {
 	case wanted == "" || wanted == ".":
 		return file, true
-	case file == wanted:
-		return path.Base(file), true
-	case strings.HasPrefix(file, wanted+"/"):
-		return path.Base(wanted) + strings.TrimPrefix(file, wanted), true
+	case strings.HasPrefix(file+"/", source+"/"):
+		return path.Base(wanted) + strings.TrimPrefix(file, source), true
 	}
 	return "", false
 }
