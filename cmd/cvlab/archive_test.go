@@ -154,3 +154,21 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	}
 	any.must("cancel", word(interrupted))
 }
+
+// The job waits for a restore point, and is killed while it overwrites its checkpoint.
+func TestAKilledSaveHasAPreviousVersion(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1, "--cpu-slots", "1")
+	m := l.machines[0]
+	points := filepath.Join(m.dir, "archive", "runs", "*", "point")
+	l.submit(m, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `head -c 200000 /dev/urandom > last.bin
+		until grep -qs last.bin ` + points + `; do sleep 0.05; done
+		head -c 1000 /dev/urandom > last.bin; kill -9 $$`}})
+	l.eventually(60*time.Second, "the previous version", func() bool {
+		names, _ := filepath.Glob(points)
+		return slices.ContainsFunc(names, func(name string) bool {
+			data, _ := os.ReadFile(name)
+			return bytes.Contains(data, []byte(`"reverted":["last.bin"]`))
+		})
+	})
+}
