@@ -25,6 +25,7 @@ import (
 func (w *Worker) begin(ctx context.Context, o Order, t *task) {
 	token := o.Attempt.Token
 	reached(w.o.At, StepOrdered)
+	w.awaitEarlier(ctx, o)
 	res, err := w.preparer.Prepare(w.tasks.getsOn(ctx, token), prepare.Request{
 		Attempt: o.Attempt, Experiment: o.Experiment, Spec: o.Spec,
 		Meet:      func(ctx context.Context) (*prepare.Rendezvous, error) { return w.gangs.meet(ctx, o, t) },
@@ -85,6 +86,9 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, re
 	start := &fsm.Start{Token: token, Node: w.replica.ID(), BootID: w.o.BootID, Port: w.tasks.portOfTask(t), Resumed: res.Resumed, KitCode: res.KitCode}
 	if w.replica.View().Version() >= 3 { // older machines do not know the field
 		start.Anew = res.Anew
+	}
+	if w.replica.View().Version() >= fsm.VersionOfResume {
+		start.Restored, start.Clean = res.Restored, res.Clean
 	}
 	if w.replica.View().Version() >= fsm.VersionOfResume {
 		start.WorkDir, start.Displaced = res.WorkDir, res.Displaced
@@ -211,7 +215,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	} else if !cancelled && how.Class != fsm.ClassNodeLost && w.preparer.Requeued(t.about.experiment, t.about.number) {
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Message: message.New("sbatch.requeued")}
 	}
-	w.report(ctx, token, w.orBrokenKit(ctx, token, how, tail))
+	w.report(ctx, token, w.orRefusal(token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail))))
 }
 
 // notImported matches what Python says when a package, or a library that it needs, is not there.
@@ -235,13 +239,6 @@ func (w *Worker) orBrokenKit(ctx context.Context, token fsm.Token, o outcome.Out
 	}
 	o.Class, o.Message = fsm.ClassPreempted, problem
 	return o
-}
-
-// publishLast is publish for an attempt that has ended already.
-func (w *Worker) publishLast(ctx context.Context, token fsm.Token, t *task) {
-	ended := make(chan struct{})
-	close(ended)
-	w.checkpoints.Publish(ctx, token, t.rights, t.preempt, ended)
 }
 
 var errEnded = errors.New("the attempt has ended")
@@ -303,7 +300,7 @@ func (w *Worker) adopt(ctx context.Context, g *errgroup.Group, f executor.Found)
 			w.tasks.setPort(t, port)
 			w.startPrepared(ctx, token, t, res)
 		default:
-			w.publishLast(ctx, token, t)
+			w.checkpoints.PublishLast(ctx, token, t.rights, w.rebooted(t))
 			w.finish(ctx, token, t, f.Exit, w.replica.Cancelled(token))
 		}
 	})

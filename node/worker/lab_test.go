@@ -30,6 +30,8 @@ type lab struct {
 	cluster *cluster
 	fetch   prepare.Checkpoints
 
+	restorer prepare.Restorer
+
 	worker  *Worker
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -57,7 +59,7 @@ func tell(t *testing.T, do func(t *testing.T, l *lab)) {
 func (l *lab) start() {
 	l.worker = New(Options{
 		Cluster: l.member, Processes: l.machine, Records: l.machine, Found: l.machine.recover(), Orders: l.orders, BootID: boot,
-		Jobs: JobConfig{RunsDir: l.runs, NodeName: "here", Kit: l.kit}, Checkpoints: l.fetch, Renewals: l.cluster, Fences: l.machine, Boottime: l.story.boottime, Logger: slog.New(slog.DiscardHandler),
+		Jobs: JobConfig{RunsDir: l.runs, NodeName: "here", Kit: l.kit, Restorer: l.restorer}, Checkpoints: l.fetch, Renewals: l.cluster, Fences: l.machine, Boottime: l.story.boottime, Logger: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	l.end = cancel

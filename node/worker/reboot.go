@@ -3,6 +3,8 @@ package worker
 import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
 // Interrupted returns the attempts that an earlier boot left behind, and whose end a worker reports
@@ -16,4 +18,17 @@ func Interrupted(found []executor.Found, boot string) []fsm.Token {
 		}
 	}
 	return tokens
+}
+
+// rebooted reports whether an attempt was started before this machine's current boot.
+func (w *Worker) rebooted(t *task) bool { return t.about.bootID != "" && t.about.bootID != w.o.BootID }
+
+// orReboot classes an attempt that ended with its machine, without an exit record, as the cluster
+// does when it hears of the reboot first.
+func (w *Worker) orReboot(t *task, o outcome.Outcome) outcome.Outcome {
+	v := w.replica.View()
+	if n := v.Node(w.replica.ID()); n != nil && o.Class == fsm.ClassSupervisorLost && w.rebooted(t) && v.Version() >= fsm.VersionOfResume {
+		o.Class, o.Message = fsm.ClassNodeLost, message.New("state.node_restarted", "node", n.Name)
+	}
+	return o
 }

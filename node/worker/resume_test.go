@@ -186,7 +186,7 @@ func TestNothingLeftIsAFreshStart(t *testing.T) {
 		second := l.again(r)
 		l.wantLaunches(second.order.Attempt.Token, 1)
 		l.wantFresh(second.order)
-		if why := l.member.attempt(second.order.Attempt.Token).Anew.String(); !strings.Contains(why, "no intact checkpoint on any machine (1 tried)") || !strings.Contains(why, "the machine does not answer") {
+		if why := l.member.attempt(second.order.Attempt.Token).Anew.String(); !strings.Contains(why, "no intact checkpoint on any machine (1 tried)") || !strings.Contains(why, "no machine that has it responds") {
 			t.Errorf("why it began from the start: %q", why)
 		}
 	})

@@ -170,6 +170,11 @@ type Attempt struct {
 	Resumed *CheckpointRef `json:"resumed"`
 	// Anew says why it began from the start although earlier attempts had run; "" if that is not known, or if it did not.
 	Anew string `json:"anew,omitempty"`
+	// Restored describes the files of earlier attempts with which it started, if any. Clean explains
+	// why it was deliberately started without them. Origin is a sentence about either.
+	Restored *Restored `json:"restored,omitempty"`
+	Clean    string    `json:"clean,omitempty"`
+	Origin   string    `json:"origin,omitempty"`
 	// Displaced explains why it ran at another path than the experiment's work_dir, if it did.
 	Displaced string `json:"displaced,omitempty"`
 	// KitCode is the code of cvlab-kit that it ran, as in Device; "" for a command of its own.

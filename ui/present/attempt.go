@@ -129,6 +129,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Anew = x.Codes.Say("anew", a.Anew)
+	x.Restored, x.Clean, x.Origin = s.restored(a.Restored), x.Codes.Say("clean", a.Clean), x.Codes.Say("origin", s.Origin(a))
 	x.Displaced = x.Codes.Say("displaced", a.Displaced)
 	return x
 }

@@ -189,6 +189,9 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 		if from := s.resumed(a.Resumed); from != nil {
 			started = message.New("api.moment_resumed", "attempt", a.Number, "nodes", nodes, "checkpoint", from.Seq, "from_attempt", from.Attempt)
 		}
+		if origin := s.Origin(a); !origin.IsZero() {
+			started = message.All([]message.Message{started, origin})
+		}
 		happened(&d, a.StartedAt, started)
 		for _, p := range s.parts(a) {
 			if p.EndedAt != nil && !a.StartedAt.IsZero() {

@@ -193,9 +193,9 @@ def _numbers(values):
 def lightning():
     """A callback for Lightning: a checkpoint after each epoch and when asked, curves of all that is logged."""
     try:
-        from lightning.pytorch import Callback, callbacks
+        import lightning.pytorch as pl
     except ImportError:
-        from pytorch_lightning import Callback, callbacks
+        import pytorch_lightning as pl
 
     run = Run()
 
@@ -213,14 +213,14 @@ def lightning():
 
     # Lightning calls checkpoint callbacks last. A checkpoint saved before them would name a best
     # checkpoint that they are about to replace.
-    class AfterCheckpoints(getattr(callbacks, "Checkpoint", Callback)):
+    class AfterCheckpoints(getattr(getattr(pl, "callbacks", None), "Checkpoint", pl.Callback)):
         def on_train_batch_end(self, trainer, *_) -> None:
             save_if_asked(trainer)
 
         def on_train_epoch_end(self, trainer, _) -> None:
             save(trainer)
 
-    class Cvlab(Callback):
+    class Cvlab(pl.Callback):
         def __init__(self):
             self.run, self.saves = run, True
 

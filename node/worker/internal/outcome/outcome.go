@@ -30,6 +30,7 @@ type Outcome struct {
 	Lacks   bool          // as fsm.Finish.Lacks
 	Fault   bool          // as fsm.Finish.Fault
 	Follows bool          // as fsm.Finish.Follows
+	Refused bool          // as fsm.Finish.Refused
 }
 
 // gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.

@@ -44,9 +44,6 @@ func enterCopy(o Request, job *executor.Job, origin spec.Origin, into string) er
 		}
 		job.Dir = filepath.Join(into, origin.Start)
 		env["CVLAB_CODE_DIR"] = job.Dir
-		if previous := env["CVLAB_PREVIOUS_DIR"]; previous != "" {
-			env["CVLAB_PREVIOUS_DIR"] = filepath.Join(previous, origin.Start)
-		}
 	}
 	job.Env = asList(env)
 	return nil

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -27,7 +26,7 @@ type Earlier interface {
 	Bring(ctx context.Context, user string, of *fsm.Attempt, path string, root *os.Root, name string) error
 }
 
-// earlierFiles provides runs with files from earlier runs and from their own previous attempt.
+// earlierFiles provides runs with files from earlier runs.
 type earlierFiles struct {
 	source  Earlier
 	code    Code
@@ -117,75 +116,5 @@ func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token, startOf
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			e.logger.InfoContext(ctx, "failed to remove a file copied from an earlier run", "token", token.String(), "file", f.Name, "error", err)
 		}
-	}
-}
-
-// previousDir is the directory in a run that holds the previous attempt's files when they come from
-// another machine.
-const previousDir = ".cvlab-previous"
-
-// bringPrevious passes the location of the previous attempt's files to an attempt, for programs
-// that store checkpoints outside CVLAB_CKPT_DIR. On the same machine they are used in place;
-// otherwise they are copied from any machine that has them. The attempt starts even if they are
-// unavailable.
-func (e *earlierFiles) bringPrevious(ctx context.Context, o Request, res *Result) error {
-	job, old := &res.Job, e.before(o)
-	if old == nil || old.FilesDeleted || res.Resumed != nil || o.Spec.NeedsKit() {
-		return nil
-	}
-	from := "."
-	if o.Spec.Code != "" {
-		from = codeDir
-	}
-	if here := filepath.Join(e.dirs.RunDir(old.Experiment, old.Number), from); old.On(e.replica.ID()) != nil && isDir(here) && ownedBy(here, job.Account) {
-		job.Env = append(job.Env, "CVLAB_PREVIOUS_DIR="+here)
-		return nil
-	}
-	if e.source == nil {
-		return nil
-	}
-	into := filepath.Join(e.dirs.RunDir(o.Attempt.Experiment, o.Attempt.Number), previousDir)
-	token := o.Attempt.Token
-	return o.whileWanted(ctx, e.replica, func(watch context.Context) error {
-		err := e.copyPrevious(watch, o.Experiment.User, old, from, into)
-		if err == nil {
-			job.Env = append(job.Env, "CVLAB_PREVIOUS_DIR="+into)
-			return nil
-		}
-		e.logger.InfoContext(ctx, "starting without the files of the previous attempt", "token", token.String(), "error", err)
-		if err := os.RemoveAll(into); err != nil {
-			e.logger.InfoContext(ctx, "failed to remove a partial copy", "token", token.String(), "error", err)
-		}
-		return nil
-	})
-}
-
-// before returns the most recent earlier attempt of the same experiment that started, or nil.
-func (e *earlierFiles) before(o Request) *fsm.Attempt {
-	attempts := slices.Collect(e.replica.View().Attempts(o.Attempt.Experiment))
-	for _, a := range slices.Backward(attempts) {
-		if a.Number < o.Attempt.Number && !a.StartedAt.IsZero() {
-			return a
-		}
-	}
-	return nil
-}
-
-func (e *earlierFiles) copyPrevious(ctx context.Context, user string, old *fsm.Attempt, from, into string) error {
-	if err := os.MkdirAll(into, 0o755); err != nil {
-		return fmt.Errorf("copy the files of attempt %d: %w", old.Number, err)
-	}
-	root, err := os.OpenRoot(into)
-	if err != nil {
-		return fmt.Errorf("copy the files of attempt %d: %w", old.Number, err)
-	}
-	defer root.Close()
-	return e.source.Bring(ctx, user, old, from, root, ".")
-}
-
-// dropPrevious removes the copies when the attempt has ended, because they are not its results.
-func (e *earlierFiles) dropPrevious(ctx context.Context, token fsm.Token, dir string) {
-	if err := os.RemoveAll(filepath.Join(dir, previousDir)); err != nil {
-		e.logger.InfoContext(ctx, "failed to remove the files copied from the previous attempt", "token", token.String(), "error", err)
 	}
 }

@@ -50,6 +50,8 @@ type Config struct {
 	CodeDir string
 	// Earlier fetches files of earlier runs.
 	Earlier Earlier
+	// Restorer fetches the files of earlier attempts. If nil, no attempt resumes in place.
+	Restorer Restorer
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
 }
@@ -77,6 +79,12 @@ type Result struct {
 
 	WorkDir   string          // this machine's path for the running attempt
 	Displaced message.Message // why the job does not get the path of the first attempt
+	// Restored and Clean are as in fsm.Attempt.
+	Restored *fsm.Restored
+	Clean    message.Message
+
+	estate   estate
+	unusable bool // no published checkpoint could be fetched
 }
 
 // Preparer prepares the attempts of one machine. It is safe for concurrent use.
@@ -93,6 +101,7 @@ type Preparer struct {
 	code     *shippedCode
 	earlier  *earlierFiles
 	resumer  *resumer
+	heir     *heir
 	grids    sync.Pool // of *spec.Grid
 }
 
@@ -106,6 +115,7 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 		portable: newPortableProgram(dirs),
 		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
 		earlier:  &earlierFiles{source: cfg.Earlier, code: cfg.Code, dirs: dirs, replica: r, logger: logger},
+		heir:     &heir{source: cfg.Restorer, dirs: dirs, replica: r, logger: logger},
 		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
 	}
 }
@@ -136,13 +146,14 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	}
 	for _, step := range []func(context.Context, Request, *Result) error{
 		// The node still owns the run directory, so these steps may write into it.
-		p.resumer.resume, p.earlier.bringPrevious, p.code.bringCode, p.earlier.bringEarlier,
+		p.heir.gather, p.resumer.resume, p.code.bringCode, p.earlier.bringEarlier, p.heir.place, p.dirs.noteOrigin,
 		p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
 		refreshGit, p.addScript(meeting), p.wrapCommand,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {
+			p.heir.abandon(ctx, o)
 			return res, err
 		}
 	}
@@ -165,7 +176,8 @@ func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) erro
 // Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and
 // the rendezvous port if this machine is rank 0 of a gang.
 func (p *Preparer) Recover(ctx context.Context, token fsm.Token, experiment uint64, attempt int) (res Result, port int) {
-	res = Result{Resumed: p.dirs.resumedFrom(experiment, attempt), KitCode: p.kitCodeOf(ctx, token)}
+	res = p.dirs.readOrigin(experiment, attempt)
+	res.KitCode = p.kitCodeOf(ctx, token)
 	p.recoverPlace(experiment, attempt, &res)
 	return res, p.dirs.portOf(experiment, attempt)
 }
@@ -176,7 +188,7 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.Vacate(ctx, token, experiment, attempt)
 	dir := p.dirs.RunDir(experiment, attempt)
 	p.code.stripCode(ctx, token)
-	p.earlier.dropPrevious(ctx, token, dir)
+	p.heir.dropPrevious(ctx, token, dir)
 	p.earlier.dropEarlier(ctx, token, p.code.startOf)
 	p.dropAccess(ctx, token, dir)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path"
@@ -31,7 +32,7 @@ type Checkpoints interface {
 // Names in the run directory of an attempt that goes on from a checkpoint.
 const (
 	ResumeDir  = "resume"
-	resumeFile = "resume.json" // what it goes on from, as fsm.Resumed
+	resumeFile = "resume.json" // what it starts with, as origin
 )
 
 // resumer provides a later attempt with the checkpoint from which it resumes.
@@ -46,7 +47,7 @@ type resumer struct {
 // the job where it is. What is damaged or cannot be reached is passed over; if nothing is left, the attempt begins anew.
 func (r *resumer) resume(ctx context.Context, o Request, res *Result) error {
 	job := &res.Job
-	if o.Attempt.Number <= 1 || r.source == nil {
+	if o.Attempt.Number <= 1 || r.source == nil || res.estate.fresh {
 		return nil
 	}
 	err := o.whileWanted(ctx, r.replica, func(ctx context.Context) error {
@@ -82,16 +83,13 @@ func (r *resumer) fetchNewest(ctx context.Context, o Request, dir string, res *R
 		}
 		if why != nil {
 			if k == list[0] {
-				res.Anew = message.New("job.checkpoints_unusable", "count", len(list), "checkpoint", k.Seq, "attempt", k.Attempt, "why", why.Error())
+				res.Anew = message.New("job.checkpoints_unusable", "count", len(list), "checkpoint", k.Seq, "attempt", k.Attempt, "why", whyUnusable(why))
+				res.unusable = true
 			}
 			continue
 		}
-		res.Anew = message.Message{}
-		from := &fsm.Resumed{Token: k.Token, Seq: k.Seq}
-		if err := writeNote(dir, resumeFile, from); err != nil {
-			return "", nil, err
-		}
-		return filepath.Join(into, path.Base(k.Path)), from, nil
+		res.Anew, res.unusable = message.Message{}, false
+		return filepath.Join(into, path.Base(k.Path)), &fsm.Resumed{Token: k.Token, Seq: k.Seq}, nil
 	}
 	if must != nil {
 		return "", nil, fmt.Errorf("rank 0 resumes from checkpoint %d of attempt %s, which is %w", must.Seq, must.Token, ErrUnavailable)
@@ -102,19 +100,13 @@ func (r *resumer) fetchNewest(ctx context.Context, o Request, dir string, res *R
 // origins gives the checkpoints to try, newest first. Of a gang rank 0 decides, with its Start: the others go on from the same
 // one, must, or not at all.
 func (r *resumer) origins(ctx context.Context, o Request) (list []*fsm.Checkpoint, must *fsm.Resumed, err error) {
-	// The order may be ahead of this machine's replica. A replica that has the Assign has everything before it: what the
-	// attempts before have published, to the last.
-	token, follows := o.Attempt.Token, o.Attempt.Rank(r.replica.ID()) > 0
-	known := r.replica.Await(ctx, func(v fsm.View) bool {
-		a := v.Attempt(token)
-		return a != nil && (!follows || a.Parts()[0].State() != fsm.AttemptAssigned)
-	})
-	if !known {
-		return nil, nil, context.Cause(ctx)
+	v, a, err := o.decided(ctx, r.replica)
+	if err != nil {
+		return nil, nil, err
 	}
-	v := r.replica.View()
-	if follows {
-		if must = v.Attempt(token).Resumed; must == nil {
+	token := a.Token
+	if a.Rank(r.replica.ID()) > 0 {
+		if must = a.Resumed; must == nil {
 			return nil, nil, nil
 		}
 	}
@@ -153,13 +145,47 @@ func makePlace(dir string) error {
 	return nil
 }
 
-// resumedFrom is what a prepared attempt goes on from, for a daemon that has not prepared it itself.
-func (l *Layout) resumedFrom(experiment uint64, attempt int) *fsm.Resumed {
-	var from fsm.Resumed
-	if !l.readNote(experiment, attempt, resumeFile, &from) || from.Seq == 0 || from.Token.IsZero() {
+// whyUnusable summarizes for users why a checkpoint could not be fetched. The log has the details.
+func whyUnusable(err error) message.Message {
+	switch {
+	case errors.Is(err, archive.ErrDamaged):
+		return message.New("resume.checkpoint_damaged")
+	case errors.Is(err, fs.ErrNotExist):
+		return message.New("resume.checkpoint_missing")
+	}
+	return message.New("resume.checkpoint_unreachable")
+}
+
+// origin is the content of resumeFile.
+type origin struct {
+	fsm.Resumed
+	Restored *fsm.Restored   `json:"restored,omitempty"`
+	Clean    message.Message `json:"clean,omitzero"`
+}
+
+// noteOrigin records what an attempt starts with, for a daemon that finds it already prepared.
+func (l *Layout) noteOrigin(_ context.Context, o Request, res *Result) error {
+	note := origin{Restored: res.Restored, Clean: res.Clean}
+	if res.Resumed != nil {
+		note.Resumed = *res.Resumed
+	}
+	if note == (origin{}) {
 		return nil
 	}
-	return &from
+	return writeNote(l.RunDir(o.Attempt.Experiment, o.Attempt.Number), resumeFile, note)
+}
+
+// readOrigin returns what noteOrigin has recorded.
+func (l *Layout) readOrigin(experiment uint64, attempt int) Result {
+	var note origin
+	if !l.readNote(experiment, attempt, resumeFile, &note) {
+		return Result{}
+	}
+	res := Result{Restored: note.Restored, Clean: note.Clean}
+	if note.Seq != 0 && !note.Token.IsZero() {
+		res.Resumed = &note.Resumed
+	}
+	return res
 }
 
 // dropCopy removes what an ended attempt began from: it is as large as a checkpoint, and the original is elsewhere. It stays if the job

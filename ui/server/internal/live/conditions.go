@@ -87,6 +87,9 @@ func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e 
 			return present.Standing(presenter.Outcome(a), why, false)
 		}
 	}
+	if origin := presenter.Origin(a); !origin.IsZero() {
+		return message.All([]message.Message{presenter.Outcome(a), origin})
+	}
 	if !a.Anew.IsZero() {
 		return message.New("api.attempt_anew", "state", presenter.Outcome(a), "why", a.Anew)
 	}

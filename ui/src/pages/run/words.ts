@@ -1,6 +1,6 @@
 import type { Attempt, Detail, Device } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
-import { duration } from "../../lib/format";
+import { duration, when } from "../../lib/format";
 import { outcome } from "../../parts/said";
 
 /** The cards of an attempt as people name them, "gpu-2 · GPU 0, 1"; only the machine when it is not known any more. */
@@ -21,6 +21,12 @@ export function ending(a: Attempt): string {
 
 /** From where an attempt went on, or why a later one began from the start; "" when there is nothing to say. */
 export function resumed(a: Attempt, d: Detail): string {
+  const origin = a.origin ? said(a, "origin") : "";
+  const files = a.restored ? t("resume.asof", { origin, time: when(a.restored.at) }) : origin;
+  return [files, checkpoint(a, d)].filter(Boolean).join(" · ");
+}
+
+function checkpoint(a: Attempt, d: Detail): string {
   const r = a.resumed;
   if (!r) return a.anew ? t("run.anew", { why: said(a, "anew") }) : "";
   const path = d.checkpoints?.find((c) => c.seq === r.seq && c.attempt === r.attempt)?.path;

@@ -125,9 +125,18 @@ func gpus(uuids []string) string {
 
 // origin says from where an attempt went on; of the first there is nothing to say.
 func origin(a api.Attempt) string {
+	files := a.Origin
+	if a.Restored != nil {
+		files += ", as of " + clock(&a.Restored.At)
+	}
+	if files != "" {
+		files += "; "
+	}
 	switch {
 	case a.Resumed != nil:
-		return fmt.Sprintf("resumed from checkpoint %d of attempt %d; ", a.Resumed.Seq, a.Resumed.Attempt)
+		return fmt.Sprintf("%sresumed from checkpoint %d of attempt %d; ", files, a.Resumed.Seq, a.Resumed.Attempt)
+	case files != "":
+		return files
 	case a.Anew != "":
 		return fmt.Sprintf("restarted from the beginning: %s; ", a.Anew)
 	case a.Number > 1 && a.StartedAt != nil:

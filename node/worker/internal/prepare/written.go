@@ -1,0 +1,62 @@
+package prepare
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// Written says what an attempt has written to its directory.
+type Written int
+
+// The values of Written, in ascending order.
+const (
+	WroteNothing Written = iota
+	WroteFiles           // such as logs and configs
+	WroteState           // something from which a training could continue
+)
+
+// stateName matches the paths under which programs save the state of a training.
+var stateName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)\.(?:pt|pth|ckpt|safetensors|bin|pkl|pickle|npz|h5|keras|msgpack|pdparams|tar|distcp)$|(?:epoch|ckpt|checkpoint|state|step|last|best)[^/]*$`)
+})
+
+// clockTick is the resolution of file modification times.
+const clockTick = 10 * time.Millisecond
+
+// WrittenSince reports what an ended attempt has written since it started. Restored files have
+// their original modification times, and do not count.
+func (l *Layout) WrittenSince(experiment uint64, attempt int, start time.Time) Written {
+	root, err := os.OpenRoot(l.RunDir(experiment, attempt) + onlyDir)
+	if err != nil {
+		return WroteNothing
+	}
+	defer root.Close()
+	wrote := WroteNothing
+	// Unreadable entries are skipped, so the walk cannot fail.
+	_ = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+		own := strings.HasPrefix(name, ownPrefix) || name == ResumeDir || name == resumeFile || name == gangFile || name == metrics.SystemFile
+		switch {
+		case err != nil:
+			return nil //nolint:nilerr // see above
+		case d.IsDir() && (own || path.Base(name) == "__pycache__"):
+			return fs.SkipDir
+		case own || !d.Type().IsRegular():
+			return nil
+		}
+		if info, err := d.Info(); err == nil && info.ModTime().After(start.Add(-clockTick)) {
+			if wrote = WroteFiles; stateName().MatchString(name) {
+				wrote = WroteState
+				return fs.SkipAll
+			}
+		}
+		return nil
+	})
+	return wrote
+}
