@@ -147,7 +147,7 @@ func (s *Server) wire(o Options) {
 	base, status := s.Base, live.New(s.Base, o.Machines, o.Charts)
 
 	s.code = &code.Service{Base: base, Store: o.Code, Gate: gate}
-	s.files = output.NewFiles(base, gate, s.code.Snapshot)
+	s.files = output.NewFiles(base, gate, s.code.Origin)
 	s.metrics = &output.Metrics{Base: base, Charts: o.Charts}
 
 	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}

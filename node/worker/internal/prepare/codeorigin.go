@@ -23,7 +23,7 @@ const codeRootVariable = "CVLAB_CODE_ROOT"
 // subdirectory, and absolute paths of shipped files lead to the copy.
 func enterCopy(o Request, job *executor.Job, origin spec.Origin, into string) error {
 	for _, name := range []string{spec.ConfigFile, spec.JSONFile} {
-		if err := relocateFile(filepath.Join(filepath.Dir(into), name), origin, into); err != nil {
+		if err := relocateFile(filepath.Join(filepath.Dir(into), name), origin, o.visible(into)); err != nil {
 			return fmt.Errorf("point the config at the shipped code: %w", err)
 		}
 	}

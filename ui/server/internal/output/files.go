@@ -35,19 +35,19 @@ const (
 // Files serves the files of runs: downloads, media, tables and sandboxed HTML.
 type Files struct {
 	access
-	snapshot   Snapshot
+	originOf   OriginOf
 	listings   listings
 	thumbnails media.Thumbnails
 	tickets    tickets
 	longTables sync.Mutex
 }
 
-// Snapshot returns the shipped code with a digest.
-type Snapshot func(r *http.Request, digest string) (*api.CodeSnapshot, error)
+// OriginOf returns the origin of the shipped code with a digest.
+type OriginOf func(r *http.Request, digest string) spec.Origin
 
 // NewFiles returns a Files that reads through gate.
-func NewFiles(base *handler.Base, gate *runaccess.Gate, snapshot Snapshot) *Files {
-	return &Files{access: access{base, gate}, snapshot: snapshot}
+func NewFiles(base *handler.Base, gate *runaccess.Gate, originOf OriginOf) *Files {
+	return &Files{access: access{base, gate}, originOf: originOf}
 }
 
 // asked identifies the attempt that a request refers to.
@@ -202,24 +202,11 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = s.send(w, r, q, name)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusNotFound {
-		if other, ok := s.originOf(r, q).FromStart(name); ok && s.send(w, r, q, other) == nil {
+		if other, ok := s.originOf(r, q.presenter.View.Spec(q.e).Code).FromStart(name); ok && s.send(w, r, q, other) == nil {
 			return nil
 		}
 	}
 	return err
-}
-
-// originOf returns the origin of an experiment's code. It is empty if that cannot be read.
-func (s *Files) originOf(r *http.Request, q asked) spec.Origin {
-	digest := q.presenter.View.Spec(q.e).Code
-	if digest == "" {
-		return spec.Origin{}
-	}
-	code, err := s.snapshot(r, digest)
-	if err != nil {
-		return spec.Origin{}
-	}
-	return spec.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
 }
 
 func (s *Files) send(w http.ResponseWriter, r *http.Request, q asked, name string) error {

@@ -116,6 +116,11 @@ func (s *Handlers) earlier(r *http.Request, made *spec.Result) error {
 			return api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 		}
 		found, refusal := mayHave(ctx, s.Gate.ForJob(handler.CallerOf(r).User), v, f)
+		if !found {
+			if other, ok := s.Code.Origin(r, v.Spec(e).Code).FromStart(f.Path); ok {
+				found, refusal = mayHave(ctx, s.Gate.ForJob(handler.CallerOf(r).User), v, fsm.EarlierFile{Experiment: e.ID, Path: other})
+			}
+		}
 		if refusal != nil {
 			return refusal
 		}

@@ -1,0 +1,21 @@
+package code
+
+import (
+	"net/http"
+
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Origin returns where shipped code was taken. It is empty if there is no such code, or if it
+// cannot be read.
+func (s *Service) Origin(r *http.Request, digest string) spec.Origin {
+	if digest == "" {
+		return spec.Origin{}
+	}
+	code, err := s.Snapshot(r, digest)
+	if err != nil {
+		return spec.Origin{}
+	}
+	return spec.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
+}
