@@ -64,7 +64,7 @@ func ReadOrigin[F any](files []F, describe func(F) (name, link string)) Origin {
 			}
 		}
 	}
-	for dir, only := range onlyConfigs {
+	for dir, only := range onlyConfigs { // any order: each directory is independent
 		if only && !fsm.IsDataName(path.Base(dir)) {
 			o.shipped[dir] = true
 		}
