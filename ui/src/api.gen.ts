@@ -19,9 +19,12 @@ export interface AccountsPatch {
 
 export interface ActionBody {
   reason?: string;
+  resume?: string;
+  time_limit?: number | string | null;
 }
 
 export interface AddRequest {
+  active_environments?: Array<string> | null;
   after?: Array<number> | null;
   after_any?: Array<number> | null;
   after_failure?: Array<number> | null;
@@ -35,6 +38,7 @@ export interface AddRequest {
   gpu_memory?: string;
   gpus?: number | null;
   hold?: boolean;
+  hydra_sweep?: boolean;
   idle_limit?: number | string;
   image?: string;
   interactive?: boolean;
@@ -50,17 +54,23 @@ export interface AddRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resume?: string;
   retries?: number | null;
+  sbatch?: boolean;
+  script?: string;
   search?: Array<string> | null;
   set?: Array<string> | null;
+  stdin?: string;
   time_limit?: number | string;
   where?: Record<string, string>;
 }
 
 export interface Added {
   experiments: Array<Experiment> | null;
+  filled?: Array<string> | null;
   job?: UpstreamJob | null;
   secrets: Array<ReceivedSecret> | null;
+  supplied?: Array<string> | null;
   sweep: number | null;
   warnings?: Array<Problem> | null;
 }
@@ -91,7 +101,9 @@ export interface Attempt {
   assigned_at: string;
   backfill: string;
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  clean?: string;
   codes?: Codes;
+  displaced?: string;
   ended_at: string | null;
   exit_code: number | null;
   frozen_since: string | null;
@@ -100,7 +112,9 @@ export interface Attempt {
   node: string;
   node_id: string;
   number: number;
+  origin?: string;
   parts: Array<Part> | null;
+  restored?: Restored | null;
   resumed: CheckpointRef | null;
   sentence: string;
   share: number;
@@ -152,7 +166,9 @@ export interface BulkRequest {
   move?: MoveRequest | null;
   patch?: Patch | null;
   reason?: Message;
+  resume?: string;
   select?: BulkSelect | null;
+  time_limit?: number | string | null;
 }
 
 export interface BulkSelect {
@@ -180,7 +196,9 @@ export interface Changed {
 export interface Checked {
   count: number;
   experiments: Array<PreviewItem> | null;
+  filled?: Array<string> | null;
   fits: Fits | null;
+  hydra_sweep?: Proposal | null;
   mistake?: Problem | null;
   name: string;
   problem?: Error | null;
@@ -189,6 +207,7 @@ export interface Checked {
   search: Search | null;
   secrets: Array<ReceivedSecret> | null;
   spec: Spec;
+  supplied?: Array<string> | null;
   warnings: Array<Problem> | null;
 }
 
@@ -216,6 +235,7 @@ export interface CheckpointsAnswer {
 }
 
 export interface CloneRequest {
+  active_environments?: Array<string> | null;
   after?: Array<number> | null;
   after_any?: Array<number> | null;
   after_failure?: Array<number> | null;
@@ -229,6 +249,7 @@ export interface CloneRequest {
   gpu_memory?: string;
   gpus?: number | null;
   hold?: boolean;
+  hydra_sweep?: boolean;
   idle_limit?: number | string;
   image?: string;
   interactive?: boolean;
@@ -245,9 +266,13 @@ export interface CloneRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resume?: string;
   retries?: number | null;
+  sbatch?: boolean;
+  script?: string;
   search?: Array<string> | null;
   set?: Array<string> | null;
+  stdin?: string;
   time_limit?: number | string;
   where?: Record<string, string>;
 }
@@ -452,6 +477,8 @@ export interface Detail {
   timeline: Array<Moment> | null;
   user: string;
   waited_seconds: number | null;
+  warning?: string;
+  work_dir?: string;
 }
 
 export interface Device {
@@ -630,6 +657,7 @@ export interface Experiment {
   tags: Array<string> | null;
   user: string;
   waited_seconds: number | null;
+  warning?: string;
 }
 
 export interface ExperimentsEvent {
@@ -1083,6 +1111,7 @@ export interface Patch {
   priority?: string | null;
   remove_tags?: Array<string> | null | null;
   tags?: Array<string> | null | null;
+  time_limit?: number | string | null;
 }
 
 export interface Peer {
@@ -1098,7 +1127,9 @@ export interface PortAnswer {
 export interface Preview {
   count: number;
   experiments: Array<PreviewItem> | null;
+  filled?: Array<string> | null;
   fits: Fits | null;
+  hydra_sweep?: Proposal | null;
   mistake?: Problem | null;
   name: string;
   project: string;
@@ -1106,6 +1137,7 @@ export interface Preview {
   search: Search | null;
   secrets: Array<ReceivedSecret> | null;
   spec: Spec;
+  supplied?: Array<string> | null;
   warnings: Array<Problem> | null;
 }
 
@@ -1418,6 +1450,7 @@ export interface ReportsAnswer {
 }
 
 export interface RerunRequest {
+  active_environments?: Array<string> | null;
   after?: Array<number> | null;
   after_any?: Array<number> | null;
   after_failure?: Array<number> | null;
@@ -1431,6 +1464,7 @@ export interface RerunRequest {
   gpu_memory?: string;
   gpus?: number | null;
   hold?: boolean;
+  hydra_sweep?: boolean;
   idle_limit?: number | string;
   image?: string;
   interactive?: boolean;
@@ -1446,9 +1480,13 @@ export interface RerunRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resume?: string;
   retries?: number | null;
+  sbatch?: boolean;
+  script?: string;
   search?: Array<string> | null;
   set?: Array<string> | null;
+  stdin?: string;
   time_limit?: number | string;
   where?: Record<string, string>;
 }
@@ -1491,6 +1529,13 @@ export interface Reserved {
   preempts: Array<number> | null;
   to: string;
   warnings: Array<Problem> | null;
+}
+
+export interface Restored {
+  at: string;
+  attempt: number;
+  codes?: Codes;
+  missing?: string;
 }
 
 export interface ResultRow {
@@ -1536,6 +1581,7 @@ export interface RolePatch {
 export interface RunFile {
   attempt: number;
   kind: string;
+  link?: string;
   modified_at: string;
   node: string;
   node_id: string;
@@ -1547,6 +1593,7 @@ export interface RunFile {
 export interface RunFiles {
   codes?: Codes;
   copies: number;
+  dir_links?: Record<string, string>;
   files: Array<RunFile> | null;
   next: string;
   note: string;
@@ -1836,6 +1883,7 @@ export interface Unchanged {
 }
 
 export interface Unsaved {
+  clean?: boolean;
   id: number;
   name: string;
   since: string;
