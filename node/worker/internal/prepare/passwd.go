@@ -30,9 +30,12 @@ func (p *Preparer) nameUser(ctx context.Context, o Request, job *executor.Job) {
 		{"/etc/passwd", fmt.Sprintf("%s:x:%d:%d::%s:%s\n", name, user.UID, user.GID, user.Home, user.Shell)},
 		{"/etc/group", fmt.Sprintf("%s:x:%d:\n", name, user.GID)},
 	} {
-		// The copy is outside the user's directory, where root could not safely write.
-		source := p.dirs.ownDir(user.UID) + "." + filepath.Base(db.file)
+		// Only root can reach the copy; the job reads it through the mount.
+		source := filepath.Join(p.dirs.ownDir(user.UID)+".etc", filepath.Base(db.file))
 		target, err := filepath.EvalSymlinks(db.file)
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(source), 0o700)
+		}
 		if err == nil {
 			err = copyWithLine(target, source, db.line)
 		}
