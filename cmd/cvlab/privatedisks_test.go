@@ -4,10 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // privateDisks is a lab whose machines share no disk. Each node has its own mount and PID
@@ -62,4 +65,28 @@ func (p privateDisks) wipe(m *machine) {
 	m.kill()
 	// The kernel ends the other processes of the namespace asynchronously.
 	p.eventually(30*time.Second, m.name+"'s disk to be erased", func() bool { return os.RemoveAll(m.dir) == nil })
+}
+
+// The script finds its best file by the absolute path that it recorded on another machine.
+func TestAScriptResumesWithoutASharedDisk(t *testing.T) {
+	t.Parallel()
+	l := newPrivateDisks(t, false, nil, "--cpu-slots", "1")
+	first, second, third := l.machines[0], l.machines[1], l.machines[2]
+	first.must("drain", second.name)
+	first.must("drain", third.name)
+	id := l.submit(first, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `
+		[ -e out/last ] || { mkdir out; echo "weights of $CVLAB_NODE" >out/best; realpath out/best >out/last; }
+		echo "$CVLAB_NODE" >>"$0/$CVLAB_EXPERIMENT"
+		until [ -e "$0/go" ]; do sleep 0.1; done
+		cat "$(cat out/last)"; [ "$(realpath out/best)" = "$(cat out/last)" ]`, l.witness}})
+	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
+	first.must("undrain", second.name)
+	first.must("drain", first.name, "--now", "--yes")
+	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
+	l.wipe(first)
+	l.letGo()
+	l.waitStatus(second, id, fsm.Completed)
+	if out := second.must("logs", word(id)); !strings.Contains(out, "weights of m1") || l.witnessed(id)[1] != second.name {
+		t.Errorf("attempts ran on %v, and the last printed %q", l.witnessed(id), out)
+	}
 }

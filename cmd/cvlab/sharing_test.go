@@ -78,7 +78,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	} else {
 		// An account cannot be isolated from itself, and the node must report that. This also shows
 		// that the probe detects accessible resources.
-		for _, want := range []string{"reads " + s.dir + "/token", "changes " + s.dir + "/runs/1/1/result.txt", "connects ", "signals ", "reads /proc/"} {
+		for _, want := range []string{"reads " + s.dir + "/token", "changes " + s.dir + "/runs/1/work/result.txt", "connects ", "signals ", "reads /proc/"} {
 			if !slices.ContainsFunc(reached, func(did string) bool { return strings.HasPrefix(did, want) }) {
 				t.Errorf("the probe does not say %q", want)
 			}
