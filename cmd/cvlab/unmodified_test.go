@@ -117,6 +117,7 @@ func TestRealFrameworksResume(t *testing.T) {
 	}
 	for name, samePath := range map[string]bool{"same data path": true, "different data paths": false} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			l := newPrivateDisks(t, samePath, []string{"CVLAB_TEST_LEASE=30s,1s"}, "--cpu-slots", strconv.Itoa(len(trainings)))
 			first, second, third := l.machines[0], l.machines[1], l.machines[2]
 			l.must(os.CopyFS(l.projects, os.DirFS("testdata/unmodified")))
@@ -157,7 +158,10 @@ func TestRealFrameworksResume(t *testing.T) {
 			}
 
 			each("to reach the first gate", func(_ uint64, g gates) bool { return g.reached(drainedAt) })
-			first.must("drain", first.name, "--now", "--yes")
+			// A script that waits at its gate uses up the time for a checkpoint and the grace period.
+			if _, errs, code := first.cvlabWithin(5*time.Minute, "drain", first.name, "--now", "--yes"); code != 0 {
+				t.Fatalf("drain: exit code %d: %s", code, errs)
+			}
 			release(1, drainedAt)
 			first.must("undrain", second.name)
 			each("to reach the second gate", func(_ uint64, g gates) bool { return g.reached(wipedAt) })
