@@ -54,7 +54,7 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 		t.Fatal("nothing runs on gpu-1")
 	}
 	drain()
-	x.read("These experiments have no checkpoint and will restart from the beginning", "dialog")
+	x.read("These experiments may lose their progress", "dialog")
 	for _, id := range lost {
 		x.read(id, "dialog")
 	}
