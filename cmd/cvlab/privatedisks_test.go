@@ -80,7 +80,7 @@ func TestAScriptResumesWithoutASharedDisk(t *testing.T) {
 		until [ -e "$0/go" ]; do sleep 0.1; done
 		cat "$(cat out/last)"; [ "$(realpath out/best)" = "$(cat out/last)" ]`, l.witness}})
 	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
-	first.must("undrain", second.name)
+	first.must("resume", second.name)
 	first.must("drain", first.name, "--now", "--yes")
 	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
 	l.wipe(first)

@@ -163,12 +163,12 @@ func TestRealFrameworksResume(t *testing.T) {
 				t.Fatalf("drain: exit code %d: %s", code, errs)
 			}
 			release(1, drainedAt)
-			first.must("undrain", second.name)
+			first.must("resume", second.name)
 			each("to reach the second gate", func(_ uint64, g gates) bool { return g.reached(wipedAt) })
 			each("to be copied", func(id uint64, g gates) bool { return copied(l, second, l.get(third, id).Attempts[1], g) })
 			l.wipe(second)
 			release(2, wipedAt)
-			third.must("undrain", third.name)
+			third.must("resume", third.name)
 			each("to complete", func(id uint64, _ gates) bool {
 				d, err := third.client().Get(t.Context(), id)
 				return err == nil && d.Status == fsm.Completed
