@@ -25,6 +25,9 @@ func calm(tuning *Tuning) {
 func noElectionTimer(tuning *Tuning) {
 	calm(tuning)
 	tuning.Heartbeat, tuning.Lease = 2*proposeLimit, 2*proposeLimit
+	// Without the timer nothing resolves a split vote, so the first candidate needs a head start
+	// that also suffices on a busy machine.
+	tuning.SuccessionStep = 2 * time.Second
 }
 
 // ended waits for Run to end by itself and gives its error.
