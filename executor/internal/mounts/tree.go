@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -263,8 +264,30 @@ func (t *tree) canEnter(dir string) bool {
 
 func (t *tree) canWrite(dir string) bool { return t.can(dir, unix.W_OK) }
 
-// can reports whether the user has a permission. Before Linux 5.8 it may report root's permission,
-// which only makes a cover less likely.
+// can reports whether the user has a permission.
 func (t *tree) can(path string, mode uint32) bool {
-	return t.asUser(func() error { return unix.Faccessat(unix.AT_FDCWD, path, mode, unix.AT_EACCESS) }) == nil
+	if t.user == nil {
+		return unix.Faccessat(unix.AT_FDCWD, path, mode, unix.AT_EACCESS) == nil
+	}
+	return t.asUser(func() error {
+		err := unix.Faccessat2(unix.AT_FDCWD, path, mode, unix.AT_EACCESS)
+		if !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM) {
+			return err
+		}
+		// Before Linux 5.8, and in some containers, access(2) could only test root's permission.
+		var s unix.Stat_t
+		if err := unix.Stat(path, &s); err != nil {
+			return err
+		}
+		switch {
+		case s.Uid == t.user.UID:
+			mode <<= 6
+		case s.Gid == t.user.GID || slices.Contains(t.user.Groups, s.Gid):
+			mode <<= 3
+		}
+		if s.Mode&mode != mode {
+			return fs.ErrPermission
+		}
+		return nil
+	}) == nil
 }
