@@ -14,6 +14,8 @@ import (
 // its machine is gone. The whole series and all output are files.
 type Results struct {
 	Metrics []Metric `json:"metrics,omitempty"` // each name once
+	// Rows holds the result rows for the goals by which the run is likely to be ranked.
+	Rows []Row `json:"rows,omitempty" since:"14"`
 	// Epoch of Epochs is under way or was the last; both are 0 where nobody counts. Fraction is of the whole run, 0 to 1.
 	Epoch    int     `json:"epoch,omitempty"`
 	Epochs   int     `json:"epochs,omitempty"`

@@ -54,9 +54,10 @@ import (
 //	13 attempts share a working directory path and resume in place, or start clean;
 //	   a time limit can be changed; a completed attempt may carry a warning;
 //	   an experiment may be a Slurm job script
+//	14 results include the metrics at the best step; a search can be extended
 const (
 	Oldest = 1
-	Newest = 13 + testVersions
+	Newest = 14 + testVersions
 )
 
 const (
@@ -100,6 +101,9 @@ const VersionOfOrigins = 5
 
 // VersionOfResume is the state version from which attempts resume in place.
 const VersionOfResume = 13
+
+// VersionOfRows is the state version from which results include result rows.
+const VersionOfRows = 14
 
 // ErrNewerState indicates that the cluster has moved to a state version that this binary does not
 // support.

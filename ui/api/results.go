@@ -57,10 +57,33 @@ type ResultRow struct {
 	Settings Params           `json:"settings"`
 	Metrics  map[string]Value `json:"metrics"`
 	// Value is the experiment's best value according to the ranking, or null.
-	Value     Number     `json:"value"`
+	Value Number `json:"value"`
+	// Result holds all metrics at the step of Value, or null.
+	Result    *Result    `json:"result"`
 	CreatedAt time.Time  `json:"created_at"`
 	StartedAt *time.Time `json:"started_at"`
 	EndedAt   *time.Time `json:"ended_at"`
+}
+
+// Result is the result row of a run: all of its metrics at the step where the goal is best.
+type Result struct {
+	// Ranking is the goal. Its metric has the name that this run uses.
+	Ranking Ranking `json:"ranking"`
+	// Value is the goal's best value. It is null if the run has diverged.
+	Value Number `json:"value"`
+	// Step and Epoch locate Value. Each is null if it is unknown.
+	Step  Number `json:"step"`
+	Epoch Number `json:"epoch"`
+	// Values holds the metrics at that step, including the goal. A metric that was not measured
+	// there is omitted.
+	Values map[string]Number `json:"values"`
+	// Partial reports that Values holds only the goal, because the row was not stored and the run's
+	// files were not or could not be read.
+	Partial bool `json:"partial"`
+	// Diverged reports that the loss or the goal became NaN or infinite and stayed so.
+	Diverged bool `json:"diverged"`
+	// Failed reports that the run failed after it had reached Value.
+	Failed bool `json:"failed"`
 }
 
 // Analysis summarizes the results of a set of experiments.

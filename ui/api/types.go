@@ -43,6 +43,9 @@ type Experiment struct {
 	Order int64 `json:"order"`
 	// Metrics are the last and extreme values of up to MaxResults series, by name; empty when nothing was reported yet.
 	Metrics map[string]Value `json:"metrics"`
+	// Result holds all metrics at the step where the goal is best. It is null if the run has no goal
+	// or no value for it.
+	Result *Result `json:"result"`
 	// ErrorLine is the line of output that says best why it failed; empty when it did not fail, or said nothing.
 	ErrorLine string `json:"error_line"`
 	// Warning is set if it completed although its output shows a failed command. It quotes the line.
