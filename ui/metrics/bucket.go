@@ -92,6 +92,8 @@ func getBucket(b []byte) Bucket {
 type Point struct {
 	// Step is the run's own count: epochs or batches, whatever the file says.
 	Step float64
+	// Epoch is the epoch in which the value was measured, as the file counts it. It is NaN if unknown.
+	Epoch float64
 	// Wall is in seconds since 1970 UTC, NaN where the file tells no time.
 	Wall float64
 	// Value may be NaN or an infinity: that a training has diverged is worth knowing.

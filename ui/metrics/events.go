@@ -92,7 +92,7 @@ const (
 )
 
 func (r *eventReader) event(body []byte, sink Sink) {
-	p := Point{Wall: noTime()}
+	p := Point{Wall: noTime(), Epoch: math.NaN()}
 	var summaries [][]byte
 	ok := fields(body, func(num protowire.Number, v field) {
 		switch num {

@@ -63,7 +63,7 @@ func parse(text []byte, to any) bool {
 
 // object reads one row.
 func (r *jsonReader) object(object map[string]any, sink Sink) {
-	p := Point{Step: float64(r.rows + 1), Wall: noTime()}
+	p := Point{Step: float64(r.rows + 1), Wall: noTime(), Epoch: math.NaN()}
 	if name, step, is := r.stepIn(object); is {
 		p.Step = r.inner.step(object, name, step)
 		for k := range object {

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"bytes"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -119,7 +120,7 @@ func (r *printedReader) line(line []byte, sink Sink) {
 	p, ok := r.place(line)
 	switch {
 	case ok && epochHeading().Match(line):
-		r.heading = &Point{Step: p.Step, Wall: p.Wall}
+		r.heading = &Point{Step: p.Step, Wall: p.Wall, Epoch: p.Epoch}
 	case !indented:
 		r.heading = nil
 	case r.heading != nil && leadingValue().Match(line) && !ok:
@@ -163,7 +164,7 @@ func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
 
 // place returns the epoch or step of a line. Within an epoch, the result is fractional.
 func (r *printedReader) place(line []byte) (Point, bool) {
-	p := Point{Wall: noTime()}
+	p := Point{Wall: noTime(), Epoch: math.NaN()}
 	s, is := readSign(line)
 	switch {
 	case is && s.epoch >= 0:

@@ -80,7 +80,7 @@ func (r *tableReader) read(line []byte, sink Sink) {
 
 // row parses the cells of a row.
 func (r *tableReader) row(sink Sink) {
-	p := Point{Step: float64(r.rows + 1), Wall: noTime()}
+	p := Point{Step: float64(r.rows + 1), Wall: noTime(), Epoch: math.NaN()}
 	if r.step >= 0 && r.step < len(r.cells) {
 		step, ok := stepOf(r.cells[r.step], r.comma)
 		if !ok {
