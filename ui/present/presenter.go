@@ -25,11 +25,15 @@ type Presenter struct {
 }
 
 // progressOf returns the progress that an attempt reported, or nil if it reported none.
-func progressOf(r *fsm.Results) *api.Progress {
+func progressOf(r *fsm.Results, status fsm.Status) *api.Progress {
 	if r.Epoch == 0 && r.Epochs == 0 && r.Fraction == 0 {
 		return nil
 	}
-	return &api.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: r.Fraction}
+	p := &api.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: r.Fraction}
+	if status == fsm.Completed {
+		p.Fraction = 1 // programs announce the start of their last epoch, but seldom its end
+	}
+	return p
 }
 
 // New returns a Presenter for one view of the state.
@@ -139,7 +143,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		x.Warning = x.Codes.Say("warning", e.Message)
 	}
 	if r := e.Results; r != nil {
-		x.Progress = progressOf(r)
+		x.Progress = progressOf(r, e.Status)
 		for _, m := range r.Metrics {
 			x.Metrics[m.Name] = api.Value{Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged)}
 		}
