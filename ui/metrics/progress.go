@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 )
@@ -29,6 +30,7 @@ type Tracker struct {
 	zero, one     bool // whether epochs are seen to be counted from 0, or from 1
 	exact         bool // lines tell parts of epochs, so bars need not
 	fraction      float64
+	planned       int // the number of epochs that the program announced
 
 	bar    counted // that stands for the whole run, while nothing names an epoch
 	inside bool    // bars begin anew in each epoch, so they say nothing of the whole
@@ -64,12 +66,18 @@ func (t *Tracker) Now() (p Progress, ok bool) {
 	return Progress{Epoch: t.epoch, Epochs: t.epochs, Fraction: t.fraction}, true
 }
 
+// Planned returns the number of epochs that the output has announced, or 0.
+func (t *Tracker) Planned() int { return t.planned }
+
 func (t *Tracker) line(line []byte, epochs int) {
 	s, ok := readSign(line)
 	if !ok {
 		return
 	}
+	epochs = cmp.Or(t.planned, epochs)
 	switch {
+	case s.planned:
+		t.planned = s.epochs
 	case s.whole: // a bar over epochs, or over all steps
 		t.whole(s.bar)
 	case s.epoch >= 0:
@@ -87,7 +95,7 @@ func (t *Tracker) line(line []byte, epochs int) {
 // named takes a line that names an epoch.
 func (t *Tracker) named(s sign, epochs int) {
 	if t.epoch == 0 { // the first one tells
-		t.zero, t.one = s.epoch == 0, s.epoch == 1 && !t.holes
+		t.zero, t.one = s.epoch == 0 || s.certain, s.epoch == 1 && !t.holes
 	}
 	epoch := s.epoch
 	if t.zero || s.fromZero && !t.one && (epochs == 0 || s.epoch < epochs) {

@@ -36,7 +36,14 @@ func TestProgress(t *testing.T) {
 		// Lightning, which counts from 0
 		{tail: "\rEpoch 9: 100%|██████████| 5/5 [00:00<00:00, 38.2it/s, v_num=0]", epochs: 10, want: Progress{Epoch: 10, Epochs: 10, Fraction: 1}},
 		{tail: "\rEpoch 0:  40%|████      | 2/5 [00:00<00:00, 38.2it/s, v_num=0]", epochs: 10, want: Progress{Epoch: 1, Epochs: 10, Fraction: 0.04}},
-		{tail: "Epoch 4/9 ━━━━━━━━━━━━━━━━ 2/5 0:00:01 • 0:00:02 51.2it/s v_num: 0", epochs: 10, want: Progress{Epoch: 4, Epochs: 9, Fraction: 3.4 / 9}},
+		{tail: "Epoch 4/9 ━━━━━━━━━━━━━━━━ 2/5 0:00:01 • 0:00:02 51.2it/s v_num: 0", epochs: 10, want: Progress{Epoch: 5, Epochs: 10, Fraction: 0.44}},
+		{tail: "Epoch 1/39  ━━━━━━━━━━━━━━━━ 5/5 0:00:01 • 0:00:00 51.2it/s\n", want: Progress{Epoch: 2, Epochs: 40, Fraction: 0.05}},
+		{tail: "cvlab: Lightning is training for up to 10 epochs\n\rEpoch 0:  40%|████      | 2/5 [00:00<00:00]", want: Progress{Epoch: 1, Epochs: 10, Fraction: 0.04}},
+		// timm, whose schedule may be longer than the config says, and Swin
+		{tail: "Scheduled epochs: 20 (epochs + cooldown_epochs).\nTrain: 3 [  50/100 ( 51%)]  Loss: 2.1 (2.2)\n", epochs: 10, want: Progress{Epoch: 4, Epochs: 20, Fraction: 0.175}},
+		{tail: "Scheduled epochs: 2.\nTrain: 0 [   0/100 (  1%)]  Loss: 2.1\nTest: [   7/7]  Loss: 2.0\nTrain: 1 [  50/100 ( 51%)]\n", want: Progress{Epoch: 2, Epochs: 2, Fraction: 0.75}},
+		{tail: "INFO Train: [0/300][0/1251]\nINFO Train: [2/300][0/1251]\teta 0:10:00\n", want: Progress{Epoch: 3, Epochs: 300, Fraction: 2.0 / 300}},
+		{tail: "Start training for 300 epochs\n", none: true},
 		// Ultralytics
 		{tail: "      Epoch    GPU_mem   box_loss\n       3/10      2.63G      1.234      2.345         16        640:  40%|████      | 50/125 [00:10<00:15,  4.9it/s]", want: Progress{Epoch: 3, Epochs: 10, Fraction: 0.24}},
 		{tail: "       3/10      2.63G      1.234      2.345         16        640: 40% ━━━━╸─────── 50/125 4.9it/s 10.1s<15.2s", want: Progress{Epoch: 3, Epochs: 10, Fraction: 0.24}},

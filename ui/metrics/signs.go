@@ -13,9 +13,11 @@ type sign struct {
 	epochs int // 0 if not specified
 	// fromZero is set if programs that print this format count from 0.
 	fromZero bool
+	certain  bool // fromZero holds even if the first epoch seen is 1
 	exact    bool // the epoch is fractional
 	bar      counted
 	whole    bool // the bar covers the entire run
+	planned  bool // the line only announces the number of epochs
 }
 
 // counted is the state of a progress bar: done out of all.
@@ -36,6 +38,16 @@ var (
 	// Epoch [3/10], Starting epoch 3/10..., Epoch: 3/10, Epoch 3 of 10
 	epochOf = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:\bepochs?|에폭|에포크)\s*:?\s*\[?\s*(\d{1,9})\s*(?:/|of)\s*(\d{1,9})\b`)
+	})
+	// Epoch 8/39 ━━━ 2/5 0:00:01 • from Lightning's rich bar, in which both numbers count from 0
+	epochRich = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*Epoch \d+/\d+ [━╸╺─ ]+\d+/\S+ +\d+:\d\d:\d\d •`) })
+	// Train: 3 [ 50/1251 ( 4%)] from timm; Train: [3/300][50/1251] from its descendants
+	epochTrain = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`\bTrain: \[?(\d{1,9})(?:/(\d{1,9})\])? ?\[\s*(\d{1,12})/(\d{1,12})\b`)
+	})
+	// Scheduled epochs: 310 from timm; Num Epochs = 3; Start training for 300 epochs
+	plannedEpochs = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)\b(?:(?:scheduled|num|total) epochs\s*[:=]\s*(\d{1,9})\b|training for (?:up to )?(\d{1,9}) epochs)`)
 	})
 	// Epoch: [3][ 50/5005] from PyTorch's examples; Epoch(train) [3][ 50/126] from mmengine
 	epochBracket = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\bepoch(\(\w+\))?\s*:?\s*\[\s*(\d{1,9})\s*\]`) })
@@ -88,6 +100,12 @@ func readSign(line []byte) (s sign, ok bool) {
 	if bytes.IndexByte(line, 0x1b) >= 0 || bytes.IndexByte(line, 8) >= 0 {
 		line = escapes().ReplaceAll(line, nil)
 	}
+	if m := plannedEpochs().FindSubmatch(line); m != nil {
+		return sign{epochs: number(m[1]) + number(m[2]), planned: true}, true
+	}
+	if m := epochTrain().FindSubmatch(line); m != nil {
+		return sign{epoch: number(m[1]), epochs: number(m[2]), fromZero: true, bar: counted{done: float64(number(m[3])), all: float64(number(m[4]))}}, true
+	}
 	s.epoch = -1
 	s.bar, _ = pair(bar(), line)
 	if s.bar.all > 0 && overEpochs().Match(line) {
@@ -99,6 +117,9 @@ func readSign(line []byte) (s sign, ok bool) {
 	}
 	if c, is := pair(epochOf(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
+		if epochRich().Match(line) {
+			s.epochs, s.fromZero, s.certain = s.epochs+1, true, true
+		}
 	} else if c, is := pair(epochFirst(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 	} else if m := epochBracket().FindSubmatch(line); m != nil {

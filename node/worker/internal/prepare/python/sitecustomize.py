@@ -17,6 +17,8 @@ HOOKS = {
     "cvlabkit.core.creator": ("cvlab_components", "install"),
     "accelerate.commands.launch": ("cvlab_launchers", "guide_accelerate"),
     "accelerate.commands.utils": ("cvlab_launchers", "guide_accelerate_parser"),
+    "lightning.pytorch.trainer.trainer": ("cvlab_progress", "announce_epochs"),
+    "pytorch_lightning.trainer.trainer": ("cvlab_progress", "announce_epochs"),
     "submitit.local.local": ("cvlab_launchers", "guide_submitit"),
 }
 
