@@ -81,6 +81,17 @@ func (t *tx) keepAnew(p *Project, old *Project) {
 	p.KeepSince, t.meta.KeepIndex = t.now, t.index
 }
 
+// beginRanking restarts the notice period of projects with a goal, since another of their runs may
+// now be the best.
+func (t *tx) beginRanking() {
+	for _, old := range t.projects.all() {
+		if p := *old; p.Metric != "" {
+			p.KeepSince, t.meta.KeepIndex = t.now, t.index
+			t.put(&p)
+		}
+	}
+}
+
 // DefaultKeep returns the retention period of projects that have none of their own.
 func (v View) DefaultKeep() Keep { return cmp.Or(v.meta.Keep, KeepForever) }
 
@@ -191,9 +202,11 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.EndedAt.Compare(b.EndedAt) })
 	best := math.NaN()
 	for _, e := range ended {
-		// Goals have the same names as the extremes.
-		value := e.Results.Figure(string(said.Goal), said.Metric)
-		if math.IsNaN(value) || p.best != 0 && (value == best || (value < best) != (said.Goal == Min)) {
+		value := e.ResultFor(said.Metric, said.Goal).Value
+		if v.Version() < VersionOfRows {
+			value = formerValue(e.Results, said)
+		}
+		if !said.Goal.Better(value, best) {
 			continue
 		}
 		if p.best != 0 {
@@ -201,4 +214,17 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 		}
 		p.best, best = e.ID, value
 	}
+}
+
+// formerValue returns the value by which releases before VersionOfRows protect a run: the best
+// of all metrics that end in the project's, even if the loss diverged. It applies until the raise,
+// which starts a notice period for runs that lose their protection.
+func formerValue(r *Results, p *Project) float64 {
+	best := math.NaN()
+	for _, m := range r.Named(p.Metric) {
+		if v := m.Figure(string(p.Goal)); p.Goal.Better(v, best) {
+			best = v
+		}
+	}
+	return best
 }

@@ -32,6 +32,8 @@ type Metric struct {
 	Max  Real   `json:"max"`
 	// Diverged is the step from which on all values are NaN or infinite; nil while the last one is a number.
 	Diverged *float64 `json:"diverged,omitempty" since:"3"`
+	// Unmeasured reports that a diverged series never had a finite value.
+	Unmeasured bool `json:"unmeasured,omitempty" since:"14"`
 }
 
 // Limits of Results.
@@ -74,7 +76,7 @@ func (r *Results) Equal(o *Results) bool {
 	}
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&
 		slices.EqualFunc(r.Metrics, o.Metrics, func(a, b Metric) bool {
-			return a.Name == b.Name && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
+			return a.Name == b.Name && a.Unmeasured == b.Unmeasured && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
 				(a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
 		})
 }

@@ -122,11 +122,7 @@ func (v View) Objective(b *Batch) (string, Goal) {
 	}
 	for i := 0; s.Metric == "" && i < len(s.Points); i++ {
 		if e := v.Experiment(b.ID + uint64(i)); e.Status == Completed && e.Results != nil {
-			names := make([]string, len(e.Results.Metrics))
-			for j, m := range e.Results.Metrics {
-				names[j] = m.Name
-			}
-			return v.PickObjective(b, names)
+			return v.PickObjective(b, e.Results.Names(), func(name string) bool { return e.Results.Find(name).Measured() })
 		}
 	}
 	if s.Metric == "" {
@@ -136,36 +132,26 @@ func (v View) Objective(b *Batch) (string, Goal) {
 }
 
 // PickObjective picks a metric from names, which a trial has written, for a search that specifies
-// none: the project's metric, or else a guess. If the search specifies a goal, metrics with the
-// opposite goal are excluded.
-func (v View) PickObjective(b *Batch, names []string) (string, Goal) {
+// none: the project's metric, or else a guess among those that have a value according to measured.
+// If the search specifies a goal, metrics with the opposite goal are excluded.
+func (v View) PickObjective(b *Batch, names []string, measured func(name string) bool) (string, Goal) {
 	goal := b.Spec.Search.Goal
-	if p := v.Project(b.Spec.ProjectName()); p != nil && slices.Contains(names, p.Metric) && (goal == "" || goal == p.Goal) {
+	if p := v.Project(b.Spec.ProjectName()); p != nil && MatchMetric(p.Metric, names) != "" && (goal == "" || goal == p.Goal) {
 		return p.Metric, p.Goal
 	}
-	return GuessMetric(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return goal != "" && GuessGoal(name) != goal }))
+	return GuessMetricAmong(names, func(name string) bool { return (goal == "" || GuessGoal(name) == goal) && measured(name) })
 }
 
-// Score returns the best value that an experiment has reported for a metric, or NaN if it has
-// reported none or has diverged.
+// Score returns the value of ResultFor for the objective of a trial's search. It also considers the
+// trial's checks, which reach the state sooner than its results.
 func (e *Experiment) Score(metric string, goal Goal) float64 {
-	score := math.NaN()
-	if checks := e.Checks(); len(checks) > 0 {
-		score = float64(checks[len(checks)-1].Best)
-	}
-	if e.Results == nil {
-		return score
-	}
-	for _, m := range e.Results.Metrics {
-		best := float64(m.Max)
-		if goal == Min {
-			best = float64(m.Min)
-		}
-		if m.Name == metric && (m.Diverged != nil || !goal.Better(score, best)) {
-			return best
+	r := e.ResultFor(metric, goal)
+	if checks := e.Checks(); len(checks) > 0 && !r.Diverged {
+		if checked := float64(checks[len(checks)-1].Best); goal.Better(checked, r.Value) {
+			return checked
 		}
 	}
-	return score
+	return r.Value
 }
 
 // Better reports whether a is a better value than b. Any number is better than NaN.

@@ -2,8 +2,47 @@ package fsm
 
 import (
 	"math"
+	"slices"
 	"strings"
 )
+
+// Names returns the names of the metrics. r may be nil.
+func (r *Results) Names() []string {
+	if r == nil {
+		return nil
+	}
+	names := make([]string, len(r.Metrics))
+	for i := range r.Metrics {
+		names[i] = r.Metrics[i].Name
+	}
+	return names
+}
+
+// Find returns the metric that name refers to according to MatchMetric, or nil. r may be nil.
+func (r *Results) Find(name string) *Metric {
+	if r == nil {
+		return nil
+	}
+	index := func(name string) int {
+		return slices.IndexFunc(r.Metrics, func(m Metric) bool { return m.Name == name })
+	}
+	i := index(name)
+	if i < 0 {
+		i = index(MatchMetric(name, r.Names()))
+	}
+	if i < 0 {
+		return nil
+	}
+	return &r.Metrics[i]
+}
+
+// Measured reports whether the metric has ever had a finite value, as far as that is known.
+func (m *Metric) Measured() bool {
+	if m.Diverged != nil {
+		return !m.Unmeasured && *m.Diverged > 1 // results before version 14 lack Unmeasured
+	}
+	return !math.IsNaN(float64(m.Min)) || !math.IsNaN(float64(m.Last))
+}
 
 // Named returns the metric with the given name or, failing that, the metrics whose names end in it,
 // such as "val/loss". r may be nil.
@@ -40,12 +79,8 @@ func (m *Metric) Figure(of string) float64 {
 
 // Figure is like Metric.Figure for the named metric. It returns NaN if there is none. r may be nil.
 func (r *Results) Figure(of, name string) float64 {
-	found := math.NaN()
-	for _, m := range r.Named(name) {
-		v := m.Figure(of)
-		if math.IsNaN(found) || of == "min" && v < found || of == "max" && v > found {
-			found = v
-		}
+	if m := r.Find(name); m != nil {
+		return m.Figure(of)
 	}
-	return found
+	return math.NaN()
 }

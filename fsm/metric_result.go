@@ -1,6 +1,9 @@
 package fsm
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Row holds a run's metrics at the step where Metric is best according to Goal.
 type Row struct {
@@ -28,19 +31,47 @@ type RunResult struct {
 }
 
 // ResultFor returns the experiment's result for a goal. Everything that ranks runs uses it, so that
-// they all agree on the best one.
+// they all agree on the best one. apply must not use it, since it interprets names.
 func (e *Experiment) ResultFor(metric string, goal Goal) RunResult {
-	r := RunResult{Value: math.NaN(), Failed: e.Status == Failed}
-	named := e.Results.Named(metric)
-	if len(named) == 0 {
+	r := RunResult{Value: math.NaN(), Failed: e.Status == Failed, Diverged: e.Results.DivergedLoss() != nil}
+	m := e.Results.Find(metric)
+	if m == nil {
 		return r
 	}
-	m := named[0]
-	r.Metric, r.Value, r.Diverged = m.Name, m.Figure(string(goal)), m.Diverged != nil
+	r.Metric, r.Diverged = m.Name, r.Diverged || m.Diverged != nil && !m.Unmeasured
+	if value := m.Figure(string(goal)); !r.Diverged && !math.IsInf(value, 0) {
+		r.Value = value
+	}
 	for i := range e.Results.Rows {
 		if row := &e.Results.Rows[i]; row.Metric == m.Name && row.Goal == goal {
 			r.Row = row
 		}
 	}
 	return r
+}
+
+// DivergedLoss returns a loss that became NaN or infinite and stayed so, or nil if there is none. A
+// loss that never had a value is a column that the script does not fill, unless no loss has one.
+// r may be nil.
+func (r *Results) DivergedLoss() *Metric {
+	if r == nil || !slices.ContainsFunc(r.Metrics, func(m Metric) bool { return m.Diverged != nil }) {
+		return nil
+	}
+	var empty *Metric
+	finite := false
+	for i := range r.Metrics {
+		switch m := &r.Metrics[i]; {
+		case !isLoss(nameWords(m.Name)):
+		case m.Diverged == nil:
+			finite = true
+		case m.Measured():
+			return m
+		case empty == nil:
+			empty = m
+		}
+	}
+	if finite {
+		return nil
+	}
+	return empty
 }

@@ -146,6 +146,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.dropOrphans()
 		case VersionOfResume:
 			t.meta.FixedLimits = t.position()
+		case VersionOfRows:
+			t.beginRanking()
 		}
 		t.meta.Version = next
 	}

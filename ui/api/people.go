@@ -253,6 +253,8 @@ type Best struct {
 	Experiment uint64  `json:"experiment"`
 	Name       string  `json:"name"`
 	Value      float64 `json:"value"`
+	// Failed reports that the experiment failed after it had reached Value.
+	Failed bool `json:"failed"`
 }
 
 // BestSoFar is a step in the curve of a project's best value so far.
@@ -270,12 +272,14 @@ type Latest struct {
 	Status     fsm.Status `json:"status"`
 	Value      Number     `json:"value"` // by the project's ranking; null for none
 	EndedAt    time.Time  `json:"ended_at"`
+	// Diverged reports that the loss or the goal became NaN or infinite and stayed so.
+	Diverged bool `json:"diverged"`
 }
 
 // ProjectPatch changes what people say of a project; nil means unchanged.
 type ProjectPatch struct {
 	Metric *string   `json:"metric,omitempty"`
-	Goal   *string   `json:"goal,omitempty"` // min or max
+	Goal   *string   `json:"goal,omitempty"` // min or max; if omitted or empty, it follows from the metric's name
 	Tags   *[]string `json:"tags,omitempty"`
 	Notes  *string   `json:"notes,omitempty"`
 	// Keep is how long files are kept after the end of a run: a time such as 90d, forever, or default.

@@ -26,6 +26,12 @@ type ResultTable struct {
 	// Curves lists the series of the first 100 runs, with points for the ranking's metric. It is
 	// empty unless points were requested.
 	Curves []Metrics `json:"curves"`
+	// Goals maps the metrics of Runs to min or max. It omits those whose name implies no direction,
+	// except for the ranking's metric.
+	Goals map[string]string `json:"goals"`
+	// Resolved maps each name requested with resolve to the name that the runs use for it. It omits
+	// names that match no metric.
+	Resolved map[string]string `json:"resolved"`
 	// Index is the log index of the state that the table was built from.
 	Index uint64 `json:"index"`
 }

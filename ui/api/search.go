@@ -33,6 +33,8 @@ type Search struct {
 	// Counts are the trials by status. Those that were stopped early are not among them.
 	Counts       map[fsm.Status]int `json:"counts"`
 	StoppedEarly int                `json:"stopped_early"`
+	// Diverged counts the trials whose loss or metric stayed NaN or infinite. They are also counted above.
+	Diverged int `json:"diverged"`
 	// Best is null until a trial has a value of the metric.
 	Best *BestTrial `json:"best"`
 	// Warning says why the search learns nothing and stops nothing; empty when all is well.
@@ -66,4 +68,6 @@ type BestTrial struct {
 	Name   string `json:"name"`
 	Value  Number `json:"value"`
 	Params Params `json:"params"`
+	// Failed reports that the experiment failed after it had reached Value.
+	Failed bool `json:"failed"`
 }

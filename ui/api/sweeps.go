@@ -49,4 +49,6 @@ type SweepBest struct {
 	ID    uint64  `json:"id"`
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
+	// Failed reports that the experiment failed after it had reached Value.
+	Failed bool `json:"failed"`
 }

@@ -100,6 +100,8 @@ type Value struct {
 	Max  Number `json:"max"`
 	// Diverged is the step from which on it was NaN or infinite, and has no values; left out while it is a number.
 	Diverged *Number `json:"diverged,omitempty"`
+	// Split is train, validation or test. It is omitted if the names of the run's metrics imply none.
+	Split string `json:"split,omitempty"`
 }
 
 // Detail is one experiment with everything that is known of it.

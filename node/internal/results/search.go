@@ -154,7 +154,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 		}
 	}
 	if s.Metric == "" && farEnough {
-		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts))); metric != "" {
+		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts)), func(string) bool { return true }); metric != "" {
 			s.Metric, s.Goal = metric, goal
 		}
 	}

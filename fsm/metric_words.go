@@ -1,0 +1,118 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// wordKind is what a word in a metric name says about the metric. apply must not depend on it,
+// since the vocabulary may grow.
+type wordKind uint8
+
+const (
+	wordOther wordKind = iota
+	wordTrain
+	wordValidation
+	wordTest
+	wordLoss
+	wordLower   // lower is better
+	wordHigher  // higher is better
+	wordNeutral // a setting, cost or count, whatever else the name says: loss_scale, loss_weight
+	wordDetail  // a variant of a main metric: best_acc, acc_class_3, loss_step
+)
+
+var vocabulary = func() map[string]wordKind {
+	kinds := map[string]wordKind{}
+	for kind, list := range [...]string{
+		wordTrain:      "train training trn",
+		wordValidation: "val valid validation validate validating eval evaluation dev",
+		wordTest:       "test testing",
+		wordLoss:       "loss losses nll ce bce xent crossentropy logloss",
+		wordLower: "err error errors mse rmse mae mape smape msle nmse ppl perplexity wer cer ter eer fid fvd kid lpips niqe epe rmsle " +
+			"regret distance dist hd hd95 assd hausdorff chamfer ece brier fpr fpr95 mpjpe nme ade fde absrel silog bpd bpb bpc cost",
+		wordHigher: "acc accuracy top1 top5 map ap ap50 map50 mar iou miou macc aacc mdice dice dsc jaccard f1 fscore fmeasure auc auroc " +
+			"auprc aupr precision prec recall sensitivity specificity psnr ssim msssim bleu sacrebleu chrf rouge rougel rougelsum cider " +
+			"meteor ndcg mrr hits r2 pq pck nds mota hota idf1 reward rewards rew return score success kappa mcc matthews pearson " +
+			"pearsonr spearman spearmanr exactmatch fitness",
+		wordNeutral: "scale scaler weight lr time runtime second seconds sec std stddev variance count num threshold coef lambda norm",
+		wordDetail:  "class classes best max min step iter batch running small medium large top5 aux",
+	} {
+		for _, word := range strings.Fields(list) {
+			if _, known := kinds[word]; !known {
+				kinds[word] = wordKind(kind)
+			}
+		}
+	}
+	return kinds
+}()
+
+// kindOf classifies a lowercase word. Trailing digits are ignored, as in acc1 or val2017.
+func kindOf(word string) wordKind {
+	if kind, known := vocabulary[word]; known {
+		return kind
+	}
+	return vocabulary[strings.TrimRight(word, "0123456789")]
+}
+
+func (k wordKind) isSplit() bool { return k == wordTrain || k == wordValidation || k == wordTest }
+
+// nameWords splits a metric name into lowercase words: "val/mAP_50" yields val, map and 50, and
+// "valMeanIoU" yields val, mean and iou.
+func nameWords(name string) []string {
+	var words []string
+	for field := range strings.FieldsFuncSeq(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		words = appendWords(words, field)
+	}
+	// Two words that are known only together: exact_match, cross_entropy, std_dev.
+	for i := 0; i+1 < len(words); i++ {
+		if words[i] == "exact" || words[i] == "cross" || words[i] == "std" {
+			if both := words[i] + words[i+1]; kindOf(both) != wordOther {
+				words = slices.Replace(words, i, i+2, both)
+			}
+		}
+	}
+	return words
+}
+
+// appendWords appends the words of a run of letters and digits. It cuts camel case, but keeps
+// known words such as mIoU whole.
+func appendWords(words []string, field string) []string {
+	lower := strings.ToLower(field)
+	if kindOf(lower) != wordOther {
+		return append(words, lower)
+	}
+	for _, split := range [...]string{"train", "valid", "val", "eval", "test"} {
+		if rest, found := strings.CutPrefix(lower, split); found && kindOf(rest) != wordOther {
+			return append(words, split, rest)
+		}
+	}
+	const mostHumps = 4 // in a known word
+	for humps := camelHumps(field); len(humps) > 0; {
+		n := min(len(humps), mostHumps)
+		for n > 1 && kindOf(strings.Join(humps[:n], "")) == wordOther {
+			n--
+		}
+		words, humps = append(words, strings.Join(humps[:n], "")), humps[n:]
+	}
+	return words
+}
+
+// camelHumps cuts "valMSELoss" into val, mse and loss.
+func camelHumps(field string) []string {
+	var humps []string
+	runes, start := []rune(field), 0
+	for i := 1; i < len(runes); i++ {
+		if unicode.IsUpper(runes[i]) && (!unicode.IsUpper(runes[i-1]) || i+1 < len(runes) && unicode.IsLower(runes[i+1])) {
+			humps, start = append(humps, strings.ToLower(string(runes[start:i]))), i
+		}
+	}
+	return append(humps, strings.ToLower(string(runes[start:])))
+}
+
+func hasKind(words []string, kind wordKind) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return kindOf(word) == kind })
+}
+
+// isLoss reports whether the words name a loss, as opposed to a setting such as loss_scale.
+func isLoss(words []string) bool { return hasKind(words, wordLoss) && !hasKind(words, wordNeutral) }
