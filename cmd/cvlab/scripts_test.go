@@ -18,7 +18,7 @@ import (
 // notebook is a typical user script. Its last part runs while the machine that it is connected to
 // dies.
 const notebook = `
-import math, pathlib, sys
+import math, pathlib, sys, warnings
 from cvlab_client import Lab, Refused
 
 lab = Lab()
@@ -34,6 +34,31 @@ sweep = lab.sweep("sh -c 'printf \"step,acc\\n1,%s\\n\" {lr} > metrics.csv'", {"
 assert len(sweep) == 3 and sweep.best("acc").params == {"lr": 0.3} and sweep.best("acc", "min").params == {"lr": 0.1}, sweep.table()
 assert [r.id for r in lab.runs(sweep=sweep.id, sort="-max.acc", limit=2)] == [sweep[1].id, sweep[2].id]
 
+# Run 2 is the best that completes, 3 diverges after an even lower loss, and 4 fails with the best score.
+ranked = lab.sweep(["sh", "-c", """
+    echo step,val_loss,val_acc,test_acc > metrics.csv
+    case {n} in
+    1) echo 1,0.9,0.1,0.15; echo 2,0.4,0.5,0.55; echo 3,0.5,0.6,0.95;;
+    2) echo 1,0.8,0.2,0.25; echo 2,0.2,0.7,0.75; echo 3,0.6,0.8,0.35;;
+    3) echo 1,0.1,0.3,0.3; echo 2,nan,0.1,0.1; echo 3,nan,0.1,0.1;;
+    4) echo 1,0.7,0.99,0.9; exit 1;;
+    esac >> metrics.csv"""], {"n": [1, 2, 3, 4]}, device="cpu").wait(120)
+with warnings.catch_warnings(record=True) as warned:
+    warnings.simplefilter("always", UserWarning)
+    best = ranked.best("val_loss")
+    assert best.params == {"n": 2} and not warned, (best, warned)
+    assert (best.result.goal, best.result.step, best.result.values["test_acc"]) == ("min", 2, 0.75), best.result
+    assert ranked.best().result.failed and "but it failed" in str(warned[-1].message), warned
+assert ranked[1].result[:4] == ("val_acc", "max", 0.8, 3) and ranked[1].result.values["test_acc"] == 0.35, ranked[1].result
+assert ranked[2].result.diverged and math.isnan(ranked[2].result.value), ranked[2].result
+for table, want in [
+    (ranked.table(), [0.95, 0.35, 0.1, 0.9]),
+    (ranked.table("result", "val_loss"), [0.55, 0.75, None, 0.9]),
+    (ranked.table("best"), [0.95, 0.75, 0.3, 0.9]),
+]:
+    assert [row.get("test_acc") for row in table] == want, table
+assert [row["diverged"] for row in ranked.table("result")] == [False, False, True, False]
+
 pathlib.Path("src").mkdir()
 pathlib.Path("src/train.py").write_text("print('shipped', 7)")
 assert lab.submit([sys.executable, "train.py"], code="src", device="cpu").wait(120).logs() == "shipped 7\n"
@@ -43,6 +68,8 @@ for wrong, said in [
     (lambda: lab.submit("echo", colour="red"), "colour"),
     (lambda: lab.runs(state="running"), "did you mean status?"),
     (lambda: run.metrics("los"), "it has loss"),
+    (lambda: ranked.best("iou", "max"), "they have test_acc, val_acc, val_loss"),
+    (lambda: ranked.table("first"), '"last", "result" or "best"'),
 ]:
     try:
         wrong()

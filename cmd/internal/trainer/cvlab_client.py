@@ -12,10 +12,10 @@
 
     sweep = lab.sweep("python train.py --lr {lr}", {"lr": [0.1, 0.01, 0.001]}, gpus=1, code=".").wait()
     best = sweep.best("val_acc")
-    best.params["lr"], best.value("val_acc")
+    best.params["lr"], best.result.values                    # all metrics at the step of the best val_acc
 
     import pandas, matplotlib.pyplot as plt
-    pandas.DataFrame(sweep.table())
+    pandas.DataFrame(sweep.table(values="result"))
     plt.plot(*best.metrics("val_acc"))
 
 If a machine goes down, the client fails over to the next one. Submissions are idempotent, so a
@@ -43,7 +43,7 @@ from pathlib import Path
 from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union, overload
 from urllib.parse import quote, urlencode, urlsplit
 
-__all__ = ["Lab", "Run", "Sweep", "Curve", "File", "Refused", "Unreachable"]
+__all__ = ["Lab", "Run", "Sweep", "Curve", "File", "Result", "Refused", "Unreachable"]
 
 ENDED = ("completed", "failed", "cancelled")
 
@@ -78,11 +78,26 @@ class File(NamedTuple):
     modified_at: str
 
 
+class Result(NamedTuple):
+    """A run's metrics at the step where metric is best. Unknown numbers are nan."""
+
+    metric: str
+    goal: str
+    value: float
+    step: float
+    epoch: float
+    values: Dict[str, float]  # omits the metrics that were not measured at that step
+    final: List[str]  # the values that were instead measured once, after training
+    partial: bool  # the run's curves could not be read, so values holds only the goal
+    diverged: bool
+    failed: bool
+
+
 class Run:
     """One experiment. It caches the last response; refresh() reloads it."""
 
-    def __init__(self, lab: "Lab", data: Dict[str, Any]) -> None:
-        self.lab = lab
+    def __init__(self, lab: "Lab", data: Dict[str, Any], result: Optional[Result] = None) -> None:
+        self.lab, self._result = lab, result
         self.data = data
         """All fields of GET /api/queue/ID."""
 
@@ -92,23 +107,19 @@ class Run:
     status = property(lambda self: str(self.data["status"]), doc="pending, running, held, completed, failed or cancelled.")
     message = property(lambda self: str(self.data.get("reason") or self.data["message"]), doc="Why it is pending, or how it finished.")
     tags = property(lambda self: list(self.data["tags"]))
+    params = property(lambda self: dict(self.data["params"]), doc="The run's values for the keys that its sweep varies.")
+    ended = property(lambda self: self.status in ENDED, doc="Whether the run has reached a final status.")
+    _path = property(lambda self: f"/api/queue/{self.id}")
 
     @property
-    def params(self) -> Dict[str, Any]:
-        """The run's values for the keys that its sweep varies."""
-        return dict(self.data["params"])
-
-    @property
-    def ended(self) -> bool:
-        """Whether the run has reached a final status."""
-        return self.status in ENDED
+    def result(self) -> Optional[Result]:
+        """The metrics at the goal's best step, or None. For a run from Sweep.best, that call's goal."""
+        if not self._result and (self.data.get("result") or {}).get("partial"):  # a list reads no curves
+            self.refresh()
+        return self._result or _result(self.data.get("result"))
 
     def __repr__(self) -> str:
         return f"<run {self.id} {self.name!r}: {self.status}{', ' + self.message if self.message else ''}>"
-
-    @property
-    def _path(self) -> str:
-        return f"/api/queue/{self.id}"
 
     def refresh(self) -> "Run":
         """Reloads the run."""
@@ -135,8 +146,7 @@ class Run:
 
     def logs(self, tail: Optional[int] = None) -> str:
         """Returns the output so far, or only its last tail lines."""
-        query = {} if tail is None else {"tail": tail}
-        return self.lab._read("GET", self._path + "/logs", query).decode("utf-8", "replace")
+        return self.lab._read("GET", self._path + "/logs", {"tail": tail}).decode("utf-8", "replace")
 
     def why(self) -> str:
         """Explains in one sentence why the run is pending, or how it finished."""
@@ -144,8 +154,7 @@ class Run:
 
     def value(self, metric: str, which: str = "last") -> float:
         """Returns the last, min or max value of a metric, or nan if there is none."""
-        number = self.data["metrics"].get(metric, {}).get(which)
-        return float("nan") if number is None else float(number)
+        return _number(self.data["metrics"].get(metric, {}).get(which))
 
     @overload
     def metrics(self, name: str, points: int = ...) -> Curve: ...
@@ -155,11 +164,8 @@ class Run:
 
     def metrics(self, name: Optional[str] = None, points: int = 1000) -> Union[Curve, Dict[str, Curve]]:
         """Returns one metric's curve, or all curves by name, downsampled to the given number of points."""
-        query: Dict[str, Any] = {"points": points}
-        if name is not None:
-            query["key"] = name
-        series = self.lab.request("GET", self._path + "/metrics", query)["series"]
-        curves = {s["key"]: Curve(_numbers(s.get("steps")), _numbers(s.get("values"))) for s in series}
+        series = self.lab.request("GET", self._path + "/metrics", {"points": points, "key": name})["series"]
+        curves = {s["key"]: Curve(*([_number(v) for v in s.get(axis) or []] for axis in ("steps", "values"))) for s in series}
         if name is None:
             return curves
         if name not in curves:
@@ -184,44 +190,40 @@ class Run:
     def download(self, path: str, to: Union[str, "os.PathLike[str]", None] = None) -> Path:
         """Downloads a file to the current directory or the given path. An interrupted transfer resumes."""
         target = Path(to if to is not None else Path(path).name)
-        if target.is_dir():
-            target = target / Path(path).name
+        target = target / Path(path).name if target.is_dir() else target
         part = target.with_name(target.name + ".part")
         with open(part, "wb") as out:
             self.lab._copy(f"{self._path}/files/{quote(path)}", out)
         os.replace(part, target)
         return target
 
+    def _change(self, method: str, action: str, body: Any = None) -> "Run":
+        self.lab.request(method, self._path + action, body=body)
+        return self.refresh()
+
     def cancel(self) -> "Run":
         """Cancels the run, whether it is pending or running."""
-        self.lab.request("POST", self._path + "/cancel")
-        return self.refresh()
+        return self._change("POST", "/cancel")
 
     def retry(self, time_limit: Union[str, float, None] = None) -> "Run":
         """Requeues a failed or cancelled run, optionally with a new limit as in set_time_limit."""
-        body = None if time_limit is None else {"time_limit": time_limit}
-        self.lab.request("POST", self._path + "/retry", body=body)
-        return self.refresh()
+        return self._change("POST", "/retry", None if time_limit is None else {"time_limit": time_limit})
 
     def set_time_limit(self, limit: Union[str, float, None]) -> "Run":
         """Changes the time limit to seconds or a text such as "12h". None or 0 removes it."""
-        self.lab.request("PATCH", self._path, body={"time_limit": limit or 0})
-        return self.refresh()
+        return self._change("PATCH", "", {"time_limit": limit or 0})
 
     def tag(self, *tags: str) -> "Run":
         """Adds tags, preserving any that other users add concurrently."""
-        self.lab.request("PATCH", self._path, body={"add_tags": list(tags)})
-        return self.refresh()
+        return self._change("PATCH", "", {"add_tags": list(tags)})
 
     def untag(self, *tags: str) -> "Run":
         """Removes tags."""
-        self.lab.request("PATCH", self._path, body={"remove_tags": list(tags)})
-        return self.refresh()
+        return self._change("PATCH", "", {"remove_tags": list(tags)})
 
     def note(self, text: str) -> "Run":
         """Replaces the run's notes."""
-        self.lab.request("PATCH", self._path, body={"notes": text})
-        return self.refresh()
+        return self._change("PATCH", "", {"notes": text})
 
 
 class Sweep(Sequence[Run]):
@@ -260,19 +262,46 @@ class Sweep(Sequence[Run]):
         self.lab._wait("/api/queue", counts, lambda now: not any(n for s, n in now["counts"].items() if s not in ENDED), timeout)
         return self.refresh()
 
-    def best(self, metric: str, goal: str = "max") -> Run:
-        """Returns the run with the highest value of a metric, or the lowest with goal="min"."""
-        if goal not in ("max", "min"):
+    def _ranked(self, metric: Optional[str], goal: Optional[str]) -> Dict[str, Any]:
+        """Returns the server's table of results, best run first."""
+        if goal not in (None, "max", "min"):
             raise ValueError('goal is "max" or "min"')
-        have = [r for r in self.runs if r.value(metric, goal) == r.value(metric, goal)]  # nan differs from itself
-        if not have:
-            known = sorted({name for r in self.runs for name in r.data["metrics"]})
-            raise KeyError(f"no run of sweep {self.id} has a value of {metric!r}; they have {', '.join(known) or 'no metrics yet'}")
-        return (max if goal == "max" else min)(have, key=lambda r: r.value(metric, goal))
+        return self.lab.request("GET", "/api/results", {"sweep": self.id, "metric": metric, "goal": goal, "limit": 10000})
 
-    def table(self) -> List[Dict[str, Any]]:
-        """Returns one row per run, with its parameters and last metrics: pandas.DataFrame(sweep.table())."""
-        return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r.data["metrics"]}} for r in self.runs]
+    def best(self, metric: Optional[str] = None, goal: Optional[str] = None) -> Run:
+        """Returns the best run by a metric, or by the sweep's own. Warns if that run has failed.
+
+        Unless goal is "max" or "min", it follows from the name. A diverged run is never the best.
+        """
+        rows = self._ranked(metric, goal)["runs"]
+        if not rows or rows[0]["value"] is None:
+            known = ", ".join(sorted({name for row in rows for name in row["metrics"]})) or "no metrics yet"
+            diverged = sum(row["outcome"] == "diverged" for row in rows)
+            raise KeyError(f"no run of sweep {self.id} has a value of {metric or 'its goal'!r} ({diverged} diverged); they have {known}")
+        if rows[0]["status"] == "failed":
+            warnings.warn(f"run {rows[0]['id']} is the best of sweep {self.id}, but it failed", stacklevel=2)
+        return Run(self.lab, self.lab.run(rows[0]["id"]).data, _result(rows[0].get("result")))
+
+    def table(self, values: str = "last", metric: Optional[str] = None, goal: Optional[str] = None) -> List[Dict[str, Any]]:
+        """Returns one row per run, with its parameters and metrics: pandas.DataFrame(sweep.table()).
+
+        values is "last", "result" (all metrics at the step where metric is best, as in best()) or
+        "best" (each metric's own best, if its name implies a direction). Those two add "diverged".
+        """
+        if values not in ("last", "result", "best") or values == "last" and (metric or goal):
+            raise ValueError('values is "last", "result" or "best"; metric and goal need one of the latter two')
+        if values == "last":
+            return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r.data["metrics"]}} for r in self.runs]
+        ranked, params, rows = self._ranked(metric, goal), {r.id: r.params for r in self.refresh()}, []
+        for row in sorted(ranked["runs"], key=lambda row: row["id"]):
+            result, goals = _result(row["result"]), ranked["goals"] or {}
+            cells = {name: _number(v[goals[name]]) for name, v in row["metrics"].items() if name in goals} if values == "best" else {}
+            if values == "result" and result and not result.diverged:
+                cells = {"best_step": result.step, "best_epoch": result.epoch, **result.values}
+                if result.partial:
+                    warnings.warn(f"run {row['id']} has only its goal's value, because its curves could not be read", stacklevel=2)
+            rows.append({"id": row["id"], "status": row["status"], "diverged": bool(result and result.diverged), **params.get(row["id"], {}), **cells})
+        return rows
 
     def cancel(self) -> "Sweep":
         """Cancels all unfinished runs."""
@@ -390,8 +419,7 @@ class Lab:
         if program is None:
             raise FileNotFoundError("code= requires cvlab in the PATH; alternatively, use files that exist on all machines")
         args = [program, "run", "--json", "--code", os.fspath(code)] + (["--dry-run"] if dry else [])
-        for text in sets:
-            args += ["--set", text]
+        args += [word for text in sets for word in ("--set", text)]
         for key, value in options.items():
             flag = "--" + key.replace("_", "-")
             items = [f"{k}={v}" for k, v in value.items()] if isinstance(value, Mapping) else value if isinstance(value, (list, tuple)) else [value]
@@ -428,7 +456,8 @@ class Lab:
                     failure = Unreachable(f"{self._servers[self._now].url}: {e}")
                 else:
                     if answer.status != 503:
-                        self._meet()
+                        if not self._met:
+                            self._meet()
                         if answer.status < 400:
                             if method != "GET" and answer.headers.get("X-Cvlab-Index"):
                                 self._wrote = (answer.headers["X-Cvlab-Index"], time.monotonic())
@@ -443,8 +472,6 @@ class Lab:
 
     def _meet(self) -> None:
         """Discovers the other machines from the first that responds, for failover."""
-        if self._met:
-            return
         self._met = True
         try:
             nodes = self.request("GET", "/api/cluster")["nodes"] or []
@@ -529,11 +556,11 @@ class Lab:
                         line = raw.decode().rstrip("\r\n")
                         field, _, value = line.partition(":")
                         value = value[1:] if value.startswith(" ") else value
-                        if field == "id" and line:
+                        if field == "id":
                             last = value
-                        elif field == "event" and line:
+                        elif field == "event":
                             name = value
-                        elif field == "data" and line:
+                        elif field == "data":
                             data += value
                         elif not line and data:
                             yield name, json.loads(data)
@@ -548,8 +575,7 @@ class _Server:
     """A machine's address and fingerprint. The fingerprint is empty if a certificate authority is used."""
 
     def __init__(self, url: str, fingerprint: str = "") -> None:
-        if "://" not in url:
-            url = "http://" + url
+        url = url if "://" in url else "http://" + url
         parts = urlsplit(url.strip())
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError(f"{url!r} is not of the form https://gpu1:8000")
@@ -625,11 +651,7 @@ def _find(url: Optional[str], token: Optional[str], fingerprint: Optional[str]) 
     signed_in = bool(login.get("server_url")) and _Server(login["server_url"]).url.split("//")[1] == servers[0].url.split("//")[1]
     if signed_in:
         servers[0] = _Server(names[0], servers[0].fingerprint or login.get("fingerprint", ""))
-        try:
-            text = (config / "machines.yaml").read_text()
-        except OSError:
-            text = ""
-        for machine in re.split(r"(?m)^\s*- ", text)[1:]:
+        for machine in re.split(r"(?m)^\s*- ", _text(config / "machines.yaml"))[1:]:
             entry = dict(re.findall(r"(?m)^\s*(\w+): *[\"']?([^\"'\n]*)", machine))
             if entry.get("url") and entry.get("fingerprint") != servers[0].fingerprint:
                 servers.append(_Server(entry["url"], entry.get("fingerprint", "")))
@@ -639,10 +661,7 @@ def _find(url: Optional[str], token: Optional[str], fingerprint: Optional[str]) 
     if not given and signed_in:
         given = login.get("token", "")
     if not given and here and _Server(here).url == servers[0].url:
-        try:
-            given = (data / "token").read_text().strip()
-        except OSError:
-            pass
+        given = _text(data / "token").strip()
     return servers, given or settings.get("token", "")
 
 
@@ -662,11 +681,14 @@ def _data_dir() -> Path:
 
 def _flat(file: Path) -> Dict[str, str]:
     """Returns the top-level strings of a YAML file, which is all that this client needs."""
+    return dict(re.findall(r"(?m)^(\w+): *[\"']?([^\"'\n#]*?)[\"']? *$", _text(file)))
+
+
+def _text(file: Path) -> str:
     try:
-        text = file.read_text()
+        return file.read_text()
     except OSError:
-        return {}
-    return dict(re.findall(r"(?m)^(\w+): *[\"']?([^\"'\n#]*?)[\"']? *$", text))
+        return ""
 
 
 def _read_what(what: Union[str, "os.PathLike[str]", Sequence[str]]) -> Tuple[List[str], str]:
@@ -690,5 +712,12 @@ def _problem(answer: http.client.HTTPResponse) -> Dict[str, Any]:
     return problem if isinstance(problem, dict) else {}
 
 
-def _numbers(values: Optional[Sequence[Optional[float]]]) -> List[float]:
-    return [float("nan") if v is None else float(v) for v in values or []]
+def _number(value: Optional[float]) -> float:
+    return float("nan") if value is None else float(value)
+
+
+def _result(row: Optional[Mapping[str, Any]]) -> Optional[Result]:
+    if not row:
+        return None
+    values = {name: _number(v) for name, v in (row["values"] or {}).items()}
+    return Result(row["ranking"]["metric"], row["ranking"]["goal"], _number(row["value"]), _number(row["step"]), _number(row["epoch"]), values, row.get("final") or [], row["partial"], row["diverged"], row["failed"])
