@@ -15,7 +15,19 @@ type eventReader struct {
 	skip    uint64 // bytes of a record too long to look into
 	damaged bool
 	keys    keySet
+
+	// Loggers write the epoch as a scalar of its own, often after the other scalars of its step.
+	held  []heldPoint // scalars of the latest step, while its epoch is unknown
+	epoch *Point      // the latest epoch scalar
 }
+
+type heldPoint struct {
+	tag string
+	Point
+}
+
+// purgeKey marks the step from which a restarted writer supersedes earlier event files.
+const purgeKey = "\x00purge"
 
 const (
 	// maxRecord is the size of a record that is looked into, in bytes; images and graphs are longer and are skipped.
@@ -61,6 +73,9 @@ func (r *eventReader) Feed(data []byte, sink Sink) {
 		}
 		in = in[whole:]
 	}
+	if r.epoch == nil || r.damaged || len(in) == 0 && len(data) < piece { // the writer has paused
+		r.Flush(sink)
+	}
 	if r.damaged {
 		r.rest = nil
 		return
@@ -70,8 +85,16 @@ func (r *eventReader) Feed(data []byte, sink Sink) {
 	}
 }
 
-// Flush does nothing: a record that is cut off cannot be read.
-func (r *eventReader) Flush(Sink) {}
+// Flush passes on the scalars that are waiting for an epoch. A truncated record cannot be read.
+func (r *eventReader) Flush(sink Sink) {
+	for _, h := range r.held {
+		if r.epoch != nil && r.epoch.Step == h.Step {
+			h.Epoch = r.epoch.Value
+		}
+		sink(h.tag, h.Point)
+	}
+	r.held = r.held[:0]
+}
 
 // Told implements reader.
 func (r *eventReader) Told() told { return told{Dropped: r.keys.dropped} }
@@ -85,6 +108,7 @@ func maskedCRC(data []byte) uint32 {
 // The field numbers of Event, Summary, Summary.Value and TensorProto.
 const (
 	eventWall, eventStep, eventSummary                    = 1, 2, 5
+	eventSession, sessionStatus, sessionStart             = 7, 1, 1
 	summaryValue                                          = 1
 	valueTag, valueSimple, valueTensor                    = 1, 2, 8
 	tensorDtype, tensorContent, tensorFloat, tensorDouble = 1, 4, 5, 6
@@ -94,6 +118,7 @@ const (
 func (r *eventReader) event(body []byte, sink Sink) {
 	p := Point{Wall: noTime(), Epoch: math.NaN()}
 	var summaries [][]byte
+	restart := false
 	ok := fields(body, func(num protowire.Number, v field) {
 		switch num {
 		case eventWall:
@@ -102,21 +127,31 @@ func (r *eventReader) event(body []byte, sink Sink) {
 			p.Step = float64(int64(v.varint))
 		case eventSummary:
 			summaries = append(summaries, v.bytes)
+		case eventSession:
+			fields(v.bytes, func(num protowire.Number, v field) {
+				restart = restart || num == sessionStatus && v.varint == sessionStart
+			})
 		}
 	})
 	if !ok {
 		return
 	}
+	if restart || len(r.held) >= MaxKeys || len(r.held) > 0 && r.held[0].Step != p.Step {
+		r.Flush(sink)
+	}
+	if restart {
+		sink(purgeKey, p)
+	}
 	for _, s := range summaries {
 		fields(s, func(num protowire.Number, v field) {
 			if num == summaryValue {
-				r.value(v.bytes, p, sink)
+				r.value(v.bytes, p)
 			}
 		})
 	}
 }
 
-func (r *eventReader) value(body []byte, p Point, sink Sink) {
+func (r *eventReader) value(body []byte, p Point) {
 	tag, found := "", false
 	ok := fields(body, func(num protowire.Number, v field) {
 		switch {
@@ -130,7 +165,9 @@ func (r *eventReader) value(body []byte, p Point, sink Sink) {
 	})
 	if ok && found && r.keys.allows(tag) {
 		p.Value = tidy(p.Value)
-		sink(tag, p)
+		if r.held = append(r.held, heldPoint{tag, p}); isEpoch(tag) && finite(p.Value) {
+			r.epoch = &Point{Step: p.Step, Value: p.Value}
+		}
 	}
 }
 

@@ -176,7 +176,7 @@ func eventPrefix(dir string, events map[string]bool) string {
 			break
 		}
 	}
-	if last := path.Base(dir); isPart(last) {
+	if last := path.Base(dir); splitWord(last) != "" {
 		return last + "/"
 	}
 	return ""

@@ -5,7 +5,6 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 )
 
@@ -19,29 +18,35 @@ const (
 	maxPrintedKeys = 50
 )
 
-// printedReader extracts named numbers from output lines that mention an epoch or a step:
+// printedReader extracts named numbers from the output of a run that writes no metrics file. A line
+// that has no epoch or step of its own belongs to the preceding one that does:
 //
-//	Epoch 3/10 - loss: 0.41 - acc: 0.9
 //	step 250: train loss 2.11, val loss 2.24
-//
-// Indented lines below an epoch's heading belong to that epoch:
-//
-//	Epoch [1/100] ━━━━━━━━ 100%
-//	  train_loss: 2.305
-//
-// It is used for runs that write no metrics file.
+//	Epoch 3/10
+//	val Loss: 0.41 Acc: 0.9
 type printedReader struct {
-	rest    []byte // current version of the line
-	drawn   []byte // previous version, if a progress bar redraws it
-	skips   bool   // too long: skip until the next CR or LF
-	epoch   int    // from a Keras-style epoch line; -1 for none
-	heading *Point // position of the epoch heading above the current indented lines, or nil
-	known   map[string]bool
-	rows    int
-	dropped int
+	rest  []byte // current version of the line
+	drawn []byte // previous version, if a progress bar redraws it
+	skips bool   // too long: skip until the next CR or LF
+	norm  normalizer
+
+	placed   bool    // a line had an epoch or step
+	epoch    float64 // NaN if unknown
+	epochs   float64
+	end      float64 // step at the end of the epoch, in epochs
+	step     float64 // latest step in this epoch; NaN if the program counts only epochs
+	ahead    bool    // the epoch was announced before its steps
+	fromZero bool
+	batches  float64         // per epoch, according to Keras
+	indented bool            // all lines since the epoch's heading were indented
+	source   bool            // the next line is source code in a traceback
+	section  string          // split named by a heading, such as "Validation:"
+	running  map[string]bool // names printed with a position of their own
 }
 
-func newPrintedReader() *printedReader { return &printedReader{epoch: -1, known: map[string]bool{}} }
+func newPrintedReader() *printedReader {
+	return &printedReader{norm: normalizer{bare: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}}
+}
 
 // Feed consumes the next bytes of the output.
 func (r *printedReader) Feed(data []byte, sink Sink) {
@@ -53,7 +58,7 @@ func (r *printedReader) Feed(data []byte, sink Sink) {
 		}
 		r.keep(data[:end])
 		if data[end] == '\n' {
-			r.end(sink)
+			r.finish(sink)
 		} else if len(bytes.TrimSpace(r.rest)) > 0 {
 			r.drawn, r.rest = r.rest, r.drawn[:0]
 		}
@@ -70,8 +75,8 @@ func (r *printedReader) keep(data []byte) {
 	r.rest = append(r.rest, data...)
 }
 
-// end parses the final version of a line.
-func (r *printedReader) end(sink Sink) {
+// finish parses the final version of a line.
+func (r *printedReader) finish(sink Sink) {
 	line := r.rest
 	if len(bytes.TrimSpace(line)) == 0 {
 		line = r.drawn
@@ -81,119 +86,157 @@ func (r *printedReader) end(sink Sink) {
 }
 
 // Flush parses any data after the last newline. The output must be complete.
-func (r *printedReader) Flush(sink Sink) { r.end(sink) }
+func (r *printedReader) Flush(sink Sink) { r.finish(sink) }
 
 // Told implements reader.
-func (r *printedReader) Told() told { return told{Rows: r.rows, Dropped: r.dropped} }
+func (r *printedReader) Told() told { return told{Rows: r.norm.rows, Dropped: r.norm.keys.dropped} }
 
-// Patterns for named numbers and for steps.
+// Patterns for the position of a line.
 var (
-	named = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:\b(train|training|val|valid|validation|test|eval|best)[ _-]+)?([\p{L}_][\p{L}\d_./@-]*)['"]?\s*[=:]\s*(?:tensor\()?([-+]?(?:\d+\.?\d*(?:e[-+]?\d+)?|nan\b|inf\b))(.?)`)
-	})
-	// Names that need no = or : before the number: loss 0.41, Acc@1 57.1
-	worded = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:\b(train|training|val|valid|validation|test|eval|best)[ _-]+)?\b([a-z_]*(?:loss|acc|accuracy|acc@\d|f1|auc|iou|map|psnr|mse|mae|lr))\s+([-+]?(?:\d+\.?\d*(?:e[-+]?\d+)?|nan\b|inf\b))(.?)`)
-	})
-	// Epoch [1/100], Epoch 3: but not the setting "epoch: 3"
+	// Epoch [1/100], Epoch 3, Epoch: 3, but not the setting "epoch: 3"
 	epochHeading = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
-	})
-	// A line that starts with a named number, which excludes source code in tracebacks.
-	leadingValue = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)^[\s*•-]+[\p{L}_][\p{L}\d_./@ -]*?(?:\s*:\s*|=)[-+]?(?:\d|nan\b|inf\b)`)
+		return regexp.MustCompile(`^Epoch: \d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
 	})
 	stepped = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)\b(?:global[_ ]?step|step|iter|iteration)s?['"]?\s*[:=#]?\s*\[?\s*(\d{1,12})`)
+		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*(\d{1,12})(?:$|[^.\d]|\.\D)`)
+	})
+	// 50/50 [===] and 50/50 - 1s from Keras
+	lead = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
+	})
+	// [ 50/196], batch 3/20, | 200/ 2983 batches, and the count of a tqdm bar; the last in the line
+	batchCount = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^.*(?:[\[|]|\bbatch:?)\s*(\d{1,12})\s*/\s*(\d{1,12})\s*(?:[\](\[,|:]|batches|[a-z]|$)`)
 	})
 )
 
-func (r *printedReader) line(line []byte, sink Sink) {
-	if !containsEpoch(line) && r.epoch < 0 && r.heading == nil && !bytes.Contains(line, []byte("tep")) && !bytes.Contains(line, []byte("ter")) {
+func (r *printedReader) line(text []byte, sink Sink) {
+	if bytes.ContainsAny(text, "\x1b\b") {
+		text = escapes().ReplaceAll(text, nil)
+	}
+	trimmed, source := bytes.TrimSpace(text), r.source
+	if r.source = bytes.HasPrefix(trimmed, []byte(`File "`)); len(trimmed) == 0 || source || r.source {
 		return
 	}
-	line = escapes().ReplaceAll(line, nil)
-	if len(bytes.TrimSpace(line)) == 0 {
+	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
+	l := scanLine(text)
+	if len(l.values) == 0 && l.tag == "" && !containsEpoch(text) {
 		return
 	}
-	indented := line[0] == ' ' || line[0] == '\t'
-	p, ok := r.place(line)
-	switch {
-	case ok && epochHeading().Match(line):
-		r.heading = &Point{Step: p.Step, Wall: p.Wall, Epoch: p.Epoch}
-	case !indented:
-		r.heading = nil
-	case r.heading != nil && leadingValue().Match(line) && !ok:
-		p, ok = *r.heading, true
+	at, own := r.place(text, &l)
+	if own {
+		r.section = ""
 	}
-	if !ok {
-		return
+	if l.tag == "" && !slices.ContainsFunc(l.values, func(v printedValue) bool { return splitIn(v.name) != "" }) {
+		l.tag, l.tagEnd = r.section, 0
+	} else if r.section = ""; len(l.values) == 0 && r.placed {
+		r.section = l.tag
 	}
-	found := map[string]bool{}
-	for _, form := range []*regexp.Regexp{named(), worded()} {
-		for _, m := range form.FindAllSubmatch(line, -1) {
-			name, number := string(m[2]), m[3]
-			// 10:00:00, 3/10, 5s.
-			if next := string(m[4]); strings.ContainsAny(next, ":/_") || next != "" && next != "e" && letter(next[0]) {
-				continue
-			}
-			if part := strings.ToLower(string(m[1])); part == "best" {
-				continue
-			} else if part != "" {
-				name = part + "_" + name
-			}
-			v, is := value(number, false)
-			if !is || found[name] || isCount(plainName(name)) || plainName(name) == "epoch" || worth(name) == worthless && !bytes.ContainsAny(number, ".eEnN") {
-				continue
-			}
-			if !r.known[name] && len(r.known) >= maxPrintedKeys {
-				r.dropped++
-				continue
-			}
-			r.known[name], found[name] = true, true
-			p.Value = v
-			sink(name, p)
+	// The values of single validation batches are not results. After the last, averages are.
+	if c, is := pair(batchCount(), text[l.tagEnd:]); is && heldOut(l.tag) && c != (counted{done: r.epoch, all: r.epochs}) && !stepped().Match(text) {
+		if r.section = l.tag; c.done < c.all {
+			return
+		}
+		for i := range l.values {
+			l.values[i].value = l.values[i].average
 		}
 	}
-	if len(found) > 0 {
-		r.rows++
+	if !own && !r.indented {
+		l.values = r.results(&l)
 	}
+	r.record(&l, at, own, sink)
 }
 
-func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
-
-// place returns the epoch or step of a line. Within an epoch, the result is fractional.
-func (r *printedReader) place(line []byte) (Point, bool) {
-	p := Point{Wall: noTime(), Epoch: math.NaN()}
-	s, is := readSign(line)
-	switch {
-	case is && s.epoch >= 0:
-		p.Step = float64(s.epoch)
-		if s.bar.all > 0 {
-			if p.Step += s.bar.part(); !s.fromZero {
-				p.Step--
-			}
+// results returns the values of a line without a position, if it reports results.
+func (r *printedReader) results(l *printedLine) []printedValue {
+	other := func(v printedValue) bool {
+		split := splitIn(qualified(l.tag, "/", v.name))
+		if !r.placed { // settings are printed first
+			return split == "" || !isResult(v.name)
 		}
-		r.epoch = -1
-		if !slices.Contains(line, '=') && !bytes.Contains(line, []byte(": ")) && len(bytes.TrimSpace(line)) < 20 {
-			r.epoch = s.epoch
-		}
-		return p, true
-	case r.epoch >= 0:
-		if c, is := pair(lead(), line); is {
-			p.Step = float64(r.epoch-1) + c.part()
-			return p, true
-		}
+		return !(isResult(v.name) && (v.decimal || split != "") || v.decimal && heldOut(split))
 	}
-	if m := stepped().FindSubmatch(line); m != nil {
-		p.Step = float64(number(m[1]))
-		return p, true
+	if kept := slices.DeleteFunc(slices.Clone(l.values), other); !r.placed || len(kept) == 0 {
+		return kept
 	}
-	return p, false
+	return l.values
 }
 
-// lead matches the start of a Keras line that belongs to the preceding epoch line: 50/50 [===],
-// 50/50 - 1s - loss: 0.4
-var lead = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
-})
+// record passes the values of a line to the normalizer. at is their position in epochs.
+func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) {
+	n := &r.norm
+	for _, v := range l.values {
+		key := qualified(l.tag, "/", v.name)
+		if !own && r.running[key] && splitIn(key) == "" { // it may be the validation's
+			v.name, key = "summary/"+key, "summary/"+key
+		}
+		if !n.keys.known[key] && len(n.keys.known) >= maxPrintedKeys {
+			n.keys.dropped++
+			continue
+		}
+		if own {
+			r.running[key] = true
+		}
+		n.data = append(n.data, datum{label: n.label(v.name), value: v.value})
+	}
+	if len(n.data) == 0 {
+		return
+	}
+	if n.split = l.tag; !math.IsNaN(r.step) {
+		n.number(n.label("step"), r.step)
+	} else if r.placed {
+		n.number(n.label("global_step"), at)
+	}
+	n.number(n.label("epoch"), r.epoch)
+	n.emit(sink)
+}
+
+// place updates the reader's position from a line. It returns the line's position in epochs, which
+// is fractional within an epoch, and reports whether the line has a position of its own.
+func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
+	s, is := readSign(text)
+	if is = is && s.epoch >= 0 && !s.planned; is {
+		heading := epochHeading().Match(text)
+		if !heading && len(l.values) == 0 {
+			return r.end, false
+		}
+		if epoch := float64(s.epoch); s.exact {
+			r.epoch = epoch - 1 + s.bar.part()
+			r.end, r.step = r.epoch, math.NaN()
+		} else if epoch != r.epoch {
+			r.epoch, r.end, r.step, r.ahead, r.batches = epoch, epoch, math.NaN(), len(l.values) == 0, 0
+		}
+		r.placed, r.indented, r.epochs = true, heading, max(r.epochs, float64(s.epochs))
+		if s.exact {
+			return r.end, true
+		}
+	}
+	c := s.bar
+	if !is || c.all == 0 {
+		if len(l.values) == 0 {
+			return r.end, is
+		}
+		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || slices.ContainsFunc(l.values, func(v printedValue) bool { return v.decimal })) {
+			if r.placed, r.step = true, float64(number(m[1])); !is && !r.ahead {
+				r.epoch = math.NaN()
+			}
+			return r.end, true
+		}
+		var keras bool
+		if c, keras = pair(lead(), text); !keras {
+			c, _ = pair(batchCount(), text)
+		} else if r.batches == 0 {
+			r.batches = c.all
+		} else if c.all != r.batches { // model.evaluate
+			return r.end, false
+		}
+		if c.all == 0 || math.IsNaN(r.epoch) || is && c == (counted{done: r.epoch, all: r.epochs}) || !is && heldOut(l.tag+r.section) {
+			return r.end, is
+		}
+	}
+	r.fromZero = r.fromZero || s.fromZero || r.epoch == 0
+	if r.end, r.step = r.epoch, math.NaN(); r.fromZero {
+		r.end++
+	}
+	return r.end - 1 + c.part(), true
+}

@@ -16,7 +16,7 @@ func TestPrintedMetrics(t *testing.T) {
 		{"signs of equality", "epoch 5 loss=0.3 val_acc=0.8\nsaved, size=100\nepoch 6 loss=nan val_acc=0.1, 12.5s\n", "loss: 5=0.3 6=NaN diverged at 6\nval_acc: 5=0.8 6=0.1\n"},
 		{"only words", "epoch 1/100 loss 0.0035 lr 1e-3\nepoch 2/100 loss 0.0025 lr 1e-3\n", "loss: 1=0.0035 2=0.0025\nlr: 1=0.001 2=0.001\n"},
 		{"Keras", "Epoch 1/2\n\r1/4 [=>..] - ETA: 3s - loss: 0.9\r4/4 [====] - 1s 20ms/step - loss: 0.5 - val_loss: 0.75\nEpoch 2/2\n4/4 - 1s - loss: 0.25 - val_loss: 0.5\n", "loss: 1=0.5 2=0.25\nval_loss: 1=0.75 2=0.5\n"},
-		{"a bar", "\rEpoch [1/2]:  50%|██| 1/2 [00:01<00:01, 1.3it/s, loss=0.9]\rEpoch [1/2]: 100%|██| 2/2 [00:02<00:00, 1.3it/s, loss=0.5]\nEpoch 1 Validation Metrics: {'accuracy': 0.75}\n", "accuracy: 1=0.75\nloss: 1=0.5\n"},
+		{"a bar", "\rEpoch [1/2]:  50%|██| 1/2 [00:01<00:01, 1.3it/s, loss=0.9]\rEpoch [1/2]: 100%|██| 2/2 [00:02<00:00, 1.3it/s, loss=0.5]\nEpoch 1 Validation Metrics: {'accuracy': 0.75}\n", "loss: 1=0.5\nvalidation/accuracy: 1=0.75\n"},
 		{"steps within epochs", "Epoch [1/2], Step [1/2], Loss: 0.5\nEpoch [1/2], Step [2/2], Loss: 0.4\nEpoch [2/2], Step [1/2], Loss: 0.3\n", "Loss: 0.5=0.5 1=0.4 1.5=0.3\n"},
 		{"steps alone", "step 250: train loss 2.5, val loss 2.25\niter 260: loss 2.125, time 120.11ms\n", "loss: 260=2.125\ntrain_loss: 250=2.5\nval_loss: 250=2.25\n"},
 		{"PyTorch's ImageNet example", "Epoch: [0][ 50/100]\tTime  0.3 ( 0.4)\tLoss 2.5e+00 (2.6e+00)\tAcc@1  12.5 ( 11.5)\n", "Acc@1: 0.5=12.5\nLoss: 0.5=2.5\n"},

@@ -32,8 +32,7 @@ type lineReader struct {
 	text  textLines
 	notes notes
 	kind  kind
-	rows  int
-	keys  keySet
+	norm  normalizer
 	line  func(line []byte, sink Sink) // parses one line
 }
 
@@ -47,7 +46,7 @@ func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(
 
 // Told implements reader.
 func (r *lineReader) Told() told {
-	return told{Kind: r.kind, Rows: r.rows, Notes: r.notes.list, Dropped: r.keys.dropped, Long: r.text.lines.dropped}
+	return told{Kind: r.kind, Rows: r.norm.rows, Notes: r.notes.list, Dropped: r.norm.keys.dropped, Long: r.text.lines.dropped}
 }
 
 // kind classifies a file that contains numbers.

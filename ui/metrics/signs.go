@@ -40,7 +40,9 @@ var (
 		return regexp.MustCompile(`(?i)(?:\bepochs?|에폭|에포크)\s*:?\s*\[?\s*(\d{1,9})\s*(?:/|of)\s*(\d{1,9})\b`)
 	})
 	// Epoch 8/39 ━━━ 2/5 0:00:01 • from Lightning's rich bar, in which both numbers count from 0
-	epochRich = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*Epoch \d+/\d+ [━╸╺─ ]+\d+/\S+ +\d+:\d\d:\d\d •`) })
+	epochRich = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*Epoch \d+/\d+ [━╸╺─ ]+\d+/\S+ +\d+:\d\d:\d\d •`)
+	})
 	// Train: 3 [ 50/1251 ( 4%)] from timm; Train: [3/300][50/1251] from its descendants
 	epochTrain = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`\bTrain: \[?(\d{1,9})(?:/(\d{1,9})\])? ?\[\s*(\d{1,12})/(\d{1,12})\b`)

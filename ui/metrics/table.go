@@ -2,7 +2,7 @@ package metrics
 
 import (
 	"bytes"
-	"math"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,14 +25,11 @@ type tableReader struct {
 	sep   byte       // cell separator; ' ' for any run of whitespace
 	comma bool       // the decimal separator may be a comma
 
-	names []string // column names; "" if not a series
-	step  int      // step column; -1 to use the row number
-	wall  int      // time column; -1 for none
-	last  float64  // the previous step
-	gaps  []gap    // by column
-	begun int      // the latest row in which a column started
-	about bool     // a column identifies the subject of a row
-	cells [][]byte
+	labels []*label // by column; nil for a column without a name
+	step   int      // step column; -1 to use the row number
+	about  bool     // a column identifies the subject of a row
+	last   string   // if so, the split and step of the previous row
+	cells  [][]byte
 }
 
 // heldLine is a line that may be the header.
@@ -59,7 +56,7 @@ const separators = ",;\t| "
 const maxHeld = 30
 
 func newTableReader(file string, strict bool) *tableReader {
-	r := &tableReader{strict: strict, step: -1, wall: -1}
+	r := &tableReader{strict: strict, step: -1}
 	r.lineReader = lineReader{notes: notes{file: file}, line: r.read}
 	return r
 }
@@ -80,68 +77,47 @@ func (r *tableReader) read(line []byte, sink Sink) {
 
 // row parses the cells of a row.
 func (r *tableReader) row(sink Sink) {
-	p := Point{Step: float64(r.rows + 1), Wall: noTime(), Epoch: math.NaN()}
-	if r.step >= 0 && r.step < len(r.cells) {
-		step, ok := stepOf(r.cells[r.step], r.comma)
-		if !ok {
-			r.noStep()
-			return
+	n, valid := &r.norm, true
+	for i, c := range r.cells[:min(len(r.cells), len(r.labels))] {
+		l := r.labels[i]
+		if l == nil || n.text(l, c, r.comma) {
+			continue
 		}
-		if r.kind == curves && r.rows > 0 && step == r.last && r.about {
+		valid = valid && i != r.step
+		if c[0] >= '0' && c[0] <= '9' && !r.notes.has("metrics.no_number") && (l.result || l.heldOut) {
+			r.notes.add(r.text.n, message.New("metrics.no_number", "file", r.notes.file, "line", r.text.n, "column", clipped(l.name), "text", clipped(string(legible(c)))))
+		}
+	}
+	by := n.counter()
+	if r.step >= 0 && (!valid || by == nil && !(n.counted && n.evaluates())) {
+		n.discard()
+		r.noStep()
+		return
+	}
+	if r.about && by != nil {
+		at := fmt.Sprint(n.split, by.value)
+		if at == r.last {
 			r.kind = things // many images in one epoch
 			return
 		}
-		p.Step, r.last = step, step
+		r.last = at
 	}
-	r.rows++
-	if r.wall >= 0 && r.wall < len(r.cells) && len(bytes.TrimSpace(r.cells[r.wall])) > 0 {
-		if p.Wall = wallTime(r.cells[r.wall]); math.IsNaN(p.Wall) {
-			r.wall = -1 // a duration, so treat it as a regular series
-		} else {
-			r.names[r.wall] = ""
-		}
-	}
-	for i, name := range r.names {
-		if name == "" || i == r.wall || i >= len(r.cells) {
-			continue
-		}
-		v, ok := value(r.cells[i], r.comma)
-		switch {
-		case !ok && len(bytes.TrimSpace(r.cells[i])) > 0:
-			if !r.notes.has("metrics.no_number") && worth(name) < worthless && r.cells[i][0] >= '0' && r.cells[i][0] <= '9' {
-				r.notes.add(r.text.n, message.New("metrics.no_number", "file", r.notes.file, "line", r.text.n, "column", clipped(name), "text", clipped(string(legible(r.cells[i])))))
-			}
-			continue
-		case !ok:
-			r.gaps[i].miss(p, r.rows, r.begun, func(p Point) { r.give(name, p, sink) })
-			continue
-		}
-		if r.gaps[i].first == 0 {
-			r.begun = r.rows
-		}
-		r.gaps[i].meet(r.rows)
-		p.Value = v
-		r.give(name, p, sink)
-	}
-}
-
-func (r *tableReader) give(name string, p Point, sink Sink) {
-	if r.keys.allows(name) {
-		sink(name, p)
-	}
+	n.emit(sink)
 }
 
 // noStep handles a row without a valid step: the header of a restarted program, or a corrupt line.
 func (r *tableReader) noStep() {
 	for _, c := range r.cells {
 		if _, is := value(c, r.comma); is {
-			if text := bytes.TrimSpace(r.cells[r.step]); len(text) > 0 {
-				r.notes.add(r.text.n, message.New("metrics.no_step", "file", r.notes.file, "line", r.text.n, "text", clipped(string(legible(text)))))
+			text := ""
+			if r.step < len(r.cells) {
+				text = clipped(string(legible(r.cells[r.step])))
 			}
+			r.notes.add(r.text.n, message.New("metrics.no_step", "file", r.notes.file, "line", r.text.n, "text", text))
 			return
 		}
 	}
-	if names := namesOf(r.cells); findColumn(names, countNames()) >= 0 {
+	if names := namesOf(r.cells); slices.ContainsFunc(names, IsStep) {
 		r.head(names)
 	}
 }
@@ -188,11 +164,19 @@ func (r *tableReader) begin(line []byte) bool {
 	}
 	r.head(names)
 	if r.step < 0 {
-		r.kind = kindOf(r.names)
+		named := false // each row describes a named item
 		for i, c := range splitRow(nil, line, r.sep) {
-			if _, is := value(c, r.comma); !is && len(bytes.TrimSpace(c)) > 0 && i < len(names) && names[i] != "" && r.kind == curves {
-				r.kind = maybe // each row describes a named item
+			if _, is := value(c, r.comma); is || len(bytes.TrimSpace(c)) == 0 || i >= len(names) || names[i] == "" {
+				continue
 			}
+			if r.labels[i].splits && splitOfCell(string(bytes.TrimSpace(c))) != "" {
+				names[i] = ""
+			} else {
+				named = true
+			}
+		}
+		if r.kind = kindOf(names); named && r.kind == curves {
+			r.kind = maybe
 		}
 		if r.strict {
 			r.kind = things
@@ -282,31 +266,19 @@ func namesOf(cells [][]byte) []string {
 
 // head sets the column names.
 func (r *tableReader) head(names []string) {
-	r.names, r.gaps, r.begun = names, make([]gap, len(names)), 0
-	r.step, r.wall = findColumn(names, countNames()), findColumn(names, wallNames())
-	if r.step < 0 && len(names) > 0 && slices.Contains([]string{"epochs", "iterations", "it", "round"}, plainName(names[0])) {
-		r.step = 0
-	}
-	if r.step >= 0 {
-		r.names[r.step] = ""
-		for i, name := range r.names {
-			if isCount(plainName(name)) {
-				r.names[i] = ""
-			}
+	r.labels, r.step, r.about = make([]*label, len(names)), -1, slices.ContainsFunc(names, identifies)
+	for i, name := range names {
+		if name == "" {
+			continue
+		}
+		l := r.norm.label(name)
+		if r.labels[i] = l; l.rank > 0 && (r.step < 0 || l.rank < r.labels[r.step].rank) {
+			r.step = i
 		}
 	}
-	r.about = slices.ContainsFunc(r.names, identifies)
-}
-
-func findColumn(names, wanted []string) int {
-	for _, w := range wanted {
-		for i, n := range names {
-			if plainName(n) == w {
-				return i
-			}
-		}
+	if first := plainName(names[0]); r.step < 0 && slices.Contains([]string{"epochs", "iterations", "it", "round"}, first) {
+		r.step, r.labels[0] = 0, &label{name: names[0], rank: 1, epoch: first == "epochs"}
 	}
-	return -1
 }
 
 // clipped truncates text for quoting in a note.

@@ -11,9 +11,9 @@ import (
 	wide "golang.org/x/text/width"
 )
 
-// value parses a number as programs write it: any spelling of nan and inf, True, tensor(0.9), 0,9.
-// If comma is set, a comma is always the decimal separator. Otherwise 1,234 is ambiguous and is
-// rejected.
+// value parses a number as programs write it: any spelling of nan and inf, True, tensor(0.9), 0,9,
+// 82.5%. If comma is set, a comma is always the decimal separator. Otherwise 1,234 is ambiguous and
+// is rejected.
 func value(cell []byte, comma bool) (float64, bool) {
 	text := bytes.TrimSpace(cell)
 	if len(text) == 0 {
@@ -27,7 +27,7 @@ func value(cell []byte, comma bool) (float64, bool) {
 	if bytes.ContainsAny(text, "\u2212０１２３４５６７８９") { // a typographic minus or full-width digits
 		text = bytes.ReplaceAll(wide.Narrow.Bytes(text), []byte("\u2212"), []byte("-"))
 	}
-	text = bytes.Trim(text, " \u00a0\"'")
+	text = bytes.TrimRight(bytes.Trim(text, " \u00a0\"'"), " \u00a0%")
 	if v, ok := wordNumber(text); ok {
 		return v, true
 	}
@@ -172,7 +172,15 @@ func wallTime(cell []byte) float64 {
 // countNames returns the names of step columns in order of preference, in lowercase with _ for
 // spaces.
 func countNames() []string {
-	return []string{"_step", "step", "global_step", "trainer/global_step", "steps", "iteration", "iter", "epoch", "스텝", "에폭", "에포크"}
+	return []string{
+		"_step", "step", "global_step", "trainer/global_step", "steps", "iteration", "iter", "num_updates", "train_num_updates", "valid_num_updates",
+		"epoch", "스텝", "에폭", "에포크", "train/global_step", "train/epoch", "training_iteration", "time/total_timesteps", "total_timesteps",
+	}
+}
+
+// isEpoch reports whether a name, in the form of plainName, counts epochs.
+func isEpoch(name string) bool {
+	return name == "epoch" || name == "train/epoch" || name == "에폭" || name == "에포크"
 }
 
 // wallNames returns the names of timestamp columns.
