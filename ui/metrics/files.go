@@ -48,7 +48,7 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			return fs.SkipAll
 		}
 		if e.IsDir() {
-			if name != top && (skipped(e.Name()) || strings.Count(name, "/") >= maxDirs) {
+			if name != top && (skipped(e.Name()) || ownedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
 				return fs.SkipDir
 			}
 			return nil

@@ -19,6 +19,9 @@ const (
 
 // newReader gives the reader for a file by its name, nil if it holds no metrics.
 func newReader(name string) reader {
+	if r := newWandb(name); r != nil || ownedByWandb(name) {
+		return r
+	}
 	base := strings.ToLower(path.Base(name))
 	if strings.Contains(base, ".tfevents.") {
 		return new(eventReader)
@@ -104,7 +107,7 @@ func Holds(name string) bool {
 	if below, is := strings.CutPrefix(name, checkpointDir+"/"); is {
 		// A program may use it as its output directory. Tables inside a checkpoint are not curves.
 		base := path.Base(below)
-		return (base == below || base == trainerState || base == "metrics.csv" || isEvents(base)) && Holds(below)
+		return (base == below || base == trainerState || base == "metrics.csv" || isEvents(base) || isWandb(below)) && Holds(below)
 	}
 	return newReader(name) != nil && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), func(dir string) bool { return dir != "." && skipped(dir) })
 }
@@ -129,7 +132,7 @@ func mostLikely(files []runs.File) (found []string, left int) {
 	if state.Path != "" {
 		found = append(found, state.Path)
 	}
-	if len(found) > MaxFiles {
+	if found = withoutJournaled(found); len(found) > MaxFiles {
 		slices.SortStableFunc(found, func(a, b string) int { return cmp.Compare(likely(a), likely(b)) })
 		found, left = found[:MaxFiles], len(found)-MaxFiles
 	}

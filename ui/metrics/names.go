@@ -76,7 +76,7 @@ func (r *Run) seriesLocked() []Series {
 		kept = append(kept, e)
 	}
 	for _, list := range byName {
-		if len(list) > 1 {
+		if list = distinguishWandb(list); len(list) > 1 {
 			distinguish(list)
 		}
 	}
@@ -115,7 +115,7 @@ func (r *Run) entries() []*entry {
 	var all []*entry
 	known := map[[2]string]*entry{}
 	for _, s := range files {
-		of, prefix := s.File, ""
+		of, prefix := wandbRunOf(s.File), ""
 		if isEvents(s.File) {
 			of = path.Dir(s.File)
 			prefix = eventPrefix(of, events)

@@ -20,6 +20,7 @@ HOOKS = {
     "lightning.pytorch.trainer.trainer": ("cvlab_progress", "announce_epochs"),
     "pytorch_lightning.trainer.trainer": ("cvlab_progress", "announce_epochs"),
     "submitit.local.local": ("cvlab_launchers", "guide_submitit"),
+    "wandb": ("cvlab_wandb", "install"),
 }
 
 
