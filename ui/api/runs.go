@@ -186,8 +186,8 @@ type Comparison struct {
 
 // ImportRequest is the body of POST /api/import.
 type ImportRequest struct {
-	// Dir is an absolute path on the contacted node's machine: a cvlab-kit logs directory, or one
-	// project in it.
+	// Dir is an absolute path on the contacted node's machine: a cvlab-kit logs directory, one
+	// project in it, or a directory with W&B runs.
 	Dir string `json:"dir"`
 	// Project overrides the project names in the tree. If it is empty, they are preserved.
 	Project string `json:"project,omitempty"`

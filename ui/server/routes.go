@@ -122,7 +122,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/queue/list", role: fsm.Viewer, handle: s.kit.List, summary: "List the queue in cvlab-kit's format", out: kitapi.UpstreamList{}, query: []string{"status", "project", "limit", "offset"}},
 		{method: "GET", path: "/api/queue/stats", role: fsm.Viewer, handle: s.kit.Stats, summary: "Get queue statistics in cvlab-kit's format", out: kitapi.UpstreamStats{}},
 		{method: "POST", path: "/api/queue/experiment/{uid}/cancel", role: fsm.Member, handle: s.kit.Cancel, summary: "Cancel an experiment through cvlab-kit's route", out: api.MessageAnswer{}},
-		{method: "POST", path: "/api/import", role: fsm.Admin, handle: s.importer.Import, stream: true, summary: "Import a cvlab-kit logs directory from this node's machine; streams one line of JSON for each run", in: api.ImportRequest{}, out: api.Imported{}},
+		{method: "POST", path: "/api/import", role: fsm.Admin, handle: s.importer.Import, stream: true, summary: "Import a cvlab-kit logs directory or a wandb directory from this node's machine; streams one line of JSON for each run", in: api.ImportRequest{}, out: api.Imported{}},
 		{method: "GET", path: "/api/cluster", role: fsm.Viewer, always: true, handle: s.cluster.Status, summary: "Get the cluster's leader, voters and members", out: api.ClusterStatus{}},
 		{method: "GET", path: "/api/cluster/replica", role: fsm.Viewer, always: true, handle: s.cluster.Replica, summary: "Compute the digest of this node's replica, to compare replicas at the same index", out: api.Replica{}},
 		{method: "POST", path: "/api/cluster/raise", role: fsm.Admin, handle: s.cluster.RaiseVersion, summary: "Raise the state version to the newest that all machines support, skipping the 10-minute wait", out: api.StateVersion{}},

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
-	"path"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -18,13 +18,12 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/internal/kit"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// Importer takes runs of cvlab-kit's own server into the cluster: a fact for each, and its files among this machine's runs.
+// Importer takes runs of cvlab-kit's own server and of W&B into the cluster: a fact for each, and its files among this machine's runs.
 type Importer struct {
 	Member interface {
 		ID() string
@@ -52,14 +51,14 @@ const (
 // importing is one import that goes on.
 type importing struct {
 	*Importer
-	tree  *kit.Tree
+	root  *os.Root
 	stage string // where the files lie until their experiments have numbers
 	by    string // who asked
 }
 
 // arrival is one run of a batch and what becomes of it.
 type arrival struct {
-	*kit.Run
+	run   *pastRun
 	known *fsm.Experiment // nil if nobody has imported it
 	files string          // where its copy lies; empty if none is needed
 	err   error
@@ -75,21 +74,21 @@ func (m *Importer) Import(ctx context.Context, q api.ImportRequest, by string, t
 	defer root.Close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	tree, err := kit.ReadTree(root, time.Now())
+	runs, problems, err := findPastRuns(ctx, root, q.Project, time.Now())
 	if err != nil {
 		return err
 	}
-	for _, text := range tree.Problems {
+	for _, text := range problems {
 		tell(api.Imported{State: api.ImportLeftOut, Message: text})
 	}
-	now := &importing{Importer: m, tree: tree, by: by}
+	now := &importing{Importer: m, root: root, by: by}
 	if !q.DryRun {
 		if now.stage, err = m.newStage(); err != nil {
 			return err
 		}
 		defer os.RemoveAll(now.stage)
 	}
-	for left := tree.Runs; len(left) > 0; {
+	for left := runs; len(left) > 0; {
 		var batch []*arrival
 		batch, left = m.nextBatch(left, q)
 		if !q.DryRun {
@@ -125,15 +124,12 @@ func (m *Importer) newStage() (string, error) {
 }
 
 // nextBatch takes the first runs and says of each what there is to do.
-func (m *Importer) nextBatch(runs []*kit.Run, q api.ImportRequest) (batch []*arrival, left []*kit.Run) {
+func (m *Importer) nextBatch(runs []*pastRun, q api.ImportRequest) (batch []*arrival, left []*pastRun) {
 	v := m.Member.State().View()
 	for size := int64(0); len(runs) > 0 && len(batch) < batchRuns && size < batchBytes; runs = runs[1:] {
 		r := runs[0]
-		if q.Project != "" {
-			r.Project = q.Project
-		}
-		a := &arrival{Run: r, known: v.ByOrigin(r.Origin())}
-		a.line = api.Imported{State: api.ImportNew, Run: r.Name(), Project: r.Project, Files: len(r.Files), Bytes: uint64(r.Size), Outcome: string(r.Class), Message: r.Message}
+		a := &arrival{run: r, known: v.ByOrigin(r.origin)}
+		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: len(r.files), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
 		if a.known != nil {
 			a.line.Experiment = a.known.ID
 		}
@@ -143,7 +139,7 @@ func (m *Importer) nextBatch(runs []*kit.Run, q api.ImportRequest) (batch []*arr
 		case q.DryRun:
 			a.line.State = api.ImportWould
 		default:
-			size += r.Size
+			size += r.size
 		}
 		batch = append(batch, a)
 	}
@@ -175,10 +171,10 @@ func (m *importing) take(ctx context.Context, batch []*arrival) error {
 	for i, a := range batch {
 		switch {
 		case a.line.State != api.ImportNew:
-		case a.Size > free:
-			a.err = fmt.Errorf("its files need %d MiB, but only %d MiB are available; free up disk space, or start the node with another --data", a.Size>>20, max(free, 0)>>20)
+		case a.run.size > free:
+			a.err = fmt.Errorf("its files need %d MiB, but only %d MiB are available; free up disk space, or start the node with another --data", a.run.size>>20, max(free, 0)>>20)
 		default:
-			free -= a.Size
+			free -= a.run.size
 			a.files = filepath.Join(m.stage, strconv.Itoa(i))
 			coming = append(coming, a)
 		}
@@ -213,7 +209,7 @@ func each(ctx context.Context, runs []*arrival, step func(context.Context, *arri
 // settle stores a run whose copy is complete, and gives the copy the number of its experiment.
 func (m *importing) settle(ctx context.Context, a *arrival) error {
 	if a.known == nil {
-		id, err := m.propose(ctx, a.Run, m.by, m.results(ctx, a))
+		id, err := m.propose(ctx, a.run, m.by, m.results(ctx, a))
 		if err != nil {
 			return err
 		}
@@ -241,14 +237,14 @@ func (a *arrival) told() api.Imported {
 func (m *importing) results(ctx context.Context, a *arrival) *fsm.Results {
 	series, err := metrics.Sum(ctx, metrics.Dir(a.files))
 	if err != nil {
-		m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", a.Name(), "error", err)
+		m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", a.run.name, "error", err)
 	}
-	return summary(summed(series).Series, reached(series, a.Epochs), m.Member.State().View().Version(), "")
+	return summary(summed(series).Series, reached(series, a.run.epochs), m.Member.State().View().Version(), "")
 }
 
-func (m *Importer) propose(ctx context.Context, r *kit.Run, by string, results *fsm.Results) (uint64, error) {
+func (m *Importer) propose(ctx context.Context, r *pastRun, by string, results *fsm.Results) (uint64, error) {
 	res, err := m.Member.Propose(ctx, fsm.Entry{By: by, At: time.Now().UTC(), Command: &fsm.Import{
-		Node: m.Member.ID(), Origin: r.Origin(), Spec: r.Spec(), StartedAt: r.StartedAt.UTC(), EndedAt: r.EndedAt.UTC(), Class: r.Class, Message: message.Plain(r.Message), Results: results,
+		Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message), Results: results,
 	}})
 	switch {
 	case err != nil:
@@ -262,13 +258,13 @@ func (m *Importer) propose(ctx context.Context, r *kit.Run, by string, results *
 // copy brings a run's files to its place in the stage, as the run itself would have left them.
 func (m *importing) copy(ctx context.Context, a *arrival) error {
 	err := os.Mkdir(a.files, 0o755)
-	for _, name := range a.Files {
+	for _, f := range a.run.files {
 		if err == nil {
-			err = copyFrom(ctx, m.tree.Root, name, filepath.Join(a.files, filepath.FromSlash(path.Join("logs", name))))
+			err = copyFrom(ctx, m.root, f.from, filepath.Join(a.files, filepath.FromSlash(f.to)))
 		}
 	}
-	if err == nil && a.Config != "" {
-		err = os.WriteFile(filepath.Join(a.files, "config.yaml"), []byte(a.Config), 0o644)
+	if err == nil && a.run.config != "" {
+		err = os.WriteFile(filepath.Join(a.files, "config.yaml"), []byte(a.run.config), 0o644)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("copy its files: %w", err), os.RemoveAll(a.files))
@@ -302,15 +298,11 @@ func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	from, err := root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0) // not blocking: it may be a pipe by now
+	from, info, err := openRegular(root, name)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	info, err := from.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return errors.Join(fmt.Errorf("%s is no longer a regular file", name), err)
-	}
 	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
@@ -324,4 +316,17 @@ func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
 		err = nil
 	}
 	return errors.Join(err, out.Close(), os.Chtimes(to, info.ModTime(), info.ModTime()))
+}
+
+// openRegular opens a file without blocking, since it may have been replaced by a pipe.
+func openRegular(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
+	f, err := root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil, nil, errors.Join(fmt.Errorf("%s is no longer a regular file", name), err, f.Close())
+	}
+	return f, info, nil
 }

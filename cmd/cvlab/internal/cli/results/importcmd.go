@@ -16,16 +16,17 @@ func importCommand(env *cli.Env) *cobra.Command {
 	var q api.ImportRequest
 	c := &cobra.Command{
 		Use:   "import DIR",
-		Short: "Import the logs of a standalone cvlab-kit",
-		Long: `Import each run in a cvlab-kit logs/ directory as a finished experiment. Its config, metrics,
-checkpoints, times and outcome are displayed, compared and replicated like those of any other
-run.
+		Short: "Import past runs of W&B or a standalone cvlab-kit",
+		Long: `Import each run in a cvlab-kit logs/ directory or a wandb/ directory as a finished experiment. Its
+config, metrics, files, times and outcome are displayed, compared and replicated like those of any
+other run. For W&B, DIR may also be a single run's directory, or have wandb/ directories below it.
 
 DIR is a path on the server, which is this machine by default. Its files are not modified.
 Importing the same directory again adds only new runs.`,
 		Example: `  cvlab import ~/cvlab-kit/logs --dry-run
-  cvlab import ~/cvlab-kit/logs`,
-		Args: cli.ExactArgs(1, "cvlab-kit logs directory"),
+  cvlab import ~/cvlab-kit/logs
+  cvlab import ~/vision/wandb --project vision`,
+		Args: cli.ExactArgs(1, "cvlab-kit logs or wandb directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if q.Dir, err = filepath.Abs(args[0]); err != nil {
@@ -69,7 +70,7 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 		return err
 	}
 	if len(lines) == 0 {
-		fmt.Fprintf(ios.Stdout, "No cvlab-kit runs (PROJECT/RUN.csv) found in %s\n", q.Dir)
+		fmt.Fprintf(ios.Stdout, "No cvlab-kit runs (PROJECT/RUN.csv) or W&B runs (run-ID.wandb) found in %s\n", q.Dir)
 		return nil
 	}
 	fmt.Fprintf(ios.Stdout, "\n%d imported, %d already imported, %d skipped", count[api.ImportNew], count[api.ImportKnown], count[api.ImportLeftOut])

@@ -1,0 +1,64 @@
+package results
+
+import (
+	"context"
+	"os"
+	"path"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/kit"
+)
+
+// pastRun is a run that was made outside the cluster, in any of the formats that can be imported.
+type pastRun struct {
+	name   string // identifies it in the imported directory
+	origin string // identifies it in the cluster; see fsm.Import
+	// spec builds its submission, which takes too long for runs that are not imported.
+	spec           func() fsm.Spec
+	project        string
+	config         string
+	epochs         int // 0 if unknown
+	files          []pastFile
+	size           int64
+	started, ended time.Time
+	class          fsm.Class
+	message        string
+}
+
+// pastFile is a file's path in the imported directory, and in the new run directory.
+type pastFile struct{ from, to string }
+
+// findPastRuns returns the runs below root, and a message for everything that is skipped. A
+// non-empty project replaces the runs' own. The directory is W&B's if W&B runs are at its top, or
+// if it has no runs of cvlab-kit, whose runs may contain wandb directories.
+func findPastRuns(ctx context.Context, root *os.Root, project string, now time.Time) (runs []*pastRun, problems []string, err error) {
+	w := &wandbTree{root: root, project: project, now: now}
+	if w.find(ctx, ".", 1); len(w.files) > 0 {
+		return w.runs(ctx)
+	}
+	tree, err := kit.ReadTree(root, now)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(tree.Runs) == 0 {
+		w.problems = nil
+		if w.find(ctx, ".", maxWandbDepth); len(w.files) > 0 {
+			return w.runs(ctx)
+		}
+	}
+	for _, r := range tree.Runs {
+		if project != "" {
+			r.Project = project
+		}
+		run := &pastRun{
+			name: r.Name(), origin: r.Origin(), spec: r.Spec, project: r.Project, config: r.Config, epochs: r.Epochs,
+			size: r.Size, started: r.StartedAt, ended: r.EndedAt, class: r.Class, message: r.Message,
+		}
+		for _, name := range r.Files {
+			run.files = append(run.files, pastFile{name, path.Join("logs", name)})
+		}
+		runs = append(runs, run)
+	}
+	return runs, tree.Problems, context.Cause(ctx)
+}
