@@ -269,7 +269,7 @@ func (p *proposals) refusesForRoom(e fsm.Entry) error {
 // addsExperiments says whether an entry has a submission that is no repeat.
 func addsExperiments(v fsm.View, e fsm.Entry) bool {
 	switch c := e.Command.(type) {
-	case *fsm.Submit:
+	case *fsm.Submit, *fsm.ExtendSearch:
 		return !v.Answered(e.By, e.Key)
 	case *fsm.Group:
 		return slices.ContainsFunc(c.Submissions, func(s fsm.Grouped) bool { return !v.Answered(s.By, s.Key) })

@@ -198,8 +198,8 @@ func (t *tx) tellSweep(b *Batch) {
 	if len(channels) == 0 {
 		return
 	}
-	for id := b.ID + uint64(b.Count); id > b.ID; id-- { // the last one submitted usually ends last
-		switch s := t.view().Experiment(id - 1).Status; {
+	for i := b.Count - 1; i >= 0; i-- { // the last one submitted usually ends last
+		switch s := t.view().Experiment(b.Member(i)).Status; {
 		case !s.Ended():
 			return
 		case s == Failed:

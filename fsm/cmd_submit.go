@@ -124,7 +124,7 @@ func (v View) NextBatch(user string, s *Spec, count int) *Batch {
 }
 
 func newExperiment(b *Batch, ordinal int, now time.Time) *Experiment {
-	id := b.ID + uint64(ordinal)
+	id := b.Member(ordinal)
 	project := b.Spec.ProjectName()
 	name := b.Spec.Name
 	if name == "" {

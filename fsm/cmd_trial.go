@@ -121,7 +121,7 @@ func (v View) Objective(b *Batch) (string, Goal) {
 		return "", ""
 	}
 	for i := 0; s.Metric == "" && i < len(s.Points); i++ {
-		if e := v.Experiment(b.ID + uint64(i)); e.Status == Completed && e.Results != nil {
+		if e := v.Experiment(b.Member(i)); e.Status == Completed && e.Results != nil {
 			return v.PickObjective(b, e.Results.Names(), func(name string) bool { return e.Results.Find(name).Measured() })
 		}
 	}

@@ -119,6 +119,8 @@ func newCommand(kind string) Command {
 		return new(Measure)
 	case "score-trial":
 		return new(ScoreTrial)
+	case "extend-search":
+		return new(ExtendSearch)
 	case "move":
 		return new(Move)
 	case "project":

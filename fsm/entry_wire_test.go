@@ -103,6 +103,7 @@ func everyCommand() []fsm.Command {
 		&fsm.ReportLost{Node: node.ID, Back: true},
 		&fsm.ReportIdle{Token: token},
 		&fsm.ScoreTrial{Token: token, Node: node.ID, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{{Step: 2, Best: 0.5}}, Stop: message.Plain("behind")},
+		&fsm.ExtendSearch{Sweep: 7, Trials: 8, Priority: fsm.High},
 		&fsm.ReportLoad{Node: node.ID, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: fsm.GPULoad{Measured: 60_000, Idle: 1500}}}},
 		&fsm.SetProject{Name: "p", Metric: ptr("val_acc"), Goal: ptr(fsm.Max), Tags: ptr([]string{"a"}), Notes: ptr("see wiki")},
 		&fsm.SetAccounts{Rule: fsm.AccountOfPerson, IDs: &fsm.IDRange{First: 2_100_000_000, Last: 2_100_000_999}, MayGain: ptr(true)},
@@ -139,6 +140,9 @@ func grownCommands() map[string]fsm.Command {
 		"submit-search": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Search: &fsm.Search{
 			Method: fsm.SearchTPE, Trials: 20, Seed: ptr(uint64(0)), Metric: "val_acc", Goal: fsm.Max, Stop: fsm.StopHalving, FirstCheck: 2, Factor: 3,
 			Ranges: []fsm.Range{{Key: "width", Min: 16, Max: 256, Step: 16, Log: true, Integer: true}, {Key: "amp", Choices: []json.RawMessage{json.RawMessage(`true`)}}},
+		}}},
+		"submit-chosen": &fsm.Submit{Spec: fsm.Spec{Project: "p", Files: []fsm.EarlierFile{
+			{Name: "model.pt", Experiment: 7, Path: "code/best.pt", Reason: message.New("pick.matches", "pattern", "*.pt")},
 		}}},
 		"submit-script": &fsm.Submit{Spec: fsm.Spec{
 			Project: "p", Command: []string{"job.sh"}, Script: "srun train\n", Sbatch: true, Stdin: "yes\n", ActiveEnvironments: []string{"/opt/conda"},

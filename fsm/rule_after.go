@@ -70,7 +70,7 @@ func (t *tx) bringBack(parents []uint64) []uint64 {
 		if _, lost := t.view().Waits(&b.Spec); !because || lost != 0 {
 			continue
 		}
-		for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+		for id := range b.Members() {
 			e := t.experiment(id)
 			if code := e.Message.Code(); e.Status == Cancelled && (code == parentFailed || code == parentCancelled) {
 				e.sendBack()

@@ -61,6 +61,8 @@ func (t *tx) deed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Submit:
 		return message.New("state.audit_submit", "experiments", numbers(r.Experiments), "project", t.view().Experiment(r.Experiments[0]).Project)
+	case *ExtendSearch:
+		return message.New("search.audit_extend", "sweep", c.Sweep, "experiments", numbers(r.Experiments))
 	case *Import:
 		return message.New("state.audit_import", "experiments", numbers(r.Experiments))
 	case *Cancel:

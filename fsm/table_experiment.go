@@ -68,11 +68,13 @@ func (c Class) Valid() bool { return slices.Contains(Classes(), c) }
 
 // Batch is one submission: the spec its experiments share.
 type Batch struct {
-	// ID is the number of its first experiment; the others follow without a gap.
+	// ID is the number of its first experiment. Member returns those of the others.
 	ID    uint64 `json:"id"`
 	Count int    `json:"count"`
 	User  string `json:"user"`
 	Spec  Spec   `json:"spec"`
+	// Extensions locates the trials that were added to a search. Count includes them.
+	Extensions []Extension `json:"extensions,omitempty"`
 	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.
 	Program string `json:"-"`
 	// FailureToldAt is when people were last told that some of a sweep fail.

@@ -13,12 +13,14 @@ import (
 // VersionOfSearch is the state version from which a submission may be a search.
 const VersionOfSearch = 8
 
-// Search is a sweep whose values are chosen from ranges. All its trials are created at submission,
-// so they are counted, held and cancelled like those of a grid. Each trial gets its values with its
-// first Assign.
+// Search is a sweep whose values are chosen from ranges. Its trials are created up front, by Submit
+// or ExtendSearch, so they are counted, held and cancelled like those of a grid. Each trial gets its
+// values with its first Assign.
 type Search struct {
 	Method SearchMethod `json:"method"`
 	Trials int          `json:"trials"`
+	// Added is how many of the trials were added by ExtendSearch.
+	Added int `json:"added,omitempty" since:"14"`
 	// Seed is nil in a submission that specifies none. The sweep's ID is then stored as the seed.
 	Seed   *uint64 `json:"seed,omitempty"`
 	Ranges []Range `json:"ranges"`
@@ -178,7 +180,7 @@ func (s *Search) Has(p Point) bool {
 // valid reports whether a search may be submitted. Package spec reports detailed errors to the user
 // before this check.
 func (s *Search) valid() bool {
-	return s.Trials >= 1 && s.Trials <= MaxBatch && len(s.Points) == 0 && s.FirstCheck >= 0 &&
+	return s.Trials >= 1 && s.Trials <= MaxBatch && s.Added == 0 && len(s.Points) == 0 && s.FirstCheck >= 0 &&
 		(s.Method == SearchTPE || s.Method == SearchRandom) &&
 		(s.Stop == "" || s.Stop == StopMedian || s.Stop == StopHalving && s.Factor >= 2) &&
 		(s.Goal == Min || s.Goal == Max || s.Goal == "" && s.Metric == "") &&

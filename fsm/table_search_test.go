@@ -18,10 +18,19 @@ func aSearch(trials int) fsm.Spec {
 	return s
 }
 
-// search draws a search submission, or a score report for any attempt.
+// search draws a search submission, an extension, or a score report for any attempt.
 func (d draws) search() fsm.Command {
 	if d.pick("submits", 3) == 0 {
 		return &fsm.Submit{Spec: aSearch(1 + d.pick("trials", 3))}
+	}
+	if d.view.Version() >= fsm.VersionOfExtensions && d.pick("extends", 3) == 0 {
+		c := &fsm.ExtendSearch{Sweep: d.id(), Trials: d.pick("trials", 3)}
+		for e := range d.view.Experiments() {
+			if d.view.Spec(e).Search != nil && d.pick("this search", 2) == 0 {
+				c.Sweep = e.Batch
+			}
+		}
+		return c
 	}
 	token, node := d.attempt()
 	c := &fsm.ScoreTrial{Token: token, Node: node, Metric: "acc", Goal: fsm.Max, FirstCheck: 1 + d.pick("first check", 8)/7}

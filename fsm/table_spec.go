@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Spec is what one submission asks for, shared by all experiments of its batch. Package fsm/spec makes it from the text
@@ -82,6 +84,13 @@ type EarlierFile struct {
 	Name       string `json:"name"`
 	Experiment uint64 `json:"experiment"`
 	Path       string `json:"path"` // below that run's directory
+	// Reason explains how Experiment and Path were chosen, unless the user spelled them out.
+	Reason message.Message `json:"reason,omitzero" since:"14"`
+
+	// BestRun requests the best run of Experiment's sweep, and BestCheckpoint the run's best
+	// checkpoint. The API resolves both before it proposes a submission, so they are never stored.
+	BestRun        bool `json:"-"`
+	BestCheckpoint bool `json:"-"`
 }
 
 // Axis is one swept key of a config.

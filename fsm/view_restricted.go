@@ -122,7 +122,7 @@ func (v View) redactBatch(b *Batch) *Batch {
 	if b == nil || !v.Hides(b.ID) {
 		return b
 	}
-	return &Batch{ID: b.ID, Count: b.Count, User: b.User, Spec: Spec{
+	return &Batch{ID: b.ID, Count: b.Count, Extensions: b.Extensions, User: b.User, Spec: Spec{
 		Project: v.Experiment(b.ID).Project, Priority: b.Spec.Priority, Device: b.Spec.Device,
 		After: b.Spec.After, AfterAny: b.Spec.AfterAny, AfterFailure: b.Spec.AfterFailure,
 	}}

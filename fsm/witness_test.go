@@ -156,7 +156,7 @@ func (w *witness) command(v fsm.View, e fsm.Entry, r fsm.Result) {
 		}
 	case *fsm.DeleteFiles:
 		w.deleted(v, r)
-	case *fsm.SetReaders:
+	case *fsm.SetReaders, *fsm.ExtendSearch:
 		for id, e := range w.ended { // only the index of the last change may differ
 			e.ModifyIndex = v.Experiment(id).ModifyIndex
 			w.ended[id] = e

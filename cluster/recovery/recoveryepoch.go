@@ -210,7 +210,7 @@ func deeds(v fsm.View) []joinproto.Deed {
 	var all []joinproto.Deed
 	for line := range v.Audit(0) {
 		switch line.Kind {
-		case "submit", "import", "cancel", "hold", "release", "retry", "annotate", "move", "project", "drain", "remove", "role", "revoke", "accounts", "person":
+		case "submit", "extend-search", "import", "cancel", "hold", "release", "retry", "annotate", "move", "project", "drain", "remove", "role", "revoke", "accounts", "person":
 		default:
 			continue
 		}

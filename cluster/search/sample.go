@@ -35,7 +35,7 @@ func NewSampler(v fsm.View, b *fsm.Batch) *Sampler {
 	s := &Sampler{search: b.Spec.Search, goal: goal}
 	for ordinal, p := range s.search.Points {
 		if p != nil {
-			e := v.Experiment(b.ID + uint64(ordinal))
+			e := v.Experiment(b.Member(ordinal))
 			s.note(p, e.Score(metric, goal), e.Status == fsm.Failed)
 		}
 	}
@@ -50,12 +50,12 @@ func (s *Sampler) note(p fsm.Point, score float64, failed bool) {
 }
 
 // RandomTrials returns how many of a search's first trials get random values, regardless of other
-// trials' results.
+// trials' results. An extension does not prolong this phase beyond its minimum.
 func RandomTrials(s *fsm.Search) int {
 	if s.Method == fsm.SearchRandom {
 		return s.Trials
 	}
-	return min(s.Trials, 10, max(4, s.Trials/4))
+	return min(s.Trials, 10, max(4, (s.Trials-s.Added)/4))
 }
 
 // redraws is how many times values that duplicate another trial's are redrawn, first from the model
@@ -78,7 +78,7 @@ func (s *Sampler) Next(ordinal int) fsm.Point {
 			p = random(s.search.Ranges, dice)
 		}
 	}
-	p = s.nextFree(p)
+	p = s.nextFree(p, dice)
 	s.note(p, math.NaN(), false)
 	return p
 }
@@ -89,9 +89,20 @@ func (s *Sampler) taken(p fsm.Point) bool {
 
 // nextFree enumerates combinations from p to the first one that no trial has. Random draws rarely
 // find the last free ones in a small space.
-func (s *Sampler) nextFree(p fsm.Point) fsm.Point {
-	if math.IsInf(s.search.Size(), 1) || !s.taken(p) {
+func (s *Sampler) nextFree(p fsm.Point, dice *rand.Rand) fsm.Point {
+	if !s.taken(p) {
 		return p
+	}
+	for i := range s.search.Ranges {
+		if r := &s.search.Ranges[i]; math.IsInf(r.Size(), 1) {
+			// A long search uses up the rounded values of a continuous range, so use all digits.
+			low, high := ends(r)
+			if p[i] = low + dice.Float64()*(high-low); r.Log {
+				p[i] = math.Exp(p[i])
+			}
+			p[i] = min(max(r.Min, p[i]), r.Max)
+			return p
+		}
 	}
 	taken := make(map[string]bool, len(s.tried))
 	for _, t := range s.tried {

@@ -36,7 +36,7 @@ func Reached(s *fsm.Search, values uint64) int {
 func Others(v fsm.View, b *fsm.Batch, trial uint64, index int) []float64 {
 	var scores []float64
 	for ordinal := range b.Spec.Search.Points {
-		if e := v.Experiment(b.ID + uint64(ordinal)); e.ID != trial && len(e.Checks()) > index {
+		if e := v.Experiment(b.Member(ordinal)); e.ID != trial && len(e.Checks()) > index {
 			scores = append(scores, float64(e.Checks()[index].Best))
 		}
 	}

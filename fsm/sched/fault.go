@@ -157,8 +157,8 @@ func (j judge) worksSince(batch uint64, since time.Time) bool {
 	if b == nil {
 		return false
 	}
-	for id := b.ID; id < b.ID+uint64(min(b.Count, siblings)); id++ {
-		e := j.view.Experiment(id)
+	for i := range min(b.Count, siblings) {
+		e := j.view.Experiment(b.Member(i))
 		if e == nil || e.Status != fsm.Completed && e.Status != fsm.Running {
 			continue
 		}

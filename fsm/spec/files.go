@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"fmt"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -13,6 +12,13 @@ import (
 
 // maxFiles is the maximum number of files from earlier runs that one experiment may name.
 const maxFiles = 100
+
+// The prefix and suffix of a run's ID that select the best run of its sweep and the best checkpoint,
+// as in sweep:17:best. They are not part of the path, where "best" may be a file's name.
+const (
+	bestRun        = "sweep:"
+	bestCheckpoint = ":best"
+)
 
 // readFiles parses a map such as {init.pt: 17/checkpoints/latest.pt}. An entry replaces an earlier
 // one with the same destination.
@@ -42,20 +48,38 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 	if !fs.ValidPath(name) || name == "." || hasControl(name) || slices.Contains([]string{ConfigFile, JSONFile}, name) {
 		return fsm.EarlierFile{}, message.Err("config.invalid_file_name", "value", quote(name))
 	}
-	number, path, _ := strings.Cut(from, "/")
-	run, err := strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(number), "#"), 10, 63)
-	path = strings.TrimSuffix(path, "/")
-	if err != nil || run == 0 || !fs.ValidPath(path) || path == "." || hasControl(path) {
+	source, path, _ := strings.Cut(from, "/")
+	f := fsm.EarlierFile{Name: name, Path: strings.TrimSuffix(path, "/")}
+	source, f.BestRun = strings.CutPrefix(strings.TrimSpace(source), bestRun)
+	source, f.BestCheckpoint = strings.CutSuffix(source, bestCheckpoint)
+	valid := fs.ValidPath(f.Path) && f.Path != "." && !hasControl(f.Path)
+	if f.BestCheckpoint {
+		valid = f.Path == ""
+	}
+	var err error
+	if f.Experiment, err = strconv.ParseUint(strings.TrimPrefix(source, "#"), 10, 63); err != nil || f.Experiment == 0 || !valid {
 		return fsm.EarlierFile{}, message.Err("config.not_earlier_file", "value", quote(from))
 	}
-	return fsm.EarlierFile{Name: name, Experiment: run, Path: path}, nil
+	return f, nil
+}
+
+// SourceOf returns the source of a file from an earlier run as a user writes it.
+func SourceOf(f fsm.EarlierFile) string {
+	run := strconv.FormatUint(f.Experiment, 10)
+	if f.BestRun {
+		run = bestRun + run
+	}
+	if f.BestCheckpoint {
+		return run + bestCheckpoint
+	}
+	return run + "/" + f.Path
 }
 
 // FilesOf maps the destination of each file from an earlier run to its RUN/PATH.
 func FilesOf(s *fsm.Spec) map[string]string {
 	files := map[string]string{}
 	for _, f := range s.Files {
-		files[f.Name] = fmt.Sprintf("%d/%s", f.Experiment, f.Path)
+		files[f.Name] = SourceOf(f)
 	}
 	return files
 }

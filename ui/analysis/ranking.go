@@ -86,7 +86,7 @@ func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
 // Members returns the experiments of a submission.
 func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
 	members := make([]*fsm.Experiment, 0, b.Count)
-	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+	for id := range b.Members() {
 		if e := v.Experiment(id); e != nil {
 			members = append(members, e)
 		}

@@ -47,7 +47,7 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	x.Metric, x.Goal = s.View.Objective(b)
 	var best, completed *fsm.Experiment
 	bestScore := math.NaN()
-	for id := b.ID; id < b.ID+uint64(b.Count); id++ {
+	for id := range b.Members() {
 		e := s.View.Experiment(id)
 		countTrial(x, b.Spec.Search, e)
 		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
