@@ -36,7 +36,7 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 		return nil, fmt.Errorf("find metrics: %w", err)
 	}
 	defer root.Close()
-	seen, top := 0, "."
+	seen, top, tops := 0, "", []string{"."}
 	visit := func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
 			if name == "." {
@@ -51,6 +51,10 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			if name != top && (skipped(e.Name()) || ownedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
 				return fs.SkipDir
 			}
+			if name != top && e.Name() == checkpointDir {
+				tops = append(tops, name)
+				return fs.SkipDir
+			}
 			return nil
 		}
 		if e.Type().IsRegular() && Holds(name) {
@@ -60,10 +64,9 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 		}
 		return nil
 	}
-	err = fs.WalkDir(root.FS(), top, visit)
-	// Searched last, so that large checkpoints do not use up the limit.
-	if info, statErr := root.Lstat(checkpointDir); err == nil && statErr == nil && info.IsDir() {
-		top = checkpointDir
+	// Checkpoint directories are searched last, so that large checkpoints do not use up the limit.
+	for i := 0; i < len(tops) && err == nil; i++ {
+		top = tops[i]
 		err = fs.WalkDir(root.FS(), top, visit)
 	}
 	if err != nil {

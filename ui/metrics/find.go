@@ -104,17 +104,17 @@ const checkpointDir = "checkpoints"
 
 // Holds says whether a run's file, by its path with slashes, is one that metrics are read from.
 func Holds(name string) bool {
-	if below, is := strings.CutPrefix(name, checkpointDir+"/"); is {
+	if above, below, is := strings.Cut("/"+name, "/"+checkpointDir+"/"); is {
 		// A program may use it as its output directory. Tables inside a checkpoint are not curves.
 		base := path.Base(below)
-		return (base == below || base == trainerState || base == "metrics.csv" || isEvents(base) || isWandb(below)) && Holds(below)
+		return (base == below || base == trainerState || base == "metrics.csv" || isEvents(base) || isWandb(below)) && Holds(path.Join(".", above, below))
 	}
 	return newReader(name) != nil && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), func(dir string) bool { return dir != "." && skipped(dir) })
 }
 
 // skipped are directories that hold no metrics: what the run reads, and what it resumes from.
 func skipped(name string) bool {
-	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", checkpointDir, "resume", "node_modules", "__pycache__"}, name)
+	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "resume", "node_modules", "__pycache__"}, name)
 }
 
 // mostLikely gives those of a run's files that are read, and says how many more there are than may be.

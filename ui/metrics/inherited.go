@@ -3,9 +3,9 @@ package metrics
 import (
 	"context"
 	"io"
-	"math"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -64,7 +64,11 @@ func repeats(earlier, later []float64) bool {
 const trainerState = "trainer_state.json"
 
 // covers reports whether e is a Trainer's whole history of a metric of which o, written by another
-// logger, has only the part since the Trainer resumed.
+// logger, has only the part since the Trainer resumed, or also the steps that it then repeated.
 func (e *entry) covers(o *entry) bool {
-	return path.Base(e.File) == trainerState && e.All.From < o.All.From && !math.IsNaN(o.All.From)
+	// The Trainer's closing train_loss is not its loss.
+	if path.Base(e.File) != trainerState || e.Key == "train_loss" != strings.HasSuffix(o.Key, "train_loss") {
+		return false
+	}
+	return e.All.From < o.All.From || e.All.From == o.All.From && len(e.head) > 0 && len(o.head) > 0 && e.head[0] == o.head[0]
 }

@@ -126,7 +126,7 @@ func (n *normalizer) scalar(l *label, v any) {
 		n.text(l, strconv.AppendBool(nil, v), false)
 	case string:
 		// A quoted integer is usually an ID, unless it is a counter, a time or a result.
-		if _, err := strconv.Atoi(v); v != "" && (err != nil || l.rank > 0 || l.wall || l.result || n.keys.known[qualified(n.split, "/", l.name)]) {
+		if _, err := strconv.Atoi(v); v != "" && (err != nil || l.rank > 0 || l.wall || l.result || n.keys.known[n.key(n.split, l.name)]) {
 			n.text(l, []byte(v), false)
 		}
 	case nil:

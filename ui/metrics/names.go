@@ -68,8 +68,16 @@ func (r *Run) seriesLocked() []Series {
 			if o := byMetric[metric][i]; path.Base(o.File) == path.Base(e.File) && e.All.N > o.All.N {
 				e.Key = o.Key
 				*o = *e
+			} else if path.Base(o.File) == trainerState && e.All.From == o.All.From && e.All.To > o.All.To {
+				// The Trainer saves its state only with a checkpoint.
+				e.Key, e.File, e.of = o.Key, o.File, o.of
+				*o = *e
 			}
 			continue
+		}
+		// A table keeps its names if the event files beside it have other values, such as one per batch.
+		if isEvents(e.File) && slices.ContainsFunc(byName[e.Key], func(o *entry) bool { return path.Dir(o.File) == e.of && o.File != ownFile }) {
+			e.Key = "events/" + e.Key
 		}
 		byMetric[metric] = append(byMetric[metric], e)
 		byName[e.Key] = append(byName[e.Key], e)
@@ -92,7 +100,7 @@ func (r *Run) seriesLocked() []Series {
 // the directory down.
 func (r *Run) entries() []*entry {
 	var files []*source
-	events := map[string]bool{} // directories with event files
+	events := map[string]bool{} // directories with event files, and whether their tags name splits
 	measured := r.measured()
 	for _, s := range r.sources {
 		if !s.drawn() || measured && s.File == outputFile {
@@ -100,7 +108,8 @@ func (r *Run) entries() []*entry {
 		}
 		files = append(files, s)
 		if isEvents(s.File) {
-			events[path.Dir(s.File)] = true
+			dir := path.Dir(s.File)
+			events[dir] = events[dir] || slices.ContainsFunc(s.Keys, func(k key) bool { return splitIn(k.Name) != "" && !strings.HasSuffix(k.Name, "_vs_iterations") })
 		}
 	}
 	slices.SortFunc(files, func(a, b *source) int {
@@ -108,7 +117,10 @@ func (r *Run) entries() []*entry {
 			if s.File == ownFile {
 				return -1
 			}
-			return strings.Count(s.File, "/")
+			if isEvents(s.File) { // after a table beside it, which has the epochs
+				return 2*strings.Count(s.File, "/") + 1
+			}
+			return 2 * strings.Count(s.File, "/")
 		}
 		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.File, b.File))
 	})
@@ -165,10 +177,10 @@ func isEvents(file string) bool { return strings.Contains(file, ".tfevents.") }
 
 // eventPrefix returns the name prefix for a directory of event files: its path relative to an
 // ancestor with event files, as created by torch's add_scalars, or its dataset split, as with
-// Keras.
+// Keras. A directory is not a split if its tags name their own: Ultralytics writes to "train".
 func eventPrefix(dir string, events map[string]bool) string {
 	for above := path.Dir(dir); above != dir && dir != "."; above = path.Dir(above) {
-		if events[above] {
+		if _, has := events[above]; has {
 			below := strings.TrimPrefix(strings.TrimPrefix(dir, above), "/")
 			return joined(slices.DeleteFunc(strings.Split(below, "/"), passing))
 		}
@@ -176,8 +188,13 @@ func eventPrefix(dir string, events map[string]bool) string {
 			break
 		}
 	}
-	if last := path.Base(dir); splitWord(last) != "" {
-		return last + "/"
+	split := splitWord(path.Base(dir))
+	labeled := split != "" && !events[dir]
+	for other := range events { // a sibling for another split removes all doubt
+		labeled = labeled || split != "" && other != dir && path.Dir(other) == path.Dir(dir) && splitWord(path.Base(other)) != ""
+	}
+	if labeled {
+		return path.Base(dir) + "/"
 	}
 	return ""
 }
@@ -202,9 +219,14 @@ func passing(word string) bool {
 }
 
 // canonical normalizes the names that different loggers use for one metric. Hugging Face's
-// eval_loss is eval/loss in its event files, and its loss is train/loss.
-func canonical(name string) string {
-	return strings.TrimPrefix(strings.ReplaceAll(strings.ToLower(name), "/", "_"), "train_")
+// eval_loss is eval/loss in its event files, its loss is train/loss, and its train_loss is
+// train/train_loss.
+func canonical(key string) string {
+	name := strings.ReplaceAll(strings.ToLower(key), "/", "_")
+	for strings.HasPrefix(name, "train_") {
+		name = name[len("train_"):]
+	}
+	return name
 }
 
 // distinguish prefixes a path element to the names of different series that share a name. Series
@@ -229,7 +251,10 @@ func distinguish(list []*entry) {
 				break
 			}
 		}
-		e.Key = prefix + "/" + e.Key
+		// Next to train2, train is the name of a run rather than a split.
+		if splitWord(prefix) == "" || !slices.ContainsFunc(slices.Concat(words...), func(w string) bool { return w != prefix && strings.TrimRight(w, "-0123456789") == prefix }) {
+			e.Key = prefix + "/" + e.Key
+		}
 	}
 }
 
@@ -257,7 +282,10 @@ func (h head) finite() []float64 {
 // same reports whether two series are the same metric written twice. One may lag behind the other.
 func (e *entry) same(o *entry) bool {
 	n := min(len(e.head), len(o.head))
-	equal := func(a, b float32) bool { return a == b || a != a && b != b }
+	rounded := isEvents(e.File) != isEvents(o.File) // Ultralytics' table has five digits or decimals
+	equal := func(a, b float32) bool {
+		return a == b || a != a && b != b || rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && finite(float64(a))
+	}
 	if n == 0 || e.All.N == o.All.N && !equal(float32(e.All.Last), float32(o.All.Last)) {
 		return false
 	}

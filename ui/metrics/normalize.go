@@ -12,9 +12,10 @@ import (
 // ready to use.
 type normalizer struct {
 	keys keySet
-	// bare is set if the epoch only places a record and is not a series of its own.
-	bare bool
-	rows int
+	// printed is set for lines of output. Their epoch is not a series, and their split may be the
+	// name of a logger, so it never overrides the split in a name.
+	printed bool
+	rows    int
 
 	// The current record.
 	data  []datum
@@ -208,7 +209,7 @@ func (n *normalizer) emit(sink Sink) {
 	p := n.place(by, s.rows)
 	for i := range n.data {
 		d := &n.data[i]
-		if d == by || d.hidden || d.epoch && n.bare {
+		if d == by || d.hidden || d.epoch && n.printed {
 			continue
 		}
 		t := s.tracks[d.label]
@@ -216,7 +217,7 @@ func (n *normalizer) emit(sink Sink) {
 		case t == nil && (d.blank || d.null):
 			continue
 		case t == nil:
-			if t = (&track{key: qualified(n.split, "/", d.name)}); !n.keys.allows(t.key) {
+			if t = (&track{key: n.key(n.split, d.name)}); !n.keys.allows(t.key) {
 				continue
 			}
 			if s.begun = s.rows; len(s.tracks) < 4*MaxKeys {
@@ -234,6 +235,16 @@ func (n *normalizer) emit(sink Sink) {
 		sink(t.key, p)
 	}
 	n.discard()
+}
+
+// key returns the name of a series in a split. Two splits never share a series: eval_loss in the
+// rows of "test" is test/eval_loss.
+func (n *normalizer) key(split, name string) string {
+	own := splitIn(name)
+	if split != "" && own != "" && !strings.HasPrefix(split, own[:3]) && (!n.printed || own == "eval" && strings.HasPrefix(split, "test")) {
+		return split + "/" + name
+	}
+	return qualified(split, "/", name)
 }
 
 // discard starts the next record.

@@ -45,7 +45,7 @@ type printedReader struct {
 }
 
 func newPrintedReader() *printedReader {
-	return &printedReader{norm: normalizer{bare: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}}
+	return &printedReader{norm: normalizer{printed: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}}
 }
 
 // Feed consumes the next bytes of the output.
@@ -166,7 +166,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) {
 	n := &r.norm
 	for _, v := range l.values {
-		key := qualified(l.tag, "/", v.name)
+		key := n.key(l.tag, v.name)
 		if !own && r.running[key] && splitIn(key) == "" { // it may be the validation's
 			v.name, key = "summary/"+key, "summary/"+key
 		}
