@@ -1,10 +1,9 @@
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Metrics, Sweep } from "../api.gen";
+import type { Metrics } from "../api.gen";
 import { said, t } from "../i18n/i18n";
 import { number } from "../lib/format";
-import { get } from "../lib/http";
 import { Empty } from "../parts/empty";
 import { Refusal, Said } from "../parts/said";
 import { ViewBar } from "./bar";
@@ -43,8 +42,8 @@ export interface Props {
   lit?: Signal<Line["id"] | null>;
   /** Tells which metrics there are, for those who show them elsewhere. */
   onKeys?: (keys: readonly string[]) => void;
-  /** The metric that comes first, empty for none. Without it, the one by which the first run is ranked. */
-  goal?: string;
+  /** The metric that comes first, empty for none. */
+  goal: string;
   first?: First | undefined;
   /** Stands below the first two charts, where twenty more would hide it. */
   between?: ComponentChildren;
@@ -63,7 +62,6 @@ export function Charts(p: Props) {
     return runs?.length === p.runs.length ? { ids, runs } : null;
   });
   const brought = useRef(!!found);
-  const goal = useGoal(p);
   const [error, fail] = useState<unknown>(null);
   const [word, search] = useState("");
   useEffect(() => {
@@ -96,14 +94,14 @@ export function Charts(p: Props) {
   }, [found]);
   const keys = [...counts.keys()];
   useEffect(() => p.onKeys?.(keys), [keys.join("\n")]);
-  if ((!found && !error) || goal === null) return <div class="charts" aria-busy="true" />;
+  if (!found && !error) return <div class="charts" aria-busy="true" />;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
   const timed = (found?.runs ?? []).length > 0;
   const axes: Axis[] = ["step", ...(epochs ? ["epoch" as const] : []), ...(timed ? ["relative" as const, "wall" as const] : [])];
   const wanted = keys.filter((k) => (k !== epochs || keys.length === 1) && k.toLowerCase().includes(word.trim().toLowerCase()));
   // With several runs the colours tell them apart. Series that count different steps, batches and epochs, would squeeze each other.
   const last = (key: string) => Math.max(1, found?.runs[0]?.series?.find((s) => s.key === key)?.last_step ?? 1);
-  const sections = arrange(wanted, goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
+  const sections = arrange(wanted, p.goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
@@ -126,19 +124,6 @@ export function Charts(p: Props) {
       {wanted.length === 0 && <p class="muted">{t("charts.nomatch", { word })}</p>}
     </div>
   );
-}
-
-/** The metric that comes first; null until it is known. */
-function useGoal(p: Props): string | null {
-  const [found, set] = useState<string | null>(null);
-  const id = p.goal === undefined ? p.runs[0]?.id : undefined;
-  useEffect(() => {
-    if (id === undefined) return;
-    const stop = new AbortController();
-    get<Sweep>(`/api/sweeps/${id}`, stop.signal).then((s) => set(s.ranking?.metric ?? ""), () => stop.signal.aborted || set(""));
-    return () => stop.abort();
-  }, [id]);
-  return p.goal ?? found;
 }
 
 function Grid({ panels, chart }: { panels: readonly Panel[]; chart: (of: Panel) => ComponentChildren }) {

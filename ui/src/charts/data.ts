@@ -1,7 +1,7 @@
 import type { MetricSeries } from "../api.gen";
 
 /** What a line is drawn from: a series as the API gives it, or anything of the same form. Missing values are null. */
-export type Points = Pick<MetricSeries, "steps" | "values" | "wall" | "min" | "max" | "smooth"> & Partial<Pick<MetricSeries, "diverged">>;
+export type Points = Pick<MetricSeries, "steps" | "values" | "wall" | "min" | "max" | "smooth"> & Partial<Pick<MetricSeries, "diverged" | "key">>;
 
 /** What the x axis counts. */
 export type Axis = "step" | "epoch" | "relative" | "wall";
@@ -21,6 +21,10 @@ export interface Line {
   band?: boolean;
   /** How many runs it stands for, when it is their mean. */
   n?: number;
+  /** The lines that it is the mean of. */
+  members?: readonly Line[];
+  /** The URL of its series, from which an export reads every value. */
+  source?: string;
 }
 
 /** A line as it is drawn: x only grows, whatever is missing is null. */
@@ -123,6 +127,15 @@ export function patch(whole: MetricSeries, part: MetricSeries): MetricSeries {
   return { ...part, steps: join("steps"), values: join("values"), wall: join("wall"), min: join("min"), max: join("max"), smooth: join("smooth") };
 }
 
+/**
+ * Reports whether a metric was not measured at a point: it has no value there, but has not diverged.
+ * Its line continues across such a gap, since a value between two gaps would otherwise be invisible.
+ * Telemetry has no key, and its lines break wherever the machine was offline.
+ */
+function unmeasured(p: Points, i: number): boolean {
+  return p.key !== undefined && p.values?.[i] == null && (p.diverged == null || p.steps![i]! < p.diverged);
+}
+
 /** Prepares lines for an axis. */
 export function draw(lines: readonly Line[], axis: Axis, logX: boolean, logY: boolean): Drawn {
   const out: Drawn = { traces: [], unplaced: 0, hidden: 0 };
@@ -142,7 +155,7 @@ export function draw(lines: readonly Line[], axis: Axis, logX: boolean, logY: bo
     const kept: { x: number; i: number }[] = [];
     for (let i = 0; i < steps.length; i++) {
       const x = place(i);
-      if (x === null) continue;
+      if (x === null || unmeasured(p, i)) continue;
       if (logX && x <= 0) {
         out.hidden++;
         continue;
@@ -150,7 +163,7 @@ export function draw(lines: readonly Line[], axis: Axis, logX: boolean, logY: bo
       while (kept.length > 0 && kept.at(-1)!.x >= x) kept.pop();
       kept.push({ x, i });
     }
-    if (kept.length === 0 && steps.length > 0) out.unplaced++;
+    if (kept.length === 0 && steps.some((_, i) => !unmeasured(p, i))) out.unplaced++;
     if (kept.length === 0) continue;
     const t: Trace = { line, xs: kept.map((k) => k.x), ys: kept.map((k) => y(values[k.i])) };
     const min = p.min as Maybe;
@@ -190,7 +203,10 @@ export function valueAt(t: Trace, x: number): number | null {
 /** One mean line for each group, with a band of one standard deviation and the number of runs that reach there. */
 export function means(groups: readonly { name: string; color: number; lines: readonly Line[] }[]): Line[] {
   return groups.map((g) => {
-    const members = g.lines.map((l) => ({ steps: (l.points.steps as number[] | null) ?? [], values: ((l.points.smooth ?? l.points.values) as Maybe) ?? [] })).filter((m) => m.steps.length > 0);
+    const members = g.lines.map(({ points: p }) => {
+      const measured = (_: unknown, i: number) => !unmeasured(p, i);
+      return { steps: ((p.steps as number[] | null) ?? []).filter(measured), values: (((p.smooth ?? p.values) as Maybe) ?? []).filter(measured) };
+    }).filter((m) => m.steps.length > 0);
     const all = [...new Set(members.flatMap((m) => m.steps))].sort((a, b) => a - b);
     const every = Math.ceil(all.length / 500);
     const steps = all.filter((_, i) => i % every === 0 || i === all.length - 1);
@@ -212,6 +228,6 @@ export function means(groups: readonly { name: string; color: number; lines: rea
       min.push(here.length > 0 ? mean - deviation : null);
       max.push(here.length > 0 ? mean + deviation : null);
     }
-    return { id: g.name, name: g.name, color: g.color, n: members.length, band: true, points: { steps, values: values as number[], min: min as number[], max: max as number[] } };
+    return { id: g.name, name: g.name, color: g.color, n: members.length, members: g.lines, band: true, points: { steps, values: values as number[], min: min as number[], max: max as number[] } };
   });
 }

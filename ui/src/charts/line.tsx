@@ -7,10 +7,11 @@ import { number, value } from "../lib/format";
 import { MenuButton, type Item } from "../parts/menu";
 import { looks } from "./colors";
 import { draw, nearest, type Line, type Trace } from "./data";
+import { saveCSV } from "./export";
 import { Numbers } from "./numbers";
 import { emphasize, lineNear, plot, tableOf } from "./plot";
 import { Readout, Tip } from "./readout";
-import { saveCSV, savePNG } from "./save";
+import { savePNG } from "./save";
 import { crosshair, type View } from "./settings";
 import { placeName } from "./ticks";
 
@@ -102,7 +103,7 @@ export function LineChart(p: Props) {
         <MenuButton label={t("charts.menu", { name: p.title })} items={() => [
           { text: t("charts.table"), run: () => showTable(true) },
           { text: t("charts.png"), run: () => savePNG(p.title, chart.current!, newest.current.traces) },
-          { text: t("charts.csv"), run: () => saveCSV(p.title, newest.current.traces) },
+          { text: t("charts.csv"), run: () => saveCSV(p.title, newest.current.p.lines) },
           zoom && p.onZoom && { text: t("charts.all"), run: () => p.onZoom!(null) },
           ...(p.menu?.length ? ["-" as const, ...p.menu] : []),
         ]} />

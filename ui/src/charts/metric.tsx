@@ -6,6 +6,7 @@ import { get } from "../lib/http";
 import { kept } from "../lib/keep";
 import type { Props } from "./charts";
 import { means, patch, stepsIn, type Line } from "./data";
+import { sourceOf } from "./export";
 import { LineChart } from "./line";
 import { Sign } from "./readout";
 import { setView, view } from "./settings";
@@ -50,7 +51,7 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
     return keys.flatMap((key, i) => {
       const s = m?.series?.find((x) => x.key === key);
       const who = keys.length > 1 ? { id: key, name: key, color: r.color + i } : { id: r.id, name: r.name, color: r.color };
-      return s?.steps ? [{ ...who, points: s, start: r.start ? Date.parse(r.start) / 1000 : undefined, epochs: m!.series!.find((x) => x.key === epochs) }] : [];
+      return s?.steps ? [{ ...who, points: s, source: sourceOf(r.id, key, p.attempt, v.smoothing), start: r.start ? Date.parse(r.start) / 1000 : undefined, epochs: m!.series!.find((x) => x.key === epochs) }] : [];
     });
   });
   const query = `${keys.map((key) => `key=${encodeURIComponent(key)}`).join("&")}&points=${pointsFor(p.runs.length)}&smoothing=${v.smoothing}${v.axis === "epoch" && epochs ? `&key=${encodeURIComponent(epochs)}` : ""}`;
@@ -97,7 +98,7 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
     return s && latest(s);
   };
   const star = keys.some((key) => pinned.value.includes(key));
-  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output>{last(key)}</output></span>);
+  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output title={t("last")}>{last(key)}</output></span>);
   return (
     <div ref={box} class="metric">
       {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header></figure> : (

@@ -20,11 +20,11 @@ export function Sign({ color }: { color: number }) {
 /** The value at the crosshair, or the last one, in the head of a chart. */
 export function Readout({ traces, lit, say }: Props) {
   const at = crosshair.value;
-  const t = traces.find((x) => x.line.id === lit.value) ?? (traces.length === 1 ? traces[0] : undefined);
-  if (!t) return null;
-  const bad = t.diverged !== undefined && (!at || at.x >= t.diverged);
-  const v = at ? valueAt(t, at.x) : t.ys.findLast((y) => y !== null);
-  return <output class="clip">{traces.length > 1 && <><Sign color={t.line.color} /> {t.line.name} </>}<b>{bad ? "NaN" : v == null ? "–" : say(v)}</b></output>;
+  const trace = traces.find((x) => x.line.id === lit.value) ?? (traces.length === 1 ? traces[0] : undefined);
+  if (!trace) return null;
+  const bad = trace.diverged !== undefined && (!at || at.x >= trace.diverged);
+  const v = at ? valueAt(trace, at.x) : trace.ys.findLast((y) => y !== null);
+  return <output class="clip">{traces.length > 1 && <><Sign color={trace.line.color} /> {trace.line.name} </>}{!at && <span class="muted small">{t("last")} </span>}<b>{bad ? "NaN" : v == null ? "–" : say(v)}</b></output>;
 }
 
 const most = 10;

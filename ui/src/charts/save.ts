@@ -20,18 +20,6 @@ export function csv(rows: readonly (readonly (string | number | null | undefined
   }).join(",")).join("\r\n") + "\r\n";
 }
 
-/** Saves what a chart shows, one row for each point of each line. */
-export function saveCSV(title: string, traces: readonly Trace[]): void {
-  const rows: (string | number | null | undefined)[][] = [["line", "step", "time", "value", "min", "max", "smoothed"]];
-  for (const { line: { name, points: p } } of traces) {
-    p.steps?.forEach((step, i) => {
-      const wall = p.wall?.[i];
-      rows.push([name, step, wall ? new Date(wall * 1000).toISOString() : "", p.values?.[i], p.min?.[i], p.max?.[i], p.smooth?.[i]]);
-    });
-  }
-  save(`${title}.csv`, new Blob(["\ufeff", csv(rows)], { type: "text/csv" }));
-}
-
 /** Saves a chart as a picture with its title and the names of its lines. */
 export function savePNG(title: string, u: uPlot, traces: readonly Trace[]): void {
   const from = u.ctx.canvas;

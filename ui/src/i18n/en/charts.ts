@@ -21,6 +21,8 @@ export const charts = {
   "charts.table": "View as table",
   "charts.png": "Download PNG",
   "charts.csv": "Download CSV",
+  "charts.csv.merged": "Some rows combine several values. Their range is in the min and max columns.",
+  "charts.csv.failed": "Nothing was saved, because {name} could not be read: {why}",
   "charts.pin": "Pin",
   "charts.pinned": "Pinned",
   "charts.cursor": "Cursor in {name}",

@@ -23,6 +23,8 @@ export const charts = {
   "charts.table": "표로 보기",
   "charts.png": "PNG 다운로드",
   "charts.csv": "CSV 다운로드",
+  "charts.csv.merged": "일부 행은 여러 값을 합친 것입니다. 그 범위는 min, max 열에 있습니다.",
+  "charts.csv.failed": "{name} 값을 읽지 못해 저장하지 않았습니다: {why}",
   "charts.pin": "고정",
   "charts.pinned": "고정됨",
   "charts.cursor": "{name} 위치",
