@@ -193,7 +193,7 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 
 	x.goTo("/projects/cifar?sweep=1")
 	x.click(".sieve button", "Goal")
-	x.click(".menu button", "val_acc (min)")
+	x.click(".menu button", "val_acc: lower is better")
 	x.read("Goal: val_acc ↓", ".sieve")
 	x.read("try lr below", ".nextsweep")
 	x.click(".sieve button", "Goal")

@@ -1,4 +1,4 @@
-import type { Deleted, Experiment, Project } from "../api.gen";
+import type { Deleted, Experiment, ResultTable } from "../api.gen";
 import { said, t } from "../i18n/i18n";
 import { bytes, number } from "../lib/format";
 import { ask } from "../parts/dialog";
@@ -75,19 +75,25 @@ export const retryWord = (list: readonly Experiment[]): string => t(list.every((
 /** How many experiments a comparison takes. */
 const comparable = 100;
 
-/** Opens a comparison. Of too many it takes the best, by the metric of the first one's project. */
-export async function compare(all: readonly Experiment[]): Promise<void> {
-  let list = all.filter((e) => !e.hidden);
-  if (list.length > comparable) {
-    const ranking = (await get<Project>(`/api/projects/${encodeURIComponent(list[0]!.project)}`).catch(() => null))?.ranking;
-    const loss = (e: Experiment) => {
-      const best = ranking && e.metrics[ranking.metric]?.[ranking.goal === "min" ? "min" : "max"];
-      return typeof best !== "number" ? Number.MAX_VALUE : ranking!.goal === "min" ? best : -best;
-    };
-    toast(t(ranking ? "queue.compare.best" : "queue.compare.first", { n: comparable, all: number(list.length), metric: ranking?.metric ?? "" }), { lasts: 8 });
-    list = list.toSorted((a, b) => loss(a) - loss(b)).slice(0, comparable);
+/** Returns the best of these experiments as the server ranks them, asking in parts that fit in a URL. */
+async function bestOf(ids: readonly number[]): Promise<ResultTable | null> {
+  let best: ResultTable | null = null;
+  for (let at = 0; at < ids.length; at += 900) {
+    const part: number[] = [...(best?.runs ?? []).map((e) => e.id), ...ids.slice(at, at + 900)];
+    best = await get<ResultTable>(`/api/results?id=${part.join(",")}&limit=${comparable}`);
   }
-  go(`/compare?${list.map((e) => `id=${e.id}`).join("&")}`);
+  return best;
+}
+
+/** Opens a comparison. If there are too many experiments, it takes the best. */
+export async function compare(all: readonly Experiment[]): Promise<void> {
+  let ids = all.filter((e) => !e.hidden).map((e) => e.id);
+  if (ids.length > comparable) {
+    const best = await bestOf(ids).catch(() => null);
+    toast(t(best?.ranking ? "queue.compare.best" : "queue.compare.first", { n: comparable, all: number(ids.length), metric: best?.ranking?.metric ?? "" }), { lasts: 8 });
+    ids = best?.ranking ? (best.runs ?? []).map((e) => e.id) : ids.slice(0, comparable);
+  }
+  go(`/compare?${ids.map((id) => `id=${id}`).join("&")}`);
 }
 
 /** Says whether an experiment has files that can be deleted. */

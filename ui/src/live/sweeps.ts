@@ -53,8 +53,5 @@ export function useSweep(id: number, changed: number): Sweep | undefined {
   return w.answer.value;
 }
 
-/** The ranking metric of a sweep, if some component has loaded its summary. */
-export const rankedBy = (id: number | null): string | undefined => watched.get(id ?? 0)?.answer.value?.ranking?.metric;
-
 /** The URL of a sweep's results. */
 export const sweepPage = (project: string, id: number): string => `/projects/${encodeURIComponent(project)}?sweep=${id}`;

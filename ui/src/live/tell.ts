@@ -51,7 +51,7 @@ async function tellSweep(id: number): Promise<void> {
   asking.delete(id);
   const states = (["completed", "failed"] as const).filter((s) => sweep?.counts[s]);
   if (!sweep?.ended_at || !states.length) return;
-  const best = sweep.best && sweep.ranking ? [`${t("sweep.row.best", { metric: sweep.ranking.metric })} ${value(sweep.best.value)}`] : [];
+  const best = sweep.best && sweep.ranking ? [`${t("sweep.row.best", { metric: sweep.ranking.metric })} ${value(sweep.best.value)}${sweep.best.failed ? ` (${t("result.failed")})` : ""}`] : [];
   const body = [...states.map((s) => t(`count.${s}`, { n: number(sweep.counts[s]!) })), ...best].join(" · ");
   show(t("tell.sweep", { id, name: sweep.name }), body, `sweep ${id} ${sweep.ended_at}`, sweepPage(sweep.project, id));
 }

@@ -2,6 +2,7 @@ import type { Experiment, Sweep } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
 import type { Status } from "./badge";
+import { Flag } from "./result";
 
 type State = Status | "stopped";
 type Counts = Partial<Record<State, number>>;
@@ -41,7 +42,7 @@ export function StateBar({ counts }: { counts: Counts }) {
 
 /** The best value of a sweep so far, with a link to its experiment. */
 export function SweepBest({ sweep: { best, ranking } }: { sweep: Sweep }) {
-  return best && ranking && <a href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b></a>;
+  return best && ranking && <a href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b><Flag of={best} /></a>;
 }
 
 /** The newest experiment with the most common failure in a list. */

@@ -1,7 +1,7 @@
 import "../../base";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { Experiment, ProjectsAnswer, Queue, Shares, Timeline } from "../../api.gen";
+import type { Experiment, Queue, Shares, Timeline } from "../../api.gen";
 import { finding, Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
@@ -86,15 +86,13 @@ function Mine({ user }: { user: string }) {
   const held = (devices.value ?? []).map((d) => d.running?.join()).join();
   const timeline = useRead<Timeline>("/api/timeline", 15_000, [held]);
   const shares = useRead<Shares>("/api/shares", 60_000);
-  const measured = useMemo(() => [...new Set(mine.flatMap((e) => (Object.keys(e.metrics).length ? e.project : [])))].sort().join(), [mine]);
-  const projects = useRead<ProjectsAnswer>("/api/projects", 60_000, [measured]);
   const [why, explain] = useState<number | null>(null);
   const [late, setLate] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setLate(true), patience);
     return () => clearTimeout(timer);
   }, []);
-  const ready = !!open.counts && !!ended.counts && (late || (devices.value !== null && [recent, timeline, shares, projects].every((r) => r.answer || r.error)));
+  const ready = !!open.counts && !!ended.counts && (late || (devices.value !== null && [recent, timeline, shares].every((r) => r.answer || r.error)));
   useStops(ready);
 
   const lists = useMemo(() => {
@@ -111,7 +109,6 @@ function Mine({ user }: { user: string }) {
   }, [mine, since.upTo, recent.answer, order.value]);
   if (!ready) return <div class="body home" aria-busy="true" />;
 
-  const ranking = (g: Group) => projects.answer?.projects?.find((p) => p.name === g[0].project)?.ranking;
   const key = (g: Group) => g[0].sweep ?? g[0].id;
   const cards = cardsOf(devices.value ?? [], timeline.answer, user);
   const free = cards.filter((c) => c.kind === "free").length;
@@ -135,12 +132,12 @@ function Mine({ user }: { user: string }) {
         <div>
           <Panel id="news" title={newsTitle} groups={failedFirst} most={8} none={t("home.news.none")}
             more={lists.news.length > 0 && <button type="button" class="bare" onClick={() => toast(t("home.read"), { undo: markRead() })}>{t("home.markread")}</button>}
-            line={(g) => <Result key={key(g)} group={g} ranking={ranking(g)} />} />
-          <Panel id="running" title={t("status.running")} groups={grouped(lists.running)} most={12} line={(g) => <Running key={key(g)} group={g} ranking={ranking(g)} />}
+            line={(g) => <Result key={key(g)} group={g} />} />
+          <Panel id="running" title={t("status.running")} groups={grouped(lists.running)} most={12} line={(g) => <Running key={key(g)} group={g} />}
             none={<>{t("home.running.none")} {me.value?.role !== "viewer" && <a href="/execute">{t("queue.empty.go")}</a>}</>} />
           {lists.news.length === 0 && lists.earlier.length > 0 && (
             <Panel id="earlier" title={t("home.earlier")} more={<a href="/queue?mine=1&state=completed,failed">{t("all")}</a>} groups={grouped(lists.earlier).slice(0, 4)} most={4} none=""
-              line={(g) => <Result key={key(g)} group={g} ranking={ranking(g)} />} />
+              line={(g) => <Result key={key(g)} group={g} />} />
           )}
         </div>
         <div>

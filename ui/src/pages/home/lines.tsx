@@ -1,13 +1,14 @@
 import type { ComponentChildren } from "preact";
-import type { Comparison, Experiment, Explanation, Ranking } from "../../api.gen";
+import type { Comparison, Experiment, Explanation } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, latest, number, percent, value } from "../../lib/format";
+import { duration, latest, number, percent } from "../../lib/format";
 import { devices } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
 import { Badge, shownStatus, type Shown } from "../../parts/badge";
 import { about, clock } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
+import { Flag, Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar, Spark } from "../../parts/spark";
 import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
@@ -34,27 +35,20 @@ function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: s
 const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {e.name}</>;
 const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.sweep", { id: e.sweep! })}</span> {name}</>;
 
-/**
- * The metric to show for an experiment: its project's ranking metric, else a loss, else any other.
- */
-function mainMetric(e: Experiment, ranking: Ranking | null | undefined): string | undefined {
-  const names = Object.keys(e.metrics);
-  return names.find((n) => n === ranking?.metric) ?? names.find((n) => n.includes("loss")) ?? names.find((n) => !/^(epoch|step|lr)$/.test(n));
-}
-
 /** The poll interval for curves and forecasts, in milliseconds. */
 const pace = 10_000;
 
 function Curve({ experiment: e, metric }: { experiment: Experiment; metric: string }) {
   const answer = useRead<Comparison>(`/api/metrics?id=${e.id}&key=${encodeURIComponent(metric)}&points=60`, pace).answer;
-  const values = answer?.runs?.[0]?.series?.find((s) => s.key === metric)?.values ?? [];
-  const known = values.filter((v) => v !== null);
+  const series = answer?.runs?.[0]?.series?.find((s) => s.key === metric);
+  const known = (series?.values ?? []).filter((v) => v !== null);
   const [least, most] = [Math.min(...known), Math.max(...known)];
-  const text = `${metric} ${latest(e.metrics[metric]!)}`;
+  const name = t("result.last.of", { metric });
+  const last = latest(series ?? e.metrics[metric]!);
   return (
     <>
-      {known.length > 0 && <Spark values={values.map((v) => (v === null ? null : v - least))} most={most - least} points={Math.max(values.length, 2)} label={t("home.curve", { metric, id: e.id })} />}
-      <span class="clip" title={text}>{metric} <b>{latest(e.metrics[metric]!)}</b></span>
+      {known.length > 0 && <Spark values={known.map((v) => v - least)} most={most - least} points={Math.max(known.length, 2)} label={t("home.curve", { metric, id: e.id })} />}
+      <span class="clip" title={`${name} ${last}`}>{name} <b>{last}</b><Flag of={e.result} /></span>
     </>
   );
 }
@@ -63,14 +57,12 @@ const left = (seconds: number | null | undefined) => (seconds ? <span title={t("
 
 /**
  * A running experiment or sweep, with its curve and remaining time. A sweep shows the curve of its
- * best running experiment.
+ * best experiment if that is running, and otherwise of the one that was submitted first.
  */
-export function Running({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
+export function Running({ group }: { group: Group }) {
   const sweep = useSweep(group[0].sweep ?? 0, lastChange(group));
-  const by = sweep?.ranking ?? ranking;
-  const loss = (x: Experiment) => (by?.goal === "min" ? x.metrics[by.metric]?.min ?? Infinity : -(x.metrics[by?.metric ?? ""]?.max ?? -Infinity));
-  const e = group.reduce((a, b) => (loss(b) < loss(a) ? b : a));
-  const metric = mainMetric(e, by);
+  const e = group.find((x) => x.id === sweep?.best?.id) ?? group[0];
+  const metric = mainMetric(e);
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
   if (e.sweep !== null) {
     return <Line sign="running" href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={left(sweep?.left_s)} figure={figure}
@@ -83,7 +75,7 @@ export function Running({ group, ranking }: { group: Group; ranking: Ranking | n
 }
 
 /** A finished experiment or sweep, with its best value or its error line. */
-export function Result({ group, ranking }: { group: Group; ranking: Ranking | null | undefined }) {
+export function Result({ group }: { group: Group }) {
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const failure = commonFailure(group);
@@ -94,13 +86,11 @@ export function Result({ group, ranking }: { group: Group; ranking: Ranking | nu
     return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}
       below={<span class="stacked"><span class="clip"><a href={`/queue?sweep=${e.sweep}`}>{countsText(counts)}</a>{sweep?.best && <> · <SweepBest sweep={sweep} /></>}{sweep && !sweep.ended_at && ` · ${t("home.goeson")}`}</span>{error}</span>} />;
   }
-  const metric = mainMetric(e, ranking);
-  const v = e.metrics[metric ?? ""];
-  const best = v && ranking && metric === ranking.metric ? v[ranking.goal === "min" ? "min" : "max"] : null;
+  const metric = mainMetric(e);
   const took = e.started_at && t("home.took", { time: duration((Date.parse(e.ended_at!) - Date.parse(e.started_at)) / 1000) });
   return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={right} below={error ?? (e.status === "cancelled"
     ? <span class="clip"><Said of={e} field="message" /></span>
-    : <span class="clip">{v && <>{best === null ? metric : t("sweep.row.best", { metric: metric! })} <b>{best === null ? latest(v) : value(best)}</b> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
+    : <span class="clip">{metric && <><Headline of={e} metric={metric} /> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
 }
 
 /** A waiting experiment or sweep, with its queue position, expected start and wait reason. */

@@ -7,7 +7,7 @@ import { Head } from "../../app/frame";
 import { Charts, type First, type Run } from "../../charts/charts";
 import { colorName } from "../../charts/colors";
 import { pointsFor } from "../../charts/metric";
-import { Parallel, readSettings, within } from "../../charts/parallel";
+import { Parallel, within } from "../../charts/parallel";
 import { Sign } from "../../charts/readout";
 import { view } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
@@ -20,10 +20,12 @@ import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
 import type { Key } from "../../parts/table";
+import { chosenValues, ValuesSelect } from "../../parts/values";
 import { groupingOf, groupName, overSeeds } from "./grouping";
+import { useNamed } from "./names";
 import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./results";
-import { Marked, Outcome, useColors } from "./split";
-import { goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, show, sortRows, word } from "./values";
+import { Outcome, TraitCell, useColors } from "./split";
+import { bestFirst, goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, positionOf, sortRows, word } from "./values";
 
 /** The maximum number of runs drawn together. The rest are only counted. */
 const most = 100;
@@ -57,11 +59,13 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const keys = useMemo(() => keyTraits(results).filter((k) => new Set(all.map(k.of)).size > 1), [results]);
   const traits = metricTraits(results);
   const ranked = traits.filter((x) => x.id === goal);
-  const others = otherResults(traits, ranking).slice(0, 8);
-  const columns = [...ranked, ...keys.filter((x) => x.role !== "label"), ...others];
+  const values = chosenValues(!!ranking);
+  const inURL = useNamed(scope + zone, results);
+  const others = otherResults(traits, results, values).slice(0, 8);
+  const columns = [...ranked, ...keys.filter((x) => x.role !== "label"), ...positionOf(traits, values), ...others];
   const named = mainKeys(results, keys, 7);
   const axes = [...named, ...ranked, ...others].slice(0, named.length + 3);
-  const settings = useMemo(() => readSettings(query.get("axes")), [query.get("axes")]);
+  const settings = inURL.axes;
   const taken = new Set(within(all, axes, settings).map((e) => e.id));
   const hidden = new Set((query.get("hide") ?? "").split(",").map(Number));
   const hide = (id: number) => setQuery({ hide: [...(hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id])].filter(Boolean).join(",") });
@@ -76,13 +80,13 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
   const lit = useMemo(() => signal<Key | null>(null), []);
   const [pointed, point] = useState(false);
-  const sort = query.get("sort") ?? (ranking ? `${ranking.goal === "max" ? "-" : ""}${goal}` : "id");
-  const rows = useSteady(useMemo(() => sortRows(all, columns, sort), [results, sort]), (e) => e.id, pointed, sort);
+  const sort = inURL.sort ?? (bestFirst(ranking) || "id");
+  const rows = useSteady(useMemo(() => sortRows(all, [...keys, ...traits], sort, ranking), [results, sort]), (e) => e.id, pointed, sort);
   const best = all[0]?.value != null ? all[0].id : 0;
 
   const head = (id: string, name: string, end = false) => (
     <th key={id} scope="col" class={end ? "end" : ""} aria-sort={sort === id ? "ascending" : sort === `-${id}` ? "descending" : undefined}>
-      <button type="button" class="bare" onClick={() => setQuery({ sort: nextSort(sort, id, ranking) })}>{name}{sort.replace(/^-/, "") === id && <Icon name={sort === id ? "up" : "down"} size={10} />}</button>
+      <button type="button" class="bare" onClick={() => setQuery({ sort: nextSort(sort, id, results?.goals) })}>{name}{sort.replace(/^-/, "") === id && <Icon name={sort === id ? "up" : "down"} size={10} />}</button>
     </th>
   );
   const same = Object.entries(results?.same ?? {});
@@ -99,6 +103,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                 {keyTraits(results).map((x) => <option key={x.id} value={x.id}>{x.name}</option>)}
               </select>
             </label>
+            <ValuesSelect ranked={!!ranking} />
             {results.total > all.length && <span class="warn" role="status">{t(best ? "compare.some" : "compare.newest", { shown: all.length, all: number(results.total), metric: ranking?.metric ?? "" })} {grouping && t("compare.biased")}</span>}
             {!!results.missing?.length && <span class="warn">{t("compare.away", { ids: results.missing.slice(0, 20).map((id) => `#${id}`).join(", ") })}</span>}
             <span class="space" />
@@ -122,7 +127,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                         <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button>
                         <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare />
                       </td>
-                      {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""} title={String(x.of(e) ?? "")}><Marked best={x.id === goal && e.id === best}>{show(x.of(e), x.metric)}</Marked></td>)}
+                      {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""}><TraitCell x={x} e={e} goal={goal} best={best} /></td>)}
                       <td title={e.name}>{e.name}</td>
                       <td><MenuButton label={t("table.actions", { row: String(e.id) })} items={() => [
                         { text: t("projects.clone"), run: () => go(clonePath(e.id)) },

@@ -24,6 +24,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const by = keys.find((x) => x.id === effect?.key);
   const rank = (key: string) => (effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
   const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
+  const metric = t(ranking.goal === "min" ? "projects.min" : "projects.max", { name: ranking.metric });
   const n = best.outcomes.completed;
   const counted = (["diverged", "stopped", "open", "left_out"] as const).filter((k) => a.outcomes[k] > 0).map((k) => t(`sweeps.count.${k}`, { n: number(a.outcomes[k]) }));
   return (
@@ -41,7 +42,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
             {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
           </p>
           <p>
-            {ranking.metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
+            {metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
             <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span>
           </p>
           {a.tied && <p class="muted small">{t("sweeps.tied")}</p>}
@@ -56,7 +57,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
         )}
         {effect && by && (
           <section class="response" aria-labelledby="response">
-            <h2 id="response" class="clip">{t("sweeps.response", { metric: ranking.metric, key: effect.key })}</h2>
+            <h2 id="response" class="clip">{t("sweeps.response", { metric, key: effect.key })}</h2>
             <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
           </section>
         )}

@@ -17,6 +17,7 @@ export interface Group {
   /** The runs included in its means, best first. */
   completed: ResultRow[];
   diverged: number;
+  failed: number;
   stopped: number;
   open: number;
 }
@@ -35,7 +36,8 @@ export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Rank
   const all = [...Map.groupBy(rows, (e) => groupName(e, by))].map(([name, list]) => {
     const count = (outcome: string) => list.filter((e) => e.outcome === outcome).length;
     const completed = list.filter((e) => (ranking ? e.outcome === "completed" : e.status === "completed"));
-    const g: Group = { name, rows: list, completed, diverged: count("diverged"), stopped: count("stopped"), open: count("open") };
+    const failed = list.filter((e) => e.outcome === "left_out" && e.status === "failed").length;
+    const g: Group = { name, rows: list, completed, diverged: count("diverged"), failed, stopped: count("stopped"), open: count("open") };
     const s = spread(completed.map((e) => e.value));
     return { g, mean: s.n > 0 ? s.mean : null, doubt: s.n === 0 ? 3 : 10 * g.diverged > s.n ? 2 : Number(g.stopped > s.n) };
   });

@@ -32,7 +32,7 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
 
   const goal = goalOf(p.ranking);
-  const metrics = p.shown.filter((x) => x.metric);
+  const metrics = p.shown.filter((x) => x.metric && x.role !== "position");
   const of = (g: Group, x: Trait) => spread(g.completed.map(x.of));
   const scales = useMemo(() => metrics.map((x) => {
     const all = p.groups.map((g) => of(g, x)).filter((s) => s.n > 0);
@@ -49,8 +49,8 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
       id: x.id, name: x.name, width: `${widthOf(x.name, groups.slice(0, 200).map((g) => show(x.of(g.rows[0]!), false))) + (i === 0 ? 24 : 0)}px`,
       cell: (g) => <span title={g.name}>{i === 0 && sign(g)} {show(x.of(g.rows[0]!), false) || "–"}</span>,
     })),
-    ...metrics.map((x, i): Column<Group> => ({ id: x.id, name: x.name, width: "224px", cell: (g) => <span class="spread"><Whisker s={of(g, x)} {...scales[i]!} />{mean(g, x)}</span> })),
-    { id: "n", name: "n", cell: (g) => <span title={left(g)}>{number(g.completed.length)} <span class={`small ${g.diverged ? "warn" : "muted"}`}>{left(g)}</span></span> },
+    ...metrics.map((x, i): Column<Group> => ({ id: x.id, name: x.name, width: `${Math.max(224, widthOf(x.name, [], 320))}px`, cell: (g) => <span class="spread"><Whisker s={of(g, x)} {...scales[i]!} />{mean(g, x)}</span> })),
+    { id: "n", name: "n", cell: (g) => <span title={left(g)}>{number(g.completed.length)} <span class={`small ${g.diverged || g.failed ? "warn" : "muted"}`}>{left(g)}</span></span> },
   ];
   const open = (g: Group) => (g.rows.length > 1 ? p.compare(g.rows) : go(`/runs/${g.rows[0]!.id}`));
   return (
@@ -70,8 +70,8 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
 
 /** Counts, by outcome, the runs of a group that are excluded from its means. */
 function left(g: Group): string {
-  const counts = { diverged: g.diverged, stopped: g.stopped, open: g.open, left_out: g.rows.length - g.completed.length - g.diverged - g.stopped - g.open };
-  return (["diverged", "stopped", "open", "left_out"] as const).filter((k) => counts[k] > 0).map((k) => `+ ${t(`sweeps.count.${k}`, { n: number(counts[k]) })}`).join(" ");
+  const counts = { diverged: g.diverged, stopped: g.stopped, open: g.open, failed: g.failed, left_out: g.rows.length - g.completed.length - g.diverged - g.stopped - g.open - g.failed };
+  return (["diverged", "failed", "stopped", "open", "left_out"] as const).filter((k) => counts[k] > 0).map((k) => `+ ${t(k === "failed" ? "count.failed" : `sweeps.count.${k}`, { n: number(counts[k]) })}`).join(" ");
 }
 
 /** A mean with one standard deviation on each side, on a scale shared by all groups. */

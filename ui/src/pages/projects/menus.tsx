@@ -9,7 +9,7 @@ import { setQuery } from "../../lib/router";
 import { ask, Dialog } from "../../parts/dialog";
 import type { Item } from "../../parts/menu";
 import { toast, wrong } from "../../parts/toast";
-import type { Trait } from "./values";
+import { unknown, type Trait } from "./values";
 
 export function columnMenu(traits: readonly Trait[], chosen: readonly string[]): Item[] {
   const flip = (id: string) => setQuery({ columns: (chosen.includes(id) ? chosen.filter((x) => x !== id) : [...chosen, id]).map(encodeURIComponent).join(" ") });
@@ -17,11 +17,19 @@ export function columnMenu(traits: readonly Trait[], chosen: readonly string[]):
   return [...traits.filter((x) => !x.metric).map(item), "-", ...traits.filter((x) => x.metric).map(item)];
 }
 
-/** The menu that sets the project's ranking metric for all users. */
+/**
+ * The menu that sets the project's ranking metric for all users. The server takes the direction from
+ * the metric's name until the user chooses one.
+ */
 export function goalMenu(s: Project, done: () => void): Item[] {
   const set = async (metric: string, goal: string) => (await change("PATCH", `/api/projects/${encodeURIComponent(s.name)}`, { metric, goal })) && done();
-  const item = (name: string, goal: "min" | "max"): Item => ({ text: t(`projects.${goal}`, { name }), on: s.metric === name && s.goal === goal, run: () => set(name, goal) });
-  return [{ text: t("projects.goal.guess"), on: !s.metric, run: () => set("", "") }, "-", ...(s.metrics ?? []).flatMap((m) => [item(m, "max"), item(m, "min")])];
+  const r = s.ranking;
+  return [
+    { text: t("projects.goal.guess"), on: !s.metric, run: () => set("", "") },
+    ...(r ? ["-" as const, ...(["max", "min"] as const).map((goal) => ({ text: t(`projects.goal.${goal}`, { name: r.metric }), on: r.goal === goal, run: () => set(r.metric, goal) }))] : []),
+    "-",
+    ...(s.metrics ?? []).map((name) => ({ text: name, on: !!s.metric && r?.metric === name, run: () => set(name, "") })),
+  ];
 }
 
 export function keepWord(keep: string): string {
@@ -69,9 +77,11 @@ export function markedMenu(scope: string, marked: readonly ResultRow[]): Item[] 
 }
 
 export function saveRuns(project: string, rows: readonly ResultRow[], traits: readonly Trait[]): void {
-  const head = ["id", "name", "status", "user", "tags", "created", "started", "ended", "node", ...traits.map((x) => x.name)];
+  // The last column names the metrics that were measured after training, not at the best step.
+  const final = traits.some((x) => x.id.startsWith("at:")) && rows.some((e) => e.result?.final?.length);
+  const head = ["id", "name", "status", "outcome", "user", "tags", "created", "started", "ended", "node", ...traits.map((x) => x.name), ...(final ? ["final"] : [])];
   save(`${project}.csv`, new Blob(["\ufeff", csv([head, ...rows.map((e) => [
-    e.id, e.name, e.status, e.user, (e.tags ?? []).join(" "), e.created_at, e.started_at, e.ended_at, e.node, ...traits.map((x) => x.of(e)),
+    e.id, e.name, e.status, e.result?.diverged ? "diverged" : e.outcome, e.user, (e.tags ?? []).join(" "), e.created_at, e.started_at, e.ended_at, e.node, ...traits.map((x) => (unknown(x, e) ? "?" : x.of(e))), ...(final ? [e.result?.final?.join(" ")] : []),
   ])])], { type: "text/csv" }));
 }
 

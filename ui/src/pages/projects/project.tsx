@@ -4,7 +4,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ProjectsAnswer, ResultRow, SweepsAnswer } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { colorName } from "../../charts/colors";
-import { Parallel, readSettings, within } from "../../charts/parallel";
+import { Parallel, within } from "../../charts/parallel";
 import { t } from "../../i18n/i18n";
 import { bytes, number, value, when } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
@@ -15,19 +15,22 @@ import { useRead } from "../../live/read";
 import { Counts } from "../../parts/badge";
 import { Empty } from "../../parts/empty";
 import { MenuButton } from "../../parts/menu";
+import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
 import type { Key } from "../../parts/table";
+import { chosenValues, ValuesSelect, type Values } from "../../parts/values";
 import { Views } from "../../parts/views";
 import { Findings } from "./findings";
 import { groupingOf, groupsOf, overSeeds } from "./grouping";
 import { Groups } from "./groups";
 import { columnMenu, goalMenu, keepMenu, keepWord, markedMenu, Notes, saveRuns, type Noted } from "./menus";
+import { useNamed } from "./names";
 import { Readers } from "./readers";
 import { useLastChange, useResults, useThrottled } from "./results";
 import { Runs } from "./runs";
 import { useSelection } from "./split";
 import { SweepBar } from "./sweep";
-import { goalOf, keyTraits, mainKeys, metricTraits, otherResults, sortRows, type Trait } from "./values";
+import { bestFirst, goalOf, idsOf, keyTraits, mainKeys, metricTraits, otherResults, partsOf, positionOf, sortRows, type Trait } from "./values";
 
 /**
  * The maximum number of runs that the page loads, best first. It shows a notice if there are more.
@@ -69,15 +72,23 @@ function Project({ name }: { name: string }) {
   const traits = useMemo(() => [...keys, ...metricTraits(results)], [keys, t("projects.max")]);
   const curves = query.get("curves") !== "no";
   const parallel = query.get("view") === "parallel";
-  const others = curves && goal && !parallel ? [] : otherResults(traits, ranking).slice(0, curves ? 2 : 4);
-  const usual = [...(goal ? [goal] : []), ...mainKeys(results, keys, curves ? 4 : 6).map((x) => x.id), ...others.map((x) => x.id)];
-  const chosen = query.get("columns")?.split(" ").map(decodeURIComponent) ?? usual;
+  const named = useNamed(scope + zone, results);
+  const values = chosenValues(!!ranking);
+  // Next to the curves there is little room, unless the user has asked for values.
+  const others = curves && goal && !parallel && !query.has("values") ? [] : otherResults(traits, results, values).slice(0, curves ? 2 : 4);
+  const usual = [...(goal ? [goal] : []), ...[...mainKeys(results, keys, curves ? 4 : 6), ...positionOf(traits, values), ...others].map((x) => x.id)];
+  const chosen = named.columns ?? usual;
+  const switchColumns = (to: Values) => {
+    const ids = named.columns?.flatMap((id) => (id !== goal && partsOf(id) ? idsOf(partsOf(id)!.name, to, results) : id));
+    return { columns: ids ? [...new Set(ids)].map(encodeURIComponent).join(" ") : null };
+  };
+  const exported = () => [...new Set([...keys, ...traits.filter((x) => x.id === goal), ...traits.filter((x) => x.role === "position"), ...otherResults(traits, results, values, true), ...shown])];
   const shown = useMemo(() => chosen.flatMap((id) => traits.find((x) => x.id === id) ?? []), [traits, chosen.join("\n")]);
-  const axes = useMemo(() => (parallel ? [...shown.filter((x) => !x.metric), ...shown.filter((x) => x.metric)] : []), [parallel, shown]);
-  const settings = useMemo(() => readSettings(query.get("axes")), [query.get("axes")]);
+  const axes = useMemo(() => (parallel ? [...shown.filter((x) => !x.metric), ...shown.filter((x) => x.metric && x.role !== "position")] : []), [parallel, shown]);
+  const settings = named.axes;
   const taken = useMemo(() => (axes.length > 1 ? within(rows, axes, settings) : rows), [results, axes, settings]);
-  const sort = query.get("sort") ?? (ranking ? `${ranking.goal === "max" ? "-" : ""}${goal}` : "-id");
-  const sorted = useMemo(() => sortRows(taken, traits, sort), [taken, traits, sort]);
+  const sort = named.sort ?? (bestFirst(ranking) || "-id");
+  const sorted = useMemo(() => sortRows(taken, traits, sort, ranking), [taken, traits, sort]);
   const grouping = useMemo(() => groupingOf(query.get("group"), keys), [query.get("group"), keys]);
   const groups = useMemo(() => grouping && groupsOf(taken, grouping, ranking), [taken, grouping]);
   const seeds = keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting");
@@ -90,8 +101,9 @@ function Project({ name }: { name: string }) {
   const compared = marked.length > 0 ? marked : sorted;
   const compare = (list: readonly ResultRow[]) => {
     // Compare picks the best 100 itself. Thousands of IDs would not fit in a URL.
-    const which = list.length === results?.total ? filtered : `id=${sortRows(list, traits, ranking?.goal === "max" ? `-${goal}` : goal || "-id").slice(0, 500).map((e) => e.id).join(",")}`;
-    go(`/compare?${which}${grouping ? `&group=${encodeURIComponent(grouping.id)}` : ""}`);
+    const listed = new Set(list);
+    const which = list.length === results?.total ? filtered : `id=${rows.filter((e) => listed.has(e)).slice(0, 500).map((e) => e.id).join(",")}`;
+    go(`/compare?${which}${grouping ? `&group=${encodeURIComponent(grouping.id)}` : ""}${query.has("values") ? `&values=${values}` : ""}`);
   };
   const flipSeeds = () => setQuery({ group: grouping?.id === overSeeds ? null : overSeeds });
   useKeys([
@@ -110,7 +122,7 @@ function Project({ name }: { name: string }) {
   const shared = { rows: sorted, keys, shown, ranking, selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
   return (
     <>
-      <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}</a>}</>}>
+      <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}<Flag of={summary.top} /></a>}</>}>
         {summary && name !== "default" && <button type="button" onClick={() => showReaders(true)}>{t(summary.private ? "readers.private" : "readers")}</button>}
       </Head>
       {!ready ? <div key="waits" class="body" aria-busy="true" /> : (
@@ -135,6 +147,7 @@ function Project({ name }: { name: string }) {
             </label>
             {seeds && <button type="button" aria-pressed={grouping?.id === overSeeds} onClick={flipSeeds}>{t("projects.seeds")}</button>}
             {summary && <MenuButton label={t("projects.goal")} items={() => [!!sweep && goal !== goalOf(summary.ranking) && { text: t("sweeps.own", { metric: ranking?.metric ?? "" }), off: t("sweeps.own.why"), run: () => {} }, ...goalMenu(summary, reload)]}><span class="clip goal">{ranking ? t(ranking.guessed ? "projects.goal.guessed" : "projects.goal.is", { goal: `${ranking.metric} ${ranking.goal === "min" ? "↓" : "↑"}` }) : t("projects.goal")}</span></MenuButton>}
+            <ValuesSelect ranked={!!ranking} also={switchColumns} />
             <MenuButton label={t("columns")} items={() => [
               { text: t("projects.curves"), on: curves, run: () => setQuery({ curves: curves ? "no" : null }) },
               { text: t("projects.parallel"), on: parallel, run: () => setQuery({ view: parallel ? null : "parallel" }) },
@@ -143,7 +156,7 @@ function Project({ name }: { name: string }) {
             <Views of={name} query={place.value.search} />
             <span class="space" />
             <MenuButton label={t("more")} items={() => [
-              { text: t("projects.csv"), run: () => saveRuns(name, sorted, traits) },
+              { text: t("projects.csv"), run: () => saveRuns(name, sorted, exported()) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>
@@ -151,7 +164,7 @@ function Project({ name }: { name: string }) {
           {parallel
             ? <div class="above"><Parallel rows={rows} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} paint={shade(rows, traits.find((x) => x.id === goal))} set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} /></div>
             : results?.analysis && ranking && !!results.analysis.groups?.length && rows.length > 1 && <Findings analysis={results.analysis} ranking={ranking} rows={rows} keys={keys} />}
-          {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} best={best?.id} note={note} />}
+          {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} goals={results?.goals} best={best?.id} note={note} />}
           <footer class="row">
             <button type="button" class={marked.length > 1 ? "comparing main" : "comparing"} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
             <a class="button" href={`/reports/new?${marked.length > 0 ? `runs=${marked.slice(0, 100).map((e) => e.id).join(",")}` : scope}`}>{t("projects.report")}</a>
@@ -168,11 +181,12 @@ function Project({ name }: { name: string }) {
   );
 }
 
-/** Colors runs on a gradient by their value of a metric. */
+/** Colors runs on a gradient by their value of a metric. Failed and diverged runs stand out. */
 function shade(rows: readonly ResultRow[], by: Trait | undefined): (e: ResultRow) => string {
   const all = rows.map((e) => by?.of(e)).filter((v): v is number => typeof v === "number");
   const [min, max] = [Math.min(...all), Math.max(...all)];
   return (e) => {
+    if (e.result?.diverged || e.result?.failed) return e.result.diverged ? "var(--warn)" : "var(--bad)";
     const v = by?.of(e);
     return typeof v !== "number" ? "var(--muted)" : `color-mix(in oklab, ${colorName(0)}, ${colorName(1)} ${max > min ? Math.round((100 * (v - min)) / (max - min)) : 50}%)`;
   };

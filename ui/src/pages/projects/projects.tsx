@@ -10,6 +10,7 @@ import { useRead } from "../../live/read";
 import { Badge, Counts } from "../../parts/badge";
 import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
+import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
 import { Spark } from "../../parts/spark";
 import { StateBar } from "../../parts/sweep";
@@ -37,7 +38,7 @@ export default function Projects() {
       </div>
     ) },
     { id: "best", name: t("projects.best"), width: "16%", cell: (p) => p.top && (
-      <div class="twoline"><span><b>{value(p.top.value)}</b> <a href={`/runs/${p.top.experiment}`} title={p.top.name}>#{p.top.experiment}</a></span><span class="small muted clip">{goal(p)}</span></div>
+      <div class="twoline"><span><b>{value(p.top.value)}</b><Flag of={p.top} /> <a href={`/runs/${p.top.experiment}`} title={p.top.name}>#{p.top.experiment}</a></span><span class="small muted clip">{goal(p)}</span></div>
     ) },
     { id: "records", name: t("projects.records"), width: "132px", cell: (p) => <Records of={p} /> },
     { id: "sweep", name: t("projects.sweep"), width: "184px", cell: (p) => p.sweep && (
@@ -48,7 +49,7 @@ export default function Projects() {
     ) },
     { id: "latest", name: t("projects.latest"), width: "18%", cell: (p) => p.latest && (
       <div class="twoline">
-        <span class="row"><Badge status={p.latest.status} bare={p.latest.value !== null} />{p.latest.value !== null && value(p.latest.value)}<a href={`/runs/${p.latest.experiment}`} title={p.latest.name}>#{p.latest.experiment}</a></span>
+        <span class="row"><Badge status={p.latest.status} bare={p.latest.value !== null || p.latest.diverged} />{p.latest.value !== null && <span title={goal(p)}>{value(p.latest.value)}</span>}<Flag of={p.latest} /><a href={`/runs/${p.latest.experiment}`} title={p.latest.name}>#{p.latest.experiment}</a></span>
         <span class="small muted clip">{t("projects.ago", { time: age(p.latest.ended_at) })}</span>
       </div>
     ) },
@@ -65,7 +66,7 @@ export default function Projects() {
           <Table label={t("nav.projects")} columns={columns} rows={rows} id={(p) => p.name} open={(p) => go(projectPath(p.name))} high={56}
             phone={{ high: 72, cell: (p) => (
               <div class="twoline">
-                <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.top && <span class="badge"><span class="muted clip goal">{p.ranking?.metric}</span> <b>{value(p.top.value)}</b></span>}</span>
+                <span class="row"><b class="clip">{p.name}</b><span class="space" />{p.top && <span class="badge"><span class="muted clip goal">{goal(p)}</span> <b>{value(p.top.value)}</b><Flag of={p.top} /></span>}</span>
                 <span class="row"><Counts counts={p.counts} /><span class="space" />{p.sweep ? <StateBar counts={p.sweep.counts} /> : <span class="muted">{age(p.latest?.ended_at ?? p.last_at)}</span>}</span>
               </div>
             ) }}

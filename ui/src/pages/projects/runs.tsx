@@ -1,21 +1,23 @@
 import { useMemo, useState } from "preact/hooks";
-import type { Detail, ResultRow } from "../../api.gen";
+import type { Detail, ResultRow, ResultTable } from "../../api.gen";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
 import { age, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go, setQuery } from "../../lib/router";
+import { flagText } from "../../parts/result";
 import { Table, type Column } from "../../parts/table";
 import type { Noted } from "./menus";
 import { clonePath, useSteady } from "./results";
-import { drawnAtFirst, Marked, Outcome, Split, useColors, type Shared } from "./split";
-import { goalOf, label, nextSort, show, widthOf, type Trait } from "./values";
+import { drawnAtFirst, Outcome, Split, TraitCell, useColors, type Shared } from "./split";
+import { cellText, goalOf, label, nextSort, widthOf, type Trait } from "./values";
 
 interface Props extends Shared {
   project: string;
   traits: readonly Trait[];
   sort: string;
+  goals: ResultTable["goals"] | undefined;
   best: number | undefined;
   note: (of: Noted) => void;
 }
@@ -38,16 +40,16 @@ export function Runs(p: Props) {
 
   const goal = goalOf(p.ranking);
   const widths = useMemo(() => {
-    const some = p.rows.filter((_, i) => i % Math.ceil(p.rows.length / 200) === 0);
-    return { name: widthOf("", some.map((e) => e.name), p.curves ? 150 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => `${x.id === goal ? "★" : ""}${show(x.of(e), x.metric)}`))) };
+    const some = p.rows.filter((e, i) => i % Math.ceil(p.rows.length / 200) === 0 || flagText(e.result));
+    return { name: widthOf("", some.map((e) => e.name), p.curves ? 150 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
   }, [p.rows, p.shown, p.curves]);
-  const cell = (x: Trait, e: ResultRow) => <Marked best={x.id === goal && e.id === p.best}>{x.id === goal && e.outcome === "diverged" && e.value === null ? "NaN" : show(x.of(e), x.metric)}</Marked>;
+  const cell = (x: Trait, e: ResultRow) => <TraitCell x={x} e={e} goal={goal} best={p.best} />;
   const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
     { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
     ...(p.curves ? [] : [name]),
     ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "136px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
-    ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => <span title={String(x.of(e) ?? "")}>{cell(x, e)}</span> })),
+    ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => cell(x, e) })),
     ...(p.curves ? [name] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
   ];
   const caption = !any ? t("projects.drawn.first", { n: drawn.length })
@@ -55,7 +57,7 @@ export function Runs(p: Props) {
   return (
     <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
       <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={(e) => e.id} selected={p.selected} empty={p.empty}
-        sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.ranking) })}
+        sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.goals) })}
         open={(e) => go(`/runs/${e.id}`)} menu={(e) => [
           { text: t("open"), run: () => go(`/runs/${e.id}`) },
           { text: t("projects.clone"), run: () => go(clonePath(e.id)) },

@@ -8,8 +8,9 @@ import { place, setQuery } from "../../lib/router";
 import { SampleComparison } from "../../media/compare";
 import { Badge } from "../../parts/badge";
 import { Icon } from "../../parts/icon";
+import { Flag } from "../../parts/result";
 import type { Key } from "../../parts/table";
-import type { Trait } from "./values";
+import { cellText, unknown, type Trait } from "./values";
 
 /** The props that the project page passes to both the run table and the group table. */
 export interface Shared {
@@ -102,9 +103,19 @@ export function Split(p: Props) {
 
 /** The status of a run, extended by the outcomes diverged and stopped. */
 export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
-  if (of.outcome !== "diverged" && of.outcome !== "stopped") return <span title={t(`status.${of.status}`)}><Badge status={of.status} bare={!!bare} /></span>;
-  const text = t(`sweeps.${of.outcome}`);
-  return <span class={`badge ${of.outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={of.outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
+  const outcome = of.result?.diverged ? "diverged" : of.outcome;
+  if (outcome !== "diverged" && outcome !== "stopped") return <span title={t(`status.${of.status}`)}><Badge status={of.status} bare={!!bare} /></span>;
+  const text = t(`sweeps.${outcome}`);
+  return <span class={`badge ${outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
+}
+
+/** A run's value of a trait. The goal's column marks the best run, and failed and diverged ones. */
+export function TraitCell({ x, e, goal, best }: { x: Trait; e: ResultRow; goal: string; best: number | undefined }) {
+  return (
+    <span title={unknown(x, e) ? t("result.unknown") : String(x.of(e) ?? "")}>
+      <Marked best={x.id === goal && e.id === best}>{cellText(x, e)}</Marked>{x.id === goal && <Flag of={e.result} />}
+    </span>
+  );
 }
 
 /** A value that is marked if it is the best. */

@@ -5,6 +5,7 @@ import { duration, number, value, when } from "../../lib/format";
 import { health } from "../../live/health";
 import { Counts } from "../../parts/badge";
 import { MenuButton, type Item } from "../../parts/menu";
+import { Flag } from "../../parts/result";
 import { StateBar } from "../../parts/sweep";
 import { SearchStatus } from "../../parts/search";
 import { withExperiments } from "./menus";
@@ -16,7 +17,7 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
       <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name !== `${s.project}-${s.id}` && s.name} <span class="muted">{s.user}</span></h2>
       <StateBar counts={s.counts} />
       <Counts counts={s.counts} />
-      {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}</a>}
+      {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}<Flag of={s.best} /></a>}
       <span class="muted">{s.ended_at ? t("sweeps.ended", { when: when(s.ended_at) }) : s.left_s !== null ? t("sweeps.left", { time: duration(s.left_s) }) : t(s.counts.running ? "sweeps.left.unknown" : "sweeps.waits")}</span>
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>

@@ -1,19 +1,20 @@
 import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
 import { arrange, driven } from "../../charts/order";
 import { t } from "../../i18n/i18n";
-import { value } from "../../lib/format";
+import { number, value } from "../../lib/format";
+import type { Values } from "../../parts/values";
 
 /** A config value or a metric value. */
 export type Cell = number | string | null;
 
-/** An attribute that distinguishes runs: a config key, or a metric's last or extreme value. */
+/** An attribute that distinguishes runs: a config key, or one of a metric's values. */
 export interface Trait {
-  /** "lr" for a key, "last:val_acc", "min:loss" or "max:val_acc" for a metric. */
+  /** "lr" for a key; "at:loss", "last:loss", "min:loss" or "max:loss" for a metric. */
   id: string;
   name: string;
   of: (e: ResultRow) => Cell;
   metric: boolean;
-  /** For a key: setting, seed or label. */
+  /** For a key: setting, seed or label. The step and epoch of the result have the role position. */
   role?: string;
 }
 
@@ -54,25 +55,69 @@ export function keyTraits(results: ResultTable | null): Trait[] {
 /** The id of the trait by which runs are ranked, or "" without a ranking. */
 export const goalOf = (r: Ranking | null | undefined) => (r ? `${r.goal}:${r.metric}` : "");
 
-const extremes = ["last", "min", "max"] as const;
+/** The ways to choose a metric's value. "at" is the step where the goal is best. */
+const hows = ["at", "last", "min", "max"] as const;
 
-/** The metrics in the runs' summaries, as traits. */
-export function metricTraits(results: ResultTable | null): Trait[] {
-  const names = new Set(results?.ranking ? [results.ranking.metric] : []);
-  for (const e of results?.runs ?? []) for (const name in e.metrics) names.add(name);
-  return [...names].sort().flatMap((name) => extremes.map((how): Trait => ({
-    id: `${how}:${name}`,
-    name: how === "last" ? name : t(`projects.${how}`, { name }),
-    metric: true,
-    of: `${how}:${name}` === goalOf(results?.ranking) ? (e) => e.value : (e) => e.metrics?.[name]?.[how] ?? null,
-  })));
+/** Splits the ID of a metric's trait. It returns null for any other ID. */
+export function partsOf(id: string): { how: (typeof hows)[number]; name: string } | null {
+  const how = hows.find((h) => id.startsWith(`${h}:`));
+  return how ? { how, name: id.slice(how.length + 1) } : null;
 }
 
-/** The last values of the result metrics other than the ranking metric, in chart order. */
-export function otherResults(traits: readonly Trait[], r: Ranking | null | undefined): Trait[] {
-  const byName = new Map(traits.filter((x) => x.id.startsWith("last:")).map((x) => [x.name, x]));
-  const names = arrange([...byName.keys()], r?.metric ?? "", [], () => true).flatMap((s) => s.panels.flatMap((panel) => panel.keys));
-  return names.filter((name) => !driven(name) && name !== r?.metric).map((name) => byName.get(name)!);
+function metricNames(results: ResultTable | null): string[] {
+  const names = new Set(results?.ranking ? [results.ranking.metric] : []);
+  for (const e of results?.runs ?? []) for (const name in e.metrics) names.add(name);
+  return [...names].sort();
+}
+
+/** The position of the result row and every value of every metric, as traits. */
+export function metricTraits(results: ResultTable | null): Trait[] {
+  const r = results?.ranking;
+  const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => e.result?.[unit] != null))
+    .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => e.result?.[unit] ?? null }));
+  return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => ({
+    id: `${how}:${name}`,
+    name: t(`projects.${how}`, { name }),
+    metric: true,
+    of: `${how}:${name}` === goalOf(r) ? (e) => e.value : how === "at" ? (e) => e.result?.values[name] ?? null : (e) => e.metrics?.[name]?.[how] ?? null,
+  })))];
+}
+
+/** The IDs of a metric's traits for a choice. A metric without a direction has two best values. */
+export function idsOf(name: string, values: Values, results: ResultTable | null): string[] {
+  if (values === "last") return [`last:${name}`];
+  if (name === results?.ranking?.metric) return [goalOf(results.ranking)];
+  if (values === "result") return [`at:${name}`];
+  const goal = results?.goals?.[name];
+  return (goal ? [goal] : ["min", "max"]).map((how) => `${how}:${name}`);
+}
+
+/**
+ * The chosen value of each metric, in chart order, without the goal's best value. Training
+ * parameters such as the learning rate are included only if `all` is set.
+ */
+export function otherResults(traits: readonly Trait[], results: ResultTable | null, values: Values, all = false): Trait[] {
+  const byID = new Map(traits.map((x) => [x.id, x]));
+  const names = arrange(metricNames(results), results?.ranking?.metric ?? "", [], () => true).flatMap((s) => s.panels.flatMap((panel) => panel.keys));
+  return names.filter((name) => all || !driven(name)).flatMap((name) => idsOf(name, values, results)).filter((id) => id !== goalOf(results?.ranking)).flatMap((id) => byID.get(id) ?? []);
+}
+
+/** The column that locates the result row: its epoch if runs have one, and otherwise its step. */
+export const positionOf = (traits: readonly Trait[], values: Values): Trait[] => traits.filter((x) => values === "result" && x.role === "position").slice(0, 1);
+
+/** Whether a run has a metric whose value at the best step could not be determined. */
+export function unknown(x: Trait, e: ResultRow): boolean {
+  return !!e.result?.partial && e.value !== null && x.id.startsWith("at:") && Object.hasOwn(e.metrics, x.id.slice(3)) && x.of(e) === null;
+}
+
+/** Whether a value in the result row was measured once after training, rather than at the best step. */
+const isFinal = (x: Trait, e: ResultRow): boolean => x.id.startsWith("at:") && !!e.result?.final?.includes(x.id.slice(3));
+
+/** Formats a run's value of a trait. */
+export function cellText(x: Trait, e: ResultRow): string {
+  const c = x.of(e);
+  if (isFinal(x, e)) return t("result.final", { value: show(c, true) });
+  return unknown(x, e) ? "?" : x.role === "position" && typeof c === "number" ? number(c, 2) : show(c, x.metric);
 }
 
 /** The keys that get a column: up to `most`, preferring those with the largest effect. */
@@ -101,11 +146,15 @@ export function order(a: Cell, b: Cell, down: boolean): number {
   return down ? -n : n;
 }
 
+/** The sort order that stands for the server's ranking, or "" without a ranking. */
+export const bestFirst = (r: Ranking | null | undefined) => `${r?.goal === "max" ? "-" : ""}${goalOf(r)}`;
+
 /**
- * Sorts by a trait or a fixed column; a "-" prefix means descending. The sort is stable, so ties
- * stay best first.
+ * Sorts rows, which the server has ranked, by a trait or a fixed column; a "-" prefix means
+ * descending. The sort is stable, so ties stay best first.
  */
-export function sortRows(rows: readonly ResultRow[], traits: readonly Trait[], sort: string): ResultRow[] {
+export function sortRows(rows: readonly ResultRow[], traits: readonly Trait[], sort: string, r: Ranking | null | undefined): readonly ResultRow[] {
+  if (sort === bestFirst(r)) return rows;
   const id = sort.replace(/^-/, "");
   const of = traits.find((x) => x.id === id)?.of ?? ((e: ResultRow): Cell => (id === "name" ? e.name : id === "status" ? e.status : e.id));
   return rows.map((e) => ({ e, by: of(e) })).sort((a, b) => order(a.by, b.by, sort.startsWith("-"))).map(({ e }) => e);
@@ -115,11 +164,11 @@ export function sortRows(rows: readonly ResultRow[], traits: readonly Trait[], s
  * The sort order after a click on a column header: best or newest first, and reversed on the next
  * click.
  */
-export function nextSort(now: string, id: string, r: Ranking | null | undefined): string {
+export function nextSort(now: string, id: string, goals: ResultTable["goals"] | undefined): string {
   if (now.replace(/^-/, "") === id) return now === id ? `-${id}` : id;
-  const [how, name = ""] = id.split(/:(.*)/);
-  const lowIsGood = name === r?.metric ? r.goal === "min" : /loss|err|mse|mae|ppl|perplexity|fid|wer|cer/i.test(name);
-  return id === "id" || id === "created" || how === "max" || (how === "last" && !lowIsGood) ? `-${id}` : id;
+  const parts = partsOf(id);
+  const down = parts ? parts.how === "max" || (parts.how !== "min" && goals?.[parts.name] !== "min") : id === "id" || id === "created";
+  return down ? `-${id}` : id;
 }
 
 /** The count, mean and standard deviation of the numeric cells. */

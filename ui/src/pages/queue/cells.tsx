@@ -1,24 +1,14 @@
 import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
-import { age, duration, latest, now, percent } from "../../lib/format";
+import { age, duration, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
-import { rankedBy } from "../../live/sweeps";
 import { Badge, shownStatus } from "../../parts/badge";
 import { places } from "../../parts/gpus";
+import { Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
 import { briefReason } from "./reason";
 import { startOf } from "./starts";
-
-/**
- * The most informative metric: the sweep's ranking metric, a validation loss, any loss, or else the
- * first one.
- */
-function headline(e: Experiment): [string, string] | undefined {
-  const names = Object.keys(e.metrics);
-  const name = names.find((n) => n === rankedBy(e.sweep)) ?? names.find((n) => /val.*loss/.test(n)) ?? names.find((n) => n.includes("loss")) ?? names[0];
-  return name === undefined ? undefined : [name, latest(e.metrics[name]!)];
-}
 
 const arrows = { urgent: "⇈", high: "↑", low: "↓" };
 
@@ -44,8 +34,8 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
 /** The main detail for an experiment's status: where it runs, why it waits, or how it ended. */
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
-  const metric = headline(e);
-  const shown = <span class="muted">{metric && ` · ${metric[0]}\u00a0${metric[1]}`}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
+  const metric = mainMetric(e);
+  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
   switch (e.status) {
     case "running":
       return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;

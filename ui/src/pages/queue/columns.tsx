@@ -14,6 +14,8 @@ export interface Context {
   /** The columns that the user has chosen, and the settings and metrics available as columns. */
   chosen: readonly string[];
   extra: readonly string[];
+  /** The names in extra that are settings. The others show a metric's last value. */
+  swept: ReadonlySet<string>;
   /** The queue position of each pending experiment. */
   positions: ReadonlyMap<number, number>;
   /**
@@ -65,7 +67,7 @@ export function columnsOf(c: Context): Column<Row>[] {
     ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),
     { id: "state", name: t("state"), width: "188px", cell: (r) => state(r, c) },
     { id: "where", name: t("queue.where"), cell: (r) => where(r, c) },
-    ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: n, width: "96px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
+    ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: c.swept.has(n) ? n : t("projects.last", { name: n }), width: c.swept.has(n) ? "96px" : "140px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
     { id: "age", name: t("age"), width: "76px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },
   ];
 }

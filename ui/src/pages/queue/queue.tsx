@@ -115,6 +115,7 @@ export default function Queue() {
   const fresh = useNewFailures(all, states.join() === "failed");
   const failures = useMemo(() => found.filter(fresh).length, [found, fresh]);
   const picked = useMemo(() => listed.filter((e) => selected.value.has(e.id)), [listed, selected.value]);
+  const swept = useMemo(() => new Set(found.slice(0, 500).flatMap((e) => Object.keys(e.params))), [found]);
   const extra = useMemo(() => [...new Set(found.slice(0, 500).flatMap((e) => [...Object.keys(e.params), ...Object.keys(e.metrics)]))].sort().slice(0, 30), [found]);
 
   const sweepOf = (id: number): Known => ({ id, all: sweeps.get(id) ?? [] });
@@ -122,7 +123,7 @@ export default function Queue() {
     if (r.members) setQuery({ unfolded: [...unfolded.filter((id) => id !== r.e.sweep), ...(on ? [r.e.sweep] : [])].join() });
   };
   const context: Context = {
-    chosen, extra, positions, waiting: !states.length || states.includes("pending"), inOrder: !sort, fresh, explain, sweep: (r) => sweepOf(r.e.sweep!), unfolded, toggle: unfold,
+    chosen, extra, swept, positions, waiting: !states.length || states.includes("pending"), inOrder: !sort, fresh, explain, sweep: (r) => sweepOf(r.e.sweep!), unfolded, toggle: unfold,
   };
   const toggle = (id: string) => {
     const next = chosen.includes(id) ? chosen.filter((x) => x !== id) : [...chosen, id];

@@ -1,6 +1,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Detail, MediaSeries, Metrics } from "../../api.gen";
 import type { Line } from "../../charts/data";
+import { sourceOf } from "../../charts/export";
 import type { View } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
 import { useRead } from "../../live/read";
@@ -11,19 +12,19 @@ import { newestSeries } from "../../media/newest";
 import { mainCharts } from "./order";
 import { LegendChart, systemCharts, useHistory } from "./system";
 
-/** The poll interval for the curves of a running experiment, in milliseconds. */
-const pace = 4000;
 /** How long the page waits for all its parts, so that they appear together. */
 const patience = 1500;
 const high = 190;
+
+/** The run's curves without their points, or the error that prevented reading them. */
+export type Known = ReturnType<typeof useRead<Metrics>>;
 
 /**
  * A run's progress: the main curves, the newest image, the last output lines and the GPU usage.
  * ready is called once they are laid out.
  */
-export function Glance({ run, goal, ready }: { run: Detail; goal: string; ready: () => void }) {
+export function Glance({ run, goal, known, ready }: { run: Detail; goal: string; known: Known; ready: () => void }) {
   const running = run.status === "running";
-  const known = useRead<Metrics>(`/api/queue/${run.id}/metrics?points=0`, running ? pace : 0, [run.status, run.attempt]);
   const media = useMedia({ id: run.id });
   const system = useHistory(run, "points=200");
   const settled = [known, media, system].every((x) => x.answer || x.error);
@@ -74,7 +75,7 @@ function Curves({ id, names, count }: { id: number; names: readonly string[]; co
   const [zoom, mark] = useState<View["zoom"]>(null);
   const lines = useMemo(() => names.flatMap((name, color): Line[] => {
     const points = answer?.series?.find((s) => s.key === name);
-    return points ? [{ id: name, name, color, points }] : [];
+    return points ? [{ id: name, name, color, points, source: sourceOf(id, name) }] : [];
   }), [answer]);
   if (!answer) return <div class="legended waits" aria-busy="true" />;
   return <LegendChart title={names.join(" · ")} lines={lines} high={high} view={{ ...plain, zoom }} onZoom={mark} />;

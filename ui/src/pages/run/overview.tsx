@@ -2,30 +2,29 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Attempt, Detail } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { bytes, duration, hours, latest, now, number, value, when } from "../../lib/format";
+import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
 import { devices } from "../../live/live";
 import { Command, Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
-import { Glance } from "./glance";
+import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
-import { byImportance } from "./order";
+import { Results } from "./results";
 import { Waiting } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
-/** A run's progress, history, spec, tags and notes. goal is the project's ranking metric. */
-export function Overview({ run, goal }: { run: Detail; goal: string }) {
+/** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
+export function Overview({ run, goal, known }: { run: Detail; goal: string; known: Known }) {
   const [ready, set] = useState(run.attempt === 0);
-  const metrics = byImportance(Object.keys(run.metrics ?? {}), goal).map((name) => [name, run.metrics[name]!] as const);
   const params = Object.entries(run.params);
   const s = run.spec;
   const command = s.shell || (s.command ?? []).join(" ");
   return (
     <div class="overview" aria-busy={!ready}>
       {run.status === "pending" && <Waiting run={run} />}
-      {run.attempt > 0 && <Glance run={run} goal={goal} ready={() => set(true)} />}
+      {run.attempt > 0 && <Glance run={run} goal={goal} known={known} ready={() => set(true)} />}
       <div class="details">
         {s.options.interactive === true && run.status === "running" && (
           <section class="part">
@@ -37,15 +36,7 @@ export function Overview({ run, goal }: { run: Detail; goal: string }) {
             <p class="muted small"><a href="/help/interactive">{t("run.interactive.how")}</a></p>
           </section>
         )}
-        {metrics.length > 0 && (
-          <section class="part">
-            <h2>{t("run.results")}</h2>
-            <table class="plain">
-              <thead><tr><th scope="col">{t("run.metric")}</th><th scope="col" class="right">{t("last")}</th><th scope="col" class="right">{t("run.min")}</th><th scope="col" class="right">{t("run.max")}</th></tr></thead>
-              <tbody>{metrics.map(([name, v]) => <tr key={name}><th scope="row">{name}</th><td class="right"><b>{latest(v)}</b></td><td class="right">{value(v.min)}</td><td class="right">{value(v.max)}</td></tr>)}</tbody>
-            </table>
-          </section>
-        )}
+        <Results run={run} goal={goal} />
         <Notes run={run} />
         <section class="part">
           <h2>{t("run.timeline")}</h2>

@@ -1,11 +1,11 @@
 import "../../base";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Changed, Detail, Sweep } from "../../api.gen";
+import type { Changed, Detail, Metrics } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
 import { said, t, type Text } from "../../i18n/i18n";
-import { duration, latest, now, percent, when } from "../../lib/format";
+import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
 import { deleteFiles, hasFiles } from "../../actions/experiments";
@@ -28,8 +28,8 @@ import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
 import { Config } from "./config";
 import { Files } from "./files";
-import { mainCharts } from "./order";
 import { Overview } from "./overview";
+import { MainValues, withLiveValues } from "./results";
 import { System } from "./system";
 import { sweepAddress, where } from "./words";
 
@@ -75,22 +75,20 @@ function useRun(id: number): { run: Detail | null; error: number } {
     };
   }, [id, live?.index, anew.value]);
   const known = run?.id === id ? run : null;
-  return { run: known && live && live.index > known.index ? { ...known, ...live } : known, error };
+  // An event's result row may be partial, so the complete one stays until the next response.
+  return { run: known && live && live.index > known.index ? { ...known, ...live, result: known.result } : known, error };
 }
 
 /** One experiment: /runs/981, with the tab and the attempt in the query and a line of the log behind the #. */
 export default function Run({ args }: { args: string[] }) {
   const id = Number(args[0]);
   const { run, error } = useRun(id);
-  const sweep = useRead<Sweep>(`/api/sweeps/${id}`, 0, [Object.keys(run?.metrics ?? {}).length]); // a single experiment is a sweep of one
-  const goal = sweep.answer || sweep.error ? sweep.answer?.ranking?.metric ?? "" : null;
   useKeys([
     { keys: "[", text: "run.previous", run: () => id > 1 && go(`/runs/${id - 1}${place.value.search}`) },
     { keys: "]", text: "run.next", run: () => go(`/runs/${id + 1}${place.value.search}`) },
     ...tabs.map((x, i) => ({ keys: String(i + 1), text: `run.${x}` as Text, run: () => open(x) })),
   ]);
-  const drawn = useMemo(() => (run ? [{ id, name: run.name, color: 0, running: run.status === "running", start: run.started_at }] : []), [id, run?.name, run?.status, run?.started_at]);
-  if (!run || goal === null) {
+  if (!run) {
     return (
       <>
         <Head title={`#${args[0]}`} />
@@ -98,6 +96,19 @@ export default function Run({ args }: { args: string[] }) {
       </>
     );
   }
+  return <Loaded stored={run} />;
+}
+
+/** The poll interval for the curves of a running experiment, in milliseconds. */
+const curvePace = 4000;
+
+/** Loaded is the page of a run that exists. Its head and its overview share one list of curves. */
+function Loaded({ stored }: { stored: Detail }) {
+  const { id } = stored;
+  const known = useRead<Metrics>(`/api/queue/${id}/metrics?points=0`, stored.status === "running" ? curvePace : 0, [stored.status, stored.attempt]);
+  const run = withLiveValues(stored, known.answer);
+  const goal = run.result?.ranking.metric ?? "";
+  const drawn = useMemo(() => [{ id, name: run.name, color: 0, running: run.status === "running", start: run.started_at }], [id, run.name, run.status, run.started_at]);
   const query = place.value.searchParams;
   const asked = query.get("tab") as Tab;
   const tab = /^#(L\d|error)/.test(place.value.hash) ? "log" : tabs.includes(asked) ? asked : "overview";
@@ -114,7 +125,7 @@ export default function Run({ args }: { args: string[] }) {
           {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
           {tab !== "overview" && tab !== "config" && <><span class="space" /><Attempts run={run} now={attempt} /><Ranks run={run} attempt={attempt} now={rank} /></>}
         </nav>
-        {tab === "overview" && <Overview key={id} run={run} goal={goal} />}
+        {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} />}
         {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
@@ -191,9 +202,7 @@ function About({ run, goal }: { run: Detail; goal: string }) {
           </span>
         )}
         {p && p.epochs === 0 && p.epoch > 0 && <span class="muted">{t("run.epochalone", { epoch: p.epoch })}</span>}
-        {mainCharts(Object.keys(run.metrics ?? {}), goal).flat().slice(0, 4).map((name) => (
-          <span key={name} class="metric"><span class="muted">{name}</span> <b>{latest(run.metrics[name]!)}</b></span>
-        ))}
+        <MainValues run={run} goal={goal} />
       </div>
       {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}

@@ -1,0 +1,84 @@
+import type { Detail, Metrics, Result, ResultTable, Value } from "../../api.gen";
+import { t } from "../../i18n/i18n";
+import { latest, number, value } from "../../lib/format";
+import { useRead } from "../../live/read";
+import { Flag } from "../../parts/result";
+import { chosenValues, ValuesSelect } from "../../parts/values";
+import { byImportance, mainCharts } from "./order";
+
+/**
+ * Returns a running experiment with the values of its curves, because the summary in the cluster
+ * state is updated less often than the charts.
+ */
+export function withLiveValues(run: Detail, curves: Metrics | null): Detail {
+  if (run.status !== "running") return run;
+  const live = (curves?.series ?? []).filter((s) => Object.hasOwn(run.metrics, s.key))
+    .map((s): [string, Value] => [s.key, { last: s.last, min: s.least, max: s.most, ...(s.diverged != null && { diverged: s.diverged }) }]);
+  return { ...run, metrics: { ...run.metrics, ...Object.fromEntries(live) } };
+}
+
+/** Returns the run's result row, unless it has no best value, as after a divergence. */
+const rowOf = (run: Detail): Result | null => (run.result?.value != null ? run.result : null);
+
+/** Formats the position of a result row, such as "epoch 3, step 1,200". */
+function position(r: Result): string {
+  return [
+    r.epoch !== null && t("run.epochalone", { epoch: number(r.epoch, 2) }),
+    r.step !== null && r.step !== r.epoch && t("result.step.n", { n: number(r.step, 2) }),
+  ].filter(Boolean).join(", ");
+}
+
+function valueIn(r: Result, name: string): string {
+  if (!Object.hasOwn(r.values, name)) return r.partial ? "?" : "–";
+  return r.final?.includes(name) ? t("result.final", { value: value(r.values[name]) }) : value(r.values[name]);
+}
+
+/** MainValues shows the most important metrics in the page's head. */
+export function MainValues({ run, goal }: { run: Detail; goal: string }) {
+  const names = mainCharts(Object.keys(run.metrics), goal).flat().slice(0, 4);
+  if (names.length === 0) return null;
+  const row = rowOf(run);
+  const values = chosenValues(!!row);
+  const at = values === "result" ? row : null;
+  return (
+    <>
+      <ValuesSelect ranked={!!row} />
+      {at && position(at) && <span class="muted position">{position(at)}</span>}
+      {values === "best" ? <BestOfEach run={run} names={names} /> : names.map((name) => <Named key={name} name={name} text={at ? valueIn(at, name) : latest(run.metrics[name]!)} />)}
+      {run.result?.diverged && <Flag of={run.result} />}
+    </>
+  );
+}
+
+/** BestOfEach takes each metric's direction from the server, and shows both extremes without one. */
+function BestOfEach({ run, names }: { run: Detail; names: readonly string[] }) {
+  const { answer, error } = useRead<ResultTable>(`/api/results?id=${run.id}`, 0, [names.join()]);
+  if (!answer && !error) return null;
+  const ends = (name: string) => (["min", "max"] as const).filter((end) => (answer?.goals?.[name] ?? end) === end);
+  return <>{names.flatMap((name) => ends(name).map((end) => <Named key={`${end}:${name}`} name={t(`projects.${end}`, { name })} text={value(run.metrics[name]![end])} />))}</>;
+}
+
+function Named({ name, text }: { name: string; text: string }) {
+  return <span class="metric"><span class="muted">{name}</span> <b>{text}</b></span>;
+}
+
+/** Results is the table of all metrics: at the best step, at the end, and their extremes. */
+export function Results({ run, goal }: { run: Detail; goal: string }) {
+  const names = byImportance(Object.keys(run.metrics), goal);
+  if (names.length === 0) return null;
+  const row = rowOf(run);
+  const heads = [...(row ? [t("result.values.result")] : []), t("last"), t("run.min"), t("run.max")];
+  const cells = (name: string, v: Value) => [...(row ? [valueIn(row, name)] : []), latest(v), value(v.min), value(v.max)];
+  return (
+    <section class="part results">
+      <h2>{t("run.results")}<Flag of={run.result} /></h2>
+      <table class="plain">
+        <thead><tr><th scope="col">{t("run.metric")}</th>{heads.map((text) => <th key={text} scope="col" class="right">{text}</th>)}</tr></thead>
+        <tbody>
+          {names.map((name) => <tr key={name}><th scope="row">{name}</th>{cells(name, run.metrics[name]!).map((text, i) => <td key={i} class="right">{i === 0 ? <b>{text}</b> : text}</td>)}</tr>)}
+        </tbody>
+      </table>
+      {row && <p class="muted small">{[t(row.ranking.goal === "min" ? "projects.min" : "projects.max", { name: row.ranking.metric }), position(row)].filter(Boolean).join(": ")}{row.partial && ` · ? ${t("result.unknown")}`}</p>}
+    </section>
+  );
+}

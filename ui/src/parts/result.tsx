@@ -1,0 +1,25 @@
+import type { Experiment, Result } from "../api.gen";
+import { t } from "../i18n/i18n";
+import { latest, value } from "../lib/format";
+
+/** The marks that the server attaches to a ranked value. */
+export type Marks = Partial<Pick<Result, "failed" | "diverged">>;
+
+/** Returns "diverged" or "failed" in the user's language, or "" for an ordinary result. */
+export const flagText = (of: Marks | null): string => (of?.diverged ? t("result.diverged") : of?.failed ? t("result.failed") : "");
+
+/** Flag marks the value of a run that has diverged or failed. */
+export function Flag({ of }: { of: Marks | null }) {
+  const text = flagText(of);
+  return text ? <span class={of!.diverged ? "warn" : "bad"}> ({text})</span> : null;
+}
+
+/** The run's goal metric or, if it has none, any metric that is not a counter. */
+export const mainMetric = (e: Experiment): string | undefined => e.result?.ranking.metric ?? Object.keys(e.metrics).find((n) => !/^(epoch|step|lr)$/.test(n));
+
+/** Headline is the one value that a list shows for a run: its best, or else a last value. */
+export function Headline({ of: e, metric }: { of: Experiment; metric: string }) {
+  const best = e.result?.value ?? null;
+  const last = e.metrics[metric];
+  return <>{t(best === null ? "result.last.of" : "sweep.row.best", { metric })}{"\u00a0"}<b>{best === null && last ? latest(last) : value(best)}</b><Flag of={e.result} /></>;
+}
