@@ -32,7 +32,7 @@ export function counterpart(of: MediaSeries, among: readonly MediaSeries[]): Med
   const mine = of.dir.split("/").reverse();
   const score = (s: MediaSeries) => {
     const differs = s.dir.split("/").reverse().findIndex((part, i) => part !== mine[i]);
-    return s.dir === of.dir ? 1000 : differs < 0 ? s.dir.split("/").length : differs;
+    return s.id === of.id ? 1000 : differs < 0 ? s.dir.split("/").length : differs;
   };
   const best = alike.toSorted((a, b) => score(b) - score(a))[0];
   if (!best || score(best) > 0) return best;

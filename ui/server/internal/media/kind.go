@@ -73,7 +73,16 @@ func KindOf(name string) string {
 // IsResult reports whether a file is media created by the run, rather than part of its code, data
 // or libraries.
 func IsResult(f runs.File) bool {
-	if f.Size == 0 || KindOf(f.Path) == "" || f.Modified.Equal(fsm.CodeTime()) || credential.IsFile(f.Path) {
+	return KindOf(f.Path) != "" && !isThumbnail(f.Path) && isOwn(f)
+}
+
+// IsEvents reports whether a file is a TensorBoard event file created by the run.
+func IsEvents(f runs.File) bool {
+	return strings.Contains(path.Base(f.Path), ".tfevents.") && isOwn(f)
+}
+
+func isOwn(f runs.File) bool {
+	if f.Size == 0 || f.Modified.Equal(fsm.CodeTime()) || credential.IsFile(f.Path) {
 		return false
 	}
 	for part := range strings.SplitSeq(f.Path, "/") {

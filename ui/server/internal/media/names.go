@@ -49,6 +49,10 @@ func parseName(f runs.File) (n name, shape string) {
 	}
 	var b strings.Builder
 	for i := 0; i < len(s); {
+		if (i == 0 || s[i-1] == '/') && startsWithID(s[i:]) {
+			b.WriteString(s[i : i+idLength])
+			i += idLength
+		}
 		end := digits(i)
 		if end == i {
 			b.WriteByte(s[i])
@@ -70,6 +74,15 @@ func parseName(f runs.File) (n name, shape string) {
 		i = end
 	}
 	return n, b.String() + path.Ext(f.Path)
+}
+
+// idLength is the length of a UUID in hexadecimal, such as the ID of an MLflow run.
+const idLength = 32
+
+// startsWithID reports whether a path starts with a directory named by a UUID, whose digits must
+// not be mistaken for an epoch, as in e12f….
+func startsWithID(s string) bool {
+	return len(s) > idLength && s[idLength] == '/' && strings.Trim(s[:idLength], "0123456789abcdef") == ""
 }
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }

@@ -3,8 +3,8 @@ package media
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -21,34 +21,81 @@ type Series struct {
 // maxSamples is the maximum number of sample names that a series reports.
 const maxSamples = 1000
 
-// Group groups the media files of one attempt into series, the most informative first.
-func Group(files []runs.File, attempt int) []*Series {
+// Group groups the media files of one attempt, and the images in its event files, into series, the
+// most informative first.
+func Group(files []runs.File, attempt int, images ...EventImage) []*Series {
+	g := groups{}
+	entry := func(f runs.File, step float64, sample string) api.MediaFile {
+		return api.MediaFile{Path: f.Path, Attempt: attempt, Step: step, Sample: sample, Size: f.Size, ModifiedAt: f.Modified}
+	}
 	shapes := map[string][]name{}
 	for _, f := range files {
+		if step, sample, ok := trackerName(f.Path); ok {
+			g.add(origin{kind: KindOf(f.Path), axis: api.AxisStep, dir: path.Dir(f.Path)}, entry(f, step, sample))
+			continue
+		}
 		n, key := parseName(f)
 		shapes[key] = append(shapes[key], n)
 	}
-	type key struct{ kind, axis, dir string }
-	found := map[key][]api.MediaFile{}
 	for _, names := range shapes {
 		s, kind := newShape(names), KindOf(names[0].file.Path)
 		slot, axis := s.stepSlot()
 		s.place(slot, func(n *name, dir, sample string) {
-			f := api.MediaFile{Path: n.file.Path, Attempt: attempt, Sample: sample, Size: n.file.Size, ModifiedAt: n.file.Modified}
+			step := 0.0
 			if slot >= 0 {
-				f.Step = n.value(slot)
+				step = n.value(slot)
 			}
-			k := key{kind, axis, dir}
-			found[k] = append(found[k], f)
+			g.add(origin{kind: kind, axis: axis, dir: dir}, entry(n.file, step, sample))
 		})
 	}
+	for i := range images {
+		e := &images[i]
+		section, sample := path.Split(path.Clean("/" + e.tag.Value()))
+		if e.position > 0 {
+			sample = nth(sample, e.position)
+		}
+		f := runs.File{Path: e.path(), Size: e.size, Modified: e.written}
+		g.add(origin{kind: api.MediaImage, axis: api.AxisStep, dir: section, events: e.file}, entry(f, float64(e.step), sample))
+	}
+	return g.series()
+}
+
+// origin identifies a session. For images in an event file, dir is the directory part of the tag.
+type origin struct{ kind, axis, dir, events string }
+
+// groups collects the files of sessions.
+type groups map[origin]*session
+
+func (g groups) add(o origin, f api.MediaFile) {
+	s := g[o]
+	if s == nil {
+		s = &session{began: f.ModifiedAt}
+		g[o] = s
+	}
+	if s.files = append(s.files, f); f.ModifiedAt.Before(s.began) {
+		s.began = f.ModifiedAt
+	}
+}
+
+func (g groups) series() []*Series {
+	found := map[origin][]*session{}
+	for o, s := range g {
+		if o.events == "" {
+			s.dir, o.dir = o.dir, stableDir(o.dir)
+		} else {
+			dir := path.Dir(o.events)
+			s.dir, o.dir, o.events = path.Join(dir, o.dir), path.Join(stableEventDir(dir), o.dir), ""
+		}
+		found[o] = append(found[o], s)
+	}
 	var all []*Series
-	for k, list := range found {
-		sortFiles(list)
-		if numberTwins(list) {
+	for o, sessions := range found {
+		dir, list := merge(sessions)
+		// Numbering can produce a name that a list already has.
+		for sortFiles(list); numberTwins(list); {
 			sortFiles(list)
 		}
-		all = append(all, newSeries(api.MediaSeries{ID: k.kind + ":" + k.axis + ":" + k.dir, Dir: k.dir, Kind: k.kind, Axis: k.axis}, list))
+		all = append(all, newSeries(api.MediaSeries{ID: o.kind + ":" + o.axis + ":" + o.dir, Dir: dir, Kind: o.kind, Axis: o.axis}, list))
 	}
 	return sorted(all)
 }
@@ -74,7 +121,7 @@ func numberTwins(list []api.MediaFile) (found bool) {
 			first = i
 			continue
 		}
-		list[i].Sample, found = strings.TrimSpace(list[i].Sample+" ("+strconv.Itoa(i-first+1)+")"), true
+		list[i].Sample, found = nth(list[i].Sample, i-first), true
 	}
 	return found
 }

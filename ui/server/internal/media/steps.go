@@ -112,8 +112,8 @@ func (s *shape) repeatsInDirectories(slot int) bool {
 // minStepTime distinguishes training steps from a loop that saves images in quick succession.
 const minStepTime = 2 * time.Second
 
-// looksLikeTime reports whether an unlabeled number increases in round strides (0, 400, 800), or
-// slowly with the modification time.
+// looksLikeTime reports whether an unlabeled number increases in round strides (0, 400, 800), slowly
+// with the modification time, or as a counter that skips values (0001_a, 0004_a, 0011_a).
 func (s *shape) looksLikeTime(slot int) bool {
 	written := map[float64]time.Time{}
 	for i := range s.names {
@@ -126,18 +126,38 @@ func (s *shape) looksLikeTime(slot int) bool {
 	if len(values) < 2 || slices.ContainsFunc(values, func(v float64) bool { return v != math.Trunc(v) }) {
 		return false
 	}
-	round, ordered, slow := 0, true, 0
+	round, ordered, slow, skips := 0, true, 0, 0
 	for i := 1; i < len(values); i++ {
 		gap := written[values[i]].Sub(written[values[i-1]])
 		ordered = ordered && gap >= 0
 		if gap >= minStepTime {
 			slow++
 		}
+		if values[i]-values[i-1] > 1 {
+			skips++
+		}
 		if stride := values[i] - values[i-1]; stride >= 10 && stride == values[len(values)/2]-values[len(values)/2-1] {
 			round++
 		}
 	}
-	return ordered && 2*slow >= len(values) || round >= 2 && 2*round >= len(values)
+	return ordered && (2*slow >= len(values) || 4*skips >= len(values) && s.isCounter(slot)) || round >= 2 && 2*round >= len(values)
+}
+
+// maxCounter is the number of digits that scripts pad an epoch to. IDs of images are often longer.
+const maxCounter = 5
+
+// isCounter reports whether a number is short, zero-padded, and precedes the word that names the
+// file, as in 0011_prediction.
+func (s *shape) isCounter(slot int) bool {
+	first := &s.names[0]
+	at := first.numbers[slot]
+	rest := first.stem[at.to:]
+	if at.from > 0 && first.stem[at.from-1] != '/' || strings.Contains(rest, "/") || leadingWord(strings.TrimLeft(rest, joiners)) == "" {
+		return false
+	}
+	width := at.to - at.from
+	return width <= maxCounter && slices.ContainsFunc(s.names, func(n name) bool { return width > 1 && n.text(slot)[0] == '0' }) &&
+		!slices.ContainsFunc(s.names, func(n name) bool { return len(n.text(slot)) != width })
 }
 
 // place calls each with the series directory and the sample name of every file.

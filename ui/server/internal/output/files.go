@@ -215,7 +215,7 @@ func (s *Files) send(w http.ResponseWriter, r *http.Request, q asked, name strin
 	if r.URL.Query().Has("sha256") {
 		return s.fileSum(w, r, q, name)
 	}
-	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
+	f, err := s.openFile(r.Context(), q.run(), name)
 	if err != nil {
 		return s.fileError(r, q, name, err)
 	}
@@ -272,7 +272,7 @@ func (s *Files) fileSum(w http.ResponseWriter, r *http.Request, q asked, file st
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), handler.Timeout)
 	defer cancel()
-	sum, err := s.files(ctx).Sum(ctx, q.run(), file, runs.Part{From: int64(from), Most: size})
+	sum, err := s.sum(ctx, q.run(), file, runs.Part{From: int64(from), Most: size})
 	if err != nil {
 		return s.fileError(r, q, file, err)
 	}

@@ -15,6 +15,7 @@ import (
 const (
 	maxMediaFiles = 200_000 // per attempt
 	maxListed     = 400_000 // across all cached attempts
+	maxEventFiles = 10_000  // per attempt
 	// listingTime is how long one request spends listing files. The next request resumes from
 	// there.
 	listingTime = time.Second
@@ -42,6 +43,11 @@ type listing struct {
 	cursor string
 	spent  time.Duration
 	open   bool // the attempt was running when this pass started
+	// unscanned lists the event files that this pass has yet to index. The indexes outlive a pass.
+	unscanned []runs.File
+	listed    bool // only unscanned remains of this pass
+	indexes   map[string]*media.EventIndex
+	images    int // in indexes
 }
 
 // grouped is the result of a listing. It is immutable.
@@ -100,29 +106,33 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	if _, done = all.of(run); good(done) {
 		return done, nil
 	}
-	over, err := l.list(ctx, from, run, open)
+	over, err := l.advance(ctx, from, run, open)
 	if err != nil {
 		return nil, err
 	}
+	count := len(l.files) + l.images
 	if !over && done != nil && !done.partial {
 		stale := *done
 		stale.partial = !open // clients would not poll a finished run again
 		return &stale, nil
 	}
 	// Regrouping per page would cost more than listing.
-	if !over && done != nil && len(l.files) < 2*done.files {
+	if !over && done != nil && count < 2*done.files {
 		return done, nil
 	}
-	done = &grouped{files: len(l.files), series: media.Group(l.files, run.Attempt), partial: !over, cut: over && l.cursor != "", open: l.open, until: time.Now().Add(endedAge)}
+	done = &grouped{
+		files: count, series: media.Group(l.files, run.Attempt, l.eventImages()...),
+		partial: !over, cut: over && (l.cursor != "" || l.images >= maxMediaFiles), open: l.open, until: time.Now().Add(endedAge),
+	}
 	if l.open {
 		// Spend at most a tenth of the time listing.
 		done.until = time.Now().Add(max(runningAge, 10*l.spent))
 	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	l.done, l.size = done, len(l.files)
+	l.done, l.size = done, count
 	if over {
-		l.files, l.cursor, l.spent = nil, "", 0
+		l.files, l.cursor, l.spent, l.listed = nil, "", 0, false
 	}
 	return done, nil
 }
@@ -142,6 +152,8 @@ func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref,
 		for _, f := range page.Files {
 			if media.IsResult(f) {
 				l.files = append(l.files, f)
+			} else if media.IsEvents(f) && len(l.unscanned) < maxEventFiles {
+				l.unscanned = append(l.unscanned, f)
 			}
 		}
 		if l.cursor = page.Next; l.cursor == "" || len(l.files) >= maxMediaFiles {

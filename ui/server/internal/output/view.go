@@ -38,7 +38,7 @@ func (s *Files) open(r *http.Request, q asked, fits func(name string) bool) (*ru
 	if !fits(name) {
 		return nil, api.NewError(http.StatusUnsupportedMediaType, message.New("media.not_viewable", "file", message.Clip(name, 100)))
 	}
-	f, err := s.files(r.Context()).Open(r.Context(), q.run(), name)
+	f, err := s.openFile(r.Context(), q.run(), name)
 	if err != nil {
 		return nil, s.fileError(r, q, name, err)
 	}

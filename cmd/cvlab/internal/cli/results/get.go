@@ -105,6 +105,12 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 			source, linked = linked, ""
 		}
 	}
+	// An image inside a TensorBoard event file is not in the listing.
+	if g.got+g.had == 0 && strings.Contains(path.Base(path.Dir(wanted)), ".tfevents.") {
+		if err := g.file(ctx, api.RunFile{Path: wanted, Size: -1}, path.Base(wanted)); err != nil {
+			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
+		}
+	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
 			return fmt.Errorf("experiment %d has no files yet", q.ID)
