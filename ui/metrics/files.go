@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // Files provides the files of one run, wherever they are stored.
@@ -48,7 +49,7 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			return fs.SkipAll
 		}
 		if e.IsDir() {
-			if name != top && (skipped(e.Name()) || ownedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
+			if name != top && !mlflow.InMetrics(name+"/") && (skipped(e.Name()) || ownedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
 				return fs.SkipDir
 			}
 			if name != top && e.Name() == checkpointDir {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // Limits of the search for metrics files in one run directory.
@@ -104,6 +105,9 @@ const checkpointDir = "checkpoints"
 
 // Holds says whether a run's file, by its path with slashes, is one that metrics are read from.
 func Holds(name string) bool {
+	if store := mlflow.Owner(name); store != "" { // only the place of the store matters
+		return Holds(path.Join(store, "metrics.csv"))
+	}
 	if above, below, is := strings.Cut("/"+name, "/"+checkpointDir+"/"); is {
 		// A program may use it as its output directory. Tables inside a checkpoint are not curves.
 		base := path.Base(below)
@@ -122,6 +126,7 @@ func mostLikely(files []runs.File) (found []string, left int) {
 	var state runs.File // the newest trainer_state.json, which each checkpoint of Hugging Face has
 	for _, f := range files {
 		switch {
+		case mlflow.Owner(f.Path) != "": // read by lookAtStores
 		case !Holds(f.Path) || f.Modified.Equal(fsm.CodeTime()): // what came with shipped code is a table of data
 		case path.Base(f.Path) != trainerState:
 			found = append(found, f.Path)

@@ -131,7 +131,8 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	r.mu.Lock()
 	r.left = left
 	r.mu.Unlock()
-	var all []error
+	changed, err = r.lookAtStores(ctx, files, now, complete)
+	all := []error{err}
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return changed, fmt.Errorf("read metrics: %w", err)

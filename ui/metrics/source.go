@@ -41,7 +41,8 @@ type source struct {
 	Clock clock `json:"clock,omitempty"`
 
 	reader  reader
-	rest    time.Time // until then it is not read whole again
+	mlflow  *storeReader // instead of reader
+	rest    time.Time    // until then it is not read whole again
 	pending map[string][]Point
 	waiting int            // points in pending
 	skip    map[string]int // inherited points that are still to be dropped, by series

@@ -129,6 +129,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft-boltdb": {"cluster/raftlog", "cmd/bench"},
 	"github.com/hashicorp/memberlist":  {"cluster/membership"},
 	"github.com/tidwall/btree":         {"fsm"},
+	"github.com/ncruces/go-sqlite3":    {"ui/metrics/internal/mlflow"},
 	"github.com/gorilla/mux":           {"ui/server"},
 	"github.com/NVIDIA/go-nvml":        {"node/internal/gpu"},
 	"github.com/evanw/esbuild":         {"ui/build"},

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -25,7 +26,11 @@ type runFiles struct {
 	dir metrics.Dir
 	// inherited is nil for a first attempt.
 	inherited *inheritedList
+	assigned  time.Time
 }
+
+// Began implements metrics.Dated.
+func (f runFiles) Began() time.Time { return f.assigned }
 
 // Find implements metrics.Files. It omits inherited files that the attempt has not written.
 func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
@@ -70,7 +75,7 @@ func nameOf(a *fsm.Attempt) string {
 }
 
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
-	f := runFiles{runs: c.Files, run: runs.Of(a)}
+	f := runFiles{runs: c.Files, run: runs.Of(a), assigned: a.AssignedAt}
 	if a.Number > 1 {
 		f.inherited = new(inheritedList)
 	}
