@@ -39,6 +39,7 @@ type Metric struct {
 // Limits of Results.
 const (
 	MaxMetrics    = 20
+	MaxRows       = 4
 	MaxMetricName = 100     // bytes
 	MaxTail       = 4 << 10 // bytes
 	maxMeasured   = 256     // attempts in one Measure
@@ -75,6 +76,10 @@ func (r *Results) Equal(o *Results) bool {
 		return r == o
 	}
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&
+		slices.EqualFunc(r.Rows, o.Rows, func(a, b Row) bool {
+			return a.Metric == b.Metric && a.Goal == b.Goal && a.Step.equal(b.Step) && a.Epoch.equal(b.Epoch) && a.Final == b.Final &&
+				slices.EqualFunc(a.Values, b.Values, Real.equal)
+		}) &&
 		slices.EqualFunc(r.Metrics, o.Metrics, func(a, b Metric) bool {
 			return a.Name == b.Name && a.Unmeasured == b.Unmeasured && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
 				(a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
@@ -94,7 +99,7 @@ const VersionOfDiverged = 3
 // begins makes room for the results and files of a new attempt.
 func (e *Experiment) begins(version int) {
 	if version >= VersionOfDiverged && e.Results != nil && len(e.Results.Metrics) > 0 {
-		e.Earlier = &Results{Metrics: e.Results.Metrics}
+		e.Earlier = &Results{Metrics: e.Results.Metrics, Rows: e.Results.Rows}
 	}
 	e.Results, e.FilesDeleted = nil, nil
 }
@@ -115,6 +120,11 @@ func (r *Results) malformed() message.Message {
 			return message.New("state.metric_name_invalid", "most", MaxMetricName)
 		}
 		seen[m.Name] = true
+	}
+	if len(r.Rows) > MaxRows || slices.ContainsFunc(r.Rows, func(row Row) bool {
+		return !seen[row.Metric] || row.Goal != Min && row.Goal != Max || len(row.Values) != len(r.Metrics)
+	}) {
+		return message.New("state.result_rows_invalid", "most", MaxRows)
 	}
 	return message.Message{}
 }

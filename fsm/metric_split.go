@@ -16,6 +16,12 @@ const (
 	SplitTest       Split = "test"
 )
 
+// HeldOut reports whether a split is data that the model was not trained on.
+func (s Split) HeldOut() bool { return s == SplitValidation || s == SplitTest }
+
+// IsLoss reports whether a metric is a loss, judging by its name. apply must not use it.
+func IsLoss(name string) bool { return isLoss(nameWords(name)) }
+
 // SplitOf returns the split of a metric, given the names of all metrics of its run. It takes time
 // proportional to len(all), so use Splits for a whole list. apply must not use it.
 func SplitOf(name string, all []string) Split {

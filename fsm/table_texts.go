@@ -50,6 +50,13 @@ func (m texts) ofResults(r *Results) {
 	for i := range r.Metrics {
 		m.share(&r.Metrics[i].Name)
 	}
+	r.Rows = slices.Clone(r.Rows)
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		m.share(&row.Metric)
+		m.share((*string)(&row.Goal))
+		row.Values = slices.Clone(row.Values)
+	}
 }
 
 func (m texts) ofAttempt(a *Attempt) {

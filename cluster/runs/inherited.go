@@ -9,8 +9,8 @@ const InheritedFile = ".cvlab-inherited"
 // MaxInherited is the maximum number of bytes of InheritedFile that are read.
 const MaxInherited = 64 << 20
 
-// Inherited describes a file as an attempt received it from an earlier one. Only metrics files and
-// shared files are listed.
+// Inherited describes a file as an attempt received it from an earlier one, or with its code. Only
+// metrics files and shared files are listed.
 type Inherited struct {
 	Path     string    `json:"path"`
 	Size     int64     `json:"size"`
@@ -18,8 +18,16 @@ type Inherited struct {
 	// Head and Tail are checksums of the first and the last bytes of a metrics file.
 	Head uint32 `json:"head,omitempty"`
 	Tail uint32 `json:"tail,omitempty"`
+	// Series summarizes the values of a small metrics file, by name.
+	Series map[string]Prefix `json:"series,omitempty"`
 	// Shared marks a file of rank 0 in the directory of another rank.
 	Shared bool `json:"shared,omitempty"`
+}
+
+// Prefix identifies the first values of a series by their number and a checksum.
+type Prefix struct {
+	Values int    `json:"values"`
+	Sum    uint32 `json:"sum"`
 }
 
 // Unchanged reports whether the file still has the size and modification time that it came with.

@@ -83,6 +83,9 @@ type Result struct {
 	// Values holds the metrics at that step, including the goal. A metric that was not measured
 	// there is omitted.
 	Values map[string]Number `json:"values"`
+	// Final lists the Values that are not of that step: test metrics that were measured only once,
+	// after training, on the model that the script chose.
+	Final []string `json:"final,omitempty"`
 	// Partial reports that Values holds only the goal, because the row was not stored and the run's
 	// files were not or could not be read.
 	Partial bool `json:"partial"`

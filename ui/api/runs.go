@@ -152,8 +152,14 @@ type MetricSeries struct {
 	Key   string `json:"key"`
 	File  string `json:"file"`  // relative to the run directory
 	Count uint64 `json:"count"` // all values of the run, not only the window
-	// Last and LastStep describe the newest value. Least and Most are the extremes, with their
-	// steps. A series that has diverged has no extremes.
+	// Gaps is how many of those values are NaN because nothing was measured at their step.
+	Gaps uint64 `json:"gaps,omitempty"`
+	// Name is the run's own name for the series, if it was requested under another Key.
+	Name string `json:"name,omitempty"`
+	// Split is train, validation or test. It is omitted if it is unknown.
+	Split fsm.Split `json:"split,omitempty"`
+	// Last and LastStep describe the newest value that is not a gap. Least and Most are the
+	// extremes, with their steps. A series that has diverged has no extremes.
 	Last      Number `json:"last"`
 	LastStep  Number `json:"last_step"`
 	Least     Number `json:"least"`
@@ -162,7 +168,7 @@ type MetricSeries struct {
 	MostStep  Number `json:"most_step"`
 	FirstStep Number `json:"first_step"`
 	// Diverged is the step from which all values are NaN or infinite. It is omitted while the last
-	// value is finite.
+	// value is finite or a gap.
 	Diverged *Number `json:"diverged,omitempty"`
 
 	// Steps and Values hold the last step and value of each point. Wall is Unix time in seconds,

@@ -41,6 +41,11 @@ type MetricsRequest struct {
 	// Before selects only the values written before the point where a later attempt resumed. Nil
 	// selects all.
 	Before *metrics.Cut
+	// Offset selects Points values from that index on, without downsampling, instead of a range of
+	// steps.
+	Offset *int64
+	// Rows selects the result rows for these goals instead of the series.
+	Rows []Goal
 }
 
 // Curves holds the series of an attempt, with notes for users about its files.
@@ -52,6 +57,8 @@ type Curves struct {
 	// Shift is the step offset, by key, for a later attempt that restarts its step count. It is set
 	// only with MetricsRequest.Before.
 	Shift map[string]float64 `json:"shift,omitempty"`
+	// Rows holds the requested rows of this attempt, for the goals that have a value.
+	Rows []*ResultRow `json:"rows,omitempty"`
 }
 
 // SystemFile is the file in the run directory in which a node records the metrics of the run's GPUs

@@ -20,13 +20,25 @@ const earlierTime = 3 * time.Second
 // Joined returns the curves of an interrupted experiment as continuous curves. Each attempt before
 // the requested one contributes its values up to the step at which the next attempt started. Joined
 // also returns the numbers of the included attempts, newest first.
-func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (Curves, []int, error) {
+func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (got Curves, from []int, err error) {
+	got, err = resolved(q, func(q MetricsRequest) (part Curves, err error) {
+		part, from, err = joined(ctx, charts, v, q)
+		return part, err
+	})
+	return got, from, err
+}
+
+func joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (Curves, []int, error) {
+	asked, resumed := q, earlier(v, q.Attempt) != nil && !q.System
+	if resumed && q.Offset != nil { // the page is read once the attempts' lengths are known
+		q.Offset, q.Points = nil, 0
+	}
 	got, err := charts.Metrics(ctx, q)
 	if err != nil {
 		return got, nil, err
 	}
 	from := []int{q.Attempt.Number}
-	if earlier(v, q.Attempt) != nil && !q.System {
+	if resumed {
 		all := got
 		if len(q.Keys) > 0 { // a series not yet written is cut where the others start
 			whole := q
@@ -38,6 +50,11 @@ func Joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (C
 		before := Earlier(ctx, charts, v, q, all)
 		if got.Series, err = before.joined(ctx, charts, got.Series, q); err != nil {
 			return got, nil, err
+		}
+		for i := 0; asked.Offset != nil && i < len(got.Series); i++ {
+			if err := before.page(ctx, charts, &got.Series[i], asked); err != nil {
+				return got, nil, err
+			}
 		}
 		from = append(from, before.From...)
 		if !before.Complete {
@@ -63,6 +80,9 @@ type Before struct {
 
 	pieces []piece
 }
+
+// Alone returns the Before of an attempt that nothing precedes.
+func Alone(a *fsm.Attempt) Before { return Before{Complete: true, pieces: []piece{{of: a}}} }
 
 // Earlier returns the curves that precede an attempt, given the attempt's own curves.
 func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, known Curves) Before {
@@ -146,7 +166,10 @@ func continued(s, next api.MetricSeries, q MetricsRequest) api.MetricSeries {
 		return s
 	}
 	all := next
-	all.Count, all.FirstStep = s.Count+next.Count, s.FirstStep
+	all.Count, all.Gaps, all.FirstStep = s.Count+next.Count, s.Gaps+next.Gaps, s.FirstStep
+	if next.Gaps == next.Count { // not measured since the interruption
+		all.Last, all.LastStep, all.Diverged = s.Last, s.LastStep, s.Diverged
+	}
 	if !(next.Least < s.Least) && !math.IsNaN(float64(s.Least)) {
 		all.Least, all.LeastStep = s.Least, s.LeastStep
 	}

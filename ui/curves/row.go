@@ -2,10 +2,26 @@ package curves
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
 )
+
+// Goal is a metric, by the run's own name for it, and its direction.
+type Goal struct {
+	Metric string   `json:"metric"`
+	Goal   fsm.Goal `json:"goal"`
+}
 
 // ResultRow holds a run's metrics at the step where its goal is best.
 type ResultRow struct {
@@ -17,39 +33,263 @@ type ResultRow struct {
 	// Values holds the metrics by name, including the goal. A metric that was not measured at that
 	// step is omitted.
 	Values map[string]float64
+	// Final lists the Values that are test results of the whole run instead of values at Step.
+	Final []string
 }
+
+// wireRow is the form in which a node sends the row of one attempt.
+type wireRow struct {
+	Goal
+	Step   fsm.Real           `json:"step"`
+	Epoch  fsm.Real           `json:"epoch"`
+	Values map[string]float64 `json:"values"`
+}
+
+// MarshalJSON encodes an unknown step or epoch as null.
+func (r *ResultRow) MarshalJSON() ([]byte, error) {
+	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values})
+}
+
+// UnmarshalJSON decodes the output of MarshalJSON.
+func (r *ResultRow) UnmarshalJSON(data []byte) error {
+	var w wireRow
+	err := json.Unmarshal(data, &w)
+	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values}
+	return err
+}
+
+// errIncomplete means that the best step may be in an earlier attempt whose files are unreachable.
+var errIncomplete = errors.New("the curves of an earlier attempt are unavailable")
 
 // Row returns an experiment's result row for a goal. It returns nil if the run has no value for the
-// goal.
-func Row(_ context.Context, _ Charts, _ fsm.View, e *fsm.Experiment, metric string, goal fsm.Goal) (*ResultRow, error) {
-	return Stored(e, metric, goal), nil
+// goal. The row of a run that has ended comes from the state, if it is stored there. Any other row
+// is computed from the curves; if that fails for a running experiment, the stored row is returned.
+func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metric string, goal fsm.Goal) (*ResultRow, error) {
+	stored, a := Stored(e, metric, goal), v.Attempt(e.Token)
+	if a == nil || a.FilesDeleted || charts == nil || stored != nil && !a.Open() {
+		return stored, nil
+	}
+	row, err := computeRow(ctx, charts, v, a, Goal{metric, goal})
+	if row == nil && stored != nil {
+		return stored, nil
+	}
+	return row, err
 }
 
-// Stored returns the row that the state holds for a goal, or nil.
-func Stored(e *fsm.Experiment, metric string, goal fsm.Goal) *ResultRow {
-	row := e.ResultFor(metric, goal).Row
-	if row == nil {
-		return nil
+func computeRow(ctx context.Context, charts Charts, v fsm.View, a *fsm.Attempt, of Goal) (*ResultRow, error) {
+	q := everything(a)
+	own, err := charts.Metrics(ctx, q)
+	if err != nil {
+		return nil, fmt.Errorf("read the result row: %w", err)
 	}
-	r := &ResultRow{Metric: row.Metric, Goal: goal, Step: float64(row.Step), Epoch: float64(row.Epoch), Values: map[string]float64{}}
+	before := Earlier(ctx, charts, v, q, own)
+	if !before.Complete {
+		return nil, errIncomplete
+	}
+	all := before.Join(own.Series, q)
+	of.Metric = fsm.MatchMetric(of.Metric, Keys(all))
+	rows, err := before.Rows(ctx, charts, all, []Goal{of})
+	if len(rows) == 0 {
+		return nil, err
+	}
+	return rows[0], err
+}
+
+// everything requests the summaries of all series of an attempt.
+func everything(a *fsm.Attempt) MetricsRequest {
+	return MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
+}
+
+// Keys returns the keys of the series.
+func Keys(list []api.MetricSeries) []string {
+	keys := make([]string, len(list))
+	for i := range list {
+		keys[i] = list[i].Key
+	}
+	return keys
+}
+
+// Rows returns the rows of an attempt together with those before it, given their joined series. A
+// goal without a value has no row.
+func (b *Before) Rows(ctx context.Context, charts Charts, all []api.MetricSeries, goals []Goal) ([]*ResultRow, error) {
+	var rows []*ResultRow
+	for _, p := range slices.Backward(b.pieces) { // oldest first, since the first best value counts
+		q := everything(p.of)
+		q.Before = p.before
+		for _, of := range goals {
+			if !slices.ContainsFunc(rows, func(r *ResultRow) bool { return r.Metric == of.Metric && r.Goal == of.Goal }) && finite(bestOf(all, of)) {
+				q.Rows = append(q.Rows, of)
+			}
+		}
+		if len(q.Rows) == 0 {
+			break
+		}
+		got, err := charts.Metrics(ctx, q)
+		if err != nil {
+			return rows, fmt.Errorf("read the result row of attempt %d: %w", p.of.Number, err)
+		}
+		for _, r := range got.Rows {
+			// A running attempt may have improved since its series were listed.
+			if !r.Goal.Better(bestOf(all, Goal{r.Metric, r.Goal}), r.Values[r.Metric]) {
+				if shift := p.shift[r.Metric]; shift != 0 { // its epochs have restarted, too
+					r.Step, r.Epoch = r.Step+shift, math.NaN()
+				}
+				rows = append(rows, r)
+			}
+		}
+	}
+	for _, r := range rows {
+		r.addFinal(all)
+	}
+	return rows, nil
+}
+
+// bestOf returns the best value of a goal, or NaN if it has none or has diverged.
+func bestOf(all []api.MetricSeries, of Goal) float64 {
+	i := slices.IndexFunc(all, func(s api.MetricSeries) bool { return s.Key == of.Metric })
+	switch {
+	case i < 0 || all[i].Diverged != nil:
+		return math.NaN()
+	case of.Goal == fsm.Min:
+		return float64(all[i].Least)
+	}
+	return float64(all[i].Most)
+}
+
+// addFinal adds the test metrics that were measured only once. The script chose the model that it
+// tested, so they are results of the run rather than of a step. A test before training is not one.
+func (r *ResultRow) addFinal(all []api.MetricSeries) {
+	keys := Keys(all)
+	goal := &all[slices.Index(keys, r.Metric)]
+	for i, split := range fsm.Splits(keys) {
+		s := &all[i]
+		if _, has := r.Values[s.Key]; has || split != fsm.SplitTest || s.Count-s.Gaps != 1 || !finite(float64(s.Last)) {
+			continue
+		}
+		// Without a step, a final test is at step 0 or in the first row of its own file.
+		if s.LastStep >= goal.LastStep || s.File != goal.File && s.LastStep <= 1 {
+			r.Values[s.Key], r.Final = float64(s.Last), append(r.Final, s.Key)
+		}
+	}
+}
+
+// Compact returns the form in which the state stores the row next to the given metrics.
+func (r *ResultRow) Compact(list []fsm.Metric) fsm.Row {
+	row := fsm.Row{Metric: r.Metric, Goal: r.Goal, Step: fsm.Real(r.Step), Epoch: fsm.Real(r.Epoch), Values: make([]fsm.Real, len(list))}
+	for i, m := range list {
+		v, has := r.Values[m.Name]
+		if !has {
+			v = math.NaN()
+		}
+		if row.Values[i] = fsm.Real(v); slices.Contains(r.Final, m.Name) {
+			row.Final |= 1 << i
+		}
+	}
+	return row
+}
+
+// Expand is the inverse of ResultRow.Compact.
+func Expand(row *fsm.Row, list []fsm.Metric) *ResultRow {
+	r := &ResultRow{Metric: row.Metric, Goal: row.Goal, Step: float64(row.Step), Epoch: float64(row.Epoch), Values: map[string]float64{}}
 	for i, v := range row.Values {
-		if !math.IsNaN(float64(v)) {
-			r.Values[e.Results.Metrics[i].Name] = float64(v)
+		if !finite(float64(v)) {
+			continue
+		}
+		if r.Values[list[i].Name] = float64(v); row.Final&(1<<i) != 0 {
+			r.Final = append(r.Final, list[i].Name)
 		}
 	}
 	return r
 }
 
-// Rows computes and caches the result rows of many runs. The zero value is ready to use.
-type Rows struct{}
-
-// Fill returns the rows of the experiments by ID. It omits those that have none.
-func (*Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.Experiment, metric string, goal fsm.Goal) map[uint64]*ResultRow {
-	rows := map[uint64]*ResultRow{}
-	for _, e := range list {
-		if r, err := Row(ctx, charts, v, e, metric, goal); err == nil && r != nil {
-			rows[e.ID] = r
-		}
+// Stored returns the row that the state holds for a goal, or nil.
+func Stored(e *fsm.Experiment, metric string, goal fsm.Goal) *ResultRow {
+	if row := e.ResultFor(metric, goal).Row; row != nil {
+		return Expand(row, e.Results.Metrics)
 	}
+	return nil
+}
+
+const (
+	// fillTime bounds how long a response waits for rows. Those that were computed are cached, so
+	// the next request gets further.
+	fillTime = 2 * time.Second
+	// filledAtOnce is the number of runs that are read concurrently.
+	filledAtOnce = 16
+	// maxCachedValues bounds the cache to about 25 MB.
+	maxCachedValues = 400_000
+)
+
+// Rows computes and caches the result rows of many runs. The zero value is ready to use.
+type Rows struct {
+	mu     sync.Mutex
+	known  map[rowKey]cachedRow
+	values int // in known
+}
+
+type rowKey struct {
+	attempt fsm.Token
+	of      Goal
+}
+
+// cachedRow is valid as long as the experiment has the same results, which a reindex replaces.
+type cachedRow struct {
+	results *fsm.Results
+	row     *ResultRow
+}
+
+// Fill returns the rows of the experiments by ID. It omits those that have none or cannot be read in
+// time. For running experiments it prefers the stored row, which agrees with their rank. The caller
+// must not modify the rows.
+func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.Experiment, metric string, goal fsm.Goal) map[uint64]*ResultRow {
+	ctx, cancel := context.WithTimeout(ctx, fillTime)
+	defer cancel()
+	found := make([]*ResultRow, len(list))
+	var g errgroup.Group
+	g.SetLimit(filledAtOnce)
+	for i, e := range list {
+		key, known := rowKey{e.Token, Goal{metric, goal}}, false
+		if found[i] = Stored(e, metric, goal); found[i] != nil {
+			continue
+		}
+		if found[i], known = c.get(key, e.Results); known || ctx.Err() != nil {
+			continue
+		}
+		g.Go(func() error {
+			row, err := Row(ctx, charts, v, e, metric, goal)
+			if a := v.Attempt(e.Token); err == nil && a != nil && !a.Open() {
+				c.put(key, cachedRow{e.Results, row})
+			}
+			found[i] = row
+			return nil // an unreadable run has no row
+		})
+	}
+	_ = g.Wait()
+	rows := make(map[uint64]*ResultRow, len(list))
+	for i, e := range list {
+		rows[e.ID] = found[i]
+	}
+	maps.DeleteFunc(rows, func(_ uint64, r *ResultRow) bool { return r == nil })
 	return rows
+}
+
+func (c *Rows) get(key rowKey, results *fsm.Results) (*ResultRow, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if x, known := c.known[key]; known && x.results.Equal(results) {
+		return x.row, true
+	}
+	return nil, false
+}
+
+func (c *Rows) put(key rowKey, x cachedRow) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known == nil || c.values >= maxCachedValues {
+		c.known, c.values = map[rowKey]cachedRow{}, 0
+	}
+	c.known[key] = x
+	if c.values++; x.row != nil {
+		c.values += len(x.row.Values)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
@@ -20,7 +21,26 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 			return Curves{}, fmt.Errorf("read series: %w", err)
 		}
 	}
-	for _, s := range all {
+	names := make([]string, len(all))
+	for i := range all {
+		if all[i].File != SystemFile {
+			names[i] = all[i].Key
+		}
+	}
+	splits := fsm.Splits(names)
+	for _, of := range q.Rows {
+		row, err := readRow(run, all, splits, of)
+		if err != nil {
+			return Curves{}, fmt.Errorf("read the result row: %w", err)
+		}
+		if row != nil {
+			out.Rows = append(out.Rows, row)
+		}
+	}
+	if len(q.Rows) > 0 {
+		return out, nil
+	}
+	for i, s := range all {
 		if s.File != SystemFile {
 			out.First[s.Key] = s.First
 		}
@@ -28,8 +48,9 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 			continue
 		}
 		one := SumSeries(&s)
+		one.Split = splits[i]
 		if q.Points > 0 {
-			buckets, err := run.Draw(s, metrics.Window{From: q.From, To: q.To, Want: q.Points, Smoothing: q.Smoothing})
+			buckets, err := pointsOf(run, &s, q)
 			if errors.Is(err, metrics.ErrNoSeries) {
 				continue // its file was just rewritten
 			}
@@ -50,10 +71,19 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 	return out, nil
 }
 
+func pointsOf(run *metrics.Run, s *metrics.Series, q MetricsRequest) ([]metrics.Bucket, error) {
+	if q.Offset != nil {
+		from := min(*q.Offset, int64(s.All.N))
+		return run.Points(s, from, from+int64(q.Points))
+	}
+	return run.Draw(*s, metrics.Window{From: q.From, To: q.To, Want: q.Points, Smoothing: q.Smoothing})
+}
+
 // SumSeries returns the summary of a series, as shown in lists.
 func SumSeries(s *metrics.Series) api.MetricSeries {
 	one := api.MetricSeries{
-		Key: s.Key, File: s.File, Count: uint64(s.All.N), Last: api.Number(s.All.Last), LastStep: api.Number(s.All.To), FirstStep: api.Number(s.All.From),
+		Key: s.Key, File: s.File, Count: uint64(s.All.N), Gaps: uint64(s.Gaps),
+		Last: api.Number(s.All.Last), LastStep: api.Number(s.LastStep), FirstStep: api.Number(s.All.From),
 		Least: api.Number(s.All.Min), LeastStep: api.Number(s.All.MinStep), Most: api.Number(s.All.Max), MostStep: api.Number(s.All.MaxStep),
 	}
 	if !math.IsNaN(s.Since) {

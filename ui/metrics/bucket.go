@@ -11,7 +11,7 @@ type Bucket struct {
 	From, To, Wall float64
 	// Min and Max are NaN when no value in it is finite; MinStep and MaxStep say where they are.
 	Min, MinStep, Max, MaxStep float64
-	Last                       float64
+	Last                       float64 // the last finite value, if there is one
 	Sum                        float64 // of the finite values
 	Finite, N                  uint32
 	// End is how many points of the series were written up to its last one. Smooth is the moving mean there, when the chart
@@ -38,8 +38,11 @@ func bucketOf(p Point) Bucket {
 
 // add joins what follows.
 func (b *Bucket) add(o *Bucket) {
-	b.To, b.Wall, b.Last, b.End, b.Smooth = o.To, o.Wall, o.Last, o.End, o.Smooth
+	b.To, b.Wall, b.End, b.Smooth = o.To, o.Wall, o.End, o.Smooth
 	b.N += o.N
+	if o.Finite > 0 || b.Finite == 0 {
+		b.Last = o.Last
+	}
 	if o.Finite == 0 {
 		return
 	}
@@ -55,7 +58,7 @@ func (b *Bucket) add(o *Bucket) {
 
 // The records of the columns' files, little-endian.
 const (
-	pointSize  = 3 * 8
+	pointSize  = 4 * 8
 	bucketSize = 10 * 8
 )
 
@@ -66,10 +69,10 @@ func putFloats(to []byte, list ...float64) []byte {
 	return to
 }
 
-func putPoint(to []byte, p Point) []byte { return putFloats(to, p.Step, p.Wall, p.Value) }
+func putPoint(to []byte, p Point) []byte { return putFloats(to, p.Step, p.Wall, p.Value, p.Epoch) }
 
 func getPoint(b []byte) Point {
-	return Point{Step: getFloat(b), Wall: getFloat(b[8:]), Value: getFloat(b[16:])}
+	return Point{Step: getFloat(b), Wall: getFloat(b[8:]), Value: getFloat(b[16:]), Epoch: getFloat(b[24:])}
 }
 
 func getFloat(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }

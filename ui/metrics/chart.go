@@ -51,11 +51,10 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	defer r.mu.RUnlock()
 	parts := make([]Part, len(s.parts))
 	for i, p := range s.parts {
-		whole := r.columns[p.column]
-		if whole == nil || whole.n < p.n {
-			return nil, fmt.Errorf("chart of %q: %w", s.Key, ErrNoSeries)
+		c, err := r.column(p)
+		if err != nil {
+			return nil, fmt.Errorf("chart of %q: %w", s.Key, err)
 		}
-		c := column{dir: whole.dir, id: whole.id, n: p.n}
 		buckets, err := c.chart(new(scratch), w.From, w.To, w.Want)
 		if err == nil && w.Smoothing > 0 {
 			err = c.smooth(buckets, w.Smoothing)
@@ -71,6 +70,48 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 		parts[i] = Part{buckets, p.n}
 	}
 	return Join(parts, w.Want, w.Smoothing), nil
+}
+
+// column returns the column of a part, or ErrNoSeries if its file has been rewritten.
+func (r *Run) column(p part) (column, error) {
+	whole := r.columns[p.column]
+	if whole == nil || whole.n < p.n {
+		return column{}, ErrNoSeries
+	}
+	return column{dir: whole.dir, id: whole.id, n: p.n}, nil
+}
+
+// Between visits the points of a series whose position, a step or an epoch, is from low to high.
+func (r *Run) Between(s *Series, position func(Point) float64, low, high float64, visit func(Point)) error {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, p := range s.parts {
+		c, err := r.column(p)
+		from, to := int64(0), p.n
+		if err == nil && !s.Unsorted {
+			if from, err = c.search(func(p Point) bool { return position(p) >= low }); err == nil {
+				to, err = c.search(func(p Point) bool { return position(p) > high })
+			}
+		}
+		if err == nil {
+			err = c.scan(from, to, func(p Point) {
+				if at := position(p); at >= low && at <= high {
+					visit(p)
+				}
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("read %q: %w", s.Key, err)
+		}
+	}
+	return nil
+}
+
+// Points returns the points of a series with indexes in [from, to), each as a bucket.
+func (r *Run) Points(s *Series, from, to int64) ([]Bucket, error) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.points(s, from, to)
 }
 
 // Part is the chart of one of several consecutive pieces of a series. N is the total number of

@@ -109,17 +109,8 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 	if level == 0 {
 		size = pointSize
 	}
-	f, err := os.Open(c.path(level))
-	if err != nil {
-		return fmt.Errorf("read series: %w", err)
-	}
-	defer f.Close()
-	s.data = slices.Grow(s.data[:0], int((to-from)*size))[:(to-from)*size]
-	if _, err := f.ReadAt(s.data, from*size); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%s is truncated: %w", f.Name(), errDamaged)
-		}
-		return fmt.Errorf("read series: %w", err)
+	if err := c.load(s, level, from*size, (to-from)*size); err != nil {
+		return err
 	}
 	s.list = slices.Grow(s.list, int(to-from))[:to-from]
 	for i := range s.list {
@@ -133,60 +124,63 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 	return nil
 }
 
-// before gives how many points were written before the first one at a step, or beyond it.
-func (c *column) before(step float64) (int64, error) {
-	if c.n == 0 {
-		return 0, nil
-	}
-	f, err := os.Open(c.path(0))
+// load fills the scratch's data with size bytes of a level's file.
+func (c *column) load(s *scratch, level int, offset, size int64) error {
+	f, err := os.Open(c.path(level))
 	if err != nil {
-		return 0, fmt.Errorf("read series: %w", err)
+		return fmt.Errorf("read series: %w", err)
 	}
 	defer f.Close()
-	var b [8]byte
-	i := sort.Search(int(c.n), func(i int) bool {
-		if _, err1 := f.ReadAt(b[:], int64(i)*pointSize); err1 != nil {
-			err = err1
+	s.data = slices.Grow(s.data[:0], int(size))[:size]
+	if _, err := f.ReadAt(s.data, offset); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%s is truncated: %w", f.Name(), errDamaged)
 		}
-		return getFloat(b[:]) >= step
-	})
-	if err != nil {
-		return 0, fmt.Errorf("read series: %w", err)
+		return fmt.Errorf("read series: %w", err)
 	}
-	return int64(i), nil
+	return nil
 }
 
-// sum gives all points in one bucket, and the step from which on none was finite; NaN if the last one is.
-func (c *column) sum() (all Bucket, since float64, err error) {
-	since = math.NaN()
+// before gives how many points were written before the first one at a step, or beyond it.
+func (c *column) before(step float64) (int64, error) {
+	return c.search(func(p Point) bool { return p.Step >= step })
+}
+
+// search returns the index of the first point that has reached a place, as sort.Search does.
+func (c *column) search(reached func(Point) bool) (int64, error) {
+	var err error
+	i := sort.Search(int(c.n), func(i int) (is bool) {
+		err = errors.Join(err, c.scan(int64(i), int64(i+1), func(p Point) { is = reached(p) }))
+		return is
+	})
+	return int64(i), err
+}
+
+// scan visits the points from (included) to (not included).
+func (c *column) scan(from, to int64, visit func(Point)) error {
 	var s scratch
-	at := int64(0)
-	for level := maxLevel; level >= 0; level-- {
-		if err := c.read(&s, level, at/width(level), records(c.n, level)); err != nil {
-			return all, since, err
+	for ; from < to; from += scanPiece {
+		if err := c.load(&s, 0, from*pointSize, min(to-from, scanPiece)*pointSize); err != nil {
+			return err
 		}
-		for i := range s.list {
-			b := &s.list[i]
-			if at == 0 && i == 0 {
-				all = *b
-			} else {
-				all.add(b)
-			}
-		}
-		at = records(c.n, level) * width(level)
-	}
-	for end := c.n; end > 0; end -= scanPiece {
-		if err := c.read(&s, 0, max(0, end-scanPiece), end); err != nil {
-			return all, since, err
-		}
-		for i := range slices.Backward(s.list) {
-			if s.list[i].Finite > 0 {
-				return all, since, nil
-			}
-			since = s.list[i].To
+		for record := range slices.Chunk(s.data, pointSize) {
+			visit(getPoint(record))
 		}
 	}
-	return all, since, nil
+	return nil
+}
+
+// sum returns the summary of all points. It reads them only if some are not finite.
+func (c *column) sum() (all Bucket, t trail, err error) {
+	list, err := c.chart(new(scratch), math.Inf(-1), math.Inf(1), 1)
+	if err != nil || len(list) == 0 {
+		return all, t, err
+	}
+	if all = list[0]; all.Finite == all.N {
+		return all, trail{First: all.From, Last: all.To, Finite: true}, nil
+	}
+	err = c.scan(0, c.n, t.see)
+	return all, t, err
 }
 
 // trim cuts what was written after the last save.

@@ -2,8 +2,8 @@ package metrics
 
 import (
 	"math"
+	"path"
 	"slices"
-	"sort"
 )
 
 // Cut specifies where a later attempt took over the curves of an earlier one. The earlier attempt's
@@ -30,7 +30,7 @@ func (c Cut) at(s *Series, all []Series) float64 {
 	}
 	first := math.Inf(1)
 	for i := range all {
-		if step, known := c.Steps[all[i].Key]; known && all[i].File == s.File {
+		if step, known := c.Steps[all[i].Key]; known && all[i].File == s.File && !placeholder(&all[i], all) {
 			first = min(first, step)
 		}
 	}
@@ -75,6 +75,7 @@ func (r *Run) Before(cut Cut) (left []Series, shift map[string]float64, err erro
 			left = append(left, s)
 		}
 	}
+	judge(left)
 	return left, shift, nil
 }
 
@@ -83,32 +84,56 @@ func (r *Run) cut(s *Series, step float64) (bool, error) {
 	if s.All.To < step && s.All.From < step {
 		return true, nil
 	}
-	parts := slices.Clone(s.parts)
+	parts := s.parts
 	s.parts = nil
 	for _, p := range parts {
-		whole := r.columns[p.column]
-		if whole == nil || whole.n < p.n {
-			return false, ErrNoSeries
+		c, err := r.column(p)
+		if err == nil {
+			c.n, err = c.before(step)
 		}
-		c := column{dir: whole.dir, id: whole.id, n: p.n}
-		n, err := c.before(step)
-		if err != nil || n == 0 {
+		if err != nil || c.n == 0 {
 			return len(s.parts) > 0, err
 		}
-		c.n, p.n = n, n
-		all, since, err := c.sum()
+		all, t, err := c.sum()
 		if err != nil {
 			return false, err
 		}
-		if len(s.parts) == 0 {
-			s.All, s.Since = all, since
-		} else {
-			s.All.add(&all)
-			s.Since = since
-		}
-		s.parts = append(s.parts, p)
+		p.n = c.n
+		s.extend(p, &all, t)
 	}
 	return true, nil
+}
+
+// extend appends a part to a series.
+func (s *Series) extend(p part, all *Bucket, t trail) {
+	if len(s.parts) == 0 {
+		s.All, s.trail = *all, t
+	} else {
+		s.Unsorted = s.Unsorted || all.From < s.All.To
+		s.All.add(all)
+		s.trail.add(t)
+	}
+	s.parts = append(s.parts, p)
+}
+
+// supersede drops the points of a series from step on, because a later event file repeats them.
+func (r *Run) supersede(s *Series, step float64) {
+	short := *s
+	if _, err := r.cut(&short, step); err == nil { // otherwise drawing the series reports the error
+		*s = short
+	}
+}
+
+// follow appends what a file has of a series. A file that was begun later and starts in the middle
+// of the series is that of a resumed program.
+func (r *Run) follow(s *Series, k *key, file *source) {
+	if len(s.parts) > 0 && s.All.From < k.All.From && k.All.From < s.All.To {
+		if first, err := r.points(&Series{parts: []part{{column: k.Column, n: k.N}}}, 0, 1); err == nil && len(first) > 0 && first[0].Wall > s.All.Wall {
+			r.supersede(s, k.All.From)
+		}
+	}
+	s.extend(part{k.Column, k.N, file.Clock}, &k.All.Bucket, k.Trail)
+	s.Unsorted = s.Unsorted || k.Unsorted
 }
 
 // Later describes an attempt that resumed from a checkpoint of the attempt being cut. Its program
@@ -128,8 +153,12 @@ type Later struct {
 // consecutively. File system clocks have limited resolution.
 const clockNoise = 0.01
 
-// hpMetric is a placeholder that Lightning logs at step 0 on every start.
-const hpMetric = "hp_metric"
+// placeholder reports whether a series is logged at step 0 on every start, as Lightning's hp_metric
+// or a parameter count is. It says nothing about where an attempt resumed.
+func placeholder(s *Series, all []Series) bool {
+	return path.Base(s.Key) == "hp_metric" || s.All.To == 0 && worth(s.Key) >= worthless &&
+		slices.ContainsFunc(all, func(o Series) bool { return o.File != SystemFile && o.All.To > 0 })
+}
 
 // nearby is the number of values examined on each side of the checkpoint.
 const nearby = 4
@@ -159,7 +188,7 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 	again := false
 	for i := range all {
 		s := &all[i]
-		if s.File == SystemFile || s.Key == hpMetric {
+		if s.File == SystemFile || placeholder(s, all) {
 			continue
 		}
 		c, err := r.countTo(s, cut.Later)
@@ -199,11 +228,11 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 func (r *Run) countTo(s *Series, l *Later) (reached, error) {
 	c := reached{Series: s, gap: 1}
 	for _, p := range s.parts {
-		whole := r.columns[p.column]
-		if whole == nil || whole.n < p.n {
-			return c, ErrNoSeries
+		points, err := r.column(p)
+		if err != nil {
+			return c, err
 		}
-		n, err := p.until(column{dir: whole.dir, id: whole.id, n: p.n}, l)
+		n, err := p.until(points, l)
 		if err != nil {
 			return c, err
 		}
@@ -246,8 +275,7 @@ func (p part) until(c column, l *Later) (int64, error) {
 		return int64(math.Round(share * float64(c.n))), err
 	}
 	if len(p.clock) < 2 {
-		n := sort.Search(int(c.n), func(i int) bool { return at(int64(i)).Wall > l.Written+clockNoise })
-		return int64(n), err
+		return c.search(func(p Point) bool { return p.Wall > l.Written+clockNoise })
 	}
 	step := p.clock.step(l.Written + clockNoise)
 	n, err1 := c.before(math.Nextafter(step, math.Inf(1)))
@@ -267,13 +295,14 @@ func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 	var list []Bucket
 	var read scratch
 	for _, p := range s.parts {
-		if whole := r.columns[p.column]; whole != nil && from < min(to, p.n) {
-			c := column{dir: whole.dir, id: whole.id, n: p.n}
-			if err := c.read(&read, 0, max(from, 0), min(to, p.n)); err != nil {
-				return nil, err
-			}
-			list = append(list, read.list...)
+		c, err := r.column(p)
+		if err == nil {
+			err = c.read(&read, 0, max(from, 0), min(to, p.n))
 		}
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, read.list...)
 		from, to = from-p.n, to-p.n
 	}
 	return list, nil

@@ -3,16 +3,19 @@ package metrics
 import (
 	"context"
 	"io"
+	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
 )
 
-// An attempt that resumes in place starts with the metrics files of earlier attempts. The rows that
-// those files came with are left out of its series, because they belong to the attempts that wrote
-// them. Package curves joins the attempts and resolves steps that were trained twice.
+// An attempt starts with the metrics files that were shipped with its code and, if it resumes in
+// place, with those of earlier attempts. The rows that those files came with are left out of its
+// series. Package curves joins the attempts and resolves steps that were trained twice.
 
 // Heir is implemented by the Files of an attempt that may have inherited metrics files.
 type Heir interface {
@@ -20,10 +23,38 @@ type Heir interface {
 	Inherited(ctx context.Context) map[string]runs.Inherited
 }
 
-// Fingerprint sets the checksums by which the inherited part of a metrics file is recognized.
-func Fingerprint(f io.ReaderAt, file *runs.Inherited) (err error) {
-	file.Head, file.Tail, err = probe(f, file.Size)
+// MaxRewritten is the size in bytes up to which the rows of an inherited file are recognized by
+// their values, after a program has loaded the file and saved it in another form.
+const MaxRewritten = 2 << 20
+
+// Fingerprint sets the checksums by which the inherited part of a metrics file is recognized. If
+// parse is set, they include those of its values.
+func Fingerprint(f io.ReaderAt, file *runs.Inherited, parse bool) (err error) {
+	if file.Head, file.Tail, err = probe(f, file.Size); err == nil && parse {
+		file.Series, _, err = prefixes(file.Path, f, file.Size, nil)
+	}
 	return err
+}
+
+// prefixes summarizes the series in the first size bytes of a file, and counts all their values. If
+// like is not nil, each summary covers only as many values as the one in like.
+func prefixes(name string, f io.ReaderAt, size int64, like map[string]runs.Prefix) (found map[string]runs.Prefix, values int, err error) {
+	found = map[string]runs.Prefix{}
+	err = newSource(name).read(f, size, true, func(s *source) error {
+		for name, points := range s.pending {
+			sum := found[name]
+			for _, p := range points {
+				if values++; like == nil || sum.Values < like[name].Values {
+					sum = runs.Prefix{Values: sum.Values + 1, Sum: (sum.Sum ^ math.Float32bits(float32(p.Value))) * 16777619}
+					found[name] = sum
+				}
+			}
+		}
+		clear(s.pending)
+		s.waiting = 0
+		return nil
+	})
+	return found, values, err
 }
 
 // skipInherited makes a new source drop the points that f came with, if f still begins with them.
@@ -35,21 +66,30 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 		return nil
 	}
 	was, known := heir.Inherited(ctx)[s.File]
-	if !known || was.Size <= 0 || was.Size > f.Size {
+	if !known || was.Size <= 0 || s.Replaced {
 		return nil
 	}
-	if head, tail, err := probe(f, was.Size); err != nil || head != was.Head || tail != was.Tail {
+	shipped := was.Modified.Equal(fsm.CodeTime())
+	if head, tail, err := probe(f, was.Size); err == nil && head == was.Head && tail == was.Tail {
+		if shipped && f.Size == was.Size {
+			return nil // written again: the same seed gave the same values
+		}
+		s.skip, _, err = prefixes(s.File, f, was.Size, nil)
 		return err
 	}
-	s.skip = map[string]int{}
-	return newSource(s.File).read(f, was.Size, true, func(old *source) error {
-		for name, points := range old.pending {
-			s.skip[name] += len(points)
-		}
-		clear(old.pending)
-		old.waiting = 0
+	if was.Series == nil || f.Size > 8*MaxRewritten {
 		return nil
-	})
+	}
+	now, values, err := prefixes(s.File, f, f.Size, was.Series)
+	before := 0
+	for _, sum := range was.Series {
+		before += sum.Values
+	}
+	if maps.Equal(now, was.Series) {
+		s.skip = now
+	}
+	s.Replaced = shipped && values > 0 && values < before
+	return err
 }
 
 // repeats reports whether the first values of a later attempt are exactly those of an earlier one.

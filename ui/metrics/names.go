@@ -19,15 +19,21 @@ type Series struct {
 	// with a path element: "val/loss".
 	Key  string
 	File string
-	// All summarizes the entire series: All.Last, All.To (its step), All.Min, All.Max and their
-	// steps.
-	All Bucket
+	// All summarizes the entire series: All.Min, All.Max and their steps. All.Last is the last
+	// finite value, at LastStep, or NaN if the series has diverged.
+	All      Bucket
+	LastStep float64
+	// Gaps is the number of values that are not finite, before any divergence.
+	Gaps int64
+	// Unsorted is set if the steps or epochs ever decrease.
+	Unsorted bool
 	// Since is the step at which the series diverged: no value from there on is finite. It is NaN
 	// if the series has not diverged.
 	Since float64
 	// First holds the finite ones among the first values.
 	First []float64
 	parts []part
+	trail trail
 }
 
 // part is a column, or a prefix of one, from which a series is read.
@@ -93,6 +99,7 @@ func (r *Run) seriesLocked() []Series {
 		series[i] = e.Series
 	}
 	slices.SortFunc(series, func(a, b Series) int { return cmp.Compare(a.Key, b.Key) })
+	judge(series)
 	return series
 }
 
@@ -132,14 +139,20 @@ func (r *Run) entries() []*entry {
 			of = path.Dir(s.File)
 			prefix = eventPrefix(of, events)
 		}
+		for i := 0; s.Purge != nil && i < len(all); i++ {
+			if all[i].of == of {
+				r.supersede(&all[i].Series, *s.Purge)
+			}
+		}
 		for i := range s.Keys {
 			k := &s.Keys[i]
 			// As in TensorBoard, a directory's event files are one run.
-			if e := known[[2]string{of, k.Name}]; e != nil {
-				e.follow(k, s)
+			if e := known[[2]string{of, k.Name}]; e != nil && len(e.parts) > 0 {
+				r.follow(&e.Series, k, s)
 				continue
 			}
-			e := &entry{of: of, head: k.Head, Series: Series{Key: k.Name, File: s.File, All: k.All.Bucket, Since: since(k), First: k.Head.finite(), parts: []part{{k.Column, k.N, s.Clock}}}}
+			e := &entry{of: of, head: k.Head, Series: Series{Key: k.Name, File: s.File, First: k.Head.finite()}}
+			r.follow(&e.Series, k, s)
 			if prefix != "" && !strings.HasPrefix(k.Name, prefix) {
 				e.Key = prefix + k.Name
 			}
@@ -147,7 +160,7 @@ func (r *Run) entries() []*entry {
 			all = append(all, e)
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(e *entry) bool { return len(e.parts) == 0 })
 }
 
 // SystemFile is the file in a run directory where the node records GPU and machine usage during the
@@ -156,22 +169,6 @@ const SystemFile = "system.jsonl"
 
 // ownFile is the file to which the logging library for training scripts writes metrics.
 const ownFile = "metrics.jsonl"
-
-func since(k *key) float64 {
-	if k.Since == nil {
-		return math.NaN()
-	}
-	return *k.Since
-}
-
-// follow appends the points that a later event file has for the series.
-func (e *entry) follow(k *key, s *source) {
-	if k.Since == nil || k.All.Finite > 0 || math.IsNaN(e.Since) {
-		e.Since = since(k)
-	}
-	e.All.add(&k.All.Bucket)
-	e.parts = append(e.parts, part{k.Column, k.N, s.Clock})
-}
 
 func isEvents(file string) bool { return strings.Contains(file, ".tfevents.") }
 

@@ -61,7 +61,11 @@ type saved struct {
 	Sources []*source `json:"sources"`
 }
 
-func (r *Run) indexPath() string { return filepath.Join(r.cache, "index") }
+// indexFile changes whenever the records or what the readers produce change. A binary that does not
+// find its own index rebuilds the columns.
+const indexFile = "index-2"
+
+func (r *Run) indexPath() string { return filepath.Join(r.cache, indexFile) }
 
 // load reads the index: a line with its checksum, then JSON.
 func (r *Run) load() error {
@@ -192,6 +196,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			return false, nil
 		}
 		s, anew = newSource(name), true
+		s.Replaced = old != nil && old.Replaced
 		if err := s.skipInherited(ctx, r.files, f); err != nil {
 			return false, err
 		}

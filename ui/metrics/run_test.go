@@ -159,7 +159,7 @@ func TestDamagedColumns(t *testing.T) {
 			p.write("a.csv", "step,loss\n1,1\n2,5\n")
 			p.update(true)
 			want := p.shows()
-			index, column := filepath.Join(p.cache, "index"), filepath.Join(p.cache, "1.0")
+			index, column := filepath.Join(p.cache, indexFile), filepath.Join(p.cache, "1.0")
 			data, err := os.ReadFile(index)
 			if err != nil {
 				t.Fatal(err)

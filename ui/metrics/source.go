@@ -1,12 +1,12 @@
 package metrics
 
 import (
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -39,13 +39,17 @@ type source struct {
 	Complete bool `json:"complete,omitempty"`
 	// Clock is kept while the file tells no time.
 	Clock clock `json:"clock,omitempty"`
+	// Purge is the step from which this event file supersedes the earlier ones of its directory.
+	Purge *float64 `json:"purge,omitempty"`
+	// Replaced is set once a file that came with the code was seen with fewer rows than it had.
+	Replaced bool `json:"replaced,omitempty"`
 
 	reader  reader
 	mlflow  *storeReader // instead of reader
 	rest    time.Time    // until then it is not read whole again
 	pending map[string][]Point
-	waiting int            // points in pending
-	skip    map[string]int // inherited points that are still to be dropped, by series
+	waiting int                    // points in pending
+	skip    map[string]runs.Prefix // inherited points that are still to be dropped, by series
 }
 
 // key is one series of a file.
@@ -57,8 +61,12 @@ type key struct {
 	All savedBucket `json:"all"`
 	// Head is how it begins, to find it again in other files.
 	Head head `json:"head,omitempty"`
-	// Since is the step from which on no value was finite, while that is so.
-	Since *float64 `json:"since,omitempty"`
+	// Trail is where it has numbers.
+	Trail trail `json:"trail"`
+	// Unsorted is set if its steps or epochs ever decrease, which rules out a binary search.
+	Unsorted bool `json:"unsorted,omitempty"`
+
+	epoch float64 // of the last point
 }
 
 func newSource(name string) *source {
@@ -87,16 +95,12 @@ func (k *key) sum(points []Point) {
 		if b := bucketOf(p); k.N == 0 {
 			k.All.Bucket = b
 		} else {
+			k.Unsorted = k.Unsorted || p.Step < k.All.To || p.Epoch < k.epoch || math.IsNaN(p.Epoch) != math.IsNaN(k.epoch)
 			k.All.add(&b)
 		}
-		k.N++
+		k.N, k.epoch = k.N+1, p.Epoch
 		k.Head.see(p.Value)
-		if finite(p.Value) {
-			k.Since = nil
-		} else if k.Since == nil {
-			step := p.Step
-			k.Since = &step
-		}
+		k.Trail.see(p)
 	}
 }
 
@@ -160,8 +164,12 @@ func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*source) error) error {
 	buf := make([]byte, min(piece, max(size-s.Offset, 0)))
 	sink := func(name string, p Point) {
-		if s.skip[name] > 0 {
-			s.skip[name]--
+		if name == purgeKey {
+			s.Purge = new(p.Step)
+			return
+		}
+		if left := s.skip[name].Values; left > 0 {
+			s.skip[name] = runs.Prefix{Values: left - 1}
 			return
 		}
 		s.pending[name] = append(s.pending[name], p)
@@ -217,44 +225,3 @@ const grownEnough = 2
 
 // drawn says whether the file's series are curves.
 func (s *source) drawn() bool { return s.Kind == curves || s.Kind == maybe && s.Grown >= grownEnough }
-
-// Sum lists the series of a run that has ended, without columns for charts: nothing is written. What can be read of a damaged
-// run comes beside the error.
-func Sum(ctx context.Context, files Files) ([]Series, error) {
-	list, err := files.Find(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var all []error
-	r := &Run{sources: map[string]*source{}}
-	names, _ := mostLikely(list)
-	for _, name := range names {
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("read metrics: %w", ctx.Err())
-		}
-		s := newSource(name)
-		all = append(all, s.readOnce(ctx, files))
-		r.sources[name] = s
-	}
-	return r.Series(), errors.Join(all...)
-}
-
-// readOnce reads a file that is complete and keeps only the summaries.
-func (s *source) readOnce(ctx context.Context, files Files) error {
-	f, err := files.Open(ctx, s.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := s.skipInherited(ctx, files, f); err != nil {
-		return err
-	}
-	return s.read(f, f.Size, true, func(s *source) error {
-		for name, points := range s.pending {
-			s.key(name).sum(points)
-		}
-		clear(s.pending)
-		s.waiting = 0
-		return nil
-	})
-}

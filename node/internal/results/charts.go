@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -200,6 +201,12 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 		}
 		query.Set("before", string(cut))
 	}
+	if q.Offset != nil {
+		query.Set("offset", strconv.FormatInt(*q.Offset, 10))
+	}
+	for _, of := range q.Rows {
+		query.Add("row", string(of.Goal)+":"+of.Metric)
+	}
 	resp, err := c.Peers.Get(ctx, q.Attempt.Node, "/metrics", query)
 	if err != nil {
 		return curves.Curves{}, err
@@ -207,6 +214,9 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	defer resp.Body.Close()
 	if resp.Header.Get("X-Missing") != "" {
 		return curves.Curves{}, fmt.Errorf("the run's files are no longer on its node: %w", fs.ErrNotExist)
+	}
+	if (q.Offset != nil || len(q.Rows) > 0) && resp.Header.Get(rowsHeader) == "" {
+		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no rows: %w", q.Attempt.Node, errors.ErrUnsupported)
 	}
 	var got curves.Curves
 	body := bufio.NewReader(resp.Body)
@@ -283,6 +293,14 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	if offset, err := strconv.ParseInt(query.Get("offset"), 10, 64); err == nil {
+		q.Offset = new(max(offset, 0))
+	}
+	for _, row := range query["row"] {
+		goal, metric, _ := strings.Cut(row, ":")
+		q.Rows = append(q.Rows, curves.Goal{Metric: metric, Goal: fsm.Goal(goal)})
+	}
+	w.Header().Set(rowsHeader, "true")
 	list, err := c.local(r.Context(), q)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -295,6 +313,10 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		peer.Respond(w, list)
 	}
 }
+
+// rowsHeader marks the response of a node that understands the parameters row and offset. An older
+// node ignores them, so its files are read instead.
+const rowsHeader = "X-Rows"
 
 // errAway is why a machine was not asked.
 var errAway = errors.New("node is unreachable")

@@ -20,7 +20,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Importer takes runs of cvlab-kit's own server and of W&B into the cluster: a fact for each, and its files among this machine's runs.
@@ -235,11 +234,11 @@ func (a *arrival) told() api.Imported {
 
 // results sums up a run's curves for lists; nil if they say nothing.
 func (m *importing) results(ctx context.Context, a *arrival) *fsm.Results {
-	series, err := metrics.Sum(ctx, metrics.Dir(a.files))
+	r, err := summarizeDir(ctx, m.Member.State().View(), a.run.project, a.run.epochs, a.files, a.files+"-columns")
 	if err != nil {
 		m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", a.run.name, "error", err)
 	}
-	return summary(summed(series).Series, reached(series, a.run.epochs), m.Member.State().View().Version(), "")
+	return r
 }
 
 func (m *Importer) propose(ctx context.Context, r *pastRun, by string, results *fsm.Results) (uint64, error) {

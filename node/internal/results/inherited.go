@@ -24,9 +24,6 @@ type inheritedList struct {
 // Inherited implements metrics.Heir.
 func (f runFiles) Inherited(ctx context.Context) map[string]runs.Inherited {
 	l := f.inherited
-	if l == nil {
-		return nil
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.files != nil || f.dir == "" && time.Since(l.tried) < inheritedRetry {

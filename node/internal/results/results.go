@@ -5,10 +5,8 @@ import (
 	"log/slog"
 	"maps"
 	"math"
-	"slices"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
@@ -41,15 +39,11 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 
 // seriesOf lists what a run has measured, without the figures of its machine.
 func seriesOf(run *metrics.Run) curves.Curves {
-	return summed(run.Series())
-}
-
-func summed(all []metrics.Series) curves.Curves {
 	c := curves.Curves{First: map[string][]float64{}}
-	for i := range all {
-		if all[i].File != curves.SystemFile {
-			c.Series = append(c.Series, curves.SumSeries(&all[i]))
-			c.First[all[i].Key] = all[i].First
+	for _, s := range run.Series() {
+		if s.File != curves.SystemFile {
+			c.Series = append(c.Series, curves.SumSeries(&s))
+			c.First[s.Key] = s.First
 		}
 	}
 	return c
@@ -57,34 +51,27 @@ func summed(all []metrics.Series) curves.Curves {
 
 // results sums up what is known of an attempt, with the curves of those from which it went on; nil for nothing.
 func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own curves.Curves, at metrics.Progress) *fsm.Results {
-	all, whole := c.earlier.join(ctx, c, v, a, own)
-	e, needed := v.Experiment(a.Experiment), ""
-	if e != nil && v.Spec(e).Search != nil {
-		needed = v.Spec(e).Search.Metric
+	before := c.earlier.of(ctx, c, v, a, own)
+	all, e := before.Join(own.Series, curves.MetricsRequest{}), v.Experiment(a.Experiment)
+	var goals []curves.Goal
+	if e != nil {
+		goals = goalsOf(v, v.Spec(e))
 	}
-	r := summary(all, at, v.Version(), needed)
-	if !whole && r != nil && e != nil && e.Earlier != nil && a.Continues() {
+	r, goals := summary(all, at, v.Version(), goals)
+	if r == nil {
+		return nil
+	}
+	rows, err := before.Rows(ctx, c, all, goals)
+	if err != nil { // a missing row is computed on demand
+		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
+	}
+	for _, row := range rows {
+		r.Rows = append(r.Rows, row.Compact(r.Metrics))
+	}
+	if !before.Complete && e != nil && e.Earlier != nil && a.Continues() {
 		recall(r, e.Earlier)
 	}
 	return r
-}
-
-// recall adds the extremes that earlier attempts have told of, when their files cannot be read.
-func recall(r, earlier *fsm.Results) {
-	for i := range r.Metrics {
-		m := &r.Metrics[i]
-		for _, old := range earlier.Metrics {
-			if old.Name != m.Name || m.Diverged != nil || old.Diverged != nil {
-				continue
-			}
-			if old.Min < m.Min {
-				m.Min = old.Min
-			}
-			if old.Max > m.Max {
-				m.Max = old.Max
-			}
-		}
-	}
 }
 
 // earlierCurves remembers what attempts have measured before those that run here: their machines are asked once.
@@ -106,8 +93,14 @@ type beginning struct {
 
 // join gives the curves of an attempt with those before it; whole is false when these cannot be read now.
 func (k *earlierCurves) join(ctx context.Context, c *Charts, v fsm.View, a *fsm.Attempt, own curves.Curves) (all []api.MetricSeries, whole bool) {
+	before := k.of(ctx, c, v, a, own)
+	return before.Join(own.Series, curves.MetricsRequest{}), before.Complete
+}
+
+// of returns the curves that precede an attempt.
+func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.Attempt, own curves.Curves) curves.Before {
 	if a.Previous.IsZero() {
-		return own.Series, true
+		return curves.Alone(a)
 	}
 	first := map[string]beginning{}
 	for _, s := range own.Series {
@@ -118,7 +111,7 @@ func (k *earlierCurves) join(ctx context.Context, c *Charts, v fsm.View, a *fsm.
 	known, is := k.known[a.Token]
 	k.mu.Unlock()
 	if is && maps.Equal(known.first, first) {
-		return known.before.Join(own.Series, q), true
+		return known.before
 	}
 	before := curves.Earlier(ctx, c, v, q, own)
 	if before.Complete {
@@ -129,35 +122,7 @@ func (k *earlierCurves) join(ctx context.Context, c *Charts, v fsm.View, a *fsm.
 		}
 		k.known[a.Token] = earlierCurve{first, before}
 	}
-	return before.Join(own.Series, q), before.Complete
-}
-
-// summary is what lists show of a run; nil for nothing. The needed metric is in it however many others there are.
-func summary(all []api.MetricSeries, at metrics.Progress, version int, needed string) *fsm.Results {
-	curves.Settle(all)
-	series := map[string]*api.MetricSeries{}
-	for i := range all {
-		if key := all[i].Key; key != "" && len(key) <= fsm.MaxMetricName && utf8.ValidString(key) {
-			series[key] = &all[i]
-		}
-	}
-	r := &fsm.Results{Epoch: at.Epoch, Epochs: at.Epochs, Fraction: min(max(at.Fraction, 0), 1)}
-	keys := metrics.Choose(slices.Collect(maps.Keys(series)), fsm.MaxMetrics)
-	if series[needed] != nil && !slices.Contains(keys, needed) {
-		keys = append(keys[:min(len(keys), fsm.MaxMetrics-1)], needed)
-	}
-	for _, key := range keys {
-		s := series[key]
-		m := fsm.Metric{Name: key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
-		if s.Diverged != nil && version >= fsm.VersionOfDiverged {
-			m.Diverged = (*float64)(s.Diverged)
-		}
-		r.Metrics = append(r.Metrics, m)
-	}
-	if len(r.Metrics) == 0 && r.Epoch == 0 && r.Fraction == 0 {
-		return nil
-	}
-	return r
+	return before
 }
 
 // Reporter commits now and then what the attempts that run here have reached, so that lists know it when this machine is gone.

@@ -24,7 +24,7 @@ type runFiles struct {
 	run  runs.Ref
 	// dir is the run's directory if the run is local. It is scanned every second, and only in part.
 	dir metrics.Dir
-	// inherited is nil for a first attempt.
+	// inherited lists the files that the attempt started with.
 	inherited *inheritedList
 	assigned  time.Time
 }
@@ -75,10 +75,7 @@ func nameOf(a *fsm.Attempt) string {
 }
 
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
-	f := runFiles{runs: c.Files, run: runs.Of(a), assigned: a.AssignedAt}
-	if a.Number > 1 {
-		f.inherited = new(inheritedList)
-	}
+	f := runFiles{runs: c.Files, run: runs.Of(a), inherited: new(inheritedList), assigned: a.AssignedAt}
 	if a.Node == c.Self {
 		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
 	}

@@ -127,8 +127,11 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		return report, nil
 	}
 	got, _, err := curves.Joined(ctx, w.Charts, v, curves.MetricsRequest{Attempt: a, Keys: []string{s.Metric}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
-	if err != nil || len(got.Series) == 0 || len(got.Series[0].Steps) == 0 {
+	if err != nil || len(got.Series) == 0 {
 		return nil, err
+	}
+	if curves.WithoutGaps(&got.Series[0]); len(got.Series[0].Steps) == 0 {
+		return nil, nil
 	}
 	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
 	// A fast trial passes several checks per poll.
@@ -150,11 +153,11 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 	counts := map[string]uint64{}
 	for i := range all {
 		if len(all[i].Key) <= fsm.MaxMetricName {
-			counts[all[i].Key] = all[i].Count
+			counts[all[i].Key] = all[i].Count - all[i].Gaps
 		}
 	}
 	if s.Metric == "" && farEnough {
-		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts)), func(string) bool { return true }); metric != "" {
+		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts)), func(name string) bool { return counts[name] > 0 }); metric != "" {
 			s.Metric, s.Goal = metric, goal
 		}
 	}

@@ -91,13 +91,7 @@ func dropShared(dir string) error {
 		return err
 	}
 	defer root.Close()
-	var list []runs.Inherited
-	if info, err := root.Lstat(runs.InheritedFile); err == nil && info.Mode().IsRegular() && info.Size() <= runs.MaxInherited {
-		if data, err := root.ReadFile(runs.InheritedFile); err != nil || json.Unmarshal(data, &list) != nil {
-			list = nil // the job has damaged it
-		}
-	}
-	for _, f := range list {
+	for _, f := range readInherited(root) {
 		info, err := root.Lstat(f.Path)
 		if err != nil || !f.Shared || info.Mode().IsRegular() && !f.Unchanged(info.Size(), info.ModTime()) {
 			continue
@@ -109,10 +103,23 @@ func dropShared(dir string) error {
 	return root.RemoveAll(runs.InheritedFile)
 }
 
+// readInherited returns the list of inherited files in a directory, or nil if it is missing or the
+// job has damaged it.
+func readInherited(root *os.Root) (list []runs.Inherited) {
+	if info, err := root.Lstat(runs.InheritedFile); err != nil || !info.Mode().IsRegular() || info.Size() > runs.MaxInherited {
+		return nil
+	}
+	if data, err := root.ReadFile(runs.InheritedFile); err != nil || json.Unmarshal(data, &list) != nil {
+		return nil
+	}
+	return list
+}
+
 // install moves gathered files into a run directory, and lists those that later readers must
 // recognize. It returns when the newest file was written, or zero if earlier attempts wrote nothing.
 func install(gathered, run string, shared map[string]bool) (newest time.Time, err error) {
 	var list []runs.Inherited
+	left := int64(maxParsedBytes)
 	err = walkFiles(gathered, func(name string, info fs.FileInfo) error {
 		if existing, err := os.Lstat(filepath.Join(run, name)); err == nil && keepPrepared(name, existing, info) {
 			return nil
@@ -123,7 +130,11 @@ func install(gathered, run string, shared map[string]bool) (newest time.Time, er
 		f := runs.Inherited{Path: name, Size: info.Size(), Modified: info.ModTime(), Shared: shared[name]}
 		measures := info.Mode().IsRegular() && metrics.Holds(name)
 		if measures {
-			if err := fingerprint(filepath.Join(gathered, name), &f); err != nil {
+			parse := f.Size <= min(left, metrics.MaxRewritten)
+			if parse {
+				left -= f.Size
+			}
+			if err := fingerprint(filepath.Join(gathered, name), &f, parse); err != nil {
 				return err
 			}
 		}
@@ -143,13 +154,13 @@ func install(gathered, run string, shared map[string]bool) (newest time.Time, er
 	return newest, moveInto(gathered, run, keepPrepared)
 }
 
-func fingerprint(name string, of *runs.Inherited) error {
+func fingerprint(name string, of *runs.Inherited, parse bool) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return metrics.Fingerprint(f, of)
+	return metrics.Fingerprint(f, of, parse)
 }
 
 // cloneTree copies a directory of at most limit bytes, with its modification times. The copy shares

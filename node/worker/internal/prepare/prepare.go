@@ -147,7 +147,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	for _, step := range []func(context.Context, Request, *Result) error{
 		// The node still owns the run directory, so these steps may write into it.
 		p.heir.gather, p.resumer.resume, p.code.bringCode, p.earlier.bringEarlier, p.heir.place, p.dirs.noteOrigin,
-		p.transferOwnership,
+		p.dirs.noteShipped, p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
 		refreshGit, p.addScript(meeting), p.wrapCommand,
 	} {

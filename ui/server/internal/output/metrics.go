@@ -42,6 +42,13 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if text := r.URL.Query().Get("offset"); text != "" {
+		offset, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || offset < 0 || q.Smoothing > 0 || !math.IsInf(q.From, -1) || !math.IsInf(q.To, 1) {
+			return api.NewError(http.StatusBadRequest, message.New("api.offset_of_values_invalid"))
+		}
+		q.Offset = &offset
+	}
 	m := api.Metrics{Experiment: of.e.ID, Series: []api.MetricSeries{}}
 	if q.Attempt = of.attempt; q.Attempt == nil { // not started yet
 		return handler.Answer(w, http.StatusOK, m)
@@ -65,9 +72,7 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 // requested.
 func (s *Metrics) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
 	if !whole {
-		got, err := s.Charts.Metrics(ctx, q)
-		curves.Settle(got.Series)
-		return got, err
+		return curves.Single(ctx, s.Charts, q)
 	}
 	got, from, err := curves.Joined(ctx, s.Charts, v, q)
 	if len(from) > 1 {

@@ -1,8 +1,8 @@
 package results
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -28,9 +29,11 @@ func metricsCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "metrics ID [KEY...]",
 		Short: "Show an experiment's metrics",
-		Long: `Show the last, minimum and maximum value of each metric, or the full series with --csv. Metrics
-are read from the run's tables, JSON Lines files and TensorBoard events or, if it has none, from
-the epoch lines in its output. A run that was interrupted and resumed has one continuous series.`,
+		Long: `Show the last, minimum, maximum and best value of each metric, and its split. Each metric's best
+value is at its own step. --csv prints every value; a repeated step has several rows.
+
+Metrics are read from the run's tables, JSON Lines files and TensorBoard events or, if it has none,
+from the epoch lines in its output. A run that was interrupted and resumed has one continuous series.`,
 		Args: cli.RangeArgs(1, math.MaxInt, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if attempt < 0 {
@@ -50,6 +53,11 @@ the epoch lines in its output. A run that was interrupted and resumed has one co
 			m, err := c.Metrics(cmd.Context(), id, attempt, points, args[1:]...)
 			if err != nil {
 				return err
+			}
+			for i := 0; asCSV && i < len(m.Series); i++ {
+				if err := c.CompleteSeries(cmd.Context(), id, attempt, &m.Series[i]); err != nil {
+					return err
+				}
 			}
 			return showMetrics(env.IO, id, m, args[1:], asCSV)
 		}),
@@ -80,9 +88,11 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	case asCSV:
 		return metricsCSV(ios, m)
 	}
-	t := term.NewTable(ios.Stdout, "METRIC", "LAST", "AT STEP", "MIN", "MAX", "VALUES", "")
+	t := term.NewTable(ios.Stdout, "METRIC", "LAST", "AT STEP", "MIN", "MAX", "VALUES", "BEST", "AT STEP", "SPLIT", "")
 	for _, s := range m.Series {
-		t.Row(s.Key, last(s), display.Number(s.LastStep), display.Number(s.Least), display.Number(s.Most), strconv.FormatUint(s.Count, 10), display.Sparkline(s.Values))
+		value, step := bestValue(s)
+		t.Row(s.Key, last(s), display.Number(s.LastStep), display.Number(s.Least), display.Number(s.Most), strconv.FormatUint(s.Count-s.Gaps, 10),
+			value, step, cmp.Or(string(s.Split), "-"), display.Sparkline(s.Values))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -96,32 +106,53 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	return nil
 }
 
-// metricsCSV prints a row for each step that any series has.
+// metricsCSV prints a row for each step that any series has, and further rows for repeated steps.
 func metricsCSV(ios *term.IO, m api.Metrics) error {
-	rows := map[float64][]string{}
 	header := []string{"step"}
+	left := make([][]int, len(m.Series)) // indexes of the values to print, by step
 	for i, s := range m.Series {
 		header = append(header, s.Key)
 		if s.Min != nil {
-			fmt.Fprintf(ios.Stderr, "%s has %d values; downsampled to %d (the last of each interval)\n", term.Plain(s.Key), s.Count, len(s.Values))
+			fmt.Fprintf(ios.Stderr, "%s has %d values; downsampled to %d (the last of each interval). Upgrade the server to export all of them.\n", term.Plain(s.Key), s.Count, len(s.Values))
 		}
-		for j, step := range s.Steps {
-			row := rows[float64(step)]
-			if row == nil {
-				row = make([]string, len(m.Series))
-				rows[float64(step)] = row
-			}
-			if row[i] = exact(s.Values[j]); row[i] == "" {
-				row[i] = "nan"
-			}
+		for j := range s.Steps {
+			left[i] = append(left[i], j)
 		}
+		slices.SortStableFunc(left[i], func(a, b int) int { return cmp.Compare(s.Steps[a], s.Steps[b]) })
 	}
 	out := term.NewSheet(ios.Stdout)
 	out.Texts(header...)
-	for _, step := range slices.Sorted(maps.Keys(rows)) {
-		out.Row(append([]string{exact(api.Number(step))}, rows[step]...)...)
+	row := make([]string, len(header))
+	for slices.ContainsFunc(left, func(list []int) bool { return len(list) > 0 }) {
+		step := api.Number(math.Inf(1))
+		for i, list := range left {
+			if len(list) > 0 {
+				step = min(step, m.Series[i].Steps[list[0]])
+			}
+		}
+		clear(row)
+		row[0] = exact(step)
+		for i, list := range left {
+			if len(list) > 0 && cmp.Compare(m.Series[i].Steps[list[0]], step) == 0 {
+				row[i+1], left[i] = cmp.Or(exact(m.Series[i].Values[list[0]]), "nan"), list[1:]
+			}
+		}
+		out.Row(row...)
 	}
 	return out.Flush()
+}
+
+// bestValue returns the best value of a series and its step, if the name implies a direction.
+func bestValue(s api.MetricSeries) (value, step string) {
+	at, v := s.MostStep, s.Most
+	goal := fsm.GuessGoal(s.Key)
+	if goal == fsm.Min {
+		at, v = s.LeastStep, s.Least
+	}
+	if goal == "" || math.IsNaN(float64(v)) {
+		return "-", "-"
+	}
+	return display.Number(v), display.Number(at)
 }
 
 func exact(n api.Number) string {

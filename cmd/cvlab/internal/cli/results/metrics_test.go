@@ -15,14 +15,16 @@ import (
 func TestShowMetrics(t *testing.T) {
 	nan, since := api.Number(math.NaN()), api.Number(17)
 	m := api.Metrics{Series: []api.MetricSeries{
-		{Key: "acc\x1b[2J", Count: 2, Last: 0.5, LastStep: 20, Least: 0.25, Most: 0.5, Steps: []api.Number{10, 20}, Values: []api.Number{0.25, 0.5}},
+		{Key: "acc\x1b[2J", Count: 2, Last: 0.5, LastStep: 20, Least: 0.25, Most: 0.5, MostStep: 20, Split: "test", Steps: []api.Number{10, 20}, Values: []api.Number{0.25, 0.5}},
 		{Key: "loss", Count: 900, Last: nan, LastStep: 20, Diverged: &since, Least: nan, Most: nan, Steps: []api.Number{10, 15, 20}, Values: []api.Number{3, 123456, nan}, Min: []api.Number{1, 2, nan}},
 	}}
 	for _, c := range []struct {
 		csv          bool
 		want, errors string
 	}{
-		{false, "METRIC   LAST  AT STEP  MIN   MAX  VALUES\nacc�[2J  0.5   20       0.25  0.5  2       ▁█\nloss     nan   20       -     -    900     ▁█\nloss diverged: no numeric values since step 17\n", ""},
+		{false, "METRIC   LAST  AT STEP  MIN   MAX  VALUES  BEST  AT STEP  SPLIT\n" +
+			"acc\ufffd[2J  0.5   20       0.25  0.5  2       0.5   20       test   ▁█\n" +
+			"loss     nan   20       -     -    900     -     -        -      ▁█\nloss diverged: no numeric values since step 17\n", ""},
 		{true, "step,acc\x1b[2J,loss\n10,0.25,3\n15,,123456\n20,0.5,nan\n", "loss has 900 values; downsampled to 3"},
 	} {
 		var out, errs bytes.Buffer
@@ -43,5 +45,16 @@ func TestShowMetrics(t *testing.T) {
 	}
 	if err := showMetrics(ios, 7, api.Metrics{Error: "its files cannot be reached"}, nil, false); err == nil {
 		t.Error("no error for files that cannot be reached")
+	}
+}
+
+func TestCSVHasEveryValueOfARepeatedStep(t *testing.T) {
+	var out bytes.Buffer
+	err := metricsCSV(&term.IO{Stdout: &out}, api.Metrics{Series: []api.MetricSeries{
+		{Key: "iou", Steps: []api.Number{250, 250, 100, 250}, Values: []api.Number{1, 2, 3, 4}},
+		{Key: "loss", Steps: []api.Number{250, 300}, Values: []api.Number{9, 8}},
+	}})
+	if want := "step,iou,loss\n100,3,\n250,1,9\n250,2,\n250,4,\n300,,8\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", out.String(), err, want)
 	}
 }

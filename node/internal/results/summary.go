@@ -1,0 +1,162 @@
+package results
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// goalsOf returns the goals by which runs of a spec are ranked, as far as they are set.
+func goalsOf(v fsm.View, s *fsm.Spec) []curves.Goal {
+	var goals []curves.Goal
+	if s.Search != nil && s.Search.Metric != "" {
+		goals = append(goals, curves.Goal{Metric: s.Search.Metric, Goal: s.Search.Goal})
+	}
+	if p := v.Project(s.ProjectName()); p != nil && p.Metric != "" {
+		goals = append(goals, curves.Goal{Metric: p.Metric, Goal: p.Goal})
+	}
+	return goals
+}
+
+// summary returns what lists show of a run, or nil for nothing. It also returns the goals whose rows
+// are worth storing: the given ones under the run's own names, and the guessed one.
+func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
+	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool {
+		unmeasured := s.Diverged == nil && s.Gaps == s.Count
+		return unmeasured || s.Key == "" || len(s.Key) > fsm.MaxMetricName || !utf8.ValidString(s.Key)
+	})
+	names := curves.Keys(all)
+	var own []curves.Goal
+	var keys []string
+	guess, direction := fsm.GuessMetric(names)
+	for _, g := range append(slices.Clip(goals), curves.Goal{Metric: guess, Goal: direction}) {
+		if g.Metric = fsm.MatchMetric(g.Metric, names); g.Metric != "" {
+			keys = append(keys, g.Metric)
+			if (g.Goal == fsm.Min || g.Goal == fsm.Max) && !slices.Contains(own, g) {
+				own = append(own, g)
+			}
+		}
+	}
+	keys = append(keys, losses(all)...)
+	chosen := map[string]bool{}
+	for _, key := range keys {
+		chosen[key] = true
+	}
+	rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return chosen[name] })
+	keys = append(keys, metrics.Choose(rest, fsm.MaxMetrics-len(chosen))...)
+	slices.Sort(keys)
+
+	r := &fsm.Results{Epoch: at.Epoch, Epochs: at.Epochs, Fraction: min(max(at.Fraction, 0), 1)}
+	for _, key := range slices.Compact(keys) {
+		r.Metrics = append(r.Metrics, metricOf(&all[slices.Index(names, key)], version))
+	}
+	if len(r.Metrics) == 0 && r.Epoch == 0 && r.Fraction == 0 {
+		return nil, nil
+	}
+	if version < fsm.VersionOfRows {
+		own = nil
+	}
+	return r, own
+}
+
+// losses returns the losses that decide whether a run has diverged: the main training loss, and the
+// main one among those that have diverged.
+func losses(all []api.MetricSeries) []string {
+	var training, diverged []string
+	for i, split := range fsm.Splits(curves.Keys(all)) {
+		if s := &all[i]; fsm.IsLoss(s.Key) {
+			if !split.HeldOut() {
+				training = append(training, s.Key)
+			}
+			if s.Diverged != nil {
+				diverged = append(diverged, s.Key)
+			}
+		}
+	}
+	return append(metrics.Choose(training, 1), metrics.Choose(diverged, 1)...)
+}
+
+func metricOf(s *api.MetricSeries, version int) fsm.Metric {
+	if s.Diverged == nil {
+		return fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
+	}
+	nan := fsm.Real(math.NaN())
+	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan}
+	if version >= fsm.VersionOfDiverged {
+		m.Diverged = (*float64)(s.Diverged)
+	}
+	m.Unmeasured = version >= fsm.VersionOfRows && math.IsNaN(float64(s.Least))
+	return m
+}
+
+// recall adds the extremes that earlier attempts have reported, when their files cannot be read. A
+// row whose best value is among them is replaced by the earlier one, or dropped.
+func recall(r, earlier *fsm.Results) {
+	for i := range r.Metrics {
+		m := &r.Metrics[i]
+		for _, old := range earlier.Metrics {
+			if old.Name != m.Name || m.Diverged != nil || old.Diverged != nil {
+				continue
+			}
+			for _, goal := range []fsm.Goal{fsm.Min, fsm.Max} {
+				if goal.Better(m.Figure(string(goal)), old.Figure(string(goal))) {
+					continue
+				}
+				is := func(row fsm.Row) bool { return row.Metric == m.Name && row.Goal == goal }
+				at, was := slices.IndexFunc(r.Rows, is), slices.IndexFunc(earlier.Rows, is)
+				switch {
+				case at >= 0 && was >= 0:
+					r.Rows[at] = curves.Expand(&earlier.Rows[was], earlier.Metrics).Compact(r.Metrics)
+				case at >= 0:
+					r.Rows = slices.Delete(r.Rows, at, at+1)
+				}
+			}
+			if old.Min < m.Min {
+				m.Min = old.Min
+			}
+			if old.Max > m.Max {
+				m.Max = old.Max
+			}
+		}
+	}
+}
+
+// openRun serves the curves of one run that is already open.
+type openRun struct {
+	curves.Charts
+	run *metrics.Run
+}
+
+// Metrics implements curves.Charts.
+func (o openRun) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Curves, error) {
+	return curves.ReadSeries(o.run, q)
+}
+
+// summarizeDir returns the results of a run that has ended and is not in the state yet. Its columns
+// are temporarily stored in scratch. What can be read of a damaged run is returned with the error.
+func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, dir, scratch string) (r *fsm.Results, err error) {
+	run, err := metrics.Open(metrics.Dir(dir), scratch)
+	if err != nil {
+		return nil, fmt.Errorf("summarize a run: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	_, err = run.Update(ctx, time.Now(), true)
+	all := seriesOf(run).Series
+	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Spec{Project: project}))
+	alone := curves.Alone(&fsm.Attempt{Number: 1})
+	rows, rowsErr := alone.Rows(ctx, openRun{run: run}, all, goals)
+	for _, row := range rows {
+		r.Rows = append(r.Rows, row.Compact(r.Metrics))
+	}
+	return r, errors.Join(err, rowsErr)
+}

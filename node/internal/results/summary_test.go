@@ -1,0 +1,63 @@
+package results
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+func TestSummaryKeepsGoalsAndLosses(t *testing.T) {
+	nan := api.Number(math.NaN())
+	all := []api.MetricSeries{
+		{Key: "train/total_loss", Count: 2, Diverged: new(api.Number(2))},
+		{Key: "sparsity", Count: 2},
+		{Key: "val_f1", Count: 2, Gaps: 2, Last: nan, Least: nan, Most: nan},
+	}
+	for i := range 30 {
+		all = append(all, api.MetricSeries{Key: fmt.Sprint("val_acc_", i), Count: 2})
+	}
+	set := []curves.Goal{{Metric: "Sparsity", Goal: fsm.Max}}
+	r, goals := summary(all, metrics.Progress{}, fsm.VersionOfRows, set)
+	names := r.Names()
+	if len(names) != fsm.MaxMetrics || !slices.Contains(names, "sparsity") || slices.Contains(names, "val_f1") || r.DivergedLoss() == nil {
+		t.Errorf("stored %q", names)
+	}
+	if len(goals) != 2 || goals[0].Metric != "sparsity" || !slices.Contains(names, goals[1].Metric) {
+		t.Errorf("goals %v", goals)
+	}
+	if _, goals := summary(all, metrics.Progress{}, fsm.VersionOfRows-1, set); goals != nil {
+		t.Errorf("an older cluster gets rows for %v", goals)
+	}
+}
+
+// If the best value is only known from the state, so is its row.
+func TestRecallKeepsRowsWithTheirValues(t *testing.T) {
+	results := func(best, loss fsm.Real) *fsm.Results {
+		return &fsm.Results{
+			Metrics: []fsm.Metric{{Name: "acc", Max: best}, {Name: "loss"}},
+			Rows:    []fsm.Row{{Metric: "acc", Goal: fsm.Max, Step: best, Values: []fsm.Real{best, loss}}},
+		}
+	}
+	for name, c := range map[string]struct {
+		earlier *fsm.Results
+		want    []fsm.Row
+	}{
+		"worse":          {results(4, 1), results(5, 2).Rows},
+		"equal":          {results(5, 1), results(5, 1).Rows},
+		"better, no row": {&fsm.Results{Metrics: results(6, 1).Metrics}, []fsm.Row{}},
+	} {
+		r := results(5, 2)
+		recall(r, c.earlier)
+		if diff := cmp.Diff(c.want, r.Rows); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

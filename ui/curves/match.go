@@ -1,0 +1,189 @@
+package curves
+
+import (
+	"math"
+	"path"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// This file decides which value of each series belongs to the best value of the goal.
+
+// fewSteps is how far apart the values of one evaluation may be. Loggers such as W&B advance the
+// step with every call.
+const fewSteps = 4
+
+func stepOf(p metrics.Point) float64  { return p.Step }
+func epochOf(p metrics.Point) float64 { return p.Epoch }
+
+func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
+
+// place locates the goal's best value among its values at the same step, or in the same epoch.
+type place struct{ index, count int }
+
+// matcher finds the values that belong to the first best value of a goal.
+type matcher struct {
+	run  *metrics.Run
+	goal *metrics.Series
+	// best and last are points of the goal. previous is the step of the evaluation before best.
+	best, last      metrics.Point
+	previous        float64
+	atStep, inEpoch place
+	err             error
+}
+
+// readRow returns the row of a goal among the series of one attempt, or nil if the goal has no value.
+func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal) (*ResultRow, error) {
+	m := matcher{run: run}
+	for i := range all {
+		if all[i].Key == of.Metric && all[i].File != SystemFile && all[i].All.Finite > 0 {
+			m.goal = &all[i]
+		}
+	}
+	if m.goal == nil || !m.locate(of.Goal) {
+		return nil, m.err
+	}
+	row := &ResultRow{Metric: of.Metric, Goal: of.Goal, Step: m.best.Step, Epoch: m.best.Epoch, Values: map[string]float64{of.Metric: m.best.Value}}
+	for i := range all {
+		s := &all[i]
+		if s == m.goal || s.File == SystemFile || s.All.Finite == 0 {
+			continue
+		}
+		p, found := m.match(s, splits[i])
+		if !found {
+			continue
+		}
+		row.Values[s.Key] = p.Value
+		// Event files have no epochs, but frameworks log them as a series.
+		if math.IsNaN(row.Epoch) && path.Base(s.Key) == "epoch" && p.Step == row.Step {
+			row.Epoch = p.Value
+		}
+	}
+	return row, m.err
+}
+
+// visit visits the finite points of a series in a range.
+func (m *matcher) visit(s *metrics.Series, position func(metrics.Point) float64, low, high float64, visit func(metrics.Point)) {
+	if m.err == nil {
+		m.err = m.run.Between(s, position, low, high, func(p metrics.Point) {
+			if finite(p.Value) {
+				visit(p)
+			}
+		})
+	}
+}
+
+// locate finds the goal's first best value.
+func (m *matcher) locate(goal fsm.Goal) bool {
+	value, step := m.goal.All.Max, m.goal.All.MaxStep
+	if goal == fsm.Min {
+		value, step = m.goal.All.Min, m.goal.All.MinStep
+	}
+	found := false
+	count := func(at *place, p metrics.Point) {
+		if at.count++; !found && p.Step == step && p.Value == value {
+			m.best, at.index, found = p, at.count-1, true
+		}
+	}
+	m.visit(m.goal, stepOf, step, step, func(p metrics.Point) { count(&m.atStep, p) })
+	if found && !math.IsNaN(m.best.Epoch) {
+		found = false
+		m.visit(m.goal, epochOf, m.best.Epoch, m.best.Epoch, func(p metrics.Point) { count(&m.inEpoch, p) })
+	}
+	m.previous, m.last = math.Inf(-1), m.end(m.goal)
+	m.visit(m.goal, stepOf, math.Inf(-1), below(step), func(p metrics.Point) { m.previous = max(m.previous, p.Step) })
+	return found && m.err == nil
+}
+
+func below(v float64) float64 { return math.Nextafter(v, math.Inf(-1)) }
+func above(v float64) float64 { return math.Nextafter(v, math.Inf(1)) }
+
+// end returns the last finite point of a series.
+func (m *matcher) end(s *metrics.Series) metrics.Point {
+	last := metrics.Point{Step: s.LastStep, Epoch: math.NaN()}
+	m.visit(s, stepOf, s.LastStep, s.LastStep, func(p metrics.Point) { last = p })
+	return last
+}
+
+// match returns the point of a series that belongs to the goal's best value.
+func (m *matcher) match(s *metrics.Series, split fsm.Split) (metrics.Point, bool) {
+	// A running value, such as the training loss, is logged at its own interval. Any other value is
+	// the outcome of one evaluation.
+	running := split == fsm.SplitTrain || split == fsm.SplitUnknown && (fsm.IsLoss(s.Key) || fsm.GuessGoal(s.Key) == "")
+	end, step := m.end(s), m.best.Step
+	if !m.sharesSteps(s, end) {
+		epoch := m.best.Epoch
+		if math.IsNaN(epoch) || math.IsNaN(end.Epoch) {
+			return end, false
+		}
+		if m.inEpoch.count == 1 && running { // epochs may be fractional
+			return m.pick(s, epochOf, above(epoch-1), epoch, place{}, true)
+		}
+		p, found := m.pick(s, epochOf, epoch, epoch, m.inEpoch, running)
+		return p, found && (m.inEpoch.index == m.inEpoch.count-1 || s.All.Finite == m.goal.All.Finite)
+	}
+	if p, found := m.pick(s, stepOf, step, step, m.atStep, running); found || s.Unsorted {
+		return p, found
+	}
+	// A series that is logged as often as the goal, but always a little before or after it.
+	offset := s.All.From - m.goal.All.From
+	paired := s.All.N == m.goal.All.N && s.All.To-m.goal.All.To == offset || m.inEpoch.count == 1 && !math.IsNaN(end.Epoch)
+	interval := (m.goal.All.To - m.goal.All.From) / float64(m.goal.All.N-1) // NaN for a single value
+	if paired && offset != 0 && math.Abs(offset) <= fewSteps && !(math.Abs(offset) >= interval) && (s.File == m.goal.File || s.All.N > 1) {
+		if p, found := m.pick(s, stepOf, step+offset, step+offset, m.atStep, running); found && (!running || offset < 0 || s.All.N == m.goal.All.N) {
+			return p, true
+		}
+	}
+	if !running {
+		return end, false
+	}
+	return m.pick(s, stepOf, above(m.previous), step, place{}, true)
+}
+
+// sharesSteps reports whether the steps of a series count the same thing as those of the goal. One
+// may count batches and the other epochs.
+func (m *matcher) sharesSteps(s *metrics.Series, end metrics.Point) bool {
+	// In trackers' files, each series has its own steps.
+	if s.File == m.goal.File && !strings.Contains(s.File, ".tfevents.") && !strings.Contains(s.File, "mlflow") {
+		return true
+	}
+	if !math.IsNaN(end.Epoch) && !math.IsNaN(m.last.Epoch) {
+		own, other := m.last.Step == m.last.Epoch, end.Step == end.Epoch
+		if own || other {
+			return own && other
+		}
+	}
+	a, b := s.All.To+1, m.goal.All.To+1
+	return max(a, b) <= 2*min(a, b)
+}
+
+// pick returns one of the points in a range that do not belong to another epoch. If they are as
+// many as the goal's, it is the corresponding one. Otherwise it is the last of a running value and
+// the first of an evaluation, which may be repeated with another model after training.
+func (m *matcher) pick(s *metrics.Series, position func(metrics.Point) float64, low, high float64, at place, running bool) (metrics.Point, bool) {
+	var first, same, last metrics.Point
+	n := 0
+	m.visit(s, position, low, high, func(p metrics.Point) {
+		if p.Epoch > m.best.Epoch || p.Epoch <= m.best.Epoch-1 {
+			return
+		}
+		if n == 0 {
+			first = p
+		}
+		if n == at.index {
+			same = p
+		}
+		last, n = p, n+1
+	})
+	switch {
+	case n == at.count:
+		return same, n > 0
+	case s.Unsorted && n > 1:
+		return last, false // several trainings in one series
+	case running:
+		return last, n > 0
+	}
+	return first, n == 1 || n > 1 && at.index == 0
+}
