@@ -190,7 +190,7 @@ func storyExample(t *testing.T, l *lab, m *machine) {
 	if !strings.HasPrefix(out, "0 pending, 0 running, 4 completed\n") {
 		t.Fatalf("the sweep ended as\n%s%s", out, m.must("logs", strings.Fields(strings.Split(out, "\n")[3])[0]))
 	}
-	m.expect(t, 0, say("projects digits --metric val_loss --goal min"), "best     val_loss", "VAL_LOSS")
+	m.expect(t, 0, say("projects digits --metric val_loss"), "best     val_loss", "VAL_LOSS")
 	m.expect(t, 0, say("projects"), "val_loss ")
 	found := 0
 	l.must(filepath.WalkDir(filepath.Join(m.dir, "runs"), func(path string, d os.DirEntry, err error) error {

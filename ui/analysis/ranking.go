@@ -1,19 +1,27 @@
 package analysis
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Reported returns, for each metric, the number of experiments that reported it.
+// Reported returns, for each metric, the number of experiments that reported a value for it. It is 0
+// for a metric that was always NaN.
 func Reported(experiments []*fsm.Experiment) map[string]int {
 	counts := map[string]int{}
 	for _, e := range experiments {
 		if e.Results != nil {
 			for i := range e.Results.Metrics {
-				counts[e.Results.Metrics[i].Name]++
+				m, n := &e.Results.Metrics[i], 0
+				if m.Measured() {
+					n = 1
+				}
+				counts[m.Name] += n
 			}
 		}
 	}
@@ -33,13 +41,7 @@ func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 		}
 	}
 	// A metric that only a few experiments have would leave all the others unranked.
-	var common []string
-	for name, n := range reported {
-		if 4*n >= most {
-			common = append(common, name)
-		}
-	}
-	metric, goal := fsm.GuessMetric(common)
+	metric, goal := fsm.GuessMetricAmong(slices.Collect(maps.Keys(reported)), func(name string) bool { return 4*reported[name] >= most })
 	if metric == "" {
 		return nil
 	}
@@ -47,17 +49,21 @@ func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
 }
 
 // RankingFor returns the ranking for a subset of a project: the project's ranking, unless these
-// experiments report only other metrics.
+// experiments report only other metrics, or it is a guess and only theirs is a validation metric.
 func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
-	for _, e := range experiments {
-		if ofProject != nil && len(e.Results.Named(ofProject.Metric)) > 0 {
-			return ofProject
-		}
+	applies := ofProject != nil && slices.ContainsFunc(experiments, func(e *fsm.Experiment) bool { return e.Results.Find(ofProject.Metric) != nil })
+	if applies && !ofProject.Guessed {
+		return ofProject
 	}
-	if guess := RankingOf(nil, Reported(experiments)); guess != nil {
-		return guess
+	reported := Reported(experiments)
+	guess, names := RankingOf(nil, reported), slices.Collect(maps.Keys(reported))
+	validates := func(r *api.Ranking) bool {
+		return r != nil && fsm.SplitOf(fsm.MatchMetric(r.Metric, names), names) == fsm.SplitValidation
 	}
-	return ofProject
+	if applies && (validates(ofProject) || !validates(guess)) {
+		return ofProject
+	}
+	return cmp.Or(guess, ofProject)
 }
 
 // ProjectRankings returns a function that returns a project's ranking. The function scans the
@@ -106,30 +112,21 @@ func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject
 	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
 }
 
-// Value returns the best value that an experiment reached. It returns NaN if the experiment has no
-// value or diverged, or if r is nil.
-func Value(e *fsm.Experiment, r *api.Ranking) float64 {
+// ResultOf returns Experiment.ResultFor for a ranking, which may be nil.
+func ResultOf(e *fsm.Experiment, r *api.Ranking) fsm.RunResult {
 	if r == nil {
-		return math.NaN()
+		return e.ResultFor("", "")
 	}
-	v := e.Results.Figure(r.Goal, r.Metric) // goals have the same names as the extremes
-	if math.IsInf(v, 0) {
-		return math.NaN()
-	}
-	return v
+	return e.ResultFor(r.Metric, fsm.Goal(r.Goal))
 }
 
-// Better reports whether a is better than b. Any value is better than NaN.
+// Value is short for the value of ResultOf.
+func Value(e *fsm.Experiment, r *api.Ranking) float64 { return ResultOf(e, r).Value }
+
+// Better reports whether a is better than b. Any value is better than NaN. r may be nil if both are
+// NaN.
 func Better(r *api.Ranking, a, b float64) bool {
-	switch {
-	case math.IsNaN(a):
-		return false
-	case math.IsNaN(b):
-		return true
-	case r.Goal == string(fsm.Min):
-		return a < b
-	}
-	return a > b
+	return r != nil && fsm.Goal(r.Goal).Better(a, b)
 }
 
 // Best returns the experiment with the best value, or nil if none has a value. The first one wins a

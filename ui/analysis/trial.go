@@ -2,7 +2,6 @@ package analysis
 
 import (
 	"math"
-	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -31,22 +30,18 @@ type Trial struct {
 	Value   float64
 }
 
-// OutcomeOf returns the outcome of an experiment, given its Value.
-func OutcomeOf(e *fsm.Experiment, r *api.Ranking, value float64) Outcome {
-	diverged := func(m fsm.Metric) bool { return m.Diverged != nil }
+// OutcomeOf returns the outcome of an experiment with the given result.
+func OutcomeOf(e *fsm.Experiment, r fsm.RunResult) Outcome {
 	switch {
 	case !e.Status.Ended():
 		return Open
-	case r == nil || e.Results == nil:
-		return LeftOut
-	case e.Status == fsm.Completed && !math.IsNaN(value):
-		return Completed
-	// Many programs exit with an error when the loss is NaN. For a completed experiment, a NaN in
-	// an unrelated metric does not imply divergence.
-	case slices.ContainsFunc(e.Results.Named(r.Metric), func(m *fsm.Metric) bool { return diverged(*m) }),
-		e.Status != fsm.Completed && slices.ContainsFunc(e.Results.Metrics, func(m fsm.Metric) bool { return diverged(m) && fsm.GuessGoal(m.Name) == fsm.Min }):
+	case r.Diverged: // whatever the exit code
 		return Diverged
-	case e.StoppedEarly() && !math.IsNaN(value):
+	case math.IsNaN(r.Value):
+		return LeftOut
+	case e.Status == fsm.Completed:
+		return Completed
+	case e.StoppedEarly():
 		return Stopped
 	}
 	return LeftOut
@@ -73,7 +68,9 @@ func spreadOf(trials []Trial, members []int) api.Spread {
 		case Open:
 			s.Outcomes.Open++
 		case LeftOut:
-			s.Outcomes.LeftOut++
+			if s.Outcomes.LeftOut++; !math.IsNaN(trials[i].Value) {
+				s.Outcomes.Interrupted++
+			}
 		}
 	}
 	n := float64(s.Outcomes.Completed)

@@ -125,6 +125,9 @@ type Outcomes struct {
 	// no value. The analysis ignores both.
 	Open    int `json:"open"`
 	LeftOut int `json:"left_out"`
+	// Interrupted counts those of LeftOut that reached a value before they failed or were cancelled.
+	// One of them can be the best run.
+	Interrupted int `json:"interrupted"`
 }
 
 // Spread summarizes the completed experiments of a group. Mean is null if there are none, and

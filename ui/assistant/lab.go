@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -71,7 +72,7 @@ type findInput struct {
 	Text   string   `json:"text,omitempty" jsonschema:"search terms that must all match; also accepts filters such as user:ana, project:vit, tag:best, lr<0.01 and val_acc>=0.9"`
 	Status []string `json:"status,omitempty" jsonschema:"any of pending, running, held, completed, failed, cancelled"`
 	Sweep  uint64   `json:"sweep,omitempty" jsonschema:"ID of the sweep's first experiment"`
-	Sort   string   `json:"sort,omitempty" jsonschema:"id, created, started, ended, queue, metrics.NAME (last value), min.NAME, max.NAME or params.KEY; prefix with - to reverse the order"`
+	Sort   string   `json:"sort,omitempty" jsonschema:"id, created, started, ended, queue, best.NAME (best run first), metrics.NAME (last value), min.NAME, max.NAME or params.KEY; prefix with - to reverse the order"`
 	Limit  int      `json:"limit,omitempty" jsonschema:"maximum number of results, 1 to 100; defaults to 20"`
 	Cursor string   `json:"cursor,omitempty" jsonschema:"cursor returned by the previous page"`
 }
@@ -114,9 +115,12 @@ func summary(e api.Experiment) string {
 	for _, p := range e.Params {
 		parts = append(parts, fmt.Sprintf("%s=%s", clean(p.Key), clean(string(p.Value))))
 	}
+	if e.Result != nil {
+		parts = append(parts, resultRow(e.Result))
+	}
 	for _, name := range metricNames(e) {
 		v := e.Metrics[name]
-		parts = append(parts, fmt.Sprintf("%s %s (%s to %s)", clean(name), value(v.Last), value(v.Min), value(v.Max)))
+		parts = append(parts, fmt.Sprintf("%s last %s (min %s, max %s)", clean(name), value(v.Last), value(v.Min), value(v.Max)))
 	}
 	if e.Progress != nil && e.Status == fsm.Running {
 		parts = append(parts, fmt.Sprintf("%.0f%% done", 100*e.Progress.Fraction))
@@ -125,6 +129,30 @@ func summary(e api.Experiment) string {
 		parts = append(parts, phrase(why))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// resultRow describes a run's metrics at the step where its goal is best.
+func resultRow(r *api.Result) string {
+	if r.Diverged {
+		return "diverged (NaN or infinite to the end), so it is not ranked"
+	}
+	text := fmt.Sprintf("best %s %s", clean(r.Ranking.Metric), value(r.Value))
+	if at := r.Where(); at != "" {
+		text += " at " + at
+	}
+	var others []string
+	for _, name := range slices.Sorted(maps.Keys(r.Values)) {
+		if name != r.Ranking.Metric && !slices.Contains(r.Final, name) && len(others) < fsm.MaxMetrics {
+			others = append(others, clean(name)+" "+value(r.Values[name]))
+		}
+	}
+	if len(others) > 0 {
+		text += " (at that step: " + strings.Join(others, ", ") + ")"
+	}
+	for _, name := range r.Final[:min(len(r.Final), fsm.MaxMetrics)] {
+		text += "; final " + clean(name) + " " + value(r.Values[name])
+	}
+	return text
 }
 
 // metricNames returns only the first few metric names, since a run may report twenty.

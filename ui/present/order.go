@@ -16,13 +16,16 @@ import (
 
 // SortWords returns the sort orders that a list supports.
 func SortWords() []string {
-	return []string{"id", "name", "project", "user", "status", "priority", "created", "started", "ended", "queue", "metrics.NAME", "min.NAME", "max.NAME", "params.KEY"}
+	return []string{"id", "name", "project", "user", "status", "priority", "created", "started", "ended", "queue", "best.NAME", "metrics.NAME", "min.NAME", "max.NAME", "params.KEY"}
 }
 
 // sortKey returns the key function of a sort order. Keys are compared before IDs.
 func (s *Presenter) sortKey(order string) (func(*fsm.Experiment) string, bool) {
 	word, turned := strings.CutPrefix(order, "-")
 	if of, name, is := strings.Cut(word, "."); is {
+		if of == "best" {
+			return s.valueKey(of, name, turned), fsm.GuessGoal(name) != ""
+		}
 		known := name != "" && slices.Contains([]string{"metrics", "min", "max", "params"}, of)
 		return s.valueKey(of, name, turned), known
 	}
@@ -129,23 +132,34 @@ func hexKey(n uint64) string {
 }
 
 // valueKey orders by a metric or a swept value. Experiments without the value come last in both
-// directions.
+// directions, as do diverged runs when the order is a ranking.
 func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment) string {
 	last := "~"
 	if turned {
 		last = ""
 	}
+	goal, sign := fsm.Goal(of), 1.0
+	if of == "best" {
+		if goal = fsm.GuessGoal(name); goal == fsm.Max {
+			sign = -1
+		}
+	}
 	return func(e *fsm.Experiment) string {
 		v := math.NaN()
-		if of != "params" {
+		switch of {
+		case "metrics":
 			v = e.Results.Figure(of, name)
-		} else if raw := s.param(e, name); raw != nil {
-			text := plainValue(raw)
-			n, err := strconv.ParseFloat(text, 64)
-			if err != nil {
-				return "t" + message.Clip(text, 256) // sorts after all numbers
+		case "params":
+			if raw := s.param(e, name); raw != nil {
+				text := plainValue(raw)
+				n, err := strconv.ParseFloat(text, 64)
+				if err != nil {
+					return "t" + message.Clip(text, 256) // sorts after all numbers
+				}
+				v = n
 			}
-			v = n
+		default:
+			v = sign * e.ResultFor(name, goal).Value
 		}
 		if math.IsNaN(v) {
 			return last

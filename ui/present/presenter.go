@@ -15,13 +15,15 @@ import (
 // Presenter converts the replicated state for display to users. It holds a single view, so each
 // response is internally consistent.
 type Presenter struct {
-	View     fsm.View
-	until    time.Time             // see used
-	names    map[string]string     // node names, by ID
-	batches  map[uint64]*fsm.Batch // cache; swept values have secrets hidden
-	specs    map[uint64]*fsm.Spec  // by batch, without secrets
-	texts    map[message.Message]string
-	expiries *fsm.Expiries // built on first use
+	View       fsm.View
+	until      time.Time             // see used
+	names      map[string]string     // node names, by ID
+	batches    map[uint64]*fsm.Batch // cache; swept values have secrets hidden
+	specs      map[uint64]*fsm.Spec  // by batch, without secrets
+	texts      map[message.Message]string
+	expiries   *fsm.Expiries           // built on first use
+	namings    map[string]*naming      // by metric names
+	objectives map[uint64]*api.Ranking // by batch
 }
 
 // progressOf returns the progress that an attempt reported, or nil if it reported none.
@@ -38,7 +40,10 @@ func progressOf(r *fsm.Results, status fsm.Status) *api.Progress {
 
 // New returns a Presenter for one view of the state.
 func New(v fsm.View) *Presenter {
-	return &Presenter{View: v, names: map[string]string{}, batches: map[uint64]*fsm.Batch{}, specs: map[uint64]*fsm.Spec{}, texts: map[message.Message]string{}}
+	return &Presenter{
+		View: v, names: map[string]string{}, batches: map[uint64]*fsm.Batch{}, specs: map[uint64]*fsm.Spec{}, texts: map[message.Message]string{},
+		namings: map[string]*naming{}, objectives: map[uint64]*api.Ranking{},
+	}
 }
 
 // text returns the English text of a message. It is cached because many experiments share the same
@@ -144,9 +149,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	}
 	if r := e.Results; r != nil {
 		x.Progress = progressOf(r, e.Status)
-		for _, m := range r.Metrics {
-			x.Metrics[m.Name] = api.Value{Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged)}
-		}
+		s.results(e, &x)
 	}
 	if b.Count > 1 {
 		x.Sweep = &b.ID

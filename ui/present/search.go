@@ -184,7 +184,15 @@ func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 	if first, rest, is := strings.Cut(t.field, "."); is && (first == "min" || first == "max" || first == "metrics") {
 		of, name = first, rest
 	}
-	return slices.ContainsFunc(e.Results.Named(name), func(m *fsm.Metric) bool {
+	// A filter, unlike a goal, matches if any of the metrics that end in the name does.
+	named := e.Results.Named(name)
+	if len(named) == 0 {
+		named = append(named, e.Results.Find(name))
+	}
+	return slices.ContainsFunc(named, func(m *fsm.Metric) bool {
+		if m == nil {
+			return false
+		}
 		v := m.Figure(of)
 		return !math.IsNaN(v) && !math.IsInf(v, 0) && !math.IsNaN(t.number) && holds(t.sign, cmp.Compare(v, t.number))
 	})

@@ -3,7 +3,6 @@ package present
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/search"
@@ -50,6 +49,9 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	for id := range b.Members() {
 		e := s.View.Experiment(id)
 		countTrial(x, b.Spec.Search, e)
+		if e.ResultFor(x.Metric, x.Goal).Diverged {
+			x.Diverged++
+		}
 		if score := e.Score(x.Metric, x.Goal); x.Goal.Better(score, bestScore) {
 			best, bestScore = e, score
 		}
@@ -59,7 +61,7 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	}
 	switch {
 	case best != nil:
-		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal)}
+		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal), Failed: best.Status == fsm.Failed}
 	case completed != nil && (x.Method != string(fsm.SearchRandom) || b.Spec.Search.Stop != ""):
 		x.Warning = x.Codes.Say("warning", noScores(x.Metric, completed.Results))
 	}
@@ -86,12 +88,8 @@ func noScores(metric string, r *fsm.Results) message.Message {
 	if metric == "" || r == nil || len(r.Metrics) == 0 {
 		return message.New("search.metric_unknown")
 	}
-	var names []string
-	for _, m := range r.Metrics {
-		names = append(names, m.Name)
-	}
-	if slices.Contains(names, metric) {
+	if r.Find(metric) != nil {
 		return message.Message{}
 	}
-	return message.New("search.metric_missing", "metric", metric, "metrics", strings.Join(names, ", "))
+	return message.New("search.metric_missing", "metric", metric, "metrics", strings.Join(r.Names(), ", "))
 }

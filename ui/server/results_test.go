@@ -106,7 +106,7 @@ func TestRowsTellResults(t *testing.T) {
 	if failed.ErrorLine != "ValueError: x" || !strings.HasPrefix(failed.Tail, "Traceback") || failed.Progress.Fraction != 0.75 || failed.Metrics["val_acc"].Last != 0.2 {
 		t.Errorf("a failed one tells %+v", failed)
 	}
-	if w := l.ask("GET", "/api/queue/11", tokenViewer, ""); !strings.Contains(w.Body.String(), `"val_acc":{"last":null,"min":0.1,"max":null}`) {
+	if w := l.ask("GET", "/api/queue/11", tokenViewer, ""); !strings.Contains(w.Body.String(), `"val_acc":{"last":null,"min":0.1,"max":null,"split":"validation"}`) {
 		t.Errorf("what is no number: %s", w.Body)
 	}
 	var places []int

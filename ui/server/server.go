@@ -165,6 +165,7 @@ func (s *Server) wire(o Options) {
 	}
 	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts}
 	s.results = &results.Handlers{Base: base, Metrics: s.metrics, Code: s.code}
+	s.experiments.Results = s.results
 	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)

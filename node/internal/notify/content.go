@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 )
 
@@ -56,7 +58,9 @@ type Event struct {
 	Seconds   float64    `json:"seconds,omitempty"`
 	// Metrics holds the last value of each metric.
 	Metrics map[string]fsm.Real `json:"metrics,omitempty"`
-	Sweep   *Sweep              `json:"sweep,omitempty"`
+	// Result holds the metrics at the step where the goal was best, and whether the run diverged.
+	Result *api.Result `json:"result,omitempty"`
+	Sweep  *Sweep      `json:"sweep,omitempty"`
 }
 
 // Sweep counts the experiments of a sweep.
@@ -67,6 +71,8 @@ type Sweep struct {
 	Cancelled int `json:"cancelled"`
 	// Stopped counts the trials that a search stopped early. They are not included in Cancelled.
 	Stopped int `json:"stopped_early,omitempty"`
+	// Diverged counts the experiments whose loss stayed NaN. They are also counted by their status.
+	Diverged int `json:"diverged,omitempty"`
 	// Warned counts the completed experiments that have a warning.
 	Warned int   `json:"warned,omitempty"`
 	Best   *Best `json:"best,omitempty"`
@@ -77,6 +83,8 @@ type Best struct {
 	Metric     string   `json:"metric"`
 	Value      fsm.Real `json:"value"`
 	Experiment uint64   `json:"experiment"`
+	// Failed reports that the experiment failed after it had reached Value.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // writer composes the text of one notification.
@@ -192,6 +200,10 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if status == fsm.Completed && fsm.IsWarning(reason) {
 		x.Title, x.Warning = w.say("notify.title_warned", "experiment", e.ID, "name", x.Name), x.Reason
 	}
+	x.Result = present.Result(e, present.New(w.view).Ranking(e), nil)
+	if status == fsm.Completed && x.Result != nil && x.Result.Diverged {
+		x.Title = w.say("notify.title_diverged", "experiment", e.ID, "name", x.Name)
+	}
 	var lines []string
 	if a != nil && !a.StartedAt.IsZero() {
 		ended := a.EndedAt
@@ -208,11 +220,39 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if x.Reason != "" {
 		lines = append(lines, x.Reason)
 	}
-	return append(lines, w.metrics(x, e)...)
+	return slices.Concat(lines, w.result(x.Result, e), w.metrics(x, e))
 }
 
 // maxMetrics is the maximum number of metrics that the text lists.
 const maxMetrics = 5
+
+// result describes the result row r, which may be nil, or why the run has none.
+func (w writer) result(r *api.Result, e *fsm.Experiment) []string {
+	if r == nil {
+		return nil
+	}
+	if r.Diverged {
+		m := cmp.Or(e.Results.DivergedLoss(), e.Results.Find(r.Ranking.Metric))
+		return []string{w.say("notify.diverged", "metric", m.Name, "step", position(*m.Diverged))}
+	}
+	var where string
+	switch {
+	case !math.IsNaN(float64(r.Epoch)):
+		where = w.say("notify.at_epoch", "epoch", position(float64(r.Epoch)))
+	case !math.IsNaN(float64(r.Step)):
+		where = w.say("notify.at_step", "step", position(float64(r.Step)))
+	}
+	words := []string{r.Ranking.Metric + " " + number(fsm.Real(r.Value))}
+	for _, m := range e.Results.Metrics {
+		if v, known := r.Values[m.Name]; known && m.Name != r.Ranking.Metric && !slices.Contains(r.Final, m.Name) && len(words) < maxMetrics {
+			words = append(words, m.Name+" "+number(fsm.Real(v)))
+		}
+	}
+	return []string{w.say("notify.at_best", "metric", r.Ranking.Metric, "where", where, "metrics", words)}
+}
+
+// position formats a step or an epoch without an exponent.
+func position(v float64) string { return strconv.FormatFloat(math.Round(v*100)/100, 'f', -1, 64) }
 
 func (w writer) metrics(x *Event, e *fsm.Experiment) []string {
 	if e.Results == nil || len(e.Results.Metrics) == 0 {
@@ -240,7 +280,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	var lines []string
 	ended := true
 	members := analysis.Members(w.view, b)
+	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
 	for _, one := range members {
+		if analysis.ResultOf(one, ranking).Diverged {
+			s.Diverged++
+		}
 		switch one.Status {
 		case fsm.Completed:
 			s.Completed++
@@ -263,9 +307,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		}
 		ended = ended && one.Status.Ended()
 	}
-	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
-	if best, value := analysis.Best(slices.DeleteFunc(members, func(one *fsm.Experiment) bool { return one.Status != fsm.Completed }), ranking); best != nil {
-		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID}
+	if best, value := analysis.Best(members, ranking); best != nil {
+		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID, Failed: best.Status == fsm.Failed}
+	}
+	if s.Diverged > 0 {
+		lines = append(lines, w.say("notify.diverged_count", "count", s.Diverged))
 	}
 	if s.Warned > 0 {
 		lines = append(lines, w.say("notify.warned", "count", s.Warned, "warning", x.Warning))
@@ -286,7 +332,11 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	}
 	x.Title = w.say(code, "name", x.Name, "count", s.Count, "completed", s.Completed, "failed", s.Failed)
 	if s.Best != nil {
-		lines = append(lines, w.say("notify.best", "metric", s.Best.Metric, "value", number(s.Best.Value), "experiment", s.Best.Experiment))
+		code = "notify.best"
+		if s.Best.Failed {
+			code = "notify.best_failed"
+		}
+		lines = append(lines, w.say(code, "metric", s.Best.Metric, "value", number(s.Best.Value), "experiment", s.Best.Experiment))
 	}
 	return lines
 }

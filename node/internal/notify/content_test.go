@@ -3,6 +3,7 @@ package notify
 import (
 	"encoding/json"
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -112,6 +113,28 @@ func TestMessages(t *testing.T) {
 	}
 	if diff := cmp.Diff(string(want), b.String()); diff != "" {
 		t.Errorf("messages differ (-want +got):\n%s", diff)
+	}
+}
+
+func TestResultsInTheText(t *testing.T) {
+	nan := fsm.Real(math.NaN())
+	acc := fsm.Metric{Name: "val_acc", Last: 0.1, Min: 0.1, Max: 0.8}
+	for want, results := range map[string]*fsm.Results{
+		"Experiment 5 diverged: x\nloss has been NaN or infinite since step 900, so the run is not ranked.\nLast values: val_acc 0.1": {
+			Metrics: []fsm.Metric{acc, {Name: "loss", Last: nan, Min: nan, Max: nan, Diverged: new(900.0)}},
+		},
+		"Experiment 5 completed: x\nAt the best val_acc (epoch 3): val_acc 0.8, loss 0.6\nLast values: val_acc 0.1, loss 0.2": {
+			Metrics: []fsm.Metric{acc, {Name: "loss", Last: 0.2, Min: 0.2, Max: 2}},
+			Rows:    []fsm.Row{{Metric: "val_acc", Goal: fsm.Max, Step: 300, Epoch: 3, Values: []fsm.Real{0.8, 0.6}}},
+		},
+	} {
+		v := told(t).state.View()
+		e := &fsm.Experiment{ID: 5, Project: "dogs", Status: fsm.Completed, Results: results}
+		x := Event{Name: "x"}
+		lines := writer{view: v, language: message.English}.end(&x, e, nil, fsm.Happening{})
+		if got := x.Title + "\n" + strings.Join(lines, "\n"); got != want {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
 	}
 }
 

@@ -34,6 +34,9 @@ const (
 	// firstCheckShare is the fraction of training after which trials are first compared and a
 	// metric is inferred, unless the search specifies otherwise.
 	firstCheckShare = 0.1
+	// validationShare is the fraction of training for which a search waits for a validation metric
+	// before it settles for another one.
+	validationShare = 0.5
 	// nearlyDone is the fraction of training after which stopping a trial would save too little.
 	nearlyDone = 0.8
 )
@@ -126,7 +129,8 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		}
 		return report, nil
 	}
-	got, _, err := curves.Joined(ctx, w.Charts, v, curves.MetricsRequest{Attempt: a, Keys: []string{s.Metric}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
+	key := fsm.MatchMetric(s.Metric, curves.Keys(all))
+	got, _, err := curves.Joined(ctx, w.Charts, v, curves.MetricsRequest{Attempt: a, Keys: []string{key}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
 	if err != nil || len(got.Series) == 0 {
 		return nil, err
 	}
@@ -137,6 +141,9 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	// A fast trial passes several checks per poll.
 	for i := 0; i < reached && report.Stop.IsZero(); i++ {
 		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))
+		if i == reached-1 && lossDiverged(all) {
+			report.Checks[i].Best = fsm.Real(math.NaN())
+		}
 		if stoppable && i >= len(e.Checks()) {
 			report.Stop = search.Judge(s, report.Checks[i], search.Others(v, b, e.ID, i))
 		}
@@ -156,12 +163,14 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 			counts[all[i].Key] = all[i].Count - all[i].Gaps
 		}
 	}
+	names := slices.Collect(maps.Keys(counts))
 	if s.Metric == "" && farEnough {
-		if metric, goal := v.PickObjective(b, slices.Collect(maps.Keys(counts)), func(name string) bool { return counts[name] > 0 }); metric != "" {
+		metric, goal := v.PickObjective(b, names, func(name string) bool { return counts[name] > 0 })
+		if metric != "" && (completed || at.Fraction >= validationShare || isFinalChoice(v, b, metric, names)) {
 			s.Metric, s.Goal = metric, goal
 		}
 	}
-	values := counts[s.Metric]
+	values := counts[fsm.MatchMetric(s.Metric, names)]
 	if s.Stop != "" && s.FirstCheck == 0 && farEnough && values > 0 {
 		inAll := float64(values)
 		switch {
@@ -174,6 +183,26 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 		s.FirstCheck = max(1, int(math.Round(inAll*firstCheckShare)))
 	}
 	return &s, values
+}
+
+// isFinalChoice reports whether a search need not wait for a better metric than this one.
+func isFinalChoice(v fsm.View, b *fsm.Batch, metric string, names []string) bool {
+	p, split := v.Project(b.Spec.ProjectName()), fsm.SplitOf(metric, names)
+	return p != nil && p.Metric == metric || split == fsm.SplitValidation || split == fsm.SplitTest
+}
+
+// lossDiverged reports whether a running trial's loss has been NaN or infinite for more than one
+// step. A single such value may still turn out to be a gap.
+func lossDiverged(all []api.MetricSeries) bool {
+	var r fsm.Results
+	for i := range all {
+		m := fsm.Metric{Name: all[i].Key, Unmeasured: math.IsNaN(float64(all[i].Least))}
+		if since := all[i].Diverged; since != nil && *since < all[i].LastStep {
+			m.Diverged = (*float64)(since)
+		}
+		r.Metrics = append(r.Metrics, m)
+	}
+	return r.DivergedLoss() != nil
 }
 
 // checkOf returns the best of the first values of a series. In a very long series, one point

@@ -189,21 +189,21 @@ func (w *watcher) show(list []api.Experiment) error {
 // printResults prints the final table with the best run marked.
 func printResults(ios *term.IO, list []api.Experiment) error {
 	accuracy := func(e api.Experiment) float64 {
-		if last, known := e.Metrics["accuracy"]; known && e.Status == fsm.Completed {
-			return float64(last.Last)
+		if e.Result != nil && !e.Result.Diverged {
+			return float64(e.Result.Value)
 		}
 		return -1
 	}
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
 	fmt.Fprintln(ios.Stdout)
-	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "ACCURACY", "")
+	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "BEST ACCURACY", "")
 	for _, e := range list {
 		took, score, mark := "-", "-", ""
 		if e.StartedAt != nil && e.EndedAt != nil {
 			took = fmt.Sprintf("%.1fs", e.EndedAt.Sub(*e.StartedAt).Seconds())
 		}
-		if last, known := e.Metrics["accuracy"]; known {
-			score = fmt.Sprintf("%.4f", last.Last)
+		if value := accuracy(e); value >= 0 {
+			score = fmt.Sprintf("%.4f", value)
 		}
 		if e.ID == best.ID && score != "-" {
 			mark = "← best"

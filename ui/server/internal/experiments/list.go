@@ -25,6 +25,9 @@ type Handlers struct {
 	Machines interface {
 		Why(ctx context.Context, id uint64) (api.Explanation, error)
 	}
+	Results interface {
+		ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result
+	}
 }
 
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
@@ -48,6 +51,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	d := presenter.Detail(e)
+	d.Result = s.Results.ResultOf(r.Context(), presenter, e)
 	d.Secrets, d.Checkpoints = secrets.ForExperiment(presenter.View, r, e), s.maskPaths(r, e, d.Checkpoints)
 	shown := []api.Experiment{d.Experiment}
 	s.Live.FillIn(r.Context(), presenter.View, shown)

@@ -65,7 +65,12 @@ func (s *Metrics) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q
 	if err := s.draw(ctx, v, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
 		return err
 	}
-	at := slices.IndexFunc(m.Series, func(x api.MetricSeries) bool { return x.Key == q.Keys[0] })
+	keys := make([]string, len(m.Series))
+	for i := range m.Series {
+		keys[i] = m.Series[i].Key
+	}
+	q.Keys = []string{fsm.MatchMetric(q.Keys[0], keys)}
+	at := slices.Index(keys, q.Keys[0])
 	if at < 0 {
 		return nil
 	}

@@ -52,6 +52,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
 	}
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes}
+	inferGoal(c, s.saidOf(r, name))
 	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags}
 	if said != (api.Patch{}) {
 		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
@@ -80,6 +81,17 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	}
 	handler.SetEditTag(w, s.saidOf(r, name))
 	return handler.Answer(w, http.StatusOK, projects(s.View(r), name, s.Cluster.Now())[0])
+}
+
+// inferGoal takes the direction from the metric's name if a change does not specify one. If the name
+// implies none, the change keeps the current direction or is rejected for lack of one.
+func inferGoal(c *fsm.SetProject, current *fsm.Project) {
+	if c.Metric == nil && c.Goal == nil || c.Goal != nil && *c.Goal != "" {
+		return
+	}
+	if goal := fsm.GuessGoal(*cmp.Or(c.Metric, &current.Metric)); goal != "" {
+		c.Goal = &goal
+	}
 }
 
 // activeDays is the number of days that Project.Activity covers.
@@ -166,7 +178,7 @@ func (p *summary) rank(now time.Time) {
 	var open *fsm.Batch
 	best := math.NaN()
 	for i, e := range p.experiments {
-		if v := analysis.Value(e, p.Ranking); analysis.Better(p.Ranking, v, best) {
+		if v := analysis.ResultOf(e, p.Ranking).Value; analysis.Better(p.Ranking, v, best) {
 			best = v
 			p.Records = append(p.Records, api.BestSoFar{Experiment: e.ID, Earlier: i, Value: v})
 		}
@@ -181,15 +193,17 @@ func (p *summary) rank(now time.Time) {
 	}
 	if n := len(p.Records); n > 0 {
 		e := p.presenter.View.Experiment(p.Records[n-1].Experiment)
-		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best}
+		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best, Failed: e.Status == fsm.Failed}
 		if !p.Ranking.Guessed {
 			p.Best = p.Top
 		}
 		p.Records = slices.Delete(p.Records, 1, max(1, n-maxRecords+1))
 	}
 	if latest != nil {
+		reached := analysis.ResultOf(latest, p.Ranking)
 		p.Latest = &api.Latest{
-			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(analysis.Value(latest, p.Ranking)), EndedAt: latest.EndedAt,
+			Experiment: latest.ID, Name: p.presenter.Name(latest), Status: latest.Status, Value: api.Number(reached.Value), EndedAt: latest.EndedAt,
+			Diverged: reached.Diverged,
 		}
 	}
 	if open != nil {

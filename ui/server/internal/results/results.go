@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/code"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -23,6 +24,7 @@ type Handlers struct {
 	Code    *code.Service
 
 	settings settingsCache
+	rows     curves.Rows
 }
 
 // Table serves a table of results. The analysis covers all matches, regardless of the table's
@@ -41,11 +43,15 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	out := api.ResultTable{Ranking: rankingOfAll(presenter.View, found, q), Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
+	ranking, err := requestedRanking(r.URL.Query(), rankingOfAll(presenter.View, found, q))
+	if err != nil {
+		return err
+	}
+	out := api.ResultTable{Ranking: ranking, Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
 	trials := make([]analysis.Trial, len(found))
 	for i, e := range found {
-		value := analysis.Value(e, out.Ranking)
-		trials[i] = analysis.Trial{ID: e.ID, Value: value, Outcome: analysis.OutcomeOf(e, out.Ranking, value)}
+		reached := analysis.ResultOf(e, out.Ranking)
+		trials[i] = analysis.Trial{ID: e.ID, Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached)}
 		trials[i].Settings, trials[i].Options = s.settings.of(presenter, e)
 	}
 	table := analysis.NewTable(trials)
@@ -57,6 +63,12 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	for _, i := range bestFirst(trials, out.Ranking)[:min(q.Limit, len(trials))] {
 		shown, out.Runs = append(shown, found[i]), append(out.Runs, resultOf(presenter, found[i], trials[i], table.Settings(i)))
 	}
+	rows := s.rowsOf(r.Context(), presenter.View, shown, ranking)
+	for i, e := range shown {
+		out.Runs[i].Result = present.Result(e, ranking, rows[e.ID])
+	}
+	resolve := r.URL.Query()["resolve"]
+	describeMetrics(&out, resolve[:min(len(resolve), maxResolved)])
 	if r.URL.Query().Get("points") != "" {
 		out.Curves = s.Metrics.FirstCurves(r.Context(), presenter, shown, cmp.Or(out.Ranking, &api.Ranking{}).Metric, points)
 	}

@@ -67,7 +67,7 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 		}
 	}
 	if best, value := analysis.Best(members, x.Ranking); best != nil {
-		x.Best = &api.SweepBest{ID: best.ID, Name: presenter.Name(best), Value: value}
+		x.Best = &api.SweepBest{ID: best.ID, Name: presenter.Name(best), Value: value, Failed: best.Status == fsm.Failed}
 	}
 	if ended {
 		x.EndedAt = &end

@@ -184,9 +184,9 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 		})
 	}
 	for i, e := range x.Running {
-		if metric := x.mainMetric(e); metric != "" && e.Sweep == nil {
+		if e.Result != nil && e.Sweep == nil {
 			g.Go(func() error {
-				if m, err := c.Metrics(ctx, e.ID, 0, curvePoints, metric); err == nil && len(m.Series) > 0 {
+				if m, err := c.Metrics(ctx, e.ID, 0, curvePoints, e.Result.Ranking.Metric); err == nil && len(m.Series) > 0 {
 					curves[i] = m.Series[0].Values
 				}
 				return nil

@@ -56,38 +56,15 @@ func (x overview) sweep(e api.Experiment) *api.Sweep {
 	return nil
 }
 
-// mainMetric returns the ranking metric of an experiment's project, or else a guess. It returns ""
-// if there is none.
-func (x overview) mainMetric(e api.Experiment) string {
-	if r := x.Rankings[e.Project]; r != nil {
-		if _, has := e.Metrics[r.Metric]; has {
-			return r.Metric
-		}
-	}
-	metric, _ := fsm.GuessMetric(slices.Collect(maps.Keys(e.Metrics)))
-	return metric
-}
-
 // best formats the best value of an experiment or of its sweep. It returns "" if there is none.
 func (x overview) best(e api.Experiment) string {
 	if s := x.sweep(e); s != nil {
 		if s.Best == nil || s.Ranking == nil {
 			return ""
 		}
-		return fmt.Sprintf("best %s %s (experiment %d)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), s.Best.ID)
+		return fmt.Sprintf("best %s %s (experiment %s)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed))
 	}
-	metric := x.mainMetric(e)
-	if metric == "" {
-		return ""
-	}
-	goal, value := string(fsm.GuessGoal(metric)), e.Metrics[metric].Max
-	if r := x.Rankings[e.Project]; r != nil && r.Metric == metric {
-		goal = r.Goal
-	}
-	if goal == string(fsm.Min) {
-		value = e.Metrics[metric].Min
-	}
-	return fmt.Sprintf("best %s %s", metric, display.Number(value))
+	return display.Result(e.Result)
 }
 
 // statesOf returns the status of a single experiment, or the status counts of a sweep.

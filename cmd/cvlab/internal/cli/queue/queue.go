@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -46,7 +47,7 @@ func queueCommand(env *cli.Env) *cobra.Command {
 		Long: `List running and queued experiments. With --all, --status, --sweep, --text, --since or --until,
 finished experiments are included too. Dates are in this machine's time zone.
 
-  cvlab queue --sweep 17 --sort -max.val_acc -n 3   # the three best runs of a sweep
+  cvlab queue --sweep 17 --sort best.val_acc -n 3   # the three best runs of a sweep
   cvlab queue --status failed --since yesterday     # failures since yesterday at 00:00
   cvlab queue --text "user:ana lr<0.01 ended>-7d"   # filter by user, values and dates`,
 		Args: cli.ExactArgs(0, "\nTo view one experiment: cvlab show ID"),
@@ -61,7 +62,7 @@ finished experiments are included too. Dates are in this machine's time zone.
 	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
 	c.Flags().StringVar(&f.since, "since", "", "list experiments that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
 	c.Flags().StringVar(&f.until, "until", "", "list experiments that had finished by this time")
-	c.Flags().StringVar(&f.sort, "sort", "", "sort key, such as -metrics.val_acc (highest last value first), min.loss, -ended, name or params.lr")
+	c.Flags().StringVar(&f.sort, "sort", "", "sort key, such as best.val_loss (best run first), -metrics.val_acc (highest last value first), min.loss, -ended, name or params.lr")
 	c.Flags().StringVar(&f.cursor, "cursor", "", "continue from the \"next\" field of a previous page's JSON")
 	return c
 }
@@ -105,11 +106,21 @@ func figure(sort string) (column string, of func(api.Experiment) string) {
 			}
 			return ""
 		}
-	case "metrics", "min", "max":
-		return strings.ToUpper(strings.TrimPrefix(sort, "metrics.")), func(e api.Experiment) string {
-			v, is := e.Metrics[key]
-			if !is {
+	case "best", "metrics", "min", "max":
+		column = strings.ToUpper(sort)
+		switch kind {
+		case "metrics":
+			column = "LAST " + strings.ToUpper(key)
+		case "best":
+			kind = string(fsm.GuessGoal(key))
+		}
+		return column, func(e api.Experiment) string {
+			v, is := e.Metrics[fsm.MatchMetric(key, slices.Collect(maps.Keys(e.Metrics)))]
+			switch {
+			case !is:
 				return ""
+			case kind != "metrics" && e.Result != nil && e.Result.Diverged:
+				return "diverged"
 			}
 			return display.Number(map[string]api.Number{"metrics": v.Last, "min": v.Min, "max": v.Max}[kind])
 		}

@@ -30,6 +30,7 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
 	line("status", display.Status(d.Experiment))
 	line("why", display.Note(d.Experiment))
+	line("result", display.Result(d.Result))
 	line("project", d.Project)
 	line("user", d.User)
 	line("priority", d.Priority.String())
@@ -71,6 +72,9 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	}
 	line("files", filesLine(d.Experiment))
 	line("notes", d.Notes)
+	if err := printResultRow(ios, d.Experiment); err != nil {
+		return err
+	}
 	if len(d.Attempts) > 0 {
 		fmt.Fprintln(ios.Stdout)
 		t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT")

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,15 +27,18 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 		Use:   "projects [NAME]",
 		Short: "List projects, or show or configure one",
 		Example: `  cvlab projects digits                                # one project, best experiments first
-  cvlab projects digits --metric val_loss --goal min   # set its ranking metric for all users
+  cvlab projects digits --metric val_loss              # set its ranking metric for all users
   cvlab projects digits --keep 90d   # delete files 90 days after a run, except the best run's
   cvlab projects --keep 1y           # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case goal != "min" && goal != "max":
+			case goal != "" && goal != "min" && goal != "max":
 				return exitcode.Usagef("Invalid --goal: expected min or max")
 			case len(args) == 1:
+				if metric != "" && goal == "" && fsm.GuessGoal(metric) == "" {
+					fmt.Fprintf(env.Stderr, "Assuming that higher %s is better. If lower is better, add --goal min.\n", term.Plain(metric))
+				}
 				return showProject(env, cmd, args[0], patchOf(metric, goal, keep))
 			case metric != "":
 				return cli.UsageError(cmd, "Missing project name for --metric")
@@ -53,7 +57,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
-	c.Flags().StringVar(&goal, "goal", "max", "whether higher or lower values are better: max or min")
+	c.Flags().StringVar(&goal, "goal", "", "whether higher or lower values are better: max or min; by default it follows from the metric's name, or else is max")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	c.AddCommand(&cobra.Command{
 		Use:   "reindex",
@@ -86,7 +90,7 @@ func best(x api.Project) string {
 	if top == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%s %s (%d)", rankingOf(x).Metric, strconv.FormatFloat(top.Value, 'g', 5, 64), top.Experiment)
+	return fmt.Sprintf("%s %s (%s)", rankingOf(x).Metric, display.Number(api.Number(top.Value)), display.BestRun(top.Experiment, top.Failed))
 }
 
 // rankingOf is empty for a project without one. An older node tells only what people chose.
@@ -132,11 +136,14 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return err
 	}
 	fmt.Fprintln(env.Stdout)
-	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", cmp.Or(strings.ToUpper(by.Metric), "BEST"), "PARAMS")
+	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(by.Metric)), "PARAMS")
 	for _, e := range page.Experiments {
 		value := "-"
-		if v, known := e.Metrics[by.Metric]; known {
-			value = strconv.FormatFloat(float64(map[bool]api.Number{true: v.Min, false: v.Max}[by.Goal == "min"]), 'g', 5, 64)
+		if v, known := e.Metrics[fsm.MatchMetric(by.Metric, slices.Collect(maps.Keys(e.Metrics)))]; known {
+			value = display.Number(map[string]api.Number{"min": v.Min, "max": v.Max}[by.Goal])
+		}
+		if e.Result != nil && e.Result.Diverged {
+			value = "diverged"
 		}
 		t.Row(fmt.Sprint(e.ID), e.Name, string(e.Status), value, display.Params(e.Params))
 	}
@@ -157,7 +164,10 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 
 func patchOf(metric, goal, keep string) (patch api.ProjectPatch) {
 	if metric != "" {
-		patch.Metric, patch.Goal = &metric, &goal
+		patch.Metric, goal = &metric, cmp.Or(goal, string(fsm.GuessGoal(metric)), string(fsm.Max))
+	}
+	if goal != "" {
+		patch.Goal = &goal
 	}
 	if keep != "" {
 		patch.Keep = &keep

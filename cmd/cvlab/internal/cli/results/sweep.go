@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -90,7 +91,7 @@ func bestOfSweep(s api.Sweep) string {
 	if s.Best == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%s %s (%d)", s.Ranking.Metric, fourDigits(s.Best.Value), s.Best.ID)
+	return fmt.Sprintf("%s %s (%s)", s.Ranking.Metric, fourDigits(s.Best.Value), display.BestRun(s.Best.ID, s.Best.Failed))
 }
 
 func leftOfSweep(s api.Sweep) string {
@@ -110,14 +111,20 @@ func printSweep(ios *term.IO, r sweepReport) error {
 		fmt.Fprintf(ios.Stdout, "left     about %s\n", leftOfSweep(s))
 	}
 	if a == nil || s.Ranking == nil {
-		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME --goal max", term.Plain(term.ShellLine([]string{s.Project})))
+		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME", term.Plain(term.ShellLine([]string{s.Project})))
 		return nil
 	}
 	goal := map[string]string{"min": "lowest", "max": "highest"}[s.Ranking.Goal] + " " + s.Ranking.Metric
 	if s.Ranking.Guessed {
 		goal += " (guessed from its name; change it with cvlab projects)"
 	}
-	fmt.Fprintf(ios.Stdout, "goal     %s\nbest     %s\ncounted  %s\n", term.Plain(goal), term.Plain(bestOfSweep(s)), outcomesText(a.Outcomes))
+	fmt.Fprintf(ios.Stdout, "goal     %s\nbest     %s\n", term.Plain(goal), term.Plain(bestOfSweep(s)))
+	if len(r.Best) > 0 {
+		if row := r.Best[0].Result; display.ResultValues(row) != "" {
+			fmt.Fprintf(ios.Stdout, "         at its best step (%s): %s\n", cmp.Or(row.Where(), "unknown"), term.Plain(display.ResultValues(row)))
+		}
+	}
+	fmt.Fprintf(ios.Stdout, "counted  %s\n", outcomesText(a.Outcomes))
 	if err := printGroups(ios, a); err != nil {
 		return err
 	}
@@ -135,7 +142,10 @@ func outcomesText(o api.Outcomes) string {
 	for _, x := range []struct {
 		n    int
 		text string
-	}{{o.Diverged, "diverged (ranked last)"}, {o.Stopped, "stopped early (excluded from means)"}, {o.Open, "unfinished"}, {o.LeftOut, "without a result"}} {
+	}{
+		{o.Diverged, "diverged (ranked last)"}, {o.Stopped, "stopped early (excluded from means)"}, {o.Open, "unfinished"},
+		{o.Interrupted, "failed or cancelled (excluded from means)"}, {o.LeftOut - o.Interrupted, "without a result"},
+	} {
 		if x.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", x.n, x.text))
 		}

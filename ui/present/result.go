@@ -1,0 +1,120 @@
+package present
+
+import (
+	"math"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// naming holds what follows from the metric names of a run. The runs in a list mostly share their
+// names, so a Presenter computes it once for all of them.
+type naming struct {
+	splits []fsm.Split // parallel to Results.Metrics
+	guess  *api.Ranking
+}
+
+func (s *Presenter) namingOf(r *fsm.Results) *naming {
+	var key strings.Builder
+	for i := range r.Metrics {
+		key.WriteString(r.Metrics[i].Name)
+		if key.WriteByte(0); !r.Metrics[i].Measured() {
+			key.WriteByte(1)
+		}
+	}
+	n := s.namings[key.String()]
+	if n == nil {
+		names := r.Names()
+		n = &naming{splits: fsm.Splits(names)}
+		metric, goal := fsm.GuessMetricAmong(names, func(name string) bool { return r.Find(name).Measured() })
+		if metric == "" {
+			metric, goal = fsm.GuessMetric(names) // so that a loss that was always NaN shows as diverged
+		}
+		if metric != "" {
+			n.guess = &api.Ranking{Metric: metric, Goal: string(goal), Guessed: true}
+		}
+		s.namings[key.String()] = n
+	}
+	return n
+}
+
+// results fills in an experiment's metrics and its result row from the state alone.
+func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
+	splits := s.namingOf(e.Results).splits
+	for i, m := range e.Results.Metrics {
+		x.Metrics[m.Name] = api.Value{
+			Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(splits[i]),
+		}
+	}
+	x.Result = Result(e, s.Ranking(e), nil)
+}
+
+// Ranking returns the goal of a single run: that of its search or else its project, if the run has
+// that metric, or else a guess from its own metrics. It returns nil if there is none. Unlike the
+// guess for a whole project, it does not visit other runs.
+func (s *Presenter) Ranking(e *fsm.Experiment) *api.Ranking {
+	if e.Results == nil {
+		return nil
+	}
+	if r := s.objective(e.Batch); r != nil && e.Results.Find(r.Metric) != nil {
+		return r
+	}
+	if p := s.View.Project(e.Project); p != nil && e.Results.Find(p.Metric) != nil {
+		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
+	}
+	return s.namingOf(e.Results).guess
+}
+
+// objective returns the ranking of a search, or nil for other submissions.
+func (s *Presenter) objective(batch uint64) *api.Ranking {
+	b := s.batch(batch)
+	if b.Spec.Search == nil {
+		return nil
+	}
+	r, known := s.objectives[batch]
+	if !known {
+		if metric, goal := s.View.Objective(b); metric != "" {
+			r = &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
+		}
+		s.objectives[batch] = r
+	}
+	return r
+}
+
+// Result returns a run's result row for a ranking. row is the row that was read from the run's
+// curves, or nil to use the stored one. Result returns nil if by is nil, or if the run has no value
+// and has not diverged.
+func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Result {
+	if by == nil {
+		return nil
+	}
+	reached := e.ResultFor(by.Metric, fsm.Goal(by.Goal))
+	unknown := api.Number(math.NaN())
+	x := &api.Result{
+		Ranking: *by, Value: api.Number(reached.Value), Step: unknown, Epoch: unknown, Values: map[string]api.Number{},
+		Diverged: reached.Diverged, Failed: reached.Failed,
+	}
+	if reached.Metric != "" {
+		x.Ranking.Metric = reached.Metric
+	}
+	if row == nil {
+		row = curves.Stored(e, by.Metric, fsm.Goal(by.Goal))
+	}
+	switch {
+	case reached.Diverged:
+	case row != nil:
+		// The curves of a running experiment are ahead of the state.
+		x.Ranking.Metric, x.Value = row.Metric, api.Number(row.Values[row.Metric])
+		x.Step, x.Epoch, x.Final = api.Number(row.Step), api.Number(row.Epoch), row.Final
+		for name, v := range row.Values {
+			x.Values[name] = api.Number(v)
+		}
+	case math.IsNaN(reached.Value):
+		return nil
+	default:
+		x.Values[reached.Metric], x.Partial = x.Value, true
+	}
+	return x
+}

@@ -1,0 +1,80 @@
+package results
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// ResultOf returns the result row of one run, and reads its curves if necessary. If they cannot be
+// read in time, the row is partial.
+func (s *Handlers) ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result {
+	by := presenter.Ranking(e)
+	return present.Result(e, by, s.rowsOf(ctx, presenter.View, []*fsm.Experiment{e}, by)[e.ID])
+}
+
+func (s *Handlers) rowsOf(ctx context.Context, v fsm.View, list []*fsm.Experiment, by *api.Ranking) map[uint64]*curves.ResultRow {
+	if by == nil {
+		return nil
+	}
+	return s.rows.Fill(ctx, s.Metrics.Charts, v, list, by.Metric, fsm.Goal(by.Goal))
+}
+
+// requestedRanking applies a query's metric and goal to the default ranking, which may be nil.
+func requestedRanking(query url.Values, usual *api.Ranking) (*api.Ranking, error) {
+	r := api.Ranking{Metric: query.Get("metric"), Goal: query.Get("goal")}
+	if err := handler.CheckText("metric", r.Metric, fsm.MaxMetricName); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.Metric == "" && (r.Goal == "" || usual == nil):
+		return usual, nil
+	case r.Metric == "":
+		r.Metric = usual.Metric
+	case r.Goal != "":
+	case usual != nil && usual.Metric == r.Metric:
+		r.Goal = usual.Goal
+	default:
+		r.Goal = string(fsm.GuessGoal(r.Metric))
+	}
+	if r.Goal != string(fsm.Min) && r.Goal != string(fsm.Max) {
+		return nil, api.NewError(http.StatusBadRequest, message.New("state.project_without_goal", "metric", r.Metric), message.Message{})
+	}
+	return &r, nil
+}
+
+// maxResolved is the maximum number of names that one request resolves. Saved views have far fewer.
+const maxResolved = 500
+
+// describeMetrics fills in a table's Goals, and its Resolved for the given names.
+func describeMetrics(t *api.ResultTable, resolve []string) {
+	t.Goals, t.Resolved = map[string]string{}, map[string]string{}
+	for i := range t.Runs {
+		for name := range t.Runs[i].Metrics {
+			if _, known := t.Goals[name]; !known {
+				t.Goals[name] = string(fsm.GuessGoal(name))
+			}
+		}
+	}
+	names := slices.Collect(maps.Keys(t.Goals))
+	maps.DeleteFunc(t.Goals, func(_, goal string) bool { return goal == "" })
+	if t.Ranking != nil {
+		if name := fsm.MatchMetric(t.Ranking.Metric, names); name != "" {
+			t.Goals[name] = t.Ranking.Goal
+		}
+	}
+	for _, asked := range resolve {
+		if name := fsm.MatchMetric(asked, names); name != "" {
+			t.Resolved[asked] = name
+		}
+	}
+}
