@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -19,8 +20,21 @@ import (
 // read in time, the row is partial.
 func (s *Handlers) ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result {
 	by := presenter.Ranking(e)
-	return present.Result(e, by, s.rowsOf(ctx, presenter.View, []*fsm.Experiment{e}, by)[e.ID])
+	if by == nil || e.Status != fsm.Running {
+		return present.Result(e, by, s.rowsOf(ctx, presenter.View, []*fsm.Experiment{e}, by)[e.ID])
+	}
+	// The stored row of a running experiment lags behind its charts.
+	ctx, cancel := context.WithTimeout(ctx, liveRowTimeout)
+	defer cancel()
+	row, err := curves.Row(ctx, s.Metrics.Charts, presenter.View, e, by.Metric, fsm.Goal(by.Goal))
+	if err != nil {
+		s.Log.DebugContext(ctx, "cannot read a result row", "experiment", e.ID, "error", err)
+	}
+	return present.Result(e, by, row)
 }
+
+// liveRowTimeout limits how long an unreachable machine delays an experiment's details.
+const liveRowTimeout = time.Second
 
 func (s *Handlers) rowsOf(ctx context.Context, v fsm.View, list []*fsm.Experiment, by *api.Ranking) map[uint64]*curves.ResultRow {
 	if by == nil {

@@ -1,0 +1,39 @@
+package results
+
+import (
+	"math"
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+func TestSearchWaitsForAValidationMetric(t *testing.T) {
+	loss := api.MetricSeries{Key: "loss", Count: 4}
+	for name, c := range map[string]struct {
+		other    api.MetricSeries
+		fraction float64
+		want     string
+	}{
+		"validation has run":      {api.MetricSeries{Key: "val_acc", Count: 4, Gaps: 3}, 0.2, "val_acc"},
+		"validation is still NaN": {api.MetricSeries{Key: "val_acc", Count: 4, Gaps: 4}, 0.2, ""},
+		"no validation yet":       {api.MetricSeries{Key: "lr", Count: 4}, 0.2, ""},
+		"no validation at all":    {api.MetricSeries{Key: "lr", Count: 4}, 0.6, "loss"},
+	} {
+		b := &fsm.Batch{Spec: fsm.Spec{Project: "p", Search: &fsm.Search{}}}
+		s, _ := settled(fsm.New().View(), b, []api.MetricSeries{loss, c.other}, metrics.Progress{Epoch: 4, Epochs: 20, Fraction: c.fraction}, false)
+		if s.Metric != c.want {
+			t.Errorf("%s: the search uses %q, want %q", name, s.Metric, c.want)
+		}
+	}
+}
+
+func TestOneNaNDoesNotStopATrial(t *testing.T) {
+	for since, want := range map[api.Number]bool{10: false, 8: true} {
+		all := []api.MetricSeries{{Key: "val_acc", LastStep: 10}, {Key: "loss", Last: api.Number(math.NaN()), LastStep: 10, Diverged: &since}}
+		if got := lossDiverged(all); got != want {
+			t.Errorf("NaN from step %v to 10: diverged is %v", since, got)
+		}
+	}
+}
