@@ -124,6 +124,9 @@ func (r *Run) entries() []*entry {
 			if s.File == ownFile {
 				return -1
 			}
+			if isWandb(s.File) { // last, because W&B's own step only counts calls
+				return math.MaxInt
+			}
 			if isEvents(s.File) { // after a table beside it, which has the epochs
 				return 2*strings.Count(s.File, "/") + 1
 			}

@@ -68,6 +68,27 @@ func wandbInternal(name string) bool {
 	return root == "_step" || root == "_runtime" || root == "_timestamp" || root == "_wandb"
 }
 
+// wandbSplit returns the split that a value such as "phase": "val" names, or "".
+func wandbSplit(name string, v any) string {
+	if text, is := v.(string); is && slices.Contains(splitNames(), plainName(name)) {
+		return splitOfCell(text)
+	}
+	return ""
+}
+
+// inSplit adds values to a row, with the split in their names. They keep their step metrics.
+func (h *wandbHistory) inSplit(row, values map[string]float64, split string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		key := name
+		if _, isAxis := h.latest[name]; split != "" && !isAxis && !wandbInternal(name) && !isWandbEpoch(name) {
+			if key = new(normalizer).key(split, name); h.axis(key) == "" {
+				h.define(key, h.axis(name))
+			}
+		}
+		row[key] = values[name]
+	}
+}
+
 // define records a call to define_metric.
 func (h *wandbHistory) define(pattern, axis string) {
 	if axis == "" || len(h.axes) >= MaxKeys || len(h.latest) >= MaxKeys || len(pattern) > MaxKey || len(axis) > MaxKey {
@@ -244,9 +265,12 @@ func (r *wandbJournal) call(line []byte, sink Sink) {
 			r.emit(false, sink)
 			r.step = *c.Step
 		}
+		values, split := make(map[string]float64, len(c.Log)), ""
 		for name, v := range c.Log {
-			wandbNumbers(r.open, name, v, 0)
+			wandbNumbers(values, name, v, 0)
+			split = max(split, wandbSplit(name, v))
 		}
+		r.inSplit(r.open, values, split)
 		r.rows++
 		r.stepped = c.Step != nil
 		if c.Commit || len(r.open) > 2*MaxKeys {

@@ -108,7 +108,12 @@ func TestWandbRunsInADirectory(t *testing.T) {
 		"ranks and runs": {map[string]string{
 			journal(1, 1, "offline-run-1-a"): loss(2), journal(0, 2, "offline-run-1-z"): loss(1), journal(0, 3, "offline-run-1-b"): loss(3), journal(2, 1, "offline-run-1-c"): loss(1),
 		}, "loss: 0=1\nrank1/loss: 0=2\nrun2/loss: 0=3\n"},
-		"another log keeps its name": {map[string]string{someJournal: loss(1), "a/b/metrics.csv": "step,loss\n1,5\n"}, "loss: 1=5\nwandb/loss: 0=1\n"},
+		"splits in a value": {map[string]string{
+			someJournal:                 `{"log":{"phase":"train","loss":1},"step":2}` + "\n" + `{"log":{"phase":"val","loss":3},"step":2}` + "\n",
+			"wandb/run-1-b/run-b.wandb": wandbFile(wandbRecord(wbHistory, "_step=4", `split="test"`, "acc=5")),
+		}, "test/acc: 4=5\ntrain/loss: 2=1\nval/loss: 2=3\n"},
+		"another log keeps its steps": {map[string]string{someJournal: loss(5), "a/b/metrics.csv": "step,loss\n7,5\n"}, "loss: 7=5\n"},
+		"another log keeps its name":  {map[string]string{someJournal: loss(1), "a/b/metrics.csv": "step,loss\n1,5\n"}, "loss: 1=5\nwandb/loss: 0=1\n"},
 		"a resumed online run": {map[string]string{
 			"wandb/run-20270115_080000-a/run-a.wandb": row(0, 2), "wandb/run-20270116_080000-a/run-a.wandb": row(1, 1),
 		}, "loss: 0=2 1=1\n"},

@@ -24,6 +24,8 @@ const (
 	wandbBlock = 32 << 10
 	// chunkHead is the size of a chunk's checksum (4 bytes), length (2) and type (1).
 	chunkHead = 7
+	// maxWandbRecord is large because wandb.watch adds a histogram per parameter to a row.
+	maxWandbRecord = 32 << 20
 
 	chunkFull, chunkFirst, chunkMiddle, chunkLast = 1, 2, 3, 4
 )
@@ -47,7 +49,6 @@ type wandbRecords struct {
 	joining bool
 	foreign bool // it is not a .wandb file
 	damaged bool
-	long    int // records longer than maxLine
 }
 
 func (w *wandbRecords) feed(data []byte, each func(record []byte)) {
@@ -106,9 +107,8 @@ func (w *wandbRecords) chunk(kind byte, body []byte, each func(record []byte)) {
 	case kind == chunkFirst:
 		w.record, w.joining = append(w.record[:0], body...), true
 	case !w.joining || kind != chunkMiddle && kind != chunkLast:
-	case len(w.record)+len(body) > maxLine:
-		w.joining = false
-		w.long++
+	case len(w.record)+len(body) > maxWandbRecord:
+		w.joining, w.damaged = false, true
 	default:
 		w.record = append(w.record, body...)
 		if w.joining = kind == chunkMiddle; !w.joining {
@@ -139,9 +139,9 @@ func wandbItems(record []byte, each func(key []string, valueJSON []byte)) {
 	})
 }
 
-// wandbRow returns the numbers in a history or summary record.
-func wandbRow(record []byte) map[string]float64 {
-	row := map[string]float64{}
+// wandbRow returns the numbers in a history or summary record, and the split that it names.
+func wandbRow(record []byte) (row map[string]float64, split string) {
+	row = map[string]float64{}
 	var media []string
 	wandbItems(record, func(key []string, text []byte) {
 		name := strings.Join(key, ".")
@@ -150,12 +150,13 @@ func wandbRow(record []byte) map[string]float64 {
 			row[name] = number
 		} else if len(key) > 1 && key[len(key)-1] == "_type" { // W&B has flattened a media object
 			media = append(media, strings.TrimSuffix(name, "._type"))
-		} else if parse(text, &v) {
+		} else if !bytes.HasPrefix(text, []byte("[")) && parse(text, &v) {
 			wandbNumbers(row, name, v, 0)
+			split = max(split, wandbSplit(name, v))
 		}
 	})
 	if len(media) == 0 {
-		return row
+		return row, split
 	}
 	isMedia := make(map[string]bool, len(media))
 	for _, name := range media {
@@ -168,7 +169,7 @@ func wandbRow(record []byte) map[string]float64 {
 			}
 		}
 	}
-	return row
+	return row, split
 }
 
 // wandbReader reads the curves in a .wandb file.
@@ -191,7 +192,8 @@ func (r *wandbReader) Feed(data []byte, sink Sink) {
 				r.history(f.bytes, sink)
 			case wbSummary:
 				// W&B also writes each row of the history as a summary, along with its step.
-				if row := wandbRow(f.bytes); !hasKey(row, "_step") {
+				row, _ := wandbRow(f.bytes)
+				if _, derived := row["_step"]; !derived {
 					r.summarize(row)
 				}
 			case wbMetric:
@@ -201,11 +203,6 @@ func (r *wandbReader) Feed(data []byte, sink Sink) {
 		})
 	})
 	r.emitSummaries(sink)
-}
-
-func hasKey(row map[string]float64, name string) bool {
-	_, ok := row[name]
-	return ok
 }
 
 // texts returns the length-delimited fields of a message.
@@ -226,7 +223,9 @@ func varintField(body []byte, want protowire.Number) (v int64) {
 }
 
 func (r *wandbReader) history(record []byte, sink Sink) {
-	row := wandbRow(record)
+	values, split := wandbRow(record)
+	row := make(map[string]float64, len(values))
+	r.inSplit(row, values, split)
 	step, ok := row["_step"]
 	if !ok || !finite(step) {
 		step = float64(r.rows)
@@ -245,7 +244,7 @@ func (r *wandbReader) Flush(Sink) {}
 
 // Told implements reader.
 func (r *wandbReader) Told() told {
-	t := told{Rows: r.rows, Dropped: r.keys.dropped, Long: r.records.long}
+	t := told{Rows: r.rows, Dropped: r.keys.dropped}
 	if r.records.damaged || r.records.foreign {
 		t.Notes = []Note{{Text: message.New("metrics.wandb_damaged", "file", r.file)}}
 	}

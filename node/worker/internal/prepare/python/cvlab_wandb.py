@@ -105,9 +105,14 @@ def rank() -> int:
     return 0
 
 
+def useful(value: str) -> bool:
+    """Report whether a JSON value may hold numbers or name a split. The others can be large."""
+    return not value.startswith(("[", '{"_type"')) and not (value.startswith('"') and len(value) > 64)
+
+
 def encode(items: Any) -> str:
     """Join the items of a W&B record, whose values are JSON already, into a JSON object."""
-    pairs = (f"{json.dumps(item.key or '.'.join(item.nested_key))}:{item.value_json}" for item in items)
+    pairs = (f"{json.dumps(item.key or '.'.join(item.nested_key))}:{item.value_json}" for item in items if useful(item.value_json))
     return "{" + ",".join(pairs) + "}"
 
 
