@@ -40,7 +40,7 @@ func (s *wandbService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		from = unzipped
 	}
 	data, _ := io.ReadAll(from) // a partial request matches nothing
-	body, response := string(data), `{"data": {}}`
+	body, response := string(data), `{"data": {"serverInfo": {"features": [], "messages": []}}}`
 	switch {
 	case strings.HasSuffix(r.URL.Path, "/file_stream") && strings.Contains(body, "wandb-history.jsonl") && strings.Contains(body, "val/acc"):
 		s.uploaded.Store(true)
