@@ -21,7 +21,8 @@ type Dated interface {
 
 // Limits of MLflow stores.
 const (
-	maxStores = 16
+	maxStores      = 16
+	maxStoreEpochs = 1 << 20 // steps whose epoch one read remembers
 	// How long one Update reads a run's stores while the run is live, and after it has ended. A live
 	// read continues at the next Update.
 	liveStoreTime  = 2 * time.Second
@@ -125,16 +126,34 @@ func (r *Run) newStoreSource(store *mlflow.Store, previous *source) *source {
 
 // readStore adds the new values of a store to s, and returns their number.
 func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, complete bool) (values int, err error) {
+	// Lightning and the Trainer log the epoch as a metric, before or after the others of its step.
+	epochs, counted := map[float64]float64{}, map[string]bool{}
+	setEpochs := func() {
+		for name, points := range s.pending {
+			for i := range points {
+				if epoch, known := epochs[points[i].Step]; known && !counted[name] {
+					points[i].Epoch = epoch
+				}
+			}
+		}
+	}
+	defer setEpochs()
 	err = s.mlflow.Read(ctx, r.files.Open, store, complete, func(v mlflow.Value) error {
 		if !s.mlflow.keys.allows(v.Name) {
 			return nil
 		}
 		p := Point{Step: v.Step, Epoch: math.NaN(), Wall: float64(v.Time.UnixMilli()) / 1000, Value: tidy(v.Value)}
+		if v.Counted {
+			counted[v.Name] = true
+		} else if v.Name == "epoch" && finite(p.Value) && len(epochs) < maxStoreEpochs {
+			epochs[p.Step] = p.Value
+		}
 		s.pending[v.Name] = append(s.pending[v.Name], p)
 		values++
 		if s.waiting++; s.waiting < maxWaiting {
 			return nil
 		}
+		setEpochs()
 		return r.store(s)
 	})
 	return values, err

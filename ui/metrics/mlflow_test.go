@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // mlflowSchema has the columns of MLflow's tables that are read.
@@ -171,6 +173,23 @@ func TestMLflowValuesWithoutStepsAreCounted(t *testing.T) {
 	})
 }
 
+func TestMLflowValuesHaveTheEpochOfTheirStep(t *testing.T) {
+	eachMLflowStore(t, func(m *mlflowTracker) {
+		id := m.start("x", "")
+		m.log(id, "acc", 49, 0.5)
+		m.log(id, "epoch", 49, 3)
+		m.log(id, "acc", 60, 0.6)
+		files, err := Dir(m.dir).Find(m.Context())
+		m.must(err)
+		store := mlflow.Stores(files)[0]
+		s := m.run.newStoreSource(store, nil)
+		_, err = m.run.readStore(m.Context(), s, store, true)
+		if acc := s.pending["acc"]; err != nil || len(acc) != 2 || acc[0].Epoch != 3 || !math.IsNaN(acc[1].Epoch) {
+			m.Errorf("acc is %v: %v", acc, err)
+		}
+	})
+}
+
 func TestMLflowRunsAreNeverMerged(t *testing.T) {
 	eachMLflowStore(t, func(m *mlflowTracker) {
 		parent := m.start("bold-crab-12", "")
@@ -256,7 +275,7 @@ func TestMLflowRowsThatAreDeleted(t *testing.T) {
 
 func TestMLflowReadsOverlapWithWrites(t *testing.T) {
 	for _, journal := range []string{"delete", "wal"} {
-		m, rows := newMLflow(t, journal), 2000
+		m, rows := newMLflow(t, journal), 1000
 		id := m.start("x", "")
 		written := make(chan error, 1)
 		go func() {

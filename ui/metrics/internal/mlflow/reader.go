@@ -20,6 +20,8 @@ type Value struct {
 	Name        string
 	Step, Value float64
 	Time        time.Time
+	// Counted reports that Step is the position of the value, because the script passed no steps.
+	Counted bool
 }
 
 // ErrRestart means that values that were already returned have changed. The caller must discard
@@ -149,11 +151,12 @@ func (r *Reader) add(of *run, key string, step, timestamp int64, value float64) 
 	if step != 0 && !s.stepped {
 		s.stepped, r.stale = true, r.stale || s.count > 1
 	}
-	if !s.stepped {
+	counted := !s.stepped && s.count > 0
+	if counted {
 		step = int64(s.count)
 	}
 	s.count++
-	return r.emit(Value{Name: s.name, Step: float64(step), Value: value, Time: time.UnixMilli(timestamp)})
+	return r.emit(Value{Name: s.name, Step: float64(step), Value: value, Time: time.UnixMilli(timestamp), Counted: counted})
 }
 
 // assignNames gives each series a distinct name. The first top-level run that logs a metric keeps
