@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // An attempt starts with the metrics files that were shipped with its code and, if it resumes in
@@ -30,6 +31,9 @@ const MaxRewritten = 2 << 20
 // Fingerprint sets the checksums by which the inherited part of a metrics file is recognized. If
 // parse is set, they include those of its values.
 func Fingerprint(f io.ReaderAt, file *runs.Inherited, parse bool) (err error) {
+	if mlflow.Owner(file.Path) != "" {
+		return nil // the values of a store are told apart by their times
+	}
 	if file.Head, file.Tail, err = probe(f, file.Size); err == nil && parse {
 		file.Series, _, err = prefixes(file.Path, f, file.Size, nil)
 	}

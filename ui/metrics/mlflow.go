@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
@@ -166,8 +167,20 @@ func (r *Run) storeNotes(ctx context.Context, s *source) []Note {
 		notes = append(notes, Note{Line: bad.Line, Text: message.New("mlflow.bad_line", "file", bad.File, "line", bad.Line)})
 	}
 	// The values of earlier attempts are not lost: those attempts show them.
-	if heir, is := r.files.(Heir); s.mlflow.Skipped > 0 && (!is || len(heir.Inherited(ctx)) == 0) {
+	if s.mlflow.Skipped > 0 && !r.inheritedStore(ctx, s.File) {
 		notes = append(notes, Note{Text: message.New("mlflow.earlier", "file", s.File, "values", s.mlflow.Skipped)})
 	}
 	return notes
+}
+
+// inheritedStore reports whether an earlier attempt wrote to a store.
+func (r *Run) inheritedStore(ctx context.Context, store string) bool {
+	if heir, is := r.files.(Heir); is {
+		for name, f := range heir.Inherited(ctx) {
+			if mlflow.Owner(name) == store && !f.Modified.Equal(fsm.CodeTime()) {
+				return true
+			}
+		}
+	}
+	return false
 }

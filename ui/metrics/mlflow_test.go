@@ -12,6 +12,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
@@ -217,6 +218,12 @@ func TestMLflowValuesFromBeforeTheAttemptAreSkipped(t *testing.T) {
 		m.clock = 100 // the script passes its own timestamps
 		m.log(own, "loss", 1, 3)
 		m.want(false, "acc: 2=0.2, loss: 1=3", "mlflow.earlier")
+		// A worker fingerprints every metrics file that an attempt starts with.
+		files, err := Dir(m.dir).Find(m.Context())
+		m.must(err)
+		for _, f := range files {
+			m.must(Fingerprint(strings.NewReader("some text"), &runs.Inherited{Path: f.Path, Size: 9}, true))
+		}
 	})
 }
 
