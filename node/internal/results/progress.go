@@ -1,8 +1,11 @@
 package results
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -14,8 +17,7 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// progressNow derives an attempt's progress from its output, or else from the last step of its
-// metrics.
+// progressNow derives an attempt's progress from its output, or else from its metrics.
 func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
 	epochs := 0
 	if e := v.Experiment(a.Experiment); e != nil {
@@ -24,7 +26,11 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 	if p, ok := o.said.progress(ctx, o.files, epochs); ok {
 		return p
 	}
-	return reached(o.run.Series(), epochs)
+	series := o.run.Series()
+	if p, ok := loggedEpoch(series, o.said.planned(), epochs); ok {
+		return p
+	}
+	return reached(series, epochs)
 }
 
 // said scans the output of an attempt for progress information.
@@ -54,6 +60,33 @@ func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (m
 		s.offset = from + int64(n)
 	}
 	return s.tracker.Now()
+}
+
+// planned returns the number of epochs that the output has announced, or 0.
+func (s *said) planned() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tracker.Planned()
+}
+
+// loggedEpoch derives a run's progress from the epoch that it logs beside its steps, as Lightning
+// does. Programs that announce their epochs count from 0, which a resumed attempt does not reveal.
+func loggedEpoch(series []metrics.Series, announced, configured int) (metrics.Progress, bool) {
+	i := slices.IndexFunc(series, func(s metrics.Series) bool { return s.Key == "epoch" })
+	if i < 0 || !(series[i].All.Max >= 0 && series[i].All.Max < math.MaxInt32) {
+		return metrics.Progress{}, false
+	}
+	done := series[i].All.Max
+	p := metrics.Progress{Epoch: int(math.Ceil(done)), Epochs: cmp.Or(announced, configured)}
+	if done == math.Trunc(done) && (announced > 0 || series[i].All.Min == 0) {
+		p.Epoch++
+	}
+	if p.Epochs > 0 && done <= float64(p.Epochs) {
+		p.Epoch, p.Fraction = min(p.Epoch, p.Epochs), done/float64(p.Epochs)
+	} else {
+		p.Epochs = 0
+	}
+	return p, true
 }
 
 // reached derives a run's progress from the last step of its metrics, treating steps as epochs.
