@@ -116,6 +116,22 @@ func TestValuesLieInTheirRangesAndDoNotRepeat(t *testing.T) {
 	})
 }
 
+func TestAnExtendedSearchLearnsAndDoesNotRepeat(t *testing.T) {
+	s := fsm.Search{Method: fsm.SearchTPE, Trials: 1000, Added: 992, Ranges: []fsm.Range{{Key: "x", Min: 1, Max: 9}}}
+	if n := RandomTrials(&s); n != 4 {
+		t.Errorf("%d random trials, want the 4 of the original search", n)
+	}
+	// There are more trials than rounded values.
+	s.Method = fsm.SearchRandom
+	seen := map[string]bool{}
+	for _, x := range explore(s, 1, func(p fsm.Point) float64 { return p[0] }) {
+		if !s.Has(x.point) || seen[key(x.point)] {
+			t.Fatalf("%v is out of range or repeated", x.point)
+		}
+		seen[key(x.point)] = true
+	}
+}
+
 func TestWhoIsStopped(t *testing.T) {
 	nan := math.NaN()
 	for _, c := range []struct {

@@ -221,6 +221,10 @@ func (c calls) sweeps(m *nodetest.Node, x *client.Client) {
 	c.check("SweepResults", results, err, len(results.Runs) == 1)
 	search, err := x.Search(ctx, id)
 	c.check("Search", search, err, search.Search == nil)
+	tuned, err := x.Add(ctx, api.AddRequest{Command: []string{"true"}, Search: []string{"trials=1", "ranges.lr=[1, 2]"}, Where: map[string]string{"room": "none"}})
+	c.check("Add", tuned, err, tuned.Sweep != nil)
+	more, err := x.ExtendSearch(ctx, *tuned.Sweep, api.ExtendRequest{Trials: 1})
+	c.check("ExtendSearch", more, err, len(more.Experiments) == 1)
 }
 
 func (c calls) projects(x *client.Client) {

@@ -340,7 +340,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	}
 	// A request that fails because of a mistake in this test proves nothing.
 	refused := []string{
-		"POST /api/queue/{id}/retry", "POST /api/queue/bulk", "GET /api/queue/{id}/terminal", "GET /api/queue/{id}/ports/{port}",
+		"POST /api/queue/{id}/extend", "POST /api/queue/{id}/retry", "POST /api/queue/bulk", "GET /api/queue/{id}/terminal", "GET /api/queue/{id}/ports/{port}",
 		"GET /api/cluster/backup", "command", "set",
 	}
 	for _, table := range []map[string][]string{routesWithRunBytes(), optionsWithRunBytes(), {"POST /api/mcp": {""}}} {

@@ -48,6 +48,8 @@ func routesWithRunBytes() map[string][]string {
 		"POST /api/queue/check":                {`/api/queue/check {"command": ["true"], "files": {"x": "{id}/env.txt"}}`},
 		"POST /api/queue/{id}/rerun":           {"/api/queue/{id}/rerun {}"},
 		"POST /api/queue/{id}/clone":           {`/api/queue/{id}/clone {"command": ["sh", "-c", "env; cat *.*; true"], "device": "cpu", "code": "{code}"}`, `/api/queue/{id}/clone {"command": ["env"], "keep_env": ["MY_KEY"]}`},
+		// The new trials belong to the search's owner.
+		"POST /api/queue/{id}/extend": {`/api/queue/{id}/extend {"trials": 1}`},
 		// Would resume from its checkpoint.
 		"POST /api/queue/{id}/retry":       {"/api/queue/{id}/retry {}"},
 		"POST /api/queue/bulk":             {`/api/queue/bulk {"action": "retry", "ids": [{id}]}`},
@@ -98,6 +100,8 @@ func optionsWithRunBytes() map[string][]string {
 		"files": {
 			cat + `"files": {"x": "{id}/{file}"}`, cat + `"files": {"x": "{id}/conf"}`, cat + `"files": {"x": "{id}/.cvlab"}`,
 			cat + `"files": {"x": "{id}/checkpoints"}`, cat + `"files": {"x": "{id}/code"}`, cat + `"files": {"x": "{id}/conf/../conf/.env"}`,
+			cat + `"files": {"x": "{id}/**/.e*"}`, cat + `"files": {"x": "{id}/*.*"}`, cat + `"files": {"x": "{id}/missing"}`,
+			cat + `"files": {"x": "{id}:best"}`, cat + `"files": {"x": "sweep:{id}/env.*"}`,
 		},
 		"code":    {`"command": ["sh", "-c", "cat *.* .env; true"], "code": "{code}"`},
 		"config":  {`"config": "cvlab: {command: cat x, files: {x: {id}/env.txt}}"`},

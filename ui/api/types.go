@@ -138,6 +138,8 @@ type Spec struct {
 	AfterFailure []uint64 `json:"after_failure,omitempty"`
 	// Files are brought from earlier runs: where each is put, and RUN/PATH.
 	Files map[string]string `json:"files,omitempty"`
+	// ChosenFiles explains those of Files that cvlab selected.
+	ChosenFiles []ChosenFile `json:"chosen_files,omitempty"`
 	// TimeLimit is in seconds, 0 for none.
 	TimeLimit     float64  `json:"time_limit_s"`
 	Retries       int      `json:"retries"`
@@ -279,6 +281,8 @@ type Added struct {
 	// "metric: accuracy". Supplied lists the components that come from PyTorch or torchvision.
 	Filled   []string `json:"filled,omitempty"`
 	Supplied []string `json:"supplied,omitempty"`
+	// ChosenFiles are the files that cvlab selected from earlier runs.
+	ChosenFiles []ChosenFile `json:"chosen_files,omitempty"`
 	// Index is the log index of the submission (header X-Cvlab-Index).
 	Index uint64 `json:"-"`
 }

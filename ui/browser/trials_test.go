@@ -58,6 +58,10 @@ func TestASearchOnItsPages(t *testing.T) {
 	x.goTo("/projects/tuned?sweep=1")
 	x.read("2 of 6 trials finished · 0 stopped early", ".search-status")
 
+	x.click("button", "Add trials")
+	x.click("button", "Add to the queue")
+	x.read("2 of 12 trials finished", ".search-status")
+
 	x.goTo("/execute?from=4")
 	x.read("trials: 6", ".cm-content")
 	x.read("With seed 3", ".search-status")

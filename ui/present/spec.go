@@ -48,6 +48,7 @@ func Spec(s *fsm.Spec) api.Spec {
 		Where: where, After: api.NonNil(s.After), AfterAny: s.AfterAny, AfterFailure: s.AfterFailure, Files: spec.FilesOf(s), TimeLimit: time.Duration(s.TimeLimit).Seconds(), Retries: s.Retries,
 		MaxParallel: s.MaxParallel, Env: api.NonNil(slices.Sorted(maps.Keys(s.Env))), Launcher: s.Launcher,
 		OnContactLoss: s.OnContactLoss, Epochs: s.Epochs, Code: s.Code, Environment: s.Environment, Image: s.Image,
+		ChosenFiles: ChosenFiles(s),
 	}
 	x.Device = x.Codes.Say("device", deviceMessage(s.Device))
 	return x

@@ -169,7 +169,7 @@ func (s *Server) wire(o Options) {
 	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
-	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Machines: o.Machines, Kit: o.Kit}
+	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit}
 	s.users = &signin.Users{Base: base, Joins: o.Joins}
 }
 

@@ -303,6 +303,11 @@ class Sweep(Sequence[Run]):
             rows.append({"id": row["id"], "status": row["status"], "diverged": bool(result and result.diverged), **params.get(row["id"], {}), **cells})
         return rows
 
+    def extend(self, trials: int) -> "Sweep":
+        """Adds trials to a search. They learn from the earlier ones and join this sweep."""
+        self.lab.request("POST", f"/api/queue/{self.id}/extend", body={"trials": trials})
+        return self.refresh()
+
     def cancel(self) -> "Sweep":
         """Cancels all unfinished runs."""
         open_ones = [r.id for r in self.refresh().runs if not r.ended]
@@ -421,7 +426,7 @@ class Lab:
         args = [program, "run", "--json", "--code", os.fspath(code)] + (["--dry-run"] if dry else [])
         args += [word for text in sets for word in ("--set", text)]
         for key, value in options.items():
-            flag = "--" + key.replace("_", "-")
+            flag = "--file" if key == "files" else "--" + key.replace("_", "-")
             items = [f"{k}={v}" for k, v in value.items()] if isinstance(value, Mapping) else value if isinstance(value, (list, tuple)) else [value]
             args += [f"{flag}={str(item).lower() if isinstance(item, bool) else item}" for item in items]
         server = self._servers[self._now]

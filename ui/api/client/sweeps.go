@@ -38,3 +38,8 @@ func (c *Client) SweepResults(ctx context.Context, sweep uint64, limit int) (api
 func (c *Client) Search(ctx context.Context, id uint64) (api.SearchAnswer, error) {
 	return Get[api.SearchAnswer](ctx, c, api.QueuePath(id, "/search"), nil)
 }
+
+// ExtendSearch adds trials to the search that the experiment id belongs to.
+func (c *Client) ExtendSearch(ctx context.Context, id uint64, r api.ExtendRequest) (api.Added, error) {
+	return c.submit(ctx, call{path: api.QueuePath(id, "/extend"), body: r, key: r.Key})
+}

@@ -1,21 +1,14 @@
 package submit
 
 import (
-	"context"
-	"errors"
-	"io/fs"
 	"net/http"
 	"slices"
-	"strings"
 
-	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/present"
-	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
@@ -85,6 +78,9 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 		if err != nil {
 			return err
 		}
+		if f.BestCheckpoint {
+			continue // it has no path yet
+		}
 		if refusal := output.Refusal(s.Gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {
 			return refusal
 		}
@@ -94,66 +90,6 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 		}
 	}
 	return handler.MayUse(v, submitted.ProjectName())
-}
-
-// earlier checks the files that a submission takes from earlier runs. An unfinished run becomes a
-// dependency, and a finished run must have the file. Checks that are not possible now are deferred
-// to the start.
-func (s *Handlers) earlier(r *http.Request, made *spec.Result) error {
-	ctx, v := r.Context(), s.View(r)
-	if err := s.maySubmit(v, r, &made.Spec); err != nil {
-		return err
-	}
-	for _, f := range made.Spec.Files {
-		e := v.Experiment(f.Experiment)
-		if !e.Status.Ended() {
-			if !slices.Contains(slices.Concat(made.Spec.After, made.Spec.AfterAny, made.Spec.AfterFailure), e.ID) {
-				made.Spec.After = append(slices.Clone(made.Spec.After), e.ID)
-			}
-			continue
-		}
-		if e.FilesDeleted != nil {
-			return api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
-		}
-		found, refusal := mayHave(ctx, s.Gate.ForJob(handler.CallerOf(r).User), v, f)
-		if !found {
-			if other, ok := s.Code.Origin(r, v.Spec(e).Code).FromStart(f.Path); ok {
-				found, refusal = mayHave(ctx, s.Gate.ForJob(handler.CallerOf(r).User), v, fsm.EarlierFile{Experiment: e.ID, Path: other})
-			}
-		}
-		if refusal != nil {
-			return refusal
-		}
-		if !found {
-			return api.NewError(http.StatusUnprocessableEntity, message.New("api.earlier_file_not_found", "experiment", f.Experiment, "path", f.Path),
-				message.New("api.list_earlier_files", "experiment", f.Experiment))
-		}
-	}
-	return nil
-}
-
-// mayHave reports whether an attempt of a run has the named file or directory. It also returns true
-// if that cannot be determined now. refusal is set if the reader may not access the file.
-func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, f fsm.EarlierFile) (found bool, refusal error) {
-	for a := range v.Attempts(f.Experiment) {
-		file, err := files.Open(ctx, runs.Of(a), f.Path)
-		if err == nil {
-			_ = file.Close() // opened only to check access
-			return true, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
-			return true, output.Refusal(err)
-		}
-		dir, err := files.Resolve(ctx, runs.Of(a), f.Path)
-		if err != nil {
-			dir = f.Path
-		}
-		page, err := files.List(ctx, runs.Of(a), "", output.MaxFiles)
-		if err != nil || page.Next != "" || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }) {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // maySearch rejects a search if the cluster has machines with an older binary.

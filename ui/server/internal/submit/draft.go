@@ -116,7 +116,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
 	if err == nil {
-		err = s.earlier(r, made)
+		err = s.earlier(r, &made.Spec, nil)
 	}
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/code"
@@ -28,6 +29,7 @@ type Handlers struct {
 	*handler.Base
 	Code     *code.Service
 	Gate     *runaccess.Gate // checks the files of earlier runs that a submission names
+	Charts   curves.Charts
 	Machines interface {
 		Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
 	}
@@ -53,7 +55,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
 	if err == nil {
-		err = s.earlier(r, made)
+		err = s.earlier(r, &made.Spec, nil)
 	}
 	if err == nil {
 		err = question(s.View(r), r, made)
@@ -83,6 +85,8 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 		return err
 	}
 	waitForArrays(view, &c.Spec)
+	out.ChosenFiles = present.ChosenFiles(&c.Spec)
+	dropReasons(view, &c.Spec)
 	user := handler.CallerOf(r).User
 	// A repeated request gets its original result.
 	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) {
@@ -143,7 +147,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.earlier(r, made); err != nil {
+	if err := s.earlier(r, &made.Spec, nil); err != nil {
 		return err
 	}
 	if err := maySearch(s.View(r), &made.Spec); err != nil {
@@ -295,12 +299,12 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	}
 	made, err := spec.Again(old, e.Ordinal, again)
 	if err != nil {
-		return handler.SpecProblem(http.StatusBadRequest, err)
+		return rerunProblem(presenter.View.Batch(e.Batch), again, err)
 	}
 	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
 		return err
 	}
-	if err := s.maySubmit(presenter.View, r, &made.Spec); err != nil {
+	if err := s.earlier(r, &made.Spec, old.Files); err != nil {
 		return err
 	}
 	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {

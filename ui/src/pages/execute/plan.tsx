@@ -1,6 +1,7 @@
 import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { bytes, duration, number } from "../../lib/format";
+import { ChosenFiles } from "../../parts/chosen";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { SearchPreview } from "../../parts/search";
@@ -145,6 +146,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {supplied.length > 0 && <section id="execute-supplied"><h2>{t("execute.supplied")}</h2><Settings list={supplied} /></section>}
       {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
+      {!!p.spec.chosen_files?.length && <section><h2>{t("chosen.files")}</h2><ChosenFiles list={p.spec.chosen_files} /></section>}
       {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
       {command.length > 0 && (
         <section class="plan-command">

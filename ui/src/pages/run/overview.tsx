@@ -5,6 +5,7 @@ import { t } from "../../i18n/i18n";
 import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
 import { devices } from "../../live/live";
+import { ChosenFiles } from "../../parts/chosen";
 import { Command, Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
 import { Said } from "../../parts/said";
@@ -58,6 +59,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
           {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
+          {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
           {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
             {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>

@@ -43,6 +43,9 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 		line("repeats", fmt.Sprintf("%d; compare with: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
 	}
 	line("options", display.Params(d.Spec.Options))
+	for _, f := range d.Spec.ChosenFiles {
+		line("file", display.ChosenFile(f))
+	}
 	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
 	line("secrets", api.SecretsText(d.Secrets))
 	line("submitted", d.CreatedAt.Local().Format(time.DateTime))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -17,10 +18,39 @@ import (
 )
 
 func searchCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "search", "Show a hyperparameter search's progress and best trial, given any trial's ID",
+	c := cli.ExperimentCommand(env, "search", "Show or extend a hyperparameter search, given any trial's ID",
 		func(ctx context.Context, c *client.Client, id uint64) (api.SearchAnswer, error) {
 			return c.Search(ctx, id)
 		}, printSearch)
+	c.Example = `  cvlab search 17               # progress and best trial
+  cvlab search 17 --extend 10   # run 10 more trials that learn from the earlier ones`
+	var q api.ExtendRequest
+	c.Flags().IntVar(&q.Trials, "extend", 0, "add this many trials to the search, whether or not it has finished")
+	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; repeating --extend with the same key adds the trials only once")
+	show := c.RunE
+	c.RunE = cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		if !cmd.Flags().Changed("extend") {
+			return show(cmd, args)
+		}
+		if q.Trials < 1 {
+			return exitcode.Usagef("Invalid --extend %d: %s", q.Trials, message.New("search.extend_count"))
+		}
+		return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Added, error) {
+			return cli.UnderKey(&q.Key, func() (api.Added, error) { return c.ExtendSearch(ctx, id, q) })
+		}, printExtended)(cmd, args)
+	})
+	return c
+}
+
+func printExtended(ios *term.IO, a api.Added) error {
+	display.PrintWarnings(ios, a.Warnings)
+	added := fmt.Sprintf("experiment %d", a.Experiments[0].ID)
+	if n := len(a.Experiments); n > 1 {
+		added = fmt.Sprintf("experiments %d-%d", a.Experiments[0].ID, a.Experiments[n-1].ID)
+	}
+	fmt.Fprintf(ios.Stdout, "%s added to search %d\n", added, *a.Sweep)
+	ios.Hint("Wait for all its trials: cvlab wait --sweep %d", *a.Sweep)
+	return nil
 }
 
 func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
@@ -37,10 +67,18 @@ func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 	if s.StoppedEarly > 0 {
 		counts = append(counts, message.New("search.stopped_count", "count", s.StoppedEarly).String())
 	}
-	searchLine(ios, "sweep", fmt.Sprintf("%d: %s", s.Sweep, strings.Join(counts, ", ")))
+	progress := strings.Join(counts, ", ")
+	if s.Diverged > 0 {
+		progress += fmt.Sprintf("; %d of them diverged", s.Diverged)
+	}
+	searchLine(ios, "sweep", fmt.Sprintf("%d: %s", s.Sweep, progress))
 	PrintSearchPlan(ios, s)
 	if b := s.Best; b != nil {
-		searchLine(ios, "best", fmt.Sprintf("experiment %d with %s %.4g: %s", b.ID, s.Metric, float64(b.Value), display.Params(b.Params)))
+		mark := ""
+		if b.Failed {
+			mark = " (failed)"
+		}
+		searchLine(ios, "best", fmt.Sprintf("experiment %d%s with %s %.4g: %s", b.ID, mark, s.Metric, float64(b.Value), display.Params(b.Params)))
 	}
 	if s.Warning != "" {
 		fmt.Fprintf(ios.Stderr, "warning: %s\n", term.Plain(s.Warning))
@@ -57,7 +95,7 @@ func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 			return err
 		}
 	}
-	ios.Hint("List its trials: cvlab queue --sweep %d", s.Sweep)
+	ios.Hint("List its trials: cvlab queue --sweep %d. Add more: cvlab search %[1]d --extend N", s.Sweep)
 	return nil
 }
 

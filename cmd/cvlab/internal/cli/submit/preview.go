@@ -33,6 +33,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	}
 	printNotes(ios, made.Warnings, made.Filled, made.Supplied)
 	noteSecrets(ios, made.Secrets)
+	noteChosenFiles(ios, made.Spec.ChosenFiles)
 	each := ""
 	if made.Count > 1 {
 		each = "each "

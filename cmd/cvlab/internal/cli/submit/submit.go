@@ -3,7 +3,6 @@ package submit
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -36,6 +35,7 @@ func runCommand(env *cli.Env) *cobra.Command {
   cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key from the command line
   cvlab run --gpus 2 -- python train.py          # any command
   cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
+  cvlab run --file m.pt=sweep:17:best -- python eval.py m.pt   # evaluate a sweep's best checkpoint
   cvlab run --sbatch job.sh                      # a Slurm job script
   cvlab run config.yaml --dry-run                # preview without submitting
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
@@ -96,29 +96,17 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 		return added, "", err
 	}
 	request.Followed = f.follow
-	added, err = underKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
+	added, err = cli.UnderKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
 	return added, request.Key, err
 }
 
 // submitted submits under a key and says what came of it.
 func submitted(ios *term.IO, key *string, submit func() (api.Added, error)) (api.Added, error) {
-	added, err := underKey(key, submit)
+	added, err := cli.UnderKey(key, submit)
 	if err != nil {
 		return added, err
 	}
 	return added, printAdded(ios, added, *key)
-}
-
-// underKey submits under a key, which is made when nobody has given one.
-func underKey(key *string, submit func() (api.Added, error)) (api.Added, error) {
-	if *key == "" {
-		*key = rand.Text()
-	}
-	added, err := submit()
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.OutcomeUnknown() {
-		return added, &exitcode.Error{Code: exitcode.Unknown, Err: fmt.Errorf("%w\nTo retry safely, repeat the command with --key %s", err, *key)}
-	}
-	return added, err
 }
 
 // shipDir ships the code of a submission and returns its digest, or "" if it has none.
@@ -173,6 +161,7 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 	}
 	printNotes(ios, a.Warnings, a.Filled, a.Supplied)
 	noteSecrets(ios, a.Secrets)
+	noteChosenFiles(ios, a.ChosenFiles)
 	switch n := len(a.Experiments); {
 	case n == 1:
 		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
@@ -188,6 +177,13 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 func noteSecrets(ios *term.IO, secrets []api.ReceivedSecret) {
 	if len(secrets) > 0 {
 		fmt.Fprintf(ios.Stderr, "secrets: %s\n", term.Plain(api.SecretsText(secrets)))
+	}
+}
+
+// noteChosenFiles prints which files the server selected from earlier runs, and why.
+func noteChosenFiles(ios *term.IO, files []api.ChosenFile) {
+	for _, f := range files {
+		fmt.Fprintf(ios.Stderr, "file: %s\n", term.Plain(display.ChosenFile(f)))
 	}
 }
 

@@ -1,0 +1,13 @@
+package display
+
+import (
+	"fmt"
+
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// ChosenFile formats a file that was selected from an earlier run in the syntax of --file, followed
+// by the reason.
+func ChosenFile(f api.ChosenFile) string {
+	return fmt.Sprintf("%s=%d/%s (%s)", f.Name, f.Experiment, f.Path, f.Reason)
+}

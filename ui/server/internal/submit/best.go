@@ -1,0 +1,203 @@
+package submit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// ranking returns the ranking of an experiment's sweep, as the sweep's page shows it, or nil.
+func (c *chooser) ranking(e *fsm.Experiment) *api.Ranking {
+	b := c.view.Batch(e.Batch)
+	return analysis.SweepRanking(c.view, b, analysis.Members(c.view, b), c.rankings(e.Project))
+}
+
+// sound reports whether an experiment completed or was stopped early, and did not diverge.
+func sound(e *fsm.Experiment, r *api.Ranking) bool {
+	return e.Outcome() == fsm.Completed && (r == nil || !e.ResultFor(r.Metric, fsm.Goal(r.Goal)).Diverged)
+}
+
+// bestRun returns the best sound run of the sweep that e belongs to, with the reasons for the choice.
+func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message, error) {
+	members, r := analysis.Members(c.view, c.view.Batch(e.Batch)), c.ranking(e)
+	if open := slices.DeleteFunc(slices.Clone(members), func(m *fsm.Experiment) bool { return m.Status.Ended() }); len(open) > 0 {
+		return nil, nil, api.NewError(http.StatusConflict, message.New("pick.sweep_unfinished", "sweep", e.Batch, "count", len(open)),
+			message.New("pick.hint_wait_sweep", "sweep", e.Batch))
+	}
+	best, value := analysis.Best(slices.DeleteFunc(slices.Clone(members), func(m *fsm.Experiment) bool { return !sound(m, r) }), r)
+	if best == nil {
+		return nil, nil, unusable(message.New("pick.no_best_run", "sweep", e.Batch), message.New("pick.hint_no_best_run", "sweep", e.Batch, "project", e.Project))
+	}
+	why := []message.Message{message.New("pick.best_run", "sweep", e.Batch, "metric", r.Metric, "value", figure(value))}
+	if top, topValue := analysis.Best(members, r); analysis.Better(r, topValue, value) {
+		why = append(why, message.New("pick.passed_over", "experiment", top.ID, "value", figure(topValue)))
+	}
+	return best, why, nil
+}
+
+// bestCheckpoint returns the path of a finished run's best checkpoint, with the reasons for the
+// choice.
+func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
+	// An attempt that started from scratch is another training than those before it.
+	var attempts []*fsm.Attempt
+	files := listing{}
+	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
+		if err := files.add(ctx, c.files, a); err != nil {
+			return "", nil, c.unreadable(ctx, e, err)
+		}
+		if attempts = append(attempts, a); !a.StartedAt.IsZero() && a.Resumed == nil {
+			break
+		}
+	}
+	var published []string
+	for _, k := range c.view.Checkpoints(e.ID) {
+		published = append(published, k.Path)
+	}
+	names, r := newCheckpointNames(), c.ranking(e)
+	all := names.checkpoints(files, published)
+	if len(all) == 0 {
+		return "", nil, unusable(message.New("pick.no_checkpoints", "experiment", e.ID), message.New("api.list_earlier_files", "experiment", e.ID))
+	}
+	trainer, err := c.trainersBest(ctx, attempts, files, names)
+	if err != nil {
+		return "", nil, c.unreadable(ctx, e, err)
+	}
+	p, err := c.peak(ctx, e, r)
+	if err != nil {
+		return "", nil, c.unreadable(ctx, e, err)
+	}
+	name, reason := names.pick(all, trainer, p)
+	if name == "" {
+		what := message.New("pick.no_best", "experiment", e.ID)
+		if p != nil && !math.IsNaN(p.step) {
+			what = message.New("pick.no_best_at", "experiment", e.ID, "metric", p.metric, "step", count(p.step))
+		}
+		return "", nil, unusable(what, message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", candidates(pathsOf(all))))
+	}
+	why := []message.Message{reason}
+	if !sound(e, r) {
+		why = append(why, message.New("pick.not_completed", "experiment", e.ID))
+	}
+	return name, why, nil
+}
+
+// peak returns the point at which a run's goal was best, or nil if the run has no result.
+func (c *chooser) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*peak, error) {
+	if r == nil {
+		return nil, nil
+	}
+	row, err := curves.Row(ctx, c.charts, c.view, e, r.Metric, fsm.Goal(r.Goal))
+	if row == nil || err != nil {
+		return nil, err
+	}
+	logged, _, err := curves.Joined(ctx, c.charts, c.view, curves.MetricsRequest{Attempt: c.view.Attempt(e.Token), From: math.Inf(-1), To: math.Inf(1)})
+	if err != nil {
+		return nil, err
+	}
+	p := peakOf(row, logged.Series)
+	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
+	return p, nil
+}
+
+// peakOf locates a result row within the run's series.
+func peakOf(row *curves.ResultRow, series []api.MetricSeries) *peak {
+	p := &peak{metric: row.Metric, value: row.Values[row.Metric], step: row.Step, epoch: row.Epoch, firstEpoch: math.NaN(), lastEpoch: math.NaN()}
+	i := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == row.Metric })
+	if i < 0 {
+		return p
+	}
+	first, last := float64(series[i].FirstStep), float64(series[i].LastStep)
+	p.final = true
+	for _, s := range series {
+		p.final = p.final && float64(s.LastStep) <= p.step
+		if s.File == series[i].File && p.step == p.epoch { // the goal may skip epochs
+			first, last = min(first, float64(s.FirstStep)), max(last, float64(s.LastStep))
+		}
+	}
+	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })
+	switch {
+	case j >= 0 && !math.IsNaN(p.epoch):
+		p.firstEpoch, p.lastEpoch = math.Ceil(float64(series[j].Least)), float64(series[j].Most)
+	case p.step == p.epoch:
+		p.firstEpoch, p.lastEpoch = first, last
+	case math.IsNaN(p.epoch) && first <= 1 && last-first+1 == float64(series[i].Count):
+		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value, epoch).
+		p.epoch, p.firstEpoch, p.lastEpoch = p.step, first, last
+	}
+	return p
+}
+
+const (
+	// trainerHead is the number of bytes read of a trainer_state.json. Its keys are sorted, so the
+	// best checkpoint precedes the log history.
+	trainerHead = 16 << 10
+	// maxTrainers is the number of output directories whose trainer_state.json is read.
+	maxTrainers = 32
+)
+
+// trainersBest returns the best_model_checkpoint of each Hugging Face Trainer in a run.
+func (c *chooser) trainersBest(ctx context.Context, attempts []*fsm.Attempt, files listing, names checkpointNames) ([]string, error) {
+	type state struct {
+		path string
+		step float64
+	}
+	newest := map[string]state{} // by output directory
+	for name := range files {
+		if path.Base(name) != "trainer_state.json" {
+			continue
+		}
+		dir, step := path.Dir(name), math.Inf(1)
+		if n := numberIn(names.number, path.Base(dir)); names.dir.MatchString(path.Base(dir)) && !math.IsNaN(n) {
+			dir, step = path.Dir(dir), n
+		}
+		if step >= newest[dir].step {
+			newest[dir] = state{name, step}
+		}
+	}
+	if len(newest) > maxTrainers {
+		return nil, nil
+	}
+	field := regexp.MustCompile(`"best_model_checkpoint"\s*:\s*("(?:[^"\\]|\\.)*")`)
+	var best []string
+	for dir, s := range newest {
+		head, err := c.head(ctx, attempts, s.path)
+		if err != nil {
+			return nil, err
+		}
+		var name string
+		if m := field.FindSubmatch(head); m != nil && json.Unmarshal(m[1], &name) == nil {
+			best = append(best, path.Join(dir, path.Base(name))) // name is a path on the run's machine
+		}
+	}
+	return best, nil
+}
+
+// head returns the beginning of a file from the first attempt that has it.
+func (c *chooser) head(ctx context.Context, attempts []*fsm.Attempt, name string) ([]byte, error) {
+	for _, a := range attempts {
+		file, err := c.files.Open(ctx, runs.Of(a), name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		head, err := io.ReadAll(io.LimitReader(file, trainerHead))
+		return head, errors.Join(err, file.Close())
+	}
+	return nil, nil
+}

@@ -1,0 +1,201 @@
+package submit
+
+import (
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// checkpoint is a saved model, with what its name says about it. Unknown numbers are NaN.
+type checkpoint struct {
+	path string
+	// stem is the lowercase base name without its extension.
+	stem string
+	// number is an unlabeled counter, as in model_0004999.pth.
+	step, epoch, number float64
+}
+
+// checkpointNames holds the naming conventions of training frameworks.
+type checkpointNames struct {
+	file, dir, step, epoch, number, best, final, decimal *regexp.Regexp
+}
+
+func newCheckpointNames() checkpointNames {
+	return checkpointNames{
+		file:    regexp.MustCompile(`(?:\.(?:pth?|ckpt)\.tar|\.weights\.h5|\.(?:ckpt|pth?|pyth|safetensors|bin|h5|hdf5|keras|pdparams|msgpack|weights))$`),
+		dir:     regexp.MustCompile(`^(?:(?:checkpoint|ckpt|epoch|iter|step|global_step)[-_=]?\d+|best(?:[-_]?(?:model|checkpoint|ckpt))?|(?:model|checkpoint|ckpt)[-_]best)$`),
+		step:    regexp.MustCompile(`(?:step|iter|iteration)[-_=]?(\d+)`),
+		epoch:   regexp.MustCompile(`(?:epoch|(?:^|[^a-z])ep)[-_=]?(\d+)`),
+		number:  regexp.MustCompile(`^(?:checkpoint|ckpt|model|weights|snapshot)?[-_.]?(\d+)(?:-\d+\.\d+)?$`),
+		best:    regexp.MustCompile(`(?:^|[^a-z])best|best(?:$|[^a-z])`),
+		final:   regexp.MustCompile(`last|latest|final|^(?:model|checkpoint|ckpt|weights)$`),
+		decimal: regexp.MustCompile(`\d+\.(\d{2,})`),
+	}
+}
+
+// checkpoints returns the checkpoints among a run's files. published lists those that the run has
+// published, which may have any name.
+func (n checkpointNames) checkpoints(l listing, published []string) []checkpoint {
+	found := map[string]bool{}
+	for name := range l {
+		if i := slices.IndexFunc(published, func(p string) bool { return name == p || strings.HasPrefix(name, p+"/") }); i >= 0 {
+			found[published[i]] = true
+		} else if base := strings.ToLower(path.Base(name)); l[name] != "" && n.dir.MatchString(base) {
+			found[name] = true
+		} else if n.file.MatchString(base) && base != "training_args.bin" {
+			if dir := path.Dir(name); n.dir.MatchString(strings.ToLower(path.Base(dir))) {
+				name = dir
+			}
+			found[name] = true
+		}
+	}
+	var all []checkpoint
+	for name := range found {
+		stem := n.file.ReplaceAllString(strings.ToLower(path.Base(name)), "")
+		all = append(all, checkpoint{name, stem, numberIn(n.step, stem), numberIn(n.epoch, stem), numberIn(n.number, stem)})
+	}
+	slices.SortFunc(all, func(a, b checkpoint) int { return strings.Compare(a.path, b.path) })
+	return all
+}
+
+func numberIn(re *regexp.Regexp, name string) float64 {
+	if m := re.FindStringSubmatch(name); m != nil {
+		if x, err := strconv.ParseFloat(m[1], 64); err == nil {
+			return x
+		}
+	}
+	return math.NaN()
+}
+
+// peak is the point of a training at which its goal was best. Unknown numbers are NaN.
+type peak struct {
+	metric             string
+	value, step, epoch float64
+	// firstEpoch and lastEpoch are the epochs at which the logs start and end.
+	firstEpoch, lastEpoch float64
+	// final is set if the run completed and logged nothing after the peak.
+	final bool
+	// explicit is set if a user chose the goal.
+	explicit bool
+}
+
+// pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
+// p is nil for a run without a result. trainer lists the best checkpoints that Hugging Face Trainers
+// have recorded.
+func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (string, message.Message) {
+	marked, why := filter(all, func(c checkpoint) bool { return slices.Contains(trainer, c.path) }), message.New("pick.trainer")
+	if len(marked) == 0 {
+		marked, why = filter(all, func(c checkpoint) bool { return n.best.MatchString(c.stem) }), message.New("pick.named_best")
+	}
+	var at []checkpoint
+	var atWhy message.Message
+	var certain bool
+	if p != nil {
+		at, atWhy, certain = n.savedAt(all, p)
+		if both := filter(at, func(c checkpoint) bool {
+			return slices.ContainsFunc(marked, func(m checkpoint) bool { return m.path == c.path })
+		}); len(both) > 0 {
+			at = both
+		}
+	}
+	switch {
+	case len(at) == 1 && certain && p.explicit: // the training may rank by another metric
+		return at[0].path, atWhy
+	case len(marked) == 1:
+		return marked[0].path, why
+	case len(at) == 1:
+		return at[0].path, atWhy
+	case p != nil && p.final && len(marked)+len(at) == 0:
+		if last := filter(all, func(c checkpoint) bool { return n.final.MatchString(c.stem) }); len(last) == 1 {
+			return last[0].path, message.New("pick.at_end", "metric", p.metric, "value", figure(p.value))
+		}
+	}
+	return "", message.Message{}
+}
+
+// savedAt returns the checkpoints whose names place them at the peak. certain is false if that
+// assumes that the names and the logs count epochs from the same number.
+func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, why message.Message, certain bool) {
+	// An unlabeled counter counts epochs unless it exceeds them.
+	countsSteps := slices.ContainsFunc(all, func(c checkpoint) bool { return c.number > p.lastEpoch+1 }) || math.IsNaN(p.lastEpoch)
+	var byEpoch []checkpoint
+	for _, c := range all {
+		if !math.IsNaN(c.number) && countsSteps {
+			c.step = c.number
+		} else if !math.IsNaN(c.number) {
+			c.epoch = c.number
+		}
+		switch {
+		case !math.IsNaN(c.epoch) && (math.IsNaN(c.step) || p.step == p.epoch):
+			byEpoch = append(byEpoch, c)
+		case math.IsNaN(c.epoch) && c.step == p.step,
+			// Lightning logs a step under its index, and names a checkpoint by the number of steps.
+			!math.IsNaN(c.epoch) && (c.step == p.step || c.step == p.step+1) && (c.epoch == p.epoch || math.IsNaN(p.epoch)):
+			at = append(at, c)
+		}
+	}
+	if len(at) > 0 {
+		return at, message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", figure(p.value)), true
+	}
+	at, certain = n.savedInEpoch(byEpoch, p)
+	return at, message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", figure(p.value)), certain
+}
+
+// savedInEpoch is savedAt for names with an epoch. Scripts often count from 0 in names and from 1 in
+// logs, or the reverse, so an equal number alone may select a neighbor or even the last checkpoint.
+func (n checkpointNames) savedInEpoch(all []checkpoint, p *peak) (at []checkpoint, certain bool) {
+	numbered := func(epoch float64) []checkpoint {
+		return filter(all, func(c checkpoint) bool { return c.epoch == epoch })
+	}
+	has := func(epoch float64) bool { return len(numbered(epoch)) > 0 }
+	// The logs count from base. other is the offset of names that count from the other number.
+	base := min(p.firstEpoch, 1)
+	other := 1 - 2*base
+	switch {
+	case p.firstEpoch > 1 && has(0): // the logs skip the first epochs, so their base is unknown
+	case has(0):
+		return numbered(p.epoch - base), true
+	case has(p.lastEpoch + 1):
+		return numbered(p.epoch + 1), true
+	case base == 1 && has(p.lastEpoch):
+		return numbered(p.epoch), true
+	}
+	if at = filter(all, func(c checkpoint) bool { return math.Abs(c.epoch-p.epoch) <= 1 && n.shows(c, p.value) }); len(at) == 1 {
+		return at, false
+	}
+	at = numbered(p.epoch)
+	switch {
+	case base == 0 && len(at) > 0 && strings.Contains(at[0].stem, "epoch="): // Lightning counts from 0
+	case p.epoch-other == p.lastEpoch, has(p.epoch+other) && !has(p.firstEpoch):
+		return nil, false
+	}
+	return at, false
+}
+
+// shows reports whether a checkpoint's name contains the rounded value.
+func (n checkpointNames) shows(c checkpoint, value float64) bool {
+	return slices.ContainsFunc(n.decimal.FindAllStringSubmatch(c.stem, -1), func(m []string) bool {
+		return m[0] == strconv.FormatFloat(math.Abs(value), 'f', len(m[1]), 64)
+	})
+}
+
+func filter(all []checkpoint, keep func(checkpoint) bool) []checkpoint {
+	return slices.DeleteFunc(slices.Clone(all), func(c checkpoint) bool { return !keep(c) })
+}
+
+func pathsOf(all []checkpoint) []string {
+	paths := make([]string, len(all))
+	for i, c := range all {
+		paths[i] = c.path
+	}
+	return paths
+}
+
+func figure(x float64) string { return strconv.FormatFloat(x, 'g', 5, 64) }
+
+func count(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

@@ -1,0 +1,205 @@
+package submit
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/output"
+)
+
+// earlier resolves and checks the files that a submission takes from earlier runs, except those in
+// resolved, which a rerun inherits. An unfinished run becomes a dependency, and a finished run must
+// have the file.
+//
+// Patterns and best checkpoints are resolved here rather than at the start, because ui/runaccess
+// derives the privacy of a copy from the stored path of its source.
+func (s *Handlers) earlier(r *http.Request, submitted *fsm.Spec, resolved []fsm.EarlierFile) error {
+	v, caller := s.View(r), handler.CallerOf(r)
+	if err := s.maySubmit(v, r, submitted); err != nil || len(submitted.Files) == 0 {
+		return err
+	}
+	c := chooser{
+		view: v, charts: s.Charts, log: s.Log, rankings: analysis.ProjectRankings(v),
+		files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)), forJob: s.Gate.ForJob(caller.User),
+		origin: func(e *fsm.Experiment) spec.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
+	}
+	submitted.Files = slices.Clone(submitted.Files)
+	for i, f := range submitted.Files {
+		if slices.Contains(resolved, f) {
+			continue
+		}
+		if v.Experiment(f.Experiment).Status.Ended() || f.BestRun || f.BestCheckpoint || isPattern(f.Path) {
+			var err error
+			if submitted.Files[i], err = c.choose(r.Context(), f); err != nil {
+				return err
+			}
+		} else if !slices.Contains(slices.Concat(submitted.After, submitted.AfterAny, submitted.AfterFailure), f.Experiment) {
+			submitted.After = append(slices.Clone(submitted.After), f.Experiment)
+		}
+	}
+	return s.maySubmit(v, r, submitted) // again, for the chosen paths
+}
+
+// dropReasons removes the reasons that must not be stored: all of them in a cluster that does not
+// accept them yet, and those that would show a private project's results in another project.
+func dropReasons(v fsm.View, s *fsm.Spec) {
+	s.Files = slices.Clone(s.Files)
+	for i, f := range s.Files {
+		source := v.Experiment(f.Experiment).Project
+		if v.Version() < fsm.VersionOfRows || source != s.ProjectName() && v.For("").HidesProject(source) {
+			s.Files[i].Reason = message.Message{}
+		}
+	}
+}
+
+// chooser finds the files of earlier runs for one request.
+type chooser struct {
+	view   fsm.View
+	charts curves.Charts
+	log    *slog.Logger
+	// files has the caller's access, since errors list names. forJob has that of the new run.
+	files, forJob runaccess.Files
+	rankings      func(project string) *api.Ranking
+	origin        func(*fsm.Experiment) spec.Origin
+}
+
+// choose returns f with the run and the exact path that it stands for.
+func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierFile, err error) {
+	e := c.view.Experiment(f.Experiment)
+	var why, more []message.Message
+	if f.BestRun {
+		if e, why, err = c.bestRun(e); err != nil {
+			return f, err
+		}
+	}
+	name := f.Path
+	switch {
+	case !e.Status.Ended():
+		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
+			message.New("pick.hint_wait_run", "experiment", e.ID))
+	case e.FilesDeleted != nil:
+		err = api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
+	case f.BestCheckpoint:
+		if name, more, err = c.bestCheckpoint(ctx, e); !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
+			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
+		}
+	default:
+		if name, err = c.find(ctx, e, f.Path); name != f.Path {
+			more = append(more, message.New("pick.matches", "pattern", f.Path))
+		}
+	}
+	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Reason: message.All(append(why, more...))}, err
+}
+
+// find returns the path of the file or directory of a finished run that a path or pattern names.
+func (c *chooser) find(ctx context.Context, e *fsm.Experiment, pattern string) (string, error) {
+	spellings := []string{pattern}
+	if other, ok := c.origin(e).FromStart(pattern); ok {
+		spellings = append(spellings, other)
+	}
+	for _, name := range spellings {
+		if isPattern(name) {
+			continue
+		}
+		if found, refusal := mayHave(ctx, c.forJob, c.view, e.ID, name); found {
+			return pattern, refusal
+		}
+	}
+	all := listing{}
+	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
+		files := listing{}
+		if err := files.add(ctx, c.files, a); err != nil {
+			return "", c.unreadable(ctx, e, err)
+		}
+		for _, name := range spellings {
+			if found := files.match(name); len(found) == 1 {
+				return found[0], nil
+			} else if len(found) > 1 {
+				return "", unusable(message.New("pick.ambiguous", "pattern", pattern, "count", len(found), "experiment", e.ID, "candidates", candidates(found)))
+			}
+		}
+		maps.Copy(all, files)
+	}
+	hint := message.New("api.list_earlier_files", "experiment", e.ID)
+	if len(all) > 0 {
+		hint = message.New("pick.hint_candidates", "experiment", e.ID, "candidates", candidates(alternatives(all, pattern)))
+	}
+	return "", unusable(message.New("api.earlier_file_not_found", "experiment", e.ID, "path", pattern), hint)
+}
+
+// alternatives returns the files that a pattern without a match may have meant: those with its
+// extension, or else the checkpoints, or else all.
+func alternatives(files listing, pattern string) []string {
+	if ext := path.Ext(pattern); ext != "" {
+		if alike := files.match("*" + ext); len(alike) > 0 {
+			return alike
+		}
+	}
+	if saved := newCheckpointNames().checkpoints(files, nil); len(saved) > 0 {
+		return pathsOf(saved)
+	}
+	return slices.Sorted(maps.Keys(files))
+}
+
+// mayHave reports whether an attempt of a run has the named file or directory. It also returns true
+// if that cannot be determined now. refusal is set if the reader may not access the file.
+func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, experiment uint64, name string) (found bool, refusal error) {
+	for a := range v.Attempts(experiment) {
+		file, err := files.Open(ctx, runs.Of(a), name)
+		if err == nil {
+			_ = file.Close() // opened only to check access
+			return true, nil
+		}
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
+			return true, output.Refusal(err)
+		}
+		dir, err := files.Resolve(ctx, runs.Of(a), name)
+		if err != nil {
+			dir = name
+		}
+		page, err := files.List(ctx, runs.Of(a), "", output.MaxFiles)
+		for listed := 0; ; page, err = files.List(ctx, runs.Of(a), page.Next, output.MaxFiles) {
+			listed += len(page.Files)
+			if err != nil || listed > maxListed || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }) {
+				return true, nil
+			}
+			if page.Next == "" {
+				break
+			}
+		}
+	}
+	return false, nil
+}
+
+// unreadable converts an error from reading a run's files to a response.
+func (c *chooser) unreadable(ctx context.Context, e *fsm.Experiment, err error) error {
+	if refusal := output.Refusal(err); refusal != nil {
+		return refusal
+	}
+	if errors.Is(err, errTooManyFiles) {
+		return unusable(message.New("pick.too_many", "experiment", e.ID, "limit", maxListed))
+	}
+	c.log.DebugContext(ctx, "cannot search the files of an earlier run", "experiment", e.ID, "error", err)
+	return api.NewError(http.StatusConflict, message.New("pick.unreachable", "experiment", e.ID))
+}
+
+func unusable(what message.Message, hint ...message.Message) error {
+	return api.NewError(http.StatusUnprocessableEntity, what, hint...)
+}
