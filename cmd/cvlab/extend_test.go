@@ -17,6 +17,7 @@ for acc in 6 8 7 5; do
   echo "width $1 epoch $((e + 1))" > $out/epoch=$e.ckpt
   e=$((e + 1))
 done
+echo done > loaded.txt
 test $1 != 4
 `
 
@@ -43,10 +44,10 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(code, "train.sh"), []byte(trainsFourEpochs), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m.must("run", "--code", code, "--hold", "--search", "trials=2", "--search", "ranges.width=[1, 2, 3, 4]", "--", "sh", "train.sh", "{width}")
+	m.must("run", "--code", code, "--hold", "--search", "trials=2", "--search", "seed=1", "--search", "ranges.width=[1, 2, 3, 4]", "--", "sh", "train.sh", "{width}")
 	says(output(1, "run", "--file", "m=sweep:1:best", "--", "true"), "2 unfinished runs", "cvlab wait --sweep 1")
 	says(output(1, "run", "--after", "1", "--file", "m=1/*.ckpt", "--", "true"), "has not finished", "cvlab wait 1")
-	m.must("run", "--hold", "--", "true")
+	m.must("run", "--file", "m=1/loaded.txt", "--", "grep", "done", "m") // waits for run 1
 	says(output(1, "rerun", "1", "--search", "trials=3"), "cvlab search 1 --extend 1")
 	says(output(1, "search", "3", "--extend", "1"), "not part of a search")
 	says(output(1, "search", "1", "--extend", "3"), "only 4 combinations", "--extend 2")
@@ -57,6 +58,7 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 	m.cvlab("wait", "--sweep", "1") // fails if one of these trials has width 4
 	says(m.must("search", "4", "--extend", "1"), "experiment 5 added")
 	output(1, "wait", "--sweep", "1")
+	m.must("wait", "3")
 	says(m.must("search", "5"), "1: 3 completed, 1 failed", "4 trials")
 	says(m.must("queue", "--sweep", "1", "--json"), `"id": 5`)
 	says(m.must("sweep", "1"), "4 experiments")

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
@@ -64,8 +65,10 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 	attempts := slices.Collect(e.replica.View().Attempts(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
 		err := e.source.Bring(ctx, user, a, f.Path, root, f.Name)
-		if errors.Is(err, fs.ErrNotExist) {
-			if name, ok := e.originOf(ctx, a).FromStart(f.Path); ok {
+		// The path may be relative to the directory in which shipped code started. Hidden names are
+		// excluded, because runaccess protects copies of code/.git only by that full path.
+		if errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(f.Path, ".") {
+			if name, _ := e.originOf(ctx, a).FromStart("code/" + strings.TrimPrefix(f.Path, "code/")); name != f.Path {
 				err = e.source.Bring(ctx, user, a, name, root, f.Name)
 			}
 		}
