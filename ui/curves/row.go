@@ -89,10 +89,11 @@ func computeRow(ctx context.Context, charts Charts, v fsm.View, a *fsm.Attempt, 
 	all := before.Join(own.Series, q)
 	of.Metric = fsm.MatchMetric(of.Metric, Keys(all))
 	rows, err := before.Rows(ctx, charts, all, []Goal{of})
-	if len(rows) == 0 {
+	// After a timeout, the series may be those of only some of the run's files.
+	if err = errors.Join(err, ctx.Err()); err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return rows[0], err
+	return rows[0], nil
 }
 
 // everything requests the summaries of all series of an attempt.

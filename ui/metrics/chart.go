@@ -88,7 +88,7 @@ func (r *Run) Between(s *Series, position func(Point) float64, low, high float64
 	for _, p := range s.parts {
 		c, err := r.column(p)
 		from, to := int64(0), p.n
-		if err == nil && !s.Unsorted {
+		if err == nil && !s.Unsorted && !s.erratic {
 			if from, err = c.search(func(p Point) bool { return position(p) >= low }); err == nil {
 				to, err = c.search(func(p Point) bool { return position(p) > high })
 			}

@@ -133,7 +133,7 @@ func (r *Run) follow(s *Series, k *key, file *source) {
 		}
 	}
 	s.extend(part{k.Column, k.N, file.Clock}, &k.All.Bucket, k.Trail)
-	s.Unsorted = s.Unsorted || k.Unsorted
+	s.Unsorted, s.erratic = s.Unsorted || k.Unsorted, s.erratic || k.Erratic
 }
 
 // Later describes an attempt that resumed from a checkpoint of the attempt being cut. Its program

@@ -25,8 +25,9 @@ type Series struct {
 	LastStep float64
 	// Gaps is the number of values that are not finite, before any divergence.
 	Gaps int64
-	// Unsorted is set if the steps or epochs ever decrease.
+	// Unsorted is set if the steps ever decrease.
 	Unsorted bool
+	erratic  bool // see key
 	// Since is the step at which the series diverged: no value from there on is finite. It is NaN
 	// if the series has not diverged.
 	Since float64

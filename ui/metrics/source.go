@@ -63,8 +63,10 @@ type key struct {
 	Head head `json:"head,omitempty"`
 	// Trail is where it has numbers.
 	Trail trail `json:"trail"`
-	// Unsorted is set if its steps or epochs ever decrease, which rules out a binary search.
+	// Unsorted is set if its steps ever decrease, and Erratic if its epochs do or are sometimes
+	// unknown. Either rules out a binary search.
 	Unsorted bool `json:"unsorted,omitempty"`
+	Erratic  bool `json:"erratic,omitempty"`
 
 	epoch float64 // of the last point
 }
@@ -95,7 +97,8 @@ func (k *key) sum(points []Point) {
 		if b := bucketOf(p); k.N == 0 {
 			k.All.Bucket = b
 		} else {
-			k.Unsorted = k.Unsorted || p.Step < k.All.To || p.Epoch < k.epoch || math.IsNaN(p.Epoch) != math.IsNaN(k.epoch)
+			k.Unsorted = k.Unsorted || p.Step < k.All.To
+			k.Erratic = k.Erratic || p.Epoch < k.epoch || math.IsNaN(p.Epoch) != math.IsNaN(k.epoch)
 			k.All.add(&b)
 		}
 		k.N, k.epoch = k.N+1, p.Epoch

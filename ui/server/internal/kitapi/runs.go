@@ -189,18 +189,20 @@ func runNamed(presenter *present.Presenter, project, run string) *fsm.Attempt {
 
 // rowsOf joins series by their steps. What a step has no value for is an empty text, as an empty cell of a CSV is there.
 func rowsOf(series []api.MetricSeries, chosen, asDict bool) UpstreamRows {
-	rows := map[api.Number]map[string]any{}
+	rows := map[api.Number][]map[string]any{} // several for a repeated step
 	out := UpstreamRows{Columns: []string{"step"}}
 	for _, s := range series {
 		out.Columns = append(out.Columns, s.Key)
+		seen := map[api.Number]int{}
 		for i, step := range s.Steps {
 			if math.IsNaN(float64(step)) {
 				continue // which would be no row, and a different one each time
 			}
-			if rows[step] == nil {
-				rows[step] = map[string]any{"step": step}
+			if len(rows[step]) == seen[step] {
+				rows[step] = append(rows[step], map[string]any{"step": step})
 			}
-			rows[step][s.Key] = s.Values[i]
+			rows[step][seen[step]][s.Key] = s.Values[i]
+			seen[step]++
 		}
 	}
 	steps := make([]api.Number, 0, len(rows))
@@ -209,14 +211,16 @@ func rowsOf(series []api.MetricSeries, chosen, asDict bool) UpstreamRows {
 	}
 	slices.Sort(steps)
 	for _, step := range steps {
+		out.Data = append(out.Data, rows[step]...)
+	}
+	for _, row := range out.Data {
 		for _, key := range out.Columns {
-			if _, there := rows[step][key]; !there {
-				rows[step][key] = ""
+			if _, there := row[key]; !there {
+				row[key] = ""
 			}
 		}
-		out.Data = append(out.Data, rows[step])
 	}
-	total := len(steps)
+	total := len(out.Data)
 	if !chosen {
 		out.Total, out.Path = &total, series[0].File
 		return out
