@@ -186,6 +186,9 @@ func (c calls) files(x *client.Client, id uint64) {
 	c.check("Logs", text, err, text == "ello\n")
 	metrics, err := x.Metrics(ctx, id, 0, 10, "loss")
 	c.check("Metrics", metrics, err, len(metrics.Series) == 1 && metrics.Series[0].Last == 0.5)
+	sampled := api.MetricSeries{Key: "loss", Count: 1, Min: []api.Number{0.5}}
+	err = x.CompleteSeries(ctx, id, 0, &sampled)
+	c.check("CompleteSeries", sampled, err, sampled.Min == nil && len(sampled.Values) == 1)
 	checkpoints, err := x.Checkpoints(ctx, id)
 	c.check("Checkpoints", checkpoints, err, checkpoints.Checkpoints != nil)
 	files, err := x.Files(ctx, q)
