@@ -1,8 +1,9 @@
-// Package metrics reads the files of a run and gives series for charts.
+// Package metrics reads the files of a run and serves their series for charts and lists.
 //
-// A Reader takes one file's bytes as they come and hands out points: cvlab-kit's CSV, JSON lines, TensorBoard events. A Run
-// follows the files of one run, keeps what they said in columns on disk, and answers with as many points as a
-// chart can show, peaks kept. Progress is read from the output.
+// A reader consumes one file incrementally and produces points. The readers for tables, JSON and
+// printed lines share a normalizer, which decides the split, name, step and epoch of each value. A
+// Run follows the files of one run, stores their points in columns on disk, and downsamples them
+// without losing peaks. A Tracker reads progress from the output.
 //
-// Everything here can be read again from the files, and is when the columns are damaged.
+// All stored data is derived from the run's files and is rebuilt if it is damaged.
 package metrics
