@@ -48,6 +48,11 @@ type label struct {
 	splits  bool // may hold a split
 	heldOut bool // names the validation or test split
 	result  bool // measures the model, unlike a time or a learning rate
+	shared  bool // one series for all splits
+
+	// The series of its latest value, which saves a lookup per cell.
+	stream *stream
+	track  *track
 }
 
 // stream is the state of the records of one split.
@@ -100,15 +105,17 @@ func (n *normalizer) number(l *label, v float64) {
 // text adds a cell to the current record and reports whether it was understood. If comma is set, a
 // comma is the decimal separator.
 func (n *normalizer) text(l *label, cell []byte, comma bool) bool {
+	if cell = bytes.TrimSpace(cell); len(cell) == 0 {
+		n.data = append(n.data, datum{label: l, blank: true})
+		return true
+	}
 	v, ok := value(cell, comma)
 	if l.rank > 0 && (!ok || !finite(v)) {
 		v, ok = stepOf(cell, comma)
 	}
-	switch cell = bytes.TrimSpace(cell); {
+	switch {
 	case ok:
 		n.number(l, v)
-	case len(cell) == 0:
-		n.data = append(n.data, datum{label: l, blank: true})
 	case l.wall:
 		if v = wallTime(cell); v > 0 {
 			n.wall = v
@@ -212,15 +219,21 @@ func (n *normalizer) emit(sink Sink) {
 		if d == by || d.hidden || d.epoch && n.printed {
 			continue
 		}
-		t := s.tracks[d.label]
+		if d.stream != s {
+			d.stream, d.track = s, s.tracks[d.label]
+		}
+		t := d.track
 		switch {
 		case t == nil && (d.blank || d.null):
 			continue
 		case t == nil:
-			if t = (&track{key: n.key(n.split, d.name)}); !n.keys.allows(t.key) {
+			if t = (&track{key: d.name}); !d.shared {
+				t.key = n.key(n.split, d.name)
+			}
+			if !n.keys.allows(t.key) {
 				continue
 			}
-			if s.begun = s.rows; len(s.tracks) < 4*MaxKeys {
+			if s.begun, d.track = s.rows, t; len(s.tracks) < 4*MaxKeys {
 				s.tracks[d.label] = t
 			}
 		case d.blank:

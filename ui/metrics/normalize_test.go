@@ -72,6 +72,7 @@ training/lr: 0@0=0.1 1@1=0.01
 valid/f1: 0@0=0.5 1@1=0.6`, map[string]string{"f1": "valid/f1", "lr": "training/lr"}},
 		{"split column without a step", "a.csv", "phase,loss\ntrain,2\nval,3\ntrain,1\nval,2\n", "train/loss: 1=2 2=1\nval/loss: 1=3 2=2", nil},
 		{"split column beside an ID", "a.csv", "run_id,epoch,split,acc\nx,1,train,9\nx,1,val,8\nx,2,train,7\n", "train/acc: 1@1=9 2@2=7\nval/acc: 1@1=8", nil},
+		{"split column beside two counters", "a.csv", "epoch,step,set,acc\n1,30,train,9\n1,4,val,8\n", "epoch: 30@1=1 30@1=1\ntrain/acc: 30@1=9\nval/acc: 30@1=8", nil},
 		{"a stage that is no split", "a.csv", "step,stage,loss\n1,warmup,2\n2,main,1\n", "loss: 1=2 2=1", nil},
 		{"one split after the other", "a.csv", "step,mode,loss\n10,train,2\n20,train,1\n10,val,3\n20,val,2\n", "train/loss: 10=2 20=1\nval/loss: 10=3 20=2", nil},
 		{"names that have a split", "a.jsonl", `{"step":1,"split":"val","val_acc":0.5,"loss":2}`, "val/loss: 1=2\nval_acc: 1=0.5", map[string]string{"val/val_acc": "val_acc"}},

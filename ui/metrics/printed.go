@@ -119,6 +119,9 @@ func (r *printedReader) line(text []byte, sink Sink) {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
+	if !r.placed && !mayBegin(text) {
+		return
+	}
 	l := scanLine(text)
 	if len(l.values) == 0 && l.tag == "" && !containsEpoch(text) {
 		return
@@ -147,6 +150,13 @@ func (r *printedReader) line(text []byte, sink Sink) {
 	r.record(&l, at, own, sink)
 }
 
+// mayBegin reports whether a line may have a position or a split. It is much faster than scanLine,
+// and many programs print nothing of the kind.
+func mayBegin(text []byte) bool {
+	text = bytes.ToLower(text)
+	return slices.ContainsFunc([]string{"epoch", "step", "iter", "updates", "train", "val", "test", "에", "검증", "테스트"}, func(word string) bool { return bytes.Contains(text, []byte(word)) })
+}
+
 // results returns the values of a line without a position, if it reports results.
 func (r *printedReader) results(l *printedLine) []printedValue {
 	other := func(v printedValue) bool {
@@ -154,7 +164,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 		if !r.placed { // settings are printed first
 			return split == "" || !isResult(v.name)
 		}
-		return !(isResult(v.name) && (v.decimal || split != "") || v.decimal && heldOut(split))
+		return (!isResult(v.name) || !v.decimal && split == "") && (!v.decimal || !heldOut(split))
 	}
 	if kept := slices.DeleteFunc(slices.Clone(l.values), other); !r.placed || len(kept) == 0 {
 		return kept

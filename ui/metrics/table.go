@@ -89,7 +89,7 @@ func (r *tableReader) row(sink Sink) {
 		}
 	}
 	by := n.counter()
-	if r.step >= 0 && (!valid || by == nil && !(n.counted && n.evaluates())) {
+	if r.step >= 0 && (!valid || by == nil && (!n.counted || !n.evaluates())) {
 		n.discard()
 		r.noStep()
 		return
@@ -272,6 +272,7 @@ func (r *tableReader) head(names []string) {
 			continue
 		}
 		l := r.norm.label(name)
+		l.shared = l.epoch // charts use it as the x-axis of every split
 		if r.labels[i] = l; l.rank > 0 && (r.step < 0 || l.rank < r.labels[r.step].rank) {
 			r.step = i
 		}
