@@ -58,6 +58,10 @@ for table, want in [
 ]:
     assert [row.get("test_acc") for row in table] == want, table
 assert [row["diverged"] for row in ranked.table("result")] == [False, False, True, False]
+with warnings.catch_warnings(record=True) as warned:
+    warnings.simplefilter("always", UserWarning)
+    means = lab.table(sweep=ranked, by="none", metrics=["test_acc"], rank="val_loss", format="latex")
+    assert "2 (1 failed, 1 diverged) & $0.650" in means["text"] and means["rows"][0]["cells"][0]["n"] == 2 and warned, means
 
 pathlib.Path("src").mkdir()
 pathlib.Path("src/train.py").write_text("print('shipped', 7)")

@@ -222,6 +222,8 @@ func (c calls) sweeps(m *nodetest.Node, x *client.Client) {
 	c.check("Sweep", sweep, err, sweep.ID == id)
 	results, err := x.SweepResults(ctx, id, 1)
 	c.check("SweepResults", results, err, len(results.Runs) == 1)
+	_, err = x.MeanTable(ctx, api.TableQuery{Project: oddProject, Sweeps: []uint64{id + 1}, Format: api.FormatCSV})
+	c.refused("MeanTable", err, "have not logged any metrics")
 	search, err := x.Search(ctx, id)
 	c.check("Search", search, err, search.Search == nil)
 	tuned, err := x.Add(ctx, api.AddRequest{Command: []string{"true"}, Search: []string{"trials=1", "ranges.lr=[1, 2]"}, Where: map[string]string{"room": "none"}})

@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -20,28 +19,17 @@ type group struct {
 
 // groups returns the groups that have a completed trial, best first.
 func (t *Table) groups(r *api.Ranking) []*group {
-	settings := t.withRole(roleSetting)
-	byValues := map[string]*group{}
 	var all []*group
-	var id []byte
-	for i := range t.trials {
-		id = id[:0]
-		for _, c := range settings {
-			id = binary.AppendVarint(id, int64(c.at[i]))
+	for _, members := range t.partition(t.withRole(roleSetting)) {
+		g := &group{members: members, best: absent}
+		for _, i := range members {
+			if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.Value, t.trials[g.best].Value)) {
+				g.best, g.Best = i, x.ID
+			}
 		}
-		g := byValues[string(id)]
-		if g == nil {
-			g = &group{best: absent}
-			byValues[string(id)], all = g, append(all, g)
+		if g.best != absent {
+			g.Spread, all = spreadOf(t.trials, members), append(all, g)
 		}
-		g.members = append(g.members, i)
-		if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.Value, t.trials[g.best].Value)) {
-			g.best, g.Best = i, x.ID
-		}
-	}
-	all = slices.DeleteFunc(all, func(g *group) bool { return g.best == absent })
-	for _, g := range all {
-		g.Spread = spreadOf(t.trials, g.members)
 	}
 	slices.SortStableFunc(all, func(a, b *group) int {
 		switch {

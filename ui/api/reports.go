@@ -121,6 +121,9 @@ type ReportBlock struct {
 	// Columns lists the columns of a table that follow the experiment name.
 	Columns []ReportColumn `json:"columns,omitempty"`
 
+	// Means replaces Runs and Columns in a table with the option by.
+	Means *MeanTable `json:"means,omitempty"`
+
 	// A pictures block shows the newest Count images that match Files.
 	Files string `json:"files,omitempty"`
 	Count int    `json:"count,omitempty"`
@@ -135,6 +138,8 @@ type ReportRun struct {
 	Status       fsm.Status `json:"status"`
 	StoppedEarly bool       `json:"stopped_early"`
 	StartedAt    *time.Time `json:"started_at"`
+	// Diverged reports that the loss or the ranking's metric became NaN or infinite and stayed so.
+	Diverged bool `json:"diverged"`
 	// Color is the run's index in the line color palette. Where possible, it is the same in all
 	// charts of a report.
 	Color int `json:"color"`

@@ -163,8 +163,8 @@ func (s *Server) wire(o Options) {
 	s.prometheus = &prometheus.Exporter{
 		Base: base, Live: status, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
 	}
-	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts}
 	s.results = &results.Handlers{Base: base, Metrics: s.metrics, Code: s.code}
+	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts, Tables: s.results}
 	s.experiments.Results = s.results
 	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}

@@ -387,6 +387,23 @@ class Lab:
                 break
         return found
 
+    def table(self, by: Union[str, Sequence[str]] = (), metrics: Union[str, Sequence[str]] = (), *, sweep: Union[Sweep, int, None] = None, **options: Any) -> Dict[str, Any]:
+        """Returns mean and standard deviation over seeds, as cvlab table does.
+
+        print(lab.table(project="vit", by="method", metrics="test_acc", format="latex")["text"])
+
+        Select runs with project, sweep, id=[3, 4] or a search as text. The other options are at,
+        rank, goal, include, sort, digits, percent, format and language. The numbers are in "rows".
+        Unless at is "last" or "each", they are taken at each run's best step. Anything that was
+        left out is explained in "notes", which are also issued as warnings.
+        """
+        zone = time.strftime("%z")
+        query = {"zone": f"{zone[:3]}:{zone[3:5]}", "format": "markdown", "by": by, "metric": metrics, **options}
+        table: Dict[str, Any] = self.request("GET", "/api/table", {**query, "sweep": sweep.id if isinstance(sweep, Sweep) else sweep})
+        for note in table["notes"]:
+            warnings.warn(note, stacklevel=2)
+        return table
+
     def events(self, *topics: str, **filters: Any) -> Iterator[Tuple[str, Dict[str, Any]]]:
         """Yields future events as (topic, data), and continues if a machine goes down.
 

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/docs"
 	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // Limits of a report's blocks.
@@ -42,7 +43,7 @@ func kindOf(name string) (kind, bool) {
 	case api.BlockChart:
 		return kind{options: []string{"metrics", "x", "log", "smoothing"}, top: 8, most: 32}, true
 	case api.BlockTable:
-		return kind{options: []string{"columns"}, top: 20, most: 500}, true
+		return kind{options: []string{"columns", "at", "by", "include", "digits", "percent"}, top: 20, most: 500}, true
 	case api.BlockPictures:
 		return kind{options: []string{"files", "count"}, top: 4, most: MaxPictureRuns}, true
 	}
@@ -62,6 +63,8 @@ type block struct {
 	top             int
 	metrics         []string
 	columns         []string
+	// options holds the remaining options of a table. It shows means if By is set.
+	options api.TableOptions
 }
 
 func (b *block) fail(line int, key string, m message.Message) {
@@ -108,6 +111,14 @@ func parseBlock(source docs.Block) *block {
 	if len(b.Problems) == 0 && b.lines["runs"]+b.lines["sweep"]+b.lines["project"]+b.lines["search"] == 0 {
 		b.fail(b.Line, "", message.New("report.selects_nothing"))
 	}
+	for _, key := range []string{"include", "digits", "percent"} {
+		if b.lines[key] > 0 && b.lines["by"] == 0 {
+			b.fail(b.lines[key], key, message.New("table.by_needed", "option", key))
+		}
+	}
+	if b.top == 0 && b.options.By != nil {
+		b.top = k.most
+	}
 	if b.top == 0 {
 		b.top = min(max(k.top, len(b.ids)), k.most)
 	}
@@ -152,6 +163,20 @@ func (b *block) set(key, value string, k kind) (why message.Message) {
 		why = message.New("report.smoothing_invalid", "most", metrics.MaxSmoothing)
 	case "columns":
 		b.columns, why = parseList(key, value, maxColumns)
+	case "at":
+		b.options.At, why = oneOf(key, value, api.AtBest, api.AtLast, api.AtEach)
+	case "by":
+		b.options.By, why = parseList(key, value, maxColumns)
+	case "include":
+		b.options.Include, why = parseList(key, value, maxColumns)
+	case "digits":
+		b.options.Digits = new(0)
+		if value != "0" {
+			*b.options.Digits, why = wholeNumber(key, value, table.MaxDigits)
+		}
+	case "percent":
+		value, why = oneOf(key, value, "true", "false", "yes", "no")
+		b.options.Percent = value == "true" || value == "yes"
 	case "files":
 		b.Files = unquoted(value)
 		why = CheckPattern(b.Files)

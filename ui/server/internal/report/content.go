@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/ui/docs"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/media"
+	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // Source reads data that is not in the replicated state, with the reader's permissions.
@@ -40,6 +41,7 @@ type Reader struct {
 	// View is the state as that user may read it.
 	View   fsm.View
 	Source Source
+	Tables table.Source
 	Now    time.Time
 }
 

@@ -135,6 +135,8 @@ func (x *exporter) block(ctx context.Context, b *api.ReportBlock) {
 		x.printf(`<p class="problem">%s</p>`, message.New("report.export_problem", "line", p.Line, "problem", p.Codes.Of("message", p.Message)))
 	}
 	switch {
+	case b.Means != nil:
+		x.means(b.Means)
 	case len(b.Problems) > 0 || len(b.Runs) == 0:
 	case b.Kind == api.BlockChart:
 		x.charts(ctx, b)
@@ -151,6 +153,46 @@ func (x *exporter) block(ctx context.Context, b *api.ReportBlock) {
 
 func (x *exporter) runLink(run api.ReportRun) {
 	x.printf(`<a href="%s/runs/%d">%s <span class="number">#%d</span></a>`, x.Origin, run.ID, run.Name, run.ID)
+	switch {
+	case run.Diverged:
+		x.printf(` <span class="mark">%s</span>`, message.New("table.diverged"))
+	case run.Status == fsm.Failed:
+		x.printf(` <span class="mark">%s</span>`, message.New("table.failed"))
+	}
+}
+
+func (x *exporter) means(t *api.MeanTable) {
+	x.printf(`<div class="wide" tabindex="0"><table><thead><tr>`)
+	for _, key := range t.By {
+		x.printf("<th>%s</th>", key)
+	}
+	x.printf("<th>n</th>")
+	for _, c := range t.Columns {
+		x.printf(`<th class="metric">%s</th>`, c.Title)
+	}
+	x.printf("</tr></thead><tbody>")
+	for _, row := range t.Rows {
+		x.printf("<tr>")
+		for _, label := range row.Labels {
+			x.printf(`<th scope="row">%s</th>`, label)
+		}
+		x.printf("<td>%s</td>", row.Codes.Of("count", row.Count))
+		for _, cell := range row.Cells {
+			if cell.Best {
+				x.printf(`<td class="metric"><strong>%s</strong></td>`, cell.Text)
+			} else {
+				x.printf(`<td class="metric">%s</td>`, cell.Text)
+			}
+		}
+		x.printf("</tr>\n")
+	}
+	x.printf("</tbody></table></div>")
+	for i, text := range t.Caption {
+		x.note(t.Codes.Of("caption."+strconv.Itoa(i), text))
+	}
+	for i, text := range t.Notes {
+		x.note(t.Codes.Of("notes."+strconv.Itoa(i), text))
+	}
 }
 
 func (x *exporter) table(b *api.ReportBlock) {

@@ -18,6 +18,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // sweepState returns a state with ana's sweep over four learning rates (IDs 1 to 4), of which the
@@ -60,7 +62,7 @@ func stateWith(t testing.TB, more int) fsm.View {
 		apply("a", &fsm.Start{Token: token, Node: "a", BootID: "boot"})
 		apply("a", &fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted, Results: &fsm.Results{Metrics: []fsm.Metric{
 			{Name: "val/acc", Last: fsm.Real(best - 0.05), Min: 0, Max: fsm.Real(best)},
-			{Name: "val/loss", Last: fsm.Real(best), Min: fsm.Real(best), Max: 3},
+			{Name: "val/loss", Last: fsm.Real(best), Min: fsm.Real(best), Max: 3, Diverged: map[bool]*float64{true: new(50.0)}[math.IsNaN(best)]},
 			{Name: "speed", Last: fsm.Real(i), Min: fsm.Real(i), Max: fsm.Real(i)},
 		}}})
 	}
@@ -92,13 +94,30 @@ func (files) Picture(_ context.Context, _ *fsm.Experiment, _ int, file string) (
 	return []byte(file), "image/png", nil
 }
 
+func (files) Settings(p *present.Presenter, e *fsm.Experiment) []fsm.Param {
+	return p.Spec(e).Params(e.Ordinal)
+}
+
+// Rows returns a loss that is not the run's best. speed was not logged at that step.
+func (files) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, _ *api.Ranking) map[uint64]*curves.ResultRow {
+	rows := map[uint64]*curves.ResultRow{}
+	for _, e := range runs {
+		rows[e.ID] = &curves.ResultRow{Values: map[string]float64{"val/loss": 2 - float64(e.ID)/10}}
+	}
+	return rows
+}
+
+func (files) Summaries(context.Context, *present.Presenter, []*fsm.Experiment) [][]api.MetricSeries {
+	return nil
+}
+
 func fence(kind, lines string) string {
 	return "```" + kind + "\n" + strings.ReplaceAll(lines, "; ", "\n") + "\n```\n"
 }
 
 func contentOf(t testing.TB, v fsm.View, text string) api.ReportContent {
 	t.Helper()
-	c, err := Reader{View: v, Source: files{}}.Content(t.Context(), text, "ana")
+	c, err := Reader{View: v, Source: files{}, Tables: files{}}.Content(t.Context(), text, "ana")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,14 +130,14 @@ func TestBlocksShowTheBestFirst(t *testing.T) {
 		"sweep: 2":                                    "[3 2 1 4] [4 experiments, by highest val/acc]",
 		"project: '고양이 #1'; top: 2":                   "[3 2] [Top 2 of 4 experiments, by highest val/acc]",
 		"sweep: #1; rank: loss":                       "[1 2 3 4] [4 experiments, by lowest loss]",
-		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[4] [Top 1 of 4 experiments, by highest speed]",
+		"sweep: 1; rank: speed; goal: MAX; top: 1":    "[3] [Top 1 of 4 experiments, by highest speed]",
 		"search: user:me lr<0.05":                     "[3 2] [2 experiments, by highest val/acc]",
 		"runs: [#1, 3 - 5]; search: lr<1; # a remark": "[3 1] [2 experiments, by highest val/acc 1 experiment in a private project is hidden]",
 		"runs: 5":         "[] [1 experiment in a private project is hidden]",
 		"project: secret": "[] [No matching experiments yet]",
 		"search: canary":  "[] [No matching experiments yet]",
 	} {
-		c := contentOf(t, v, fence("table", options))
+		c := contentOf(t, v, fence("pictures", options))
 		ids := []uint64{}
 		for _, run := range c.Blocks[0].Runs {
 			ids = append(ids, run.ID)
@@ -144,8 +163,11 @@ func BenchmarkContent(b *testing.B) {
 
 func TestColumns(t *testing.T) {
 	for options, want := range map[string]string{
-		"runs: 2-4": "val/acc 0.9000* 0.8000 NaN | val/loss 0.9000 0.8000* NaN | lr 0.001 0.01 1 | Status completed completed completed | Duration 0:01:00 0:01:00 0:01:00",
-		"runs: 2-3; columns: name, last.acc, depth, speed, user": "last.val/acc 0.8500* 0.7500 | depth 18 18 | speed 2.000 1.000 | Owner ana ana",
+		"runs: 2-4": "val/acc 0.9000* 0.8000 – | val/loss 1.700* 1.800 – | lr 0.001 0.01 1 | Status completed completed completed | Duration 0:01:00 0:01:00 0:01:00",
+		"runs: 2-3; columns: name, last.acc, depth, speed, user": "last.val/acc 0.8500* 0.7500 | depth 18 18 | speed – – | Owner ana ana",
+		"runs: 2-3; columns: min.loss, results/val/acc":          "min.val/loss 0.9000 0.8000* | val/acc 0.9000* 0.8000",
+		"runs: 2-3; at: each; columns: loss, speed":              "min.val/loss 0.9000 0.8000* | last.speed 2.000 1.000",
+		"runs: 2-3; at: last; columns: acc":                      "val/acc 0.8500* 0.7500",
 	} {
 		b := contentOf(t, sweepState(t), fence("table", options)).Blocks[0]
 		var columns []string
@@ -157,6 +179,26 @@ func TestColumns(t *testing.T) {
 		}
 		if got := strings.Join(columns, " | "); got != want {
 			t.Errorf("%s:\ngot  %s %v\nwant %s", options, got, b.Problems, want)
+		}
+	}
+}
+
+func TestTablesSayWhatTheyShow(t *testing.T) {
+	for options, wants := range map[string][]string{
+		"sweep: 1; columns: acc, speed": {
+			"Values at the step with the highest val/acc.", "speed was not logged at the best step in #1, #2, #3;", `#4</span></a> <span class="mark">diverged`,
+		},
+		"sweep: 1; at: last": {"Last value of each metric."},
+		"sweep: 1; by: auto": {`<th scope="row">0.001</th><td>1</td><td class="metric"><strong>0.900</strong>`, "0 (1 diverged)"},
+		"sweep: 1; by: none; columns: acc; percent: yes; digits: 1": {"val/acc (%) ↑", "3 (1 diverged)", "80.0 ± 10.0", "Rows also average over lr"},
+		"sweep: 1; by: lr; top: 1":                                  {"<tbody><tr><th scope=\"row\">0.001</th>", "Top 1 of 4 rows."},
+		"sweep: 1; by: project":                                     {"고양이 #1"},
+	} {
+		page := exported(t, sweepState(t), fence("table", options), message.English)
+		for _, want := range wants {
+			if !strings.Contains(page, want) {
+				t.Errorf("%s: no %q in %s", options, want, page[strings.Index(page, "<main>"):])
+			}
 		}
 	}
 }
@@ -178,6 +220,9 @@ func TestMistakesHaveTheirLines(t *testing.T) {
 		fence("Table", "sweep: 1; sweep: 2"):                                          "5 already set",
 		fence("table", "sweep: 1; columns: lr, wd"):                                   "5 no metric or setting wd",
 		fence("table", "sweep: 1; rank: speed"):                                       "5 add goal: min or goal: max",
+		fence("table", "sweep: 1; by: wd"):                                            "5 no setting wd",
+		fence("table", "sweep: 1; by: lr; columns: mAP"):                              "6 choose from speed, val/acc, val/loss",
+		fence("table", "sweep: 1; digits: 2"):                                         "5 by: auto",
 		fence("table", "top: 5"):                                                      "3 selects no experiments",
 		fence("table", "runs: 1, 77"):                                                 "4 experiment 77 not found",
 		fence("table", "runs: 1-999999999999"):                                        "4 at most 10000",
@@ -222,7 +267,7 @@ func TestPicturesAreTheNewestThatMatch(t *testing.T) {
 // exported returns an exported file after checking that it cannot run scripts or fetch anything.
 func exported(t testing.TB, v fsm.View, text string, l message.Language) string {
 	t.Helper()
-	page, err := Reader{View: v, Source: files{}}.Export(t.Context(), &fsm.Report{ID: 3, Title: "</title><script>", Text: text}, ExportOptions{Language: l, Origin: "https://lab"})
+	page, err := Reader{View: v, Source: files{}, Tables: files{}}.Export(t.Context(), &fsm.Report{ID: 3, Title: "</title><script>", Text: text}, ExportOptions{Language: l, Origin: "https://lab"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -258,8 +303,8 @@ func TestExport(t *testing.T) {
 		message.English: {
 			`<h2 id="section-one">One</h2>`, `<h3 id="section-two">`, `☑`, `href="https://lab/runs/1"`, `&lt;img src=x`, `&lt;b&gt;0.1`, `<strong>0.9000</strong>`,
 			`base64,YSBiLnBuZw==`, `samples/cat_10.png`, `Could not load the curves of &lt;b&gt;0.01`, `Line 16: `,
-			// A gap at the missing value; points at the axis ends.
-			`d="M56.0 210.5h0M464.0 19.5h0"`, `>0.8</text>`,
+			// A line across the missing value; points at the axis ends.
+			`d="M56.0 210.5h0L464.0 19.5"`, `>0.8</text>`,
 		},
 		message.Korean: {`lang="ko"`, "<th>실험</th>", "<td>완료</td>", "val/acc 높은 순", ">스텝<", "비공개 프로젝트의 실험 1개"},
 	} {

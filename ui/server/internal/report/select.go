@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // fill selects the experiments of a valid block and computes the data that it shows.
@@ -26,12 +27,19 @@ func (p *page) fill(ctx context.Context, b *block) {
 	if len(b.Problems) > 0 {
 		return
 	}
+	if b.options.By != nil && len(all) > 0 {
+		p.means(ctx, b, all, notes)
+		return
+	}
 	bestFirst(all, b.Ranking)
 	shown := all[:min(len(all), b.top)]
 	b.Total = len(all)
 	for _, e := range shown {
 		p.notePrivate(e)
-		b.Runs = append(b.Runs, api.ReportRun{ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(), StartedAt: api.TimeOrNull(e.StartedAt)})
+		b.Runs = append(b.Runs, api.ReportRun{
+			ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
+			Diverged: analysis.ResultOf(e, b.Ranking).Diverged, StartedAt: api.TimeOrNull(e.StartedAt),
+		})
 	}
 	if note := choiceNote(b); !note.IsZero() && (b.Total > 0 || len(notes) == 0) {
 		notes = slices.Insert(notes, 0, note)
@@ -40,7 +48,7 @@ func (p *page) fill(ctx context.Context, b *block) {
 	case api.BlockChart:
 		p.chart(ctx, b, shown)
 	case api.BlockTable:
-		p.table(b, shown)
+		notes = append(notes, p.table(ctx, b, shown)...)
 	case api.BlockPictures:
 		b.Count = max(b.Count, 1)
 	}
@@ -104,10 +112,7 @@ func (p *page) ranking(b *block, all []*fsm.Experiment) *api.Ranking {
 	if b.rank == "" {
 		r.Metric = usual.Metric
 	}
-	if usual != nil && usual.Metric == r.Metric {
-		r.Goal = usual.Goal
-	}
-	r.Goal = cmp.Or(b.goal, r.Goal, string(fsm.GuessGoal(r.Metric)))
+	r.Goal = cmp.Or(b.goal, table.Direction(r.Metric, usual))
 	if why := unreported(all, r.Metric); !why.IsZero() {
 		b.fail(cmp.Or(b.lines["rank"], b.Line), "rank", why)
 	} else if r.Goal == "" {
@@ -185,7 +190,7 @@ func choiceNote(b *block) message.Message {
 func unreported(all []*fsm.Experiment, metric string) message.Message {
 	reported := analysis.Reported(all)
 	for _, e := range all {
-		if len(e.Results.Named(metric)) > 0 || e.Status == fsm.Running || e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics {
+		if e.Results.Find(metric) != nil || e.Status == fsm.Running || e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics {
 			return message.Message{}
 		}
 	}
@@ -259,12 +264,7 @@ func (p *page) metricNames(ctx context.Context, shown []*fsm.Experiment) []strin
 // fullNames returns the metrics that a name matches. For example, loss may match train/loss and
 // val/loss.
 func fullNames(all []*fsm.Experiment, name string) []string {
-	var names []string
-	for _, e := range all {
-		for _, m := range e.Results.Named(name) {
-			names = appendNew(names, m.Name)
-		}
-	}
+	names := table.Matching(all, name)
 	if len(names) == 0 {
 		return []string{name}
 	}
@@ -284,8 +284,10 @@ func appendNew(list []string, names ...string) []string {
 // scores in alternation.
 func mainMetrics(names []string, r *api.Ranking, most int) []string {
 	var picked []string
-	if r != nil && slices.Contains(names, r.Metric) {
-		picked = append(picked, r.Metric)
+	if r != nil {
+		if name := fsm.MatchMetric(r.Metric, names); name != "" {
+			picked = append(picked, name)
+		}
 	}
 	for len(picked) < most {
 		rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(picked, name) })

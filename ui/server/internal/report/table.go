@@ -2,7 +2,9 @@ package report
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -16,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // The kinds of columns.
@@ -26,24 +29,72 @@ const (
 	columnText    = "text"
 )
 
-// table builds the columns of a table block.
-type table struct {
+// runTable builds the columns of a table block that has one row per experiment.
+type runTable struct {
 	*page
 	block    *block
 	runs     []*fsm.Experiment
 	settings [][]fsm.Param // by run
+
+	at     string // the choice of values
+	values *table.Values
+	// described reports whether a column depends on at, so that a note must say what it is.
+	described bool
+	notes     []message.Message
 }
 
-func (p *page) table(b *block, shown []*fsm.Experiment) {
-	t := table{page: p, block: b, runs: shown}
+// means fills a table block that has one row per group of experiments.
+func (p *page) means(ctx context.Context, b *block, all []*fsm.Experiment, notes []message.Message) {
+	o := b.options
+	o.Metrics, o.Rank = b.columns, b.rank
+	if b.rank != "" {
+		o.Goal = b.Ranking.Goal
+	}
+	if slices.Equal(o.By, []string{"auto"}) {
+		o.By = nil
+	}
+	b.Total = len(all)
+	if len(analysis.Reported(all)) == 0 {
+		b.Notes = b.Codes.SayAll("notes", append(notes, message.New("table.no_metrics")))
+		return
+	}
+	t, err := table.Build(ctx, p.Tables, p.presenter, all, b.Ranking, o)
+	if invalid, is := errors.AsType[*table.OptionError](err); is {
+		key := strings.Replace(invalid.Option, "metric", "columns", 1)
+		b.fail(cmp.Or(b.lines[key], b.Line), key, invalid.Message)
+		return
+	}
+	if len(t.Rows) > b.top {
+		notes = append(notes, message.New("table.top", "count", b.top, "total", len(t.Rows)))
+		table.SortRows(&t, 0)
+		t.Rows = t.Rows[:b.top]
+	}
+	for _, e := range all {
+		p.notePrivate(e)
+	}
+	b.Means, b.Notes = &t, b.Codes.SayAll("notes", notes)
+}
+
+// table fills the columns of a table block, and returns notes about their values.
+func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []message.Message {
+	t := runTable{page: p, block: b, runs: shown, at: cmp.Or(b.options.At, api.AtBest)}
 	for _, e := range shown {
 		// An unparsable config, as in some imports, has none.
 		settings, _ := present.Settings(p.presenter.Spec(e), e.Ordinal)
 		t.settings = append(t.settings, settings)
 	}
 	if len(shown) == 0 {
-		return
+		return nil
 	}
+	if b.Ranking == nil && t.at == api.AtBest {
+		t.at = api.AtLast
+	}
+	metrics := slices.DeleteFunc(slices.Clone(b.columns), func(name string) bool {
+		_, isSetting := t.settingCells(name)
+		return isSetting || slices.Contains(fields(), strings.ToLower(name))
+	})
+	t.runs = table.Complete(ctx, p.Tables, p.presenter, shown, metrics)
+	t.values = table.NewValues(ctx, p.Tables, p.View, t.runs, b.Ranking)
 	if len(b.columns) == 0 {
 		t.addUsual()
 	}
@@ -52,13 +103,17 @@ func (p *page) table(b *block, shown []*fsm.Experiment) {
 			b.fail(b.lines["columns"], "columns", message.New("report.column_unknown", "column", message.Clip(name, 100), "columns", t.offered()))
 		}
 	}
+	if !t.described {
+		return t.notes
+	}
+	return slices.Insert(t.notes, 0, table.Describe(t.at, b.Ranking, slices.Sorted(maps.Keys(analysis.Reported(t.runs)))))
 }
 
 // addUsual adds the main metrics and the settings that differ between the experiments.
-func (t *table) addUsual() {
+func (t *runTable) addUsual() {
 	const mostMetrics, mostSettings = 3, 5
 	for _, name := range mainMetrics(slices.Sorted(maps.Keys(analysis.Reported(t.runs))), t.block.Ranking, mostMetrics) {
-		t.addMetric(name, "", name)
+		t.addMetrics(name)
 	}
 	var keys []string
 	for _, e := range t.runs {
@@ -80,34 +135,34 @@ func (t *table) addUsual() {
 
 // addNamed adds the column that a user-supplied name refers to. As in searches, a setting takes
 // precedence over a metric, because runs also log their lr.
-func (t *table) addNamed(name string) bool {
-	of, metric, _ := strings.Cut(name, ".")
-	if !slices.Contains([]string{"min", "max", "last"}, of) {
-		of, metric = "", name
-	}
-	if t.addField(strings.ToLower(name)) || t.addSetting(name) {
+func (t *runTable) addNamed(name string) bool {
+	if t.addField(strings.ToLower(name)) || t.addSetting(name) || t.addMetrics(name) {
 		return true
 	}
-	if !unreported(t.runs, metric).IsZero() {
+	if !unreported(t.runs, name).IsZero() {
 		return false
 	}
-	for _, full := range fullNames(t.runs, metric) {
-		t.addMetric(strings.TrimSuffix(name, metric)+full, of, full)
-	}
+	// An experiment may still log it.
+	t.add(message.Plain(name), columnMetric, func(int) api.ReportCell { return api.ReportCell{} })
 	return true
 }
 
-func (t *table) offered() []string {
+func (t *runTable) offered() []string {
 	keys := map[string]bool{}
 	for _, settings := range t.settings {
 		for _, s := range settings {
 			keys[s.Key] = true
 		}
 	}
-	return slices.Concat(firstNames(analysis.Reported(t.runs)), firstNames(keys), []string{"status", "user", "project", "node", "duration", "gpu_hours", "tags", "notes"})
+	return slices.Concat(firstNames(analysis.Reported(t.runs)), firstNames(keys), fields())
 }
 
-func (t *table) add(title message.Message, kind string, cell func(i int) api.ReportCell) {
+// fields returns the names that addField accepts, except name and id.
+func fields() []string {
+	return []string{"status", "user", "project", "node", "duration", "gpu_hours", "tags", "notes"}
+}
+
+func (t *runTable) add(title message.Message, kind string, cell func(i int) api.ReportCell) {
 	column := api.ReportColumn{Kind: kind}
 	column.Title = column.Codes.Say("title", title)
 	t.block.Columns = append(t.block.Columns, column)
@@ -116,31 +171,36 @@ func (t *table) add(title message.Message, kind string, cell func(i int) api.Rep
 	}
 }
 
-// addMetric adds a column with the min, max or last value of a metric. By default it shows the best
-// value, if a goal is known.
-func (t *table) addMetric(title, of, name string) {
-	ranking := &api.Ranking{Metric: name, Goal: string(fsm.GuessGoal(name))}
-	if r := t.block.Ranking; r != nil && strings.EqualFold(r.Metric, name) {
-		ranking = r
-	}
-	values, best := make([]float64, len(t.runs)), math.NaN()
-	for i, e := range t.runs {
-		values[i] = e.Results.Figure(cmp.Or(of, ranking.Goal), name)
-		if ranking.Goal != "" && len(t.runs) > 1 && analysis.Better(ranking, values[i], best) {
-			best = values[i]
+// addMetrics adds a column for each metric that name refers to, and reports whether there is any.
+func (t *runTable) addMetrics(name string) bool {
+	columns := table.Columns(t.runs, name, t.at, t.block.Ranking)
+	for _, c := range columns {
+		values, notes := t.values.Of(c)
+		t.notes, t.described = append(t.notes, notes...), t.described || c.Name == c.Metric || t.at == api.AtEach
+		best := math.NaN()
+		for i, v := range values {
+			if c.Goal != "" && len(values) > 1 && !t.block.Runs[i].Diverged && analysis.Better(&api.Ranking{Goal: c.Goal}, v, best) {
+				best = v
+			}
 		}
+		t.add(message.Plain(c.Name), columnMetric, func(i int) api.ReportCell {
+			return api.ReportCell{Text: formatValue(values[i]), Best: values[i] == best && !t.block.Runs[i].Diverged}
+		})
 	}
-	t.add(message.Plain(title), columnMetric, func(i int) api.ReportCell {
-		if len(t.runs[i].Results.Named(name)) == 0 {
-			return api.ReportCell{}
-		}
-		return api.ReportCell{Text: formatValue(values[i]), Best: values[i] == best}
-	})
+	return len(columns) > 0
 }
 
 // addSetting adds a column for a config key, which may be given by its last part alone.
-func (t *table) addSetting(name string) bool {
-	cells, found := make([]api.ReportCell, len(t.runs)), false
+func (t *runTable) addSetting(name string) bool {
+	cells, found := t.settingCells(name)
+	if found {
+		t.add(message.Plain(name), columnSetting, func(i int) api.ReportCell { return cells[i] })
+	}
+	return found
+}
+
+func (t *runTable) settingCells(name string) (cells []api.ReportCell, found bool) {
+	cells = make([]api.ReportCell, len(t.runs))
 	for i, settings := range t.settings {
 		at := slices.IndexFunc(settings, func(s fsm.Param) bool { return strings.EqualFold(s.Key, name) })
 		if at < 0 {
@@ -150,10 +210,7 @@ func (t *table) addSetting(name string) bool {
 			cells[i].Text, found = settingText(settings[at].Value), true
 		}
 	}
-	if found {
-		t.add(message.Plain(name), columnSetting, func(i int) api.ReportCell { return cells[i] })
-	}
-	return found
+	return cells, found
 }
 
 func settingText(value json.RawMessage) string {
@@ -165,7 +222,7 @@ func settingText(value json.RawMessage) string {
 }
 
 // addField adds a column for a built-in experiment field, if name is one.
-func (t *table) addField(name string) bool {
+func (t *runTable) addField(name string) bool {
 	var title message.Message
 	var text func(api.Experiment) string
 	kind := columnText
@@ -196,7 +253,7 @@ func (t *table) addField(name string) bool {
 	return true
 }
 
-func (t *table) duration(e api.Experiment) string {
+func (t *runTable) duration(e api.Experiment) string {
 	switch {
 	case e.StartedAt != nil && e.EndedAt != nil:
 		return formatDuration(e.EndedAt.Sub(*e.StartedAt))
@@ -217,7 +274,7 @@ func formatDuration(d time.Duration) string {
 func formatValue(v float64) string {
 	switch size := math.Abs(v); {
 	case math.IsNaN(v) || math.IsInf(v, 0):
-		return "NaN"
+		return table.Missing
 	case size == 0:
 		return "0"
 	case size < 1e-3 || size >= 1e6:

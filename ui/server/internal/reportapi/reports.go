@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 	"github.com/deveronica/cvlab/ui/server/internal/report"
+	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // Handlers serves the report and saved view routes.
@@ -27,13 +28,14 @@ type Handlers struct {
 	*handler.Base
 	Files  *output.Files
 	Charts curves.Charts
+	Tables table.Source
 }
 
 // exportTime is how long an export waits for curves and images. Clients time out after 15 s.
 const exportTime = 12 * time.Second
 
 func (s *Handlers) reportReader(r *http.Request, v fsm.View) report.Reader {
-	return report.Reader{View: v, Source: output.NewReportSource(s.Files, s.Charts, r, v), Now: s.Cluster.Now().UTC()}
+	return report.Reader{View: v, Source: output.NewReportSource(s.Files, s.Charts, r, v), Tables: s.Tables, Now: s.Cluster.Now().UTC()}
 }
 
 // pathNumber returns the {id} of a path. If it is too large, the result is 0, which is never a

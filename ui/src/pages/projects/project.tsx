@@ -25,6 +25,7 @@ import { groupingOf, groupsOf, overSeeds } from "./grouping";
 import { Groups } from "./groups";
 import { columnMenu, goalMenu, keepMenu, keepWord, markedMenu, Notes, saveRuns, type Noted } from "./menus";
 import { useNamed } from "./names";
+import { PaperTable } from "./paper";
 import { Readers } from "./readers";
 import { useLastChange, useResults, useThrottled } from "./results";
 import { Runs } from "./runs";
@@ -168,6 +169,7 @@ function Project({ name }: { name: string }) {
           <footer class="row">
             <button type="button" class={marked.length > 1 ? "comparing main" : "comparing"} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
             <a class="button" href={`/reports/new?${marked.length > 0 ? `runs=${marked.slice(0, 100).map((e) => e.id).join(",")}` : scope}`}>{t("projects.report")}</a>
+            {rows.length > 0 && <PaperTable name={name} selection={marked.length > 0 ? `id=${marked.map((e) => e.id).join(",")}&${scope}` : filtered + zone} />}
             {marked.length > 0 && <MenuButton label={t("projects.marked", { n: marked.length })} items={() => markedMenu(scope, marked)}>{t("projects.marked", { n: marked.length })}</MenuButton>}
             <span class="space" />
             <span class="muted" role="status">{taken.length < (results?.total ?? 0) ? t("projects.some", { shown: number(taken.length), all: number(results!.total) }) : t("projects.count", { n: number(taken.length) })}</span>

@@ -8,6 +8,8 @@ import type { View } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
 import { useRead } from "../../live/read";
 import { Badge } from "../../parts/badge";
+import { Means } from "../../parts/means";
+import { Flag } from "../../parts/result";
 import { Refusal, Said } from "../../parts/said";
 
 /** The poll interval of a report, in milliseconds. */
@@ -46,14 +48,14 @@ export function Block({ block: newest, steady }: { block: ReportBlock; steady: b
       {b.title && <p class="report-caption">{b.title}</p>}
       {b.problems?.length ? (
         <div class="report-mistake">{b.problems.map((p, i) => <p key={i}><b>{t("reports.line", { line: p.line })}</b> <Said of={p} field="message" /></p>)}</div>
-      ) : runs.length > 0 && (b.kind === "chart" ? <Charts block={b} runs={runs} /> : b.kind === "table" ? <RunTable block={b} runs={runs} /> : <Pictures block={b} runs={runs} />)}
+      ) : b.means ? <Means table={b.means} /> : runs.length > 0 && (b.kind === "chart" ? <Charts block={b} runs={runs} /> : b.kind === "table" ? <RunTable block={b} runs={runs} /> : <Pictures block={b} runs={runs} />)}
       {b.notes?.map((_, i) => <p key={i} class="muted small"><Said of={b} field={`notes.${i}`} /></p>)}
     </div>
   );
 }
 
 function RunLink({ run }: { run: ReportRun }) {
-  return <a href={`/runs/${run.id}`}>{run.name} <span class="muted small">#{run.id}</span></a>;
+  return <a href={`/runs/${run.id}`}>{run.name} <span class="muted small">#{run.id}</span><Flag of={{ diverged: run.diverged, failed: run.status === "failed" }} /></a>;
 }
 
 interface Props { block: ReportBlock; runs: readonly ReportRun[] }

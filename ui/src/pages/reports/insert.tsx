@@ -3,6 +3,7 @@ import type { Project, SweepsAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { useRead } from "../../live/read";
 import { Dialog } from "../../parts/dialog";
+import { ValueOptions } from "../../parts/means";
 
 export const kinds = ["chart", "table", "pictures"] as const;
 export type Kind = (typeof kinds)[number];
@@ -37,7 +38,7 @@ export function Insert({ kind, projects, choice: first, insert, close }: Props) 
     const which = choice.runs.trim() ? { runs: choice.runs } : choice.sweep ? { sweep: choice.sweep } : { project: choice.project };
     insert(blockText(kind, {
       ...which, search: choice.search, top: field("top"), metrics: (data.getAll("metrics") as string[]).map((m) => (m.includes(",") ? `"${m}"` : m)).join(", "),
-      smoothing: field("smoothing"), log: field("log"), columns: field("columns"), files: field("files"), count: field("count"),
+      smoothing: field("smoothing"), log: field("log"), columns: field("columns"), at: field("at"), by: field("by"), files: field("files"), count: field("count"),
     }), choice);
   };
   return (
@@ -71,6 +72,12 @@ export function Insert({ kind, projects, choice: first, insert, close }: Props) 
           </>
         )}
         {kind === "table" && <label>{t("reports.columns")}<input name="columns" placeholder={[...metrics.slice(0, 1), "lr", "duration"].join(", ")} /></label>}
+        {kind === "table" && (
+          <>
+            <label>{t("means.at")}<select name="at"><ValueOptions /></select></label>
+            <label>{t("reports.by")}<input name="by" placeholder="auto" /></label>
+          </>
+        )}
         {kind === "pictures" && (
           <>
             <label>{t("reports.count")}<input name="count" type="number" min={1} max={24} placeholder="1" /></label>

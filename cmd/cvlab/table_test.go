@@ -1,0 +1,57 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTableFromTheCommandLine(t *testing.T) {
+	l := newLab(t, 1)
+	m, _ := l.leader()
+	// wide has the best test score of any epoch, but deep is better at the best validation score.
+	const train = `echo epoch,val_iou,val_loss,test_iou > metrics.csv
+case $1 in
+wide) printf '1,0.9%s,2,0.6%s\n2,0.5,1,0.99\n' $2 $2 ;;
+deep) printf '1,0.5,1,0.4\n2,0.8%s,2,0.7%s\n' $2 $2 ;;
+esac >> metrics.csv
+[ $1$2 != deep5 ]
+`
+	script := filepath.Join(l.dir, "train.sh")
+	l.must(os.WriteFile(script, []byte(train), 0o600))
+	m.must("run", "--no-code", "--gpus", "0", "--project", "논문", "--set", "net=[wide,deep]", "--set", "seed=[1,3,5]", "--", "sh", script, "{net}", "{seed}")
+	for _, id := range strings.Fields("1 2 3 4 5 6") {
+		m.cvlab("wait", id) // the last one fails
+	}
+	tex := filepath.Join(l.dir, "out.tex")
+	for _, c := range []struct {
+		args, want string
+		code       int
+	}{
+		{"논문", "net n val_iou ↑ test_iou ↑ val_loss ↓ deep 2 (1 failed) 0.820 ± 0.014 0.720 ± 0.014 * 2.00 ± 0.00 * wide 3 0.930 ± 0.020 * 0.630 ± 0.020 ", 0},
+		{"2 --by net --metrics test_iou", "over seed. Values at the step with the highest val_iou. Not averaged (failed): #6.", 0},
+		{"2 -m test_iou --include failed", "deep 3 (incl. 1 failed) 0.730 ± 0.020 *", 0},
+		{"1-2 -m test_iou --percent --digits 1", "2 62.0 ± 1.4 ", 0},
+		{"논문 seed<5 -m test_iou --at last", "wide 2 0.990 ± 0.000 *", 0},
+		{"1 -m test_iou --rank val_loss", "deep 2 (1 failed) 0.400 ± 0.000 wide 3 0.990 ± 0.000 *", 0},
+		{"1 -m test_iou --format md --language ko", "| deep | 2 (실패 1개) | **0.720 ± 0.014** |", 0},
+		{"1 -m test_iou --format csv", "wide,3,0.63,0.02,3,false,", 0},
+		{"1 --json", `"excluded": { "failed": [ 6 ] }`, 0},
+		{"1 -o " + tex, "Wrote " + tex + " Not averaged (failed): #6.", 0},
+		{"", "projects: 논문", exitUsage},
+		{"paper", "choose from 논문", 1},
+		{"1 7", "7", 1},
+		{"1 --by model", "group by one of net, seed", exitUsage},
+		{"1 -m acc", "test_iou, val_iou, val_loss", exitUsage},
+		{"1 --format xlsx", "markdown, csv, latex", exitUsage},
+	} {
+		stdout, stderr, code := m.cvlab(strings.Fields("table " + c.args)...)
+		if got := strings.Join(strings.Fields(stdout+stderr), " "); code != c.code || !strings.Contains(got, c.want) {
+			t.Errorf("cvlab table %s: exit code %d, %q; want %d, %q", c.args, code, got, c.code, c.want)
+		}
+	}
+	if text, err := os.ReadFile(tex); err != nil || !strings.Contains(string(text), `$\mathbf{0.720 \pm 0.014}$`) {
+		t.Errorf("the LaTeX file: %s, %v", text, err)
+	}
+}
