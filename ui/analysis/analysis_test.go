@@ -166,7 +166,7 @@ func TestDivergedRunsCountAgainstTheirSettings(t *testing.T) {
 func TestUnfinishedRunsAreInNoMean(t *testing.T) {
 	trials := grid(func(p point) float64 { return p["seed"] }, axis{"seed", []float64{1, 2, 30, 40, 50}})
 	trials[2].Outcome, trials[3].Outcome, trials[4].Outcome = Stopped, Open, LeftOut
-	if g := analyze(trials).Groups[0]; g.Mean != 1.5 || g.Best != 2 || g.Outcomes != (api.Outcomes{Completed: 2, Stopped: 1, Open: 1, LeftOut: 1}) {
+	if g := analyze(trials).Groups[0]; g.Mean != 1.5 || g.Best != 2 || g.Outcomes != (api.Outcomes{Completed: 2, Stopped: 1, Open: 1, LeftOut: 1, Interrupted: 1}) {
 		t.Errorf("the group is %+v", g)
 	}
 }
