@@ -98,7 +98,7 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
     return s && latest(s);
   };
   const star = keys.some((key) => pinned.value.includes(key));
-  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output title={t("last")}>{last(key)}</output></span>);
+  const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output><span class="muted small">{t("last")} </span>{last(key)}</output></span>);
   return (
     <div ref={box} class="metric">
       {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header></figure> : (

@@ -26,7 +26,9 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
   const metric = t(ranking.goal === "min" ? "projects.min" : "projects.max", { name: ranking.metric });
   const n = best.outcomes.completed;
-  const counted = (["diverged", "stopped", "open", "left_out"] as const).filter((k) => a.outcomes[k] > 0).map((k) => t(`sweeps.count.${k}`, { n: number(a.outcomes[k]) }));
+  const failed = rows.filter((e) => e.outcome === "left_out" && e.status === "failed").length;
+  const counts = { ...a.outcomes, failed, left_out: a.outcomes.left_out - failed };
+  const counted = (["diverged", "failed", "stopped", "open", "left_out"] as const).filter((k) => counts[k] > 0).map((k) => t(k === "failed" ? "count.failed" : `sweeps.count.${k}`, { n: number(counts[k]) }));
   return (
     <>
       <div class="insights">

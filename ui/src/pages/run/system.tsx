@@ -58,7 +58,7 @@ export function LegendChart(p: ComponentProps<typeof LineChart>) {
   return (
     <div class="legended">
       <LineChart {...p} />
-      <ul class="legend small">{p.lines.map((l) => <li key={l.id}><Sign color={l.color} /><span class="clip">{l.name}</span> <b>{say(l)}</b></li>)}</ul>
+      <ul class="legend small">{p.lines.map((l) => <li key={l.id}><Sign color={l.color} /><span class="clip">{l.name}</span> {l.source && <span class="muted">{t("last")}</span>} <b>{say(l)}</b></li>)}</ul>
     </div>
   );
 }
