@@ -68,7 +68,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.until(paint + `.every((n) => n > 30)`) // eight colours, each seen
 
 	// A row under the pointer leaves only its own line in full colour, and a line under the pointer marks its row.
-	x.hover(`tr[data-run="26"]`, 0.5, 0.5)
+	x.hover(`tr[data-run="26"] td`, 0.5, 0.5)
 	x.until(`document.querySelector("tr.lit").dataset.run === "26"`)
 	x.until(paint + `.every((n, i) => i === 7 ? n > 30 : n === 0)`)
 	x.hover(".plot .u-over", 0.6, 0.14)
