@@ -147,9 +147,12 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 	case nil, api.ActionBody, api.CodeSnapshot, api.NotificationTest:
 		return []string{""}
 	case api.AddRequest:
-		return []string{`{"command": ["true"]}`, `{"command": ["true"], "code": "code1"}`, `{"command": ["true"], "after": [2]}`}
+		return []string{`{"command": ["true"]}`, `{"command": ["true"], "code": "code1"}`, `{"command": ["true"], "after": [2]}`,
+			`{"command": ["true"], "files": {"x": "2/*"}}`, `{"command": ["true"], "files": {"x": "sweep:2:best"}}`}
 	case api.RerunRequest:
-		return []string{`{}`, `{"project": "cats"}`}
+		return []string{`{}`, `{"project": "cats"}`, `{"files": {"x": "2/*.pt"}}`}
+	case api.ExtendRequest:
+		return []string{`{"trials": 1}`}
 	case api.BulkRequest:
 		return []string{`{"action": "retry", "ids": [2]}`, `{"action": "cancel", "select": {"user": "ana"}}`}
 	case api.DeleteRequest:

@@ -7,6 +7,7 @@ import { health } from "../live/health";
 import { useRead } from "../live/read";
 import { Act } from "./act";
 import { Dialog } from "./dialog";
+import { Flag } from "./result";
 import { Said } from "./said";
 import { toast } from "./toast";
 
@@ -116,7 +117,7 @@ export function SearchStatus({ sweep }: { sweep: number }) {
           <Checks of={s} />
         </div>
         <p class="muted">
-          {s.best && <><a href={`/runs/${s.best.id}`}>{t("trials.best", { id: s.best.id, metric: s.metric, value: value(s.best.value) })}</a>{" · "}</>}
+          {s.best && <><a href={`/runs/${s.best.id}`}>{t("trials.best", { id: s.best.id, metric: s.metric, value: value(s.best.value) })}</a><Flag of={s.best} />{" · "}</>}
           <a href="/help/search">{t("trials.help")}</a>
         </p>
       </details>
