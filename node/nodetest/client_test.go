@@ -226,7 +226,7 @@ func (c calls) sweeps(m *nodetest.Node, x *client.Client) {
 	c.refused("MeanTable", err, "have not logged any metrics")
 	search, err := x.Search(ctx, id)
 	c.check("Search", search, err, search.Search == nil)
-	tuned, err := x.Add(ctx, api.AddRequest{Command: []string{"true"}, Search: []string{"trials=1", "ranges.lr=[1, 2]"}, Where: map[string]string{"room": "none"}})
+	tuned, err := x.Add(ctx, api.AddRequest{Project: oddProject, Command: []string{"true"}, Search: []string{"trials=1", "ranges.lr=[1, 2]"}, Where: map[string]string{"room": "none"}})
 	c.check("Add", tuned, err, tuned.Sweep != nil)
 	more, err := x.ExtendSearch(ctx, *tuned.Sweep, api.ExtendRequest{Trials: 1})
 	c.check("ExtendSearch", more, err, len(more.Experiments) == 1)
