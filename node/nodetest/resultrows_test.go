@@ -43,10 +43,10 @@ func TestResultRowsAndExportOnAllNodes(t *testing.T) {
 func TestShippedLogGivesNoResult(t *testing.T) {
 	t.Parallel()
 	l, _ := twoMachines(t)
-	code := ship(t, l.Client(), "", map[string]string{"out/log.csv": "epoch,val_acc\n1,0.980\n2,0.990\n"})
+	code := ship(t, l.Client(), "", map[string]string{"log.csv": "epoch,val_acc\n1,0.980\n2,0.990\n"})
 	for _, script := range []string{
-		`printf '1,0.5\n2,0.6\n' >> out/log.csv`,
-		`printf 'epoch,val_acc\n1,0.98\n2,0.99\n3,0.5\n4,0.6\n' > out/log.csv`,
+		`printf '1,0.5\n2,0.6\n' >> log.csv`,
+		`printf 'epoch,val_acc\n1,0.98\n2,0.99\n3,0.5\n4,0.6\n' > log.csv`,
 	} {
 		added, err := l.Client().Add(t.Context(), api.AddRequest{Command: []string{"sh", "-c", script}, Code: code, GPUs: new(0)})
 		if err != nil {
