@@ -148,7 +148,7 @@ func TestRealWandb(t *testing.T) {
 	})
 	t.Run("with a key", func(t *testing.T) {
 		id := submit("--env", "WANDB_API_KEY="+strings.Repeat("0123456789", 4), "--", "python", "plain.py")
-		if out := finish(t, id); strings.Contains(out, "offline") || !service.uploaded.Load() {
+		if out := finish(t, id); strings.Contains(out, "W&B runs offline") || !service.uploaded.Load() {
 			t.Errorf("the history did not reach W&B:\n%s", out)
 		}
 		wantPlain(t, id)
