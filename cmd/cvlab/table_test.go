@@ -39,12 +39,12 @@ esac >> metrics.csv
 		{"1 -m test_iou --format csv", "wide,3,0.63,0.02,3,false,", 0},
 		{"1 --json", `"excluded": { "failed": [ 6 ] }`, 0},
 		{"1 -o " + tex, "Wrote " + tex + " Not averaged (failed): #6.", 0},
-		{"", "projects: 논문", exitUsage},
+		{"", "projects: 논문", 1},
 		{"paper", "choose from 논문", 1},
 		{"1 7", "7", 1},
-		{"1 --by model", "group by one of net, seed", exitUsage},
-		{"1 -m acc", "test_iou, val_iou, val_loss", exitUsage},
-		{"1 --format xlsx", "markdown, csv, latex", exitUsage},
+		{"1 --by model", "group by one of net, seed", 1},
+		{"1 -m acc", "test_iou, val_iou, val_loss", 1},
+		{"1 --format xlsx", "markdown, csv, latex", 1},
 	} {
 		stdout, stderr, code := m.cvlab(strings.Fields("table " + c.args)...)
 		if got := strings.Join(strings.Fields(stdout+stderr), " "); code != c.code || !strings.Contains(got, c.want) {
