@@ -241,12 +241,15 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 	return out.String() + "</svg>"
 }
 
-// pathOf returns an SVG path, with a gap where a point cannot be drawn. An isolated point becomes a
-// dot.
+// pathOf returns an SVG path. It connects the points around a NaN, which is a step without a
+// measurement, but leaves a gap where a value is off the scale. An isolated point becomes a dot.
 func pathOf(points []point, x, y *scale) string {
 	var d strings.Builder
 	drawing := false
 	for _, p := range points {
+		if math.IsNaN(p.y) {
+			continue
+		}
 		px, hasX := x.place(p.x)
 		py, hasY := y.place(p.y)
 		switch {
