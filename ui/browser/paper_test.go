@@ -15,7 +15,7 @@ func TestATableForAPaper(t *testing.T) {
 	x.read(`\toprule`, "dialog pre")
 	x.until(`document.querySelectorAll("dialog tbody tr").length === 6`)
 	x.picture("paper-table")
-	x.examine(looks()[0])
+	x.accessible()
 
 	x.click("dialog label", "wd")
 	x.read("Rows also average over wd", "dialog .report-block")
