@@ -53,6 +53,8 @@ type Health struct {
 	Begins map[fsm.Token]time.Duration
 	// Unable is why it runs no experiments, if that is not its settings.
 	Unable message.Message
+	// Travel is the status of its datasets and environments.
+	Travel Travel
 }
 
 // Limits are the planner's few settings; a zero field means its default.

@@ -167,6 +167,8 @@ type Explanation struct {
 	StartsBy *time.Time `json:"starts_by"`
 	// Hints lists changes to the submission that would let it start now.
 	Hints []string `json:"hints"`
+	// Transfer is set while its datasets or its environment are being copied to a machine for it.
+	Transfer *Transfer `json:"transfer,omitempty"`
 	// Waited explains the queue time of an experiment that has started. Left is its expected end
 	// time, or null if unknown.
 	Waited []string  `json:"waited"`

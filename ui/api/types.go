@@ -23,6 +23,8 @@ type Experiment struct {
 	Hidden bool `json:"hidden"`
 	// Reason says in one sentence why it waits, also while it is frozen in the middle of a run; empty when it does not.
 	Reason string `json:"reason"`
+	// Transfer is set while its datasets or its environment are being copied to a machine for it.
+	Transfer *Transfer `json:"transfer,omitempty"`
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.
 	Sweep  *uint64 `json:"sweep"`
 	Params Params  `json:"params"`

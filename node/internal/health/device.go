@@ -38,6 +38,9 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 	for _, g := range n.GPUs {
 		d.GPUs = append(d.GPUs, card(v, g, b))
 	}
+	if d.State == "active" {
+		d.Incoming = b.Travel.incoming()
+	}
 	b.show(&d, v, h.Heard, heard)
 	return d
 }

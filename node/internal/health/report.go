@@ -41,6 +41,8 @@ type Report struct {
 	// Begins lists the accepted attempts that have not started, with the seconds since each last
 	// made progress. If it is absent, their state is unknown.
 	Begins []startReport `json:"b,omitzero"`
+	// Travel is the status of datasets and environments.
+	Travel travelReport `json:"t,omitzero"`
 	NodeAlerts
 }
 
@@ -254,7 +256,7 @@ func Decode(data []byte) (Report, error) {
 // SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
 // registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
-	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable}
+	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, Travel: b.Travel.travel()}
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}
 	}

@@ -23,6 +23,7 @@ type Reporter struct {
 	Progress func() map[uint64]metrics.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts
+	Travel   Traveler // may be nil
 	Logger   *slog.Logger
 }
 
@@ -54,6 +55,11 @@ func (b *Reporter) Run(ctx context.Context) error {
 		changed, leader, room := b.Monitor.Changed(), b.Member.LeaderChanged(), b.Disk.DiskChanged()
 		reading := b.Monitor.Reading()
 		word := NewReport(reading, b.Held).WithDisk(b.Disk)
+		var checked <-chan struct{}
+		if b.Travel != nil {
+			checked = b.Travel.TravelChanged()
+			word.Travel = newTravelReport(b.Travel.Travel())
+		}
 		if b.Shared != nil {
 			word.besideShares(reading, b.Shared)
 		}
@@ -82,6 +88,7 @@ func (b *Reporter) Run(ctx context.Context) error {
 		case <-room: // who cannot reach a leader should know, too, whose disk is full
 			publish = true
 		case <-leader: // a new leader has heard nobody yet
+		case <-checked:
 		case <-tick.C:
 		}
 	}

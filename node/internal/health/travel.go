@@ -1,0 +1,84 @@
+package health
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Traveler is the component that receives this machine's datasets and environments.
+type Traveler interface {
+	// Travel returns the current status. It is called every second and must not block.
+	Travel() sched.Travel
+	// TravelChanged returns a channel that is closed when a directory check has a new result, so
+	// that the leader learns of it at once. It is called before Travel.
+	TravelChanged() <-chan struct{}
+}
+
+// travelReport is sched.Travel in a Report. Older versions ignore it.
+type travelReport struct {
+	Transfers []transferReport `json:"t,omitempty"`
+	Room      *int64           `json:"o,omitempty"` // bytes
+	Rate      int64            `json:"r,omitempty"` // bytes per second
+	// Has and Lacks hold the keys of local data directories.
+	Has   []string `json:"h,omitempty"`
+	Lacks []string `json:"l,omitempty"`
+}
+
+type transferReport struct {
+	Tree  string `json:"i"`
+	Done  int64  `json:"d,omitempty"`
+	Total int64  `json:"t,omitempty"`
+	Rate  int64  `json:"r,omitempty"`
+}
+
+// maxTransfers is the maximum number of transfers in a report.
+const maxTransfers = 16
+
+func newTravelReport(t sched.Travel) travelReport {
+	r := travelReport{Rate: t.Rate}
+	if t.RoomKnown {
+		r.Room = &t.Room
+	}
+	for _, x := range t.Transfers[:min(len(t.Transfers), maxTransfers)] {
+		r.Transfers = append(r.Transfers, transferReport(x))
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.Directories)) {
+		if t.Directories[key] {
+			r.Has = append(r.Has, key)
+		} else {
+			r.Lacks = append(r.Lacks, key)
+		}
+	}
+	return r
+}
+
+func (r travelReport) travel() sched.Travel {
+	t := sched.Travel{Rate: r.Rate}
+	if r.Room != nil {
+		t.Room, t.RoomKnown = *r.Room, true
+	}
+	for _, x := range r.Transfers {
+		t.Transfers = append(t.Transfers, sched.Transfer(x))
+	}
+	if len(r.Has)+len(r.Lacks) > 0 {
+		t.Directories = map[string]bool{}
+	}
+	for _, key := range r.Lacks {
+		t.Directories[key] = false
+	}
+	for _, key := range r.Has {
+		t.Directories[key] = true
+	}
+	return t
+}
+
+// incoming returns the transfers in their API form.
+func (r travelReport) incoming() (list []api.Incoming) {
+	for _, x := range r.Transfers {
+		list = append(list, api.Incoming{Tree: x.Tree, TransferProgress: api.NewTransferProgress(x.Done, x.Total, x.Rate)})
+	}
+	return list
+}
