@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -59,6 +60,7 @@ type Archive struct {
 	o      Options
 	store  *store.Store
 	asides []string
+	bulk   activity
 
 	// Each component uses only those listed above it.
 	files      *runFiles
@@ -125,16 +127,16 @@ func assemble(o Options, s *store.Store) *Archive {
 	a := &Archive{o: o, store: s, topo: &topology{self: o.Self, copies: o.Copies, cluster: o.Cluster, resumable: o.Resumable}}
 	if o.Cluster != nil {
 		a.topo.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
-		a.topo.peers = &peers{dial: o.Cluster.Dial, idle: map[string][]*link{}, down: map[string]time.Time{}}
+		a.topo.peers = &peers{dial: o.Cluster.Dial, bulk: &a.bulk, idle: map[string][]*link{}, down: map[string]time.Time{}}
 	}
 	a.files = &runFiles{runsDir: o.RunsDir, records: o.Records, self: o.Self, logger: o.Logger}
 	a.catalog = &catalog{dir: o.Dir, self: o.Self, store: s, logger: o.Logger, revs: revTable{}, taken: map[string]bool{}, tailed: map[string]bool{}}
-	out := &transport{peers: a.topo.peers, limit: &limiter{rate: o.Rate}, store: s}
+	out := &transport{peers: a.topo.peers, limit: &wire.Limiter{Rate: o.Rate}, store: s}
 	local := &localReader{store: s, files: a.files, topo: a.topo, catalog: a.catalog}
 	judge := &verdicts{state: o.Job, files: a.files, topo: a.topo, catalog: a.catalog, logger: o.Logger, seen: map[string]*surveyor{}}
 	a.trees = &treeStore{dir: o.Dir, code: o.Code, store: s, topo: a.topo, transport: out, logger: o.Logger}
 	a.reader = &reader{store: s, topo: a.topo, catalog: a.catalog, local: local, verdicts: judge}
-	a.server = &server{who: o.Who, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, verdicts: judge, logger: o.Logger}
+	a.server = &server{who: o.Who, bulk: &a.bulk, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, verdicts: judge, logger: o.Logger}
 	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, verdicts: judge, logger: o.Logger, own: map[string]*ownRun{}}
 	a.repairer = &repairer{patience: o.Patience, store: s, topo: a.topo, catalog: a.catalog, transport: out, trees: a.trees, reader: a.reader, replicator: a.replicator, logger: o.Logger}
 	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}

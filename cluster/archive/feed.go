@@ -179,7 +179,7 @@ func (rp *replicator) feedFile(ctx context.Context, l *link, run runs.Ref, path 
 		if err != nil {
 			return has, fmt.Errorf("copy %s: %w", path, err)
 		}
-		if err := rp.transport.limit.wait(ctx, n); err != nil {
+		if err := rp.transport.limit.Wait(ctx, n); err != nil {
 			return has, err
 		}
 		if err := l.write(frameTail, append(head, '\n'), buf[:n]); err != nil {

@@ -34,6 +34,7 @@ type Cluster interface {
 // peers keeps connections for questions.
 type peers struct {
 	dial func(ctx context.Context, node string) (net.Conn, error)
+	bulk *activity
 
 	mu     sync.Mutex
 	idle   map[string][]*link
@@ -62,7 +63,7 @@ func (p *peers) connect(ctx context.Context, node string) (*link, error) {
 		return nil, fmt.Errorf("connect to the archive of node %s: %w", node, err)
 	}
 	delete(p.down, node)
-	return newLink(node, conn), nil
+	return newLink(node, conn, p.bulk), nil
 }
 
 // isDown says whether a machine did not answer just now.

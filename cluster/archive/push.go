@@ -10,19 +10,20 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 )
 
 // transport provides senders over pooled connections, under one rate limit.
 type transport struct {
 	peers *peers
-	limit *limiter
+	limit *wire.Limiter
 	store *store.Store
 }
 
 // sender brings content to one other machine.
 type sender struct {
 	store *store.Store
-	limit *limiter
+	limit *wire.Limiter
 	link  *link
 	pins  *store.Pins
 	sent  int64 // bytes
@@ -166,7 +167,7 @@ func (s *sender) send(ctx context.Context, chunks []store.Chunk) error {
 	for _, c := range chunks {
 		n += len(c.Stored)
 	}
-	if err := s.limit.wait(ctx, n); err != nil {
+	if err := s.limit.Wait(ctx, n); err != nil {
 		return err
 	}
 	s.sent += int64(n)

@@ -14,9 +14,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -47,6 +46,7 @@ const (
 // server responds to the archives of other machines.
 type server struct {
 	who      func(net.Conn) string
+	bulk     *activity
 	store    *store.Store
 	topo     *topology
 	catalog  *catalog
@@ -58,35 +58,16 @@ type server struct {
 
 // serve answers the archives of other machines until ctx ends.
 func (srv *server) serve(ctx context.Context, l net.Listener) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		<-ctx.Done()
-		return l.Close()
-	})
-	g.Go(func() error {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
-					<-ctx.Done()
-					return nil
-				}
-				return fmt.Errorf("serve the archive: %w", err)
-			}
-			g.Go(func() error {
-				s := &session{srv: srv, link: newLink(srv.who(conn), conn), pins: srv.store.Pin()}
-				stop := s.link.closeWith(ctx)
-				err := s.run(ctx)
-				stop()
-				s.end()
-				if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
-					srv.logger.Debug("an archive connection closed", "node", s.link.node, "error", err)
-				}
-				return nil
-			})
+	return wire.Serve(ctx, l, func(ctx context.Context, conn net.Conn) {
+		s := &session{srv: srv, link: newLink(srv.who(conn), conn, srv.bulk), pins: srv.store.Pin()}
+		stop := s.link.closeWith(ctx)
+		err := s.run(ctx)
+		stop()
+		s.end()
+		if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
+			srv.logger.Debug("an archive connection closed", "node", s.link.node, "error", err)
 		}
 	})
-	return g.Wait()
 }
 
 // session is one connection from another machine.

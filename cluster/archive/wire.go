@@ -1,19 +1,18 @@
 package archive
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -26,7 +25,7 @@ const Protocol = "archive"
 //	lacks     digests, 32 bytes each        → lacks: a byte for each, 1 for those that are lacking
 //	chunks    heads, bytes                  → nothing; what went wrong is told by the answer to the next question
 //	tail      JSON of where, the bytes      → nothing, likewise
-type frame byte
+type frame = wire.Kind
 
 const (
 	frameQuestion frame = 'q'
@@ -40,7 +39,7 @@ const (
 	// maxFrame is the size of a payload in bytes: a whole listing.
 	maxFrame = store.MaxListing + 1<<20
 	// stall is how long a peer may be silent in the middle of something; its disk may be busy.
-	stall = 30 * time.Second
+	stall = wire.Stall
 )
 
 // question is what one archive asks another.
@@ -140,9 +139,8 @@ func failureOf(node string, payload []byte) error {
 // link is one connection, seen from either end. It is used by one goroutine at a time.
 type link struct {
 	node string // ID of the other end
-	conn net.Conn
-	in   *bufio.Reader
-	head [5]byte
+	conn *wire.Conn
+	bulk *activity
 	// patience is how long an answer may take, if not stall.
 	patience time.Duration
 	// heard counts the frames that have come.
@@ -150,8 +148,8 @@ type link struct {
 	idleSince time.Time
 }
 
-func newLink(node string, conn net.Conn) *link {
-	return &link{node: node, conn: conn, in: bufio.NewReaderSize(conn, 64<<10)}
+func newLink(node string, conn net.Conn, bulk *activity) *link {
+	return &link{node: node, conn: wire.NewConn(node, conn, maxFrame), bulk: bulk}
 }
 
 func (l *link) close() error { return l.conn.Close() }
@@ -162,60 +160,22 @@ func (l *link) write(kind frame, pieces ...[]byte) error {
 	for _, p := range pieces {
 		n += len(p)
 	}
-	if err := l.conn.SetWriteDeadline(time.Now().Add(stall)); err != nil {
-		return fmt.Errorf("send to node %s: %w", l.node, err)
-	}
-	head := append(l.head[:0], byte(kind))
-	head = binary.BigEndian.AppendUint32(head, uint32(n))
-	if len(pieces) > 0 && len(pieces[0]) < 4<<10 {
-		head = append(head, pieces[0]...) // one record instead of two
-		pieces = pieces[1:]
-	}
-	for _, p := range append([][]byte{head}, pieces...) {
-		if len(p) == 0 {
-			continue
-		}
-		if _, err := l.conn.Write(p); err != nil {
-			return fmt.Errorf("send to node %s: %w", l.node, err)
-		}
-	}
-	return nil
+	l.bulk.moved(n)
+	return l.conn.Write(kind, pieces...)
 }
 
 // next reads the head of a frame.
 func (l *link) next(patience time.Duration) (frame, int, error) {
-	deadline := time.Time{}
-	if patience > 0 {
-		deadline = time.Now().Add(patience)
+	kind, n, err := l.conn.Next(patience)
+	if err == nil {
+		l.heard++
+		l.bulk.moved(n)
 	}
-	if err := l.conn.SetReadDeadline(deadline); err != nil {
-		return 0, 0, fmt.Errorf("receive from node %s: %w", l.node, err)
-	}
-	if _, err := io.ReadFull(l.in, l.head[:]); err != nil {
-		return 0, 0, fmt.Errorf("receive from node %s: %w", l.node, err)
-	}
-	l.heard++
-	n := binary.BigEndian.Uint32(l.head[1:])
-	if n > maxFrame {
-		return 0, 0, fmt.Errorf("receive from node %s: invalid frame size %d", l.node, n)
-	}
-	return frame(l.head[0]), int(n), nil
+	return kind, n, err
 }
 
 // payload reads the rest of a frame; buf is used if it has room.
-func (l *link) payload(n int, buf []byte) ([]byte, error) {
-	if err := l.conn.SetReadDeadline(time.Now().Add(stall)); err != nil {
-		return nil, fmt.Errorf("receive from node %s: %w", l.node, err)
-	}
-	if cap(buf) < n {
-		buf = make([]byte, n)
-	}
-	buf = buf[:n]
-	if _, err := io.ReadFull(l.in, buf); err != nil {
-		return nil, fmt.Errorf("receive from node %s: %w", l.node, err)
-	}
-	return buf, nil
-}
+func (l *link) payload(n int, buf []byte) ([]byte, error) { return l.conn.Payload(n, buf) }
 
 // expect reads a frame of the wanted kind, or what went wrong.
 func (l *link) expect(want frame, buf []byte) ([]byte, error) {
@@ -316,5 +276,5 @@ func decodeChunks(p []byte) ([]store.Chunk, error) {
 
 // closeWith ends a connection when a context does, so that nobody waits for a silent peer; call the result when done.
 func (l *link) closeWith(ctx context.Context) (stop func() bool) {
-	return context.AfterFunc(ctx, func() { l.conn.Close() })
+	return l.conn.CloseWith(ctx)
 }

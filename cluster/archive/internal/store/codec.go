@@ -4,33 +4,26 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/klauspost/compress/zstd"
 	"lukechampine.com/blake3"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 )
 
 // codec turns content into what is stored, and back. It may be used by many at once.
 type codec struct {
-	enc  *zstd.Encoder
-	dec  *zstd.Decoder
+	zstd *wire.Compressor
 	sums sync.Pool // of *blake3.Hasher
 }
 
 func newCodec() (*codec, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(MaxChunk), zstd.WithLowerEncoderMem(true))
+	zstd, err := wire.NewCompressor(MaxChunk, MaxList)
 	if err != nil {
-		return nil, fmt.Errorf("open the compressor: %w", err)
+		return nil, err
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxMemory(MaxList), zstd.WithDecoderLowmem(true))
-	if err != nil {
-		return nil, fmt.Errorf("open the compressor: %w", err)
-	}
-	return &codec{enc: enc, dec: dec, sums: sync.Pool{New: func() any { return blake3.New(len(Digest{}), nil) }}}, nil
+	return &codec{zstd: zstd, sums: sync.Pool{New: func() any { return blake3.New(len(Digest{}), nil) }}}, nil
 }
 
-func (c *codec) close() {
-	c.dec.Close()
-	_ = c.enc.Close() // it never wrote to anything
-}
+func (c *codec) close() { c.zstd.Close() }
 
 // sum gives the digest of a chunk like Sum, on this processor alone. Sum makes shares for goroutines of what is longer than atOnce, and waiting for them takes
 // as long as half a chunk.
@@ -52,7 +45,7 @@ func (c *codec) open(k Chunk, buf []byte) ([]byte, error) {
 	content := k.Stored
 	if k.Zstd {
 		var err error
-		if content, err = c.dec.DecodeAll(k.Stored, grow(buf, k.Size)[:0]); err != nil {
+		if content, err = c.zstd.Expand(k.Stored, grow(buf, k.Size)); err != nil {
 			return nil, fmt.Errorf("decompress a chunk: %w: %w", ErrDamaged, err)
 		}
 	}
@@ -66,7 +59,7 @@ func (c *codec) open(k Chunk, buf []byte) ([]byte, error) {
 func (c *codec) pack(d Digest, content []byte, try bool) Chunk {
 	k := Chunk{Digest: d, Size: len(content), Stored: content}
 	if try {
-		if small := c.enc.EncodeAll(content, make([]byte, 0, len(content)/2)); len(small) < len(content)-len(content)/16 {
+		if small, ok := c.zstd.Compress(content, make([]byte, 0, len(content)/2)); ok {
 			k.Zstd, k.Stored = true, small
 		}
 	}
@@ -74,12 +67,4 @@ func (c *codec) pack(d Digest, content []byte, try bool) Chunk {
 }
 
 // shrinks guesses from a sample whether content is worth compressing.
-func (c *codec) shrinks(content []byte) bool {
-	const enough = 16 << 10
-	sample := content
-	if len(sample) > enough {
-		middle := (len(sample) - enough) / 2
-		sample = sample[middle : middle+enough]
-	}
-	return len(c.enc.EncodeAll(sample, nil)) < len(sample)-len(sample)/8
-}
+func (c *codec) shrinks(content []byte) bool { return c.zstd.Shrinks(content) }
