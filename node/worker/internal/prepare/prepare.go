@@ -48,6 +48,8 @@ type Config struct {
 	// Code fetches shipped code, which is unpacked under CodeDir once for all runs that use it.
 	Code    Code
 	CodeDir string
+	// Trees provides datasets and environment snapshots. If nil, no attempt that needs one starts.
+	Trees Trees
 	// Earlier fetches files of earlier runs.
 	Earlier Earlier
 	// Restorer fetches the files of earlier attempts. If nil, no attempt resumes in place.
