@@ -93,6 +93,8 @@ type Reading struct {
 	Host Host  `json:"host"`
 	// Source is "nvml", "nvidia-smi", "amdgpu", "simulated" or "none".
 	Source string `json:"source"`
+	// Platform is zero until the source has reported it.
+	Platform Platform `json:"-"`
 	// Answered is set once the source has ever told which GPUs there are.
 	Answered bool `json:"-"`
 	// Alerts describe problems that belong to no listed GPU.

@@ -165,7 +165,9 @@ func (m *Monitor) take(number uint64, gpus []GPU, err error) {
 	m.reading.Taken = time.Now()
 	close(m.measured)
 	m.measured = make(chan struct{})
-	if sameCards(before, m.reading.GPUs) {
+	platform := m.reading.Platform
+	m.reading.Platform = platformOf(m.guard.source)
+	if sameCards(before, m.reading.GPUs) && platform == m.reading.Platform {
 		return
 	}
 	m.logStates(before, m.reading.GPUs)

@@ -23,6 +23,7 @@ const (
 // nvmlSource measures through the driver's own library. It calls only functions that drivers of the last ten years have:
 // one that is missing would end the whole program, not the call.
 type nvmlSource struct {
+	knownPlatform
 	lib    nvml.Interface
 	people *people
 
@@ -152,6 +153,11 @@ func (s *nvmlSource) init() error {
 	s.memoryV2 = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMemoryInfo_v2") == nil
 	s.divides = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMigDeviceHandleByIndex") == nil
 	s.hasModes = s.lib.Extensions().LookupSymbol("nvmlDeviceGetComputeMode") == nil
+	if s.lib.Extensions().LookupSymbol("nvmlSystemGetCudaDriverVersion") == nil {
+		if v, ret := s.lib.SystemGetCudaDriverVersion(); ret == nvml.SUCCESS && v > 0 {
+			s.setPlatform(Platform{CUDA: fmt.Sprintf("%d.%d", v/1000, v%1000/10)})
+		}
+	}
 	return nil
 }
 

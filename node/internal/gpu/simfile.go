@@ -18,6 +18,8 @@ type simFile struct {
 	Count *int     `json:"count"`
 	Hang  bool     `json:"hang"`
 	GPUs  []simGPU `json:"gpus"`
+
+	Platform Platform `json:"platform"`
 }
 
 // simGPU changes one pretended GPU; what it leaves out stays as it would be.

@@ -20,6 +20,7 @@ const (
 // simulated pretends GPUs. How busy one is follows from who holds it and from how often it was asked, not from a clock or
 // dice, so that a test sees the same each time.
 type simulated struct {
+	knownPlatform
 	count  int
 	file   string
 	nodeID string
@@ -72,6 +73,7 @@ func (s *simulated) Probe(ctx context.Context) ([]GPU, error) {
 		}
 	}
 	s.probes++
+	s.setPlatform(d.Platform)
 	held := map[string]bool{}
 	for _, uuid := range s.held() {
 		held[uuid] = true

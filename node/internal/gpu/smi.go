@@ -30,6 +30,7 @@ const (
 // smi asks the nvidia-smi program, for builds without cgo. A run that does not end by the deadline is killed with its
 // children; one that cannot be killed since it hangs in the kernel is left to the guard.
 type smi struct {
+	knownPlatform
 	path   string
 	people *people
 
@@ -139,6 +140,9 @@ func (s *smi) look(ctx context.Context) {
 		return
 	}
 	s.details = details
+	if s.platform().CUDA == "" { // the driver does not change while it is loaded
+		s.setPlatform(Platform{CUDA: parseSMICUDA(out)})
+	}
 	instances := ""
 	for _, uuid := range slices.Sorted(maps.Keys(details)) {
 		for _, i := range details[uuid].instances {
