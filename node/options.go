@@ -74,6 +74,10 @@ type Options struct {
 	MirrorRate int64
 	// ArchiveSize is how many bytes the copies of others' files may take here; 0 means a fifth of the disk.
 	ArchiveSize int64
+	// CacheSize limits the copies of datasets and environments, in bytes; 0 means half of the disk.
+	CacheSize int64
+	// TransferRate limits the bytes per second at which they are sent; 0 means no limit.
+	TransferRate int64
 
 	// Lease are the times of leases; zero values mean the usual ones.
 	Lease LeaseTimes

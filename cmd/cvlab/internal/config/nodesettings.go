@@ -25,6 +25,7 @@ type NodeFlags struct {
 	ServerOnly, ClientOnly, PlainHTTP, Verbose                 bool
 	WithParent, AnyFilesystem                                  bool
 	ArchiveSize, MirrorRate                                    string
+	CacheSize, TransferRate                                    string
 	TLSCert, TLSKey                                            string
 	MirrorCopies                                               int
 
@@ -71,6 +72,8 @@ func (f *NodeFlags) settings() []Setting {
 		{to: &f.ArchiveSize, Key: "archive_size", Flag: "archive-size", join: true},
 		{to: &f.MirrorCopies, Key: "mirror_copies", Flag: "mirror-copies", join: true},
 		{to: &f.MirrorRate, Key: "mirror_rate", Flag: "mirror-rate", join: true},
+		{to: &f.CacheSize, Key: "cache_size", Flag: "cache-size", join: true},
+		{to: &f.TransferRate, Key: "transfer_rate", Flag: "transfer-rate", join: true},
 		{to: &f.ServerOnly, Key: "server_only", Flag: "server-only", join: true},
 		{to: &f.ClientOnly, Key: "client_only", Flag: "client-only", join: true},
 		{to: &f.AnyFilesystem, Key: "any_filesystem", Flag: "any-filesystem", join: true},

@@ -72,6 +72,12 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.MirrorRate, err = sizeFlag("mirror-rate", f.MirrorRate); err != nil {
 		return o, err
 	}
+	if o.CacheSize, err = sizeFlag("cache-size", f.CacheSize); err != nil {
+		return o, err
+	}
+	if o.TransferRate, err = sizeFlag("transfer-rate", f.TransferRate); err != nil {
+		return o, err
+	}
 	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
 		return o, exitcode.Usagef("Invalid --mirror-copies %d: expected 1 to 16, or 0 for the default", o.MirrorCopies)
 	}
