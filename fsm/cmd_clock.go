@@ -123,6 +123,7 @@ func (t *tx) redate(r redating) {
 		t.meta.KeepIndex = t.index
 	}
 	t.redateMachines(r, old)
+	t.redateTrees(r, old)
 	t.redateMemories(r, old)
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)

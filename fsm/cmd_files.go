@@ -51,6 +51,9 @@ func (c *DeleteFiles) apply(t *tx) Result {
 		}
 		t.dropFiles(e)
 		t.putExperiment(e)
+		for _, in := range t.view().Spec(e).Inputs {
+			t.collectTree(in.Tree)
+		}
 		return message.Message{}
 	})
 }

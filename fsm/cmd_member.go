@@ -176,6 +176,7 @@ func (c *Remove) apply(t *tx) Result {
 	n.Removed = true
 	t.put(&n)
 	t.revokeOf(c.Node)
+	t.dropHoldersOn(c.Node)
 	t.dropCopiesFor(c.Node) // there are none before the version of secrets
 	return ok()
 }

@@ -39,6 +39,9 @@ func (c *Submit) apply(t *tx) Result {
 	if over := t.view().OverLimit(t.by, &c.Spec, count); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
+	if r := t.claimInputs(&c.Spec); r.Refused() {
+		return r
+	}
 	return c.create(t, count)
 }
 
@@ -148,6 +151,7 @@ func (t *tx) putExperiment(e *Experiment) {
 func (t *tx) storeExperiment(e *Experiment) {
 	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
 	t.noteQueued(e)
+	t.keepForRetry(e)
 	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {
 		t.meta.Promise = nil
 	}

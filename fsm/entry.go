@@ -195,6 +195,28 @@ func newCommand(kind string) Command {
 		return new(SaveView)
 	case "delete-view":
 		return new(DeleteView)
+	case "register-tree":
+		return new(RegisterTree)
+	case "want-tree":
+		return new(WantTree)
+	case "complete-tree":
+		return new(CompleteTree)
+	case "fail-tree":
+		return new(FailTree)
+	case "drop-tree":
+		return new(DropTree)
+	case "collect-trees":
+		return new(CollectTrees)
+	case "add-dataset":
+		return new(AddDataset)
+	case "update-dataset":
+		return new(UpdateDataset)
+	case "share-dataset":
+		return new(ShareDataset)
+	case "pin-dataset":
+		return new(PinDataset)
+	case "remove-dataset":
+		return new(RemoveDataset)
 	}
 	return nil
 }

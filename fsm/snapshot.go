@@ -69,6 +69,10 @@ func newRecord(table string) any {
 		return new(Report)
 	case tableSavedViews:
 		return new(SavedView)
+	case tableTrees:
+		return new(Tree)
+	case tableDatasets:
+		return new(Dataset)
 	}
 	return nil
 }

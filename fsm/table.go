@@ -33,6 +33,8 @@ const (
 	tableReservations  = "reservations"
 	tableReports       = "reports"
 	tableSavedViews    = "views"
+	tableTrees         = "trees"
+	tableDatasets      = "datasets"
 )
 
 // tables are the whole state at one moment. A copy costs nothing, and what is changed in it is not seen here. Every record is a pointer to
@@ -61,6 +63,8 @@ type tables struct {
 	reservations  sorted[uint64, *Reservation]
 	reports       sorted[uint64, *Report]
 	savedViews    sorted[uint64, *SavedView]
+	trees         sorted[string, *Tree]
+	datasets      sorted[DatasetName, *Dataset]
 
 	// These follow from the log of late and are in no snapshot.
 	changes  sorted[uint64, *change]
@@ -75,6 +79,13 @@ type tables struct {
 	keysBySeq sorted[uint64, *key]
 	// collecting has the notification of each channel that still takes events.
 	collecting sorted[string, *Notification]
+	// holdings has the trees by machine, versions the datasets by tree, and treeUses the number of
+	// experiments by tree.
+	holdings sorted[holding, *Tree]
+	versions sorted[versionKey, *Dataset]
+	treeUses sorted[string, treeUse]
+	// travelers counts the experiments that have not ended, by batch with inputs or local data.
+	travelers sorted[uint64, treeUse]
 	// pending counts the experiments of that status.
 	pending int
 }
@@ -94,6 +105,9 @@ func newTables() *tables {
 		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text),
 		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
 		reports: newSorted[uint64, *Report](number), savedViews: newSorted[uint64, *SavedView](number),
+		trees: newSorted[string, *Tree](text), datasets: newSorted[DatasetName, *Dataset](DatasetName.compare),
+		holdings: newSorted[holding, *Tree](holding.compare), versions: newSorted[versionKey, *Dataset](versionKey.compare),
+		treeUses: newSorted[string, treeUse](text), travelers: newSorted[uint64, treeUse](number),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
 		subscriptions: newSorted[string, *Subscription](text), notifications: newSorted[uint64, *Notification](number), collecting: newSorted[string, *Notification](text),
 	}
@@ -231,6 +245,10 @@ func (f *tables) put(e *edit, record any) {
 		f.reports.set(e, r.ID, r)
 	case *SavedView:
 		f.savedViews.set(e, r.ID, r)
+	case *Tree:
+		f.putTree(e, r)
+	case *Dataset:
+		f.putDataset(e, r)
 	case *Subscription:
 		f.subscriptions.set(e, r.ID, r)
 	case *Notification:
@@ -254,7 +272,9 @@ func (f *tables) noLongerCollecting(e *edit, r *Notification) {
 }
 
 func (f *tables) putExperiment(e *edit, r *Experiment) {
-	if old := f.experiments.get(r.ID); old != nil && !old.Status.Ended() {
+	old := f.experiments.get(r.ID)
+	f.countUses(e, old, r)
+	if old != nil && !old.Status.Ended() {
 		if placeOf(old) != placeOf(r) {
 			f.queue.remove(e, placeOf(old))
 		}
@@ -327,6 +347,10 @@ func (f *tables) drop(e *edit, record any) {
 		f.reports.remove(e, r.ID)
 	case *SavedView:
 		f.savedViews.remove(e, r.ID)
+	case *Tree:
+		f.dropTree(e, r.ID)
+	case *Dataset:
+		f.dropDataset(e, r.DatasetName)
 	case *Subscription:
 		f.subscriptions.remove(e, r.ID)
 	case *Notification:
@@ -351,7 +375,8 @@ func (f *tables) each(yield func(table string, record any) bool) {
 		rows(tableLimits, f.limits, yield) &&
 		rows(tableUsage, f.usage, yield) &&
 		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
-		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield)
+		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield) &&
+		rows(tableTrees, f.trees, yield) && rows(tableDatasets, f.datasets, yield)
 }
 
 func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {

@@ -109,6 +109,8 @@ func (t *tx) deed(c Command, r Result) message.Message {
 			return message.New("state.audit_expired", "experiments", numbers(r.Experiments))
 		}
 		return message.New("state.audit_delete", "experiments", numbers(r.Experiments))
+	case *AddDataset, *UpdateDataset, *ShareDataset, *PinDataset, *RemoveDataset:
+		return t.datasetDeed(c)
 	case *SetKeep:
 		return message.New("state.audit_keep", "keep", string(cmp.Or(c.Keep, KeepForever)))
 	}

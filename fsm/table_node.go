@@ -42,6 +42,8 @@ type Node struct {
 
 	// Certificates are those that a program has to trust to know its pages and API, as PEM.
 	Certificates string `json:"certificates,omitempty" since:"5"`
+	// Platform decides which environments can run here.
+	Platform Platform `json:"platform,omitzero" since:"15"`
 
 	Draining bool      `json:"draining,omitempty"` // gets no new work
 	Removed  bool      `json:"removed,omitempty"`  // a tombstone: this key never comes back
@@ -76,6 +78,9 @@ func FitNode(n Node, version int) Node {
 	}
 	if version < VersionOfCertificates {
 		n.Certificates = ""
+	}
+	if version < VersionOfTrees {
+		n.Platform = Platform{}
 	}
 	return n
 }

@@ -53,6 +53,8 @@ type Spec struct {
 	Resume string `json:"resume,omitempty" since:"13"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
+	// CodeBytes is the space that a copy of the shipped code occupies.
+	CodeBytes uint64 `json:"code_bytes,omitempty" since:"15"`
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the
 	// machine's default.
 	Environment string `json:"environment,omitempty" since:"3"`
@@ -69,6 +71,11 @@ type Spec struct {
 	Image string `json:"image,omitempty" since:"3"`
 	// Files are files of earlier runs that are brought to where it starts.
 	Files []EarlierFile `json:"files,omitempty" since:"3"`
+	// Inputs are the datasets and environment snapshots that follow the run to its machine.
+	Inputs []Input `json:"inputs,omitempty" since:"15"`
+	// LocalData are the absolute paths of unregistered data directories. Only machines that have
+	// them may run the experiment.
+	LocalData []string `json:"local_data,omitempty" since:"15"`
 	// Rerun is the experiment that this one repeats; 0 for none.
 	Rerun uint64 `json:"rerun,omitempty"`
 

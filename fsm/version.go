@@ -55,9 +55,11 @@ import (
 //	   a time limit can be changed; a completed attempt may carry a warning;
 //	   an experiment may be a Slurm job script
 //	14 results include the metrics at the best step; a search can be extended
+//	15 datasets and environments are trees that machines copy from each other;
+//	   they and shipped code count as disk usage
 const (
 	Oldest = 1
-	Newest = 14 + testVersions
+	Newest = 15 + testVersions
 )
 
 const (

@@ -15,6 +15,8 @@ type View struct {
 	index uint64
 	// restriction is nil unless For has found something to hide.
 	restriction *restriction
+	// viewer is the user passed to For, from whom private datasets are hidden.
+	viewer string
 	// positions is nil only inside of apply, which does not go by the order of the queue.
 	positions *positions
 }

@@ -2,14 +2,15 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// This file alone decides what users see of projects that they may not read. Redacted records are
-// built from an allowlist of fields, so a new field is hidden until it is added here.
+// This file alone decides what users see of projects and datasets that they may not read. Redacted
+// records are built from an allowlist of fields, so a new field is hidden until it is added here.
 
 // hiddenName replaces the name of a hidden experiment.
 const hiddenName = "(private)"
@@ -26,6 +27,7 @@ type restriction struct {
 // marked Hidden and have no content.
 func (v View) For(user string) View {
 	v = v.whole()
+	v.viewer = user
 	for p := range v.PrivateProjects() {
 		if p.readBy(user) {
 			continue
@@ -151,6 +153,31 @@ func (v View) redactProject(p *Project) *Project {
 	return &Project{Name: p.Name, Keeping: p.Keeping, Privacy: Privacy{Private: true, Alias: p.Alias}}
 }
 
+// redactDataset returns nil for a dataset that the viewer may not use, and otherwise omits the
+// private projects that it is shared with.
+func (v View) redactDataset(d *Dataset) *Dataset {
+	switch {
+	case d == nil || v.viewer == "" || d.Owner == v.viewer:
+		return d
+	case !v.MayUseDataset(v.viewer, d):
+		return nil
+	case slices.ContainsFunc(d.Projects, v.HidesProject):
+		d = d.clone()
+		d.Projects = slices.DeleteFunc(d.Projects, v.HidesProject)
+	}
+	return d
+}
+
+// hidesDatasetIn reports whether an audit message names a dataset that the viewer cannot see.
+func (v View) hidesDatasetIn(m message.Message) bool {
+	if v.viewer == "" || !strings.HasPrefix(m.Code(), "state.audit_dataset_") {
+		return false
+	}
+	name := m.Text("dataset")
+	i := strings.LastIndexByte(name, '/')
+	return i < 0 || name[:i] != v.viewer && v.Dataset(DatasetName{Owner: name[:i], Name: name[i+1:]}) == nil
+}
+
 func (v View) redactUsage(k UsageKey) UsageKey {
 	if v.hides(k.User, k.Project) {
 		k.Project = v.restriction.aliases[k.Project]
@@ -177,6 +204,11 @@ func (v View) redactQueue(queue []*Queued) []*Queued {
 }
 
 func (v View) redactAudited(a *Audited) *Audited {
+	if v.hidesDatasetIn(a.Sentence) {
+		shown := *a
+		shown.Sentence = message.New("state.audit_dataset_hidden")
+		return &shown
+	}
 	if !v.Restricted() {
 		return a
 	}

@@ -1,0 +1,141 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Tree returns a tree, or nil if it does not exist. Trees are not redacted: a caller that serves a
+// user must reach them through a visible dataset or run, or check MayUse.
+func (v View) Tree(id string) *Tree { return v.trees.get(id) }
+
+// Trees iterates over all trees in ID order.
+func (v View) Trees() iter.Seq[*Tree] { return values(v.trees.all()) }
+
+// TreesOn iterates over the trees that have a holder on a machine, in any state.
+func (v View) TreesOn(node string) iter.Seq2[*Tree, *Holder] {
+	return func(yield func(*Tree, *Holder) bool) {
+		for k, t := range v.holdings.from(holding{node: node}) {
+			if k.node != node || !yield(t, t.Holder(node)) {
+				return
+			}
+		}
+	}
+}
+
+// SameTrees reports in constant time that no tree or dataset has changed between two views.
+func (v View) SameTrees(o View) bool {
+	return o.tables != nil && v.trees == o.trees && v.datasets == o.datasets
+}
+
+// TreeUsers returns the number of experiments that refer to a tree and have not ended.
+func (v View) TreeUsers(id string) int { return v.treeUses.get(id).active }
+
+// BatchesWithInputs iterates over the batches that have Inputs or LocalData and an experiment that
+// has not ended. It visits no experiments.
+func (v View) BatchesWithInputs() iter.Seq[*Batch] {
+	return func(yield func(*Batch) bool) {
+		for id := range v.travelers.all() {
+			if !yield(v.Batch(id)) {
+				return
+			}
+		}
+	}
+}
+
+// TreeInUse reports whether an open attempt on a machine refers to a tree.
+func (v View) TreeInUse(id, node string) bool {
+	for k, p := range v.open.from(openKey{node: node}) {
+		if k.node != node {
+			break
+		}
+		if p.Batch != nil && slices.ContainsFunc(p.Batch.Spec.Inputs, func(in Input) bool { return in.Tree == id }) {
+			return true
+		}
+	}
+	return false
+}
+
+// MayUse reports whether a user owns a tree, or may use a dataset that has it as a version.
+func (v View) MayUse(user, id string) bool {
+	t := v.trees.get(id)
+	return t != nil && (t.Owner == user || slices.ContainsFunc(v.datasetsOf(id), func(d *Dataset) bool { return v.MayUseDataset(user, d) }))
+}
+
+// MayUseDataset reports whether a dataset is the user's own or shared with them.
+func (v View) MayUseDataset(user string, d *Dataset) bool {
+	return d.Owner == user || d.Lab || slices.ContainsFunc(d.Projects, func(p string) bool { return v.projects.get(p).readBy(user) })
+}
+
+// Unavailable returns the reason why no machine holds an input, or the zero message if one does.
+func (v View) Unavailable(in Input) message.Message {
+	if t := v.trees.get(in.Tree); t != nil && slices.ContainsFunc(t.Holders, func(h Holder) bool { return h.State == HolderComplete }) {
+		return message.Message{}
+	}
+	if in.Kind != TreeDataset {
+		return message.New("state.environment_gone", "path", in.Path)
+	}
+	switch d := v.datasets.get(in.Dataset); {
+	case d == nil:
+		return message.New("state.dataset_was_removed", "dataset", in.Dataset)
+	case d.Current().Tree == in.Tree:
+		return message.New("state.dataset_unheld", "dataset", in.Dataset)
+	}
+	return message.New("state.dataset_version_gone", "dataset", in.Dataset, "version", in.Version)
+}
+
+// Dataset returns a dataset, or nil if it does not exist or is hidden.
+func (v View) Dataset(name DatasetName) *Dataset { return v.redactDataset(v.datasets.get(name)) }
+
+// Datasets iterates over the visible datasets by owner and name.
+func (v View) Datasets() iter.Seq[*Dataset] {
+	return func(yield func(*Dataset) bool) {
+		for _, d := range v.datasets.all() {
+			if d = v.redactDataset(d); d != nil && !yield(d) {
+				return
+			}
+		}
+	}
+}
+
+// DatasetsOf returns the visible datasets that have a tree as a version.
+func (v View) DatasetsOf(tree string) []*Dataset {
+	var found []*Dataset
+	for _, d := range v.datasetsOf(tree) {
+		if d = v.redactDataset(d); d != nil {
+			found = append(found, d)
+		}
+	}
+	return found
+}
+
+// FindDataset resolves a name as a user typed it, or returns the reason why it cannot. NAME is the
+// user's own dataset, or else the only one of that name that is shared with them. OWNER/NAME is any
+// visible dataset, which an administrator may see without being allowed to use it.
+func (v View) FindDataset(user, name string) (*Dataset, message.Message) {
+	key := DatasetName{Owner: user, Name: name}
+	i := strings.LastIndexByte(name, '/')
+	if i >= 0 {
+		key = DatasetName{Owner: name[:i], Name: name[i+1:]}
+	}
+	if d := v.Dataset(key); d != nil {
+		return d, message.Message{}
+	}
+	var found *Dataset
+	var names []string
+	for d := range v.Datasets() {
+		if i < 0 && d.Name == name && v.MayUseDataset(user, d) {
+			found, names = d, append(names, d.String())
+		}
+	}
+	switch len(names) {
+	case 0:
+		return nil, message.New("state.dataset_not_found", "dataset", name)
+	case 1:
+		return found, message.Message{}
+	}
+	return nil, message.New("state.dataset_ambiguous", "dataset", name, "datasets", names)
+}
