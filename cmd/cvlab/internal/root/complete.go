@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/datasets"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/queue"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -22,6 +23,10 @@ const completeTime = 2 * time.Second
 func completing(env *cli.Env, root *cobra.Command) {
 	waiting := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
 	for _, c := range root.Commands() {
+		if c.Flags().Lookup("dataset") != nil {
+			// Registration fails only if the flag is missing or already has a completion.
+			_ = c.RegisterFlagCompletionFunc("dataset", datasets.CompleteNames(env))
+		}
 		switch c.Name() {
 		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag":
 			c.ValidArgsFunction = completeExperiments(env, nil)

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/capacity"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/datasets"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/integration"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/machines"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/queue"
@@ -63,7 +64,7 @@ func New(env *cli.Env) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add("submit", "Run experiments:", append(submit.Commands(env), exampleCommand()))
+	add("submit", "Run experiments:", append(submit.Commands(env), datasets.Command(env), exampleCommand()))
 	add("queue", "Manage the queue:", queue.Commands(env))
 	ckpt := results.CkptCommand(env)
 	ckpt.AddCommand(ckptDoneCommand())

@@ -1,0 +1,249 @@
+package datasets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+const (
+	pollEvery = 250 * time.Millisecond
+	// offlinePolls is the number of consecutive polls after which a wait gives up on offline
+	// machines. It outlasts a leader election, during which all machines may appear offline.
+	offlinePolls = 20
+)
+
+// copiesCommand completes a command that takes NAME [MACHINE…] and --version.
+func copiesCommand(env *cli.Env, cmd *cobra.Command, run func(context.Context, *client.Client, string, api.DatasetCopies) error, versionUsage string) *cobra.Command {
+	var q api.DatasetCopies
+	cmd.Args = cli.RangeArgs(1, math.MaxInt, datasetArg)
+	cmd.ValidArgsFunction = completeNameThen(env, func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return completeMachines(env, cmd, args[1:])
+	})
+	cmd.RunE = env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		q.Nodes = machineNames(append(q.Nodes, args[1:]...))
+		return run(ctx, c, args[0], q)
+	})
+	cmd.Flags().IntVar(&q.Version, "version", 0, versionUsage)
+	nodesFlag(env, cmd, &q.Nodes, "a machine, like the MACHINE arguments (repeatable)")
+	return cmd
+}
+
+// machineNames splits arguments at commas and removes duplicates. An empty name is kept for the
+// server to reject, because an empty list would select all machines.
+func machineNames(args []string) []string {
+	var names []string
+	for _, arg := range args {
+		for name := range strings.SplitSeq(arg, ",") {
+			if name = strings.TrimSpace(name); !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+func syncCommand(env *cli.Env) *cobra.Command {
+	var noWait bool
+	cmd := copiesCommand(env, &cobra.Command{
+		Use:   "sync NAME [MACHINE…]",
+		Short: "Copy a dataset to the named machines, or to all",
+		Long: `Copy a dataset now instead of when a run needs it, and retry copies that failed. The command waits
+until the copies are complete, and fails if one fails or its machine is offline. Copying continues
+if you interrupt it.`,
+		Example: `  cvlab dataset sync pets             # all machines that run experiments
+  cvlab dataset sync pets gpu2 gpu3 --no-wait`,
+	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
+		d, err := c.SyncDataset(ctx, ref, q)
+		if err != nil {
+			return err
+		}
+		return finishCopies(ctx, env.IO, c, d, q, noWait, "is on")
+	}, "copy this version (default: the newest)")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as copying has started")
+	return cmd
+}
+
+func pinCommand(env *cli.Env) *cobra.Command {
+	var noWait bool
+	cmd := copiesCommand(env, &cobra.Command{
+		Use:   "pin NAME [MACHINE…]",
+		Short: "Protect copies of a dataset from eviction",
+		Long: `Pin a version of a dataset on the named machines, or on all that have it, so that a full cache never
+evicts it. A named machine that lacks the version receives it first.`,
+		Example: `  cvlab dataset pin imagenet gpu2
+  cvlab dataset pin pets gpu2 --version 3   # keep the version that a paper used`,
+	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
+		d, err := c.PinDataset(ctx, ref, q)
+		if err != nil {
+			return err
+		}
+		if len(q.Nodes) == 0 {
+			v, _ := version(d, q.Version)
+			for _, h := range v.Holders {
+				if h.Pinned {
+					q.Nodes = append(q.Nodes, h.Node)
+				}
+			}
+		}
+		return finishCopies(ctx, env.IO, c, d, q, noWait, "is pinned on")
+	}, "pin this version (default: the newest)")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for missing copies")
+	return cmd
+}
+
+func unpinCommand(env *cli.Env) *cobra.Command {
+	return copiesCommand(env, &cobra.Command{
+		Use:   "unpin NAME [MACHINE…]",
+		Short: "Allow copies of a dataset to be evicted again",
+	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
+		d, err := c.UnpinDataset(ctx, ref, q)
+		if err != nil {
+			return err
+		}
+		where := "all machines"
+		if len(q.Nodes) > 0 {
+			where = list(q.Nodes)
+		}
+		return env.Done(d, "Unpinned dataset %s on %s", d.Ref, where)
+	}, "unpin this version (default: all)")
+}
+
+// copies is the status of one dataset version on the machines that a command selected.
+type copies struct {
+	version                   api.DatasetVersion
+	complete, offline, failed []string // failed has a sentence for each machine
+	copying                   []api.TreeHolder
+}
+
+// selectMachines returns the holders of v that a request for nodes is about.
+func selectMachines(v api.DatasetVersion, nodes []string) []string {
+	var all, named []string
+	for _, h := range v.Holders {
+		all = append(all, h.Node)
+		if slices.ContainsFunc(nodes, func(n string) bool { return strings.EqualFold(n, h.Node) }) {
+			named = append(named, h.Node)
+		}
+	}
+	if len(nodes) == 0 || len(named) < len(nodes) { // the server also accepts node IDs
+		return all
+	}
+	return named
+}
+
+func copiesOf(v api.DatasetVersion, machines []string) copies {
+	c := copies{version: v}
+	for _, name := range machines {
+		i := slices.IndexFunc(v.Holders, func(h api.TreeHolder) bool { return h.Node == name })
+		if i < 0 {
+			c.failed = append(c.failed, name+": the copy was removed")
+			continue
+		}
+		switch h := v.Holders[i]; {
+		case h.State == api.HolderComplete:
+			c.complete = append(c.complete, name)
+		case h.State == api.HolderFailed:
+			c.failed = append(c.failed, name+": "+h.Reason)
+		case !h.Online:
+			c.offline = append(c.offline, name)
+		default:
+			c.copying = append(c.copying, h)
+		}
+	}
+	return c
+}
+
+func (c copies) tasks() []term.Task {
+	note := "waiting for a machine that has it"
+	if slices.ContainsFunc(c.version.Holders, func(h api.TreeHolder) bool { return h.Online && h.State == api.HolderComplete }) {
+		note = ""
+	}
+	var tasks []term.Task
+	for _, h := range c.copying {
+		t := term.Task{Label: h.Node, Done: h.Received, Total: c.version.Bytes, Left: remaining(h), Note: note}
+		if h.Rate > 0 {
+			t.Note = size(h.Rate) + "/s"
+		}
+		tasks = append(tasks, t)
+	}
+	for _, name := range c.offline {
+		tasks = append(tasks, term.Task{Label: name, Note: "offline"})
+	}
+	return tasks
+}
+
+// finishCopies waits for the copies that q requested, unless noWait is set, and reports the result.
+// verb links the dataset to the machines that have it.
+func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dataset, q api.DatasetCopies, noWait bool, verb string) error {
+	v, _ := version(d, q.Version)
+	machines, ref := selectMachines(v, q.Nodes), d.Ref
+	now := copiesOf(v, machines)
+	bars := term.NewProgress(ios.Stderr)
+	defer bars.Clear()
+	for idle := 0; !noWait && (len(now.copying) > 0 || len(now.offline) > 0 && idle < offlinePolls); {
+		bars.Update(now.tasks()...)
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollEvery):
+		}
+		var err error
+		if d, err = c.Dataset(ctx, ref); err != nil {
+			bars.Clear()
+			fmt.Fprintln(ios.Stderr, "Stopped waiting. Check the copies with: cvlab dataset show "+quoted(ref))
+			return err
+		}
+		current, _ := version(d, v.Version) // an update does not change what is being copied
+		if now = copiesOf(current, machines); len(now.copying) > 0 {
+			idle = 0
+		} else {
+			idle++
+		}
+	}
+	bars.Clear()
+
+	var lines []string
+	if len(now.complete) > 0 {
+		lines = append(lines, fmt.Sprintf("Version %d of dataset %s %s %s", v.Version, ref, verb, list(now.complete)))
+	}
+	if pending := slices.Clone(now.offline); noWait && len(now.copying)+len(pending) > 0 {
+		for _, h := range now.copying {
+			pending = append(pending, h.Node)
+		}
+		lines = append(lines, fmt.Sprintf("Copying version %d to %s. Follow it with: cvlab dataset show %s", v.Version, list(pending), quoted(ref)))
+		now.offline = nil
+	}
+	if ios.JSON || len(lines) > 0 {
+		if err := ios.DoneLines(d, strings.Join(lines, "\n")); err != nil {
+			return err
+		}
+	}
+	retry := []string{"cvlab", "dataset", "sync", ref}
+	if q.Version > 0 {
+		retry = append(retry, "--version", strconv.Itoa(q.Version))
+	}
+	return now.err(quoted(append(retry, q.Nodes...)...))
+}
+
+// err explains the copies that are not complete. retry is the command that tries again.
+func (c copies) err(retry string) error {
+	lines := slices.Clone(c.failed)
+	for _, name := range c.offline {
+		lines = append(lines, name+": offline; it will copy the dataset when it is back")
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return errors.New("not all copies are complete\n" + strings.Join(lines, "\n") + "\nTry again with: " + retry)
+}
