@@ -113,6 +113,7 @@ func merged(old, before, with *fsm.Spec) fsm.Spec {
 			to.Field(i).Set(reflect.ValueOf(&was).Elem().Field(i))
 		}
 	}
+	s.Inputs = inputsAgain(old.Inputs, before.Inputs, with.Inputs)
 	return s
 }
 

@@ -74,6 +74,13 @@ type Request struct {
 	Sbatch             bool     `json:"sbatch,omitempty"`
 	Stdin              string   `json:"stdin,omitempty"`
 	ActiveEnvironments []string `json:"active_environments,omitempty"`
+
+	// Datasets are of the form [OWNER/]NAME[@VERSION][:SUBDIR][=PATH].
+	Datasets []string `json:"datasets,omitempty"`
+	// LocalData are absolute directories that a machine must have, or NoLocalData.
+	LocalData []string `json:"local_data,omitempty"`
+	// EnvironmentSnapshots are the trees of the caller's snapshots, from POST /api/environments.
+	EnvironmentSnapshots []string `json:"environment_snapshots,omitempty"`
 }
 
 // Option describes one submission option.
@@ -118,9 +125,12 @@ var options = sync.OnceValue(func() []Option {
 		elsewhere("", option("hold", nil, nil, message.Message{})),
 		option("env", readEnv, askedEnv, message.New("config.hint_env")),
 		option("files", readFiles, func(s *fsm.Spec) any { return FilesOf(s) }, message.New("config.hint_files")),
+		option("datasets", readDatasets, askedDatasets, message.New("input.hint_datasets")),
+		option("local_data", readLocalData, func(s *fsm.Spec) any { return LocalDataOf(s) }, message.New("input.hint_local_data")),
 		elsewhere("", stored("code", func(s *fsm.Spec) *string { return &s.Code }, readCode, message.Message{})),
 		stored("environment", func(s *fsm.Spec) *string { return &s.Environment }, readWord, message.New("config.hint_environment")),
 		stored("active_environments", func(s *fsm.Spec) *[]string { return &s.ActiveEnvironments }, readEnvironments, message.New("sbatch.hint_environments")),
+		elsewhere("", option("environment_snapshots", nil, nil, message.Message{})),
 		stored("image", func(s *fsm.Spec) *string { return &s.Image }, readWord, message.New("config.hint_image")),
 		stored("launcher", func(s *fsm.Spec) *string { return &s.Launcher }, oneOf("none", "torchrun"), message.New("config.hint_launcher")),
 		stored("interactive", func(s *fsm.Spec) *bool { return &s.Interactive }, readBool, message.New("config.hint_sweep")),
@@ -149,7 +159,9 @@ func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spe
 	switch {
 	case key == "files":
 		o.Flag = "file"
-	case slices.Contains([]string{"command", "script", "stdin", "active_environments"}, key):
+	case key == "datasets":
+		o.Flag = "dataset"
+	case slices.Contains([]string{"command", "script", "stdin", "active_environments", "environment_snapshots"}, key):
 		// The CLI takes these from its arguments, its input and its environment.
 	case o.field >= 0:
 		o.Flag = strings.ReplaceAll(key, "_", "-")

@@ -1,0 +1,131 @@
+package spec
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// PathMention is an absolute path in the text of a submission.
+type PathMention struct {
+	// Path is clean. It begins with a slash, or with ~/ for the home directory. Of a pattern or a
+	// template it is the directory that precedes the variable part.
+	Path string
+	// Key is the text that precedes the path, such as a flag.
+	Key string
+}
+
+// Output reports whether the program probably writes to the path.
+func (m PathMention) Output() bool { return IsOutput(m.Key) }
+
+// IsOutput reports whether a path that follows the text before is probably written to.
+func IsOutput(before string) bool {
+	before = before[max(0, len(before)-maxContext):]
+	return outputFollows().MatchString(before) || writtenFollows().MatchString(before)
+}
+
+// writtenFollows extends outputFollows by places that a run may also read, but that are not data.
+var writtenFollows = pattern(`(?i)(\bmkdir( -p)?|\bmakedirs\(|(^|[^a-z])(ckpts?|checkpoints?|cache|tmp|temp|exp|experiments?|runs?|logging|tensorboard|tb|wandb|export|dst|dump)` +
+	`([-_.]?(dir|path|folder|root))?|default[-_]root[-_]dir|(^|[^a-z])project)[\s=:"']*$`)
+
+// AbsolutePaths returns the absolute paths in text, which before precedes. A path that is the whole
+// text, is quoted or ends a line may contain spaces, so it is returned in both readings.
+func AbsolutePaths(before, text string) []PathMention {
+	var all []PathMention
+	for i := 0; i < len(text); i++ {
+		if i > 0 && !strings.Contains(endsPath, text[i-1:i]) {
+			continue
+		}
+		prefix, rest := pathStart(text[i:min(len(text), i+maxPathBytes)])
+		if prefix == "" {
+			continue
+		}
+		key := text[max(0, i-maxContext):i]
+		if i < maxContext {
+			key = before + key
+		}
+		short, long := rest[:strings.IndexAny(rest+"\n", endsPath)], strings.TrimRight(rest[:strings.IndexAny(rest+"\n", "\r\n\"'#")], " \t")
+		for j, name := range []string{short, long} {
+			if j > 0 && len(long) <= len(short) {
+				break
+			}
+			if k := strings.IndexAny(name, "$*?{%"); k >= 0 {
+				name = name[:max(0, strings.LastIndexByte(name[:k], '/'))]
+			}
+			if name = path.Clean("/" + name); name != "/" {
+				all = append(all, PathMention{strings.TrimSuffix(prefix, "/") + name, key})
+			}
+		}
+		i += len(short)
+	}
+	return all
+}
+
+// pathStart splits an absolute path into "/" or "~/" and the rest. The prefix is "" for other text,
+// including the // of a URL.
+func pathStart(text string) (prefix, rest string) {
+	for _, home := range []string{"~/", "$HOME/", "${HOME}/"} {
+		if rest, ok := strings.CutPrefix(text, home); ok {
+			return "~/", rest
+		}
+	}
+	if rest, ok := strings.CutPrefix(text, "/"); ok && !strings.HasPrefix(rest, "/") {
+		return "/", rest
+	}
+	return "", text
+}
+
+// PathsOf returns the absolute paths in a spec's command, script, config and variables.
+func PathsOf(s *fsm.Spec) []PathMention {
+	var all []PathMention
+	before := ""
+	for _, word := range s.Command {
+		all, before = append(all, AbsolutePaths(before, word)...), word[max(0, len(word)-maxContext):]+" "
+	}
+	all = append(all, AbsolutePaths("", WithoutComments(s.Script))...)
+	if root, err := load(s.Config); err == nil {
+		all = appendPaths(all, "", root)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		if !namesProgramFiles().MatchString(name) {
+			all = append(all, AbsolutePaths(name+"=", s.Env[name])...)
+		}
+	}
+	return all
+}
+
+// namesProgramFiles matches the variables that locate programs, libraries and their caches.
+var namesProgramFiles = pattern(`^(PATH|PYTHON.*|LD_.*|LIBRARY_PATH|CPATH|HOME|XDG_.*|UV_.*|PIP_.*|CONDA_.*|VIRTUAL_ENV|HF_.*|(CUDA|TORCH|JAVA)_(HOME|PATH))$`)
+
+// appendPaths appends the paths in the values of a config. Of the cvlab: block only the command
+// counts; PathsOf finds its script and variables in the spec.
+func appendPaths(all []PathMention, key string, v *value) []PathMention {
+	if v.isScalar() {
+		return append(all, AbsolutePaths(key, v.text)...)
+	}
+	for _, item := range v.items {
+		if all = appendPaths(all, key, item); strings.HasPrefix(item.text, "-") { // a list of arguments
+			key = item.text + " "
+		}
+	}
+	for _, p := range v.pairs {
+		if key != blockKey+": " || p.key.Value == "command" || p.key.Value == searchKey {
+			all = appendPaths(all, p.key.Value+": ", p.val)
+		}
+	}
+	return all
+}
+
+// WithoutComments returns a script or config without the lines that begin with #.
+func WithoutComments(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		if !strings.HasPrefix(strings.TrimLeft(line, " \t"), "#") {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
+}
