@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -75,7 +76,7 @@ func ParseDataset(text string) (fsm.Input, error) {
 	}
 	name, version, hasVersion := strings.Cut(name, "@")
 	in.Dataset.Name = norm.NFC.String(name)
-	if strings.ContainsAny(in.Dataset.Owner+"x", "/~") || strings.HasPrefix(in.Dataset.Owner, ".") {
+	if strings.ContainsAny(in.Dataset.Owner, "/~") || strings.HasPrefix(in.Dataset.Owner, ".") || strings.HasPrefix(name, "/") {
 		return in, message.Err("input.directory_for_name", "value", quote(text))
 	}
 	if !fsm.ValidDatasetName(in.Dataset.Name) || hasControl(text) || len(text) > maxWord {
@@ -169,24 +170,15 @@ func readLocalData(b *block, v *value) error {
 		case err != nil:
 			return err
 		case dir == NoLocalData:
-			all = []fsm.LocalData{{Path: NoLocalData}}
+			all = []string{NoLocalData}
 		case !path.IsAbs(dir):
 			return message.Err("input.not_absolute", "value", quote(dir))
-		case !slices.ContainsFunc(all, func(d fsm.LocalData) bool { return d.Path == dir }):
-			all = append(all, fsm.LocalData{Path: dir})
+		case !slices.Contains(all, dir):
+			all = append(all, dir)
 		}
 	}
 	b.spec.LocalData = all
 	return nil
-}
-
-// LocalDataOf returns the paths of a spec's local data directories.
-func LocalDataOf(s *fsm.Spec) []string {
-	var all []string
-	for _, d := range s.LocalData {
-		all = append(all, d.Path)
-	}
-	return all
 }
 
 // inputsAgain returns the inputs of a rerun: those that the old spec has resolved, with the changes
@@ -204,4 +196,32 @@ func inputsAgain(old, before, with []fsm.Input) []fsm.Input {
 		}
 	}
 	return all
+}
+
+// DatasetNameFor suggests a name for a directory that is valid and not taken.
+func DatasetNameFor(dir string, taken map[string]bool) string {
+	base := path.Base(dir)
+	if fsm.IsDataName(base) && path.Dir(dir) != "/" { // every project has one
+		base = path.Base(path.Dir(dir)) + "-" + base
+	}
+	words := strings.FieldsFunc(norm.NFC.String(base), func(r rune) bool { return !fsm.ValidDatasetName("a" + string(r)) })
+	if base = strings.TrimLeft(strings.Join(words, "-"), "._-+"); !fsm.ValidDatasetName(base + "-999") {
+		base = "data"
+	}
+	name := base
+	for n := 2; taken[name]; n++ {
+		name = base + "-" + strconv.Itoa(n)
+	}
+	return name
+}
+
+// ShellWord returns text as one word of a shell command, quoted only if necessary.
+func ShellWord(text string) string {
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+=:@,", r)
+	}
+	if text != "" && !strings.ContainsFunc(text, special) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -126,7 +126,7 @@ var options = sync.OnceValue(func() []Option {
 		option("env", readEnv, askedEnv, message.New("config.hint_env")),
 		option("files", readFiles, func(s *fsm.Spec) any { return FilesOf(s) }, message.New("config.hint_files")),
 		option("datasets", readDatasets, askedDatasets, message.New("input.hint_datasets")),
-		option("local_data", readLocalData, func(s *fsm.Spec) any { return LocalDataOf(s) }, message.New("input.hint_local_data")),
+		option("local_data", readLocalData, func(s *fsm.Spec) any { return s.LocalData }, message.New("input.hint_local_data")),
 		elsewhere("", stored("code", func(s *fsm.Spec) *string { return &s.Code }, readCode, message.Message{})),
 		stored("environment", func(s *fsm.Spec) *string { return &s.Environment }, readWord, message.New("config.hint_environment")),
 		stored("active_environments", func(s *fsm.Spec) *[]string { return &s.ActiveEnvironments }, readEnvironments, message.New("sbatch.hint_environments")),

@@ -142,6 +142,10 @@ type Spec struct {
 	Files map[string]string `json:"files,omitempty"`
 	// ChosenFiles explains those of Files that cvlab selected.
 	ChosenFiles []ChosenFile `json:"chosen_files,omitempty"`
+	// Inputs are its datasets and environment snapshots.
+	Inputs []Input `json:"inputs,omitempty"`
+	// LocalData are the directories that a machine must have to run it.
+	LocalData []string `json:"local_data,omitempty"`
 	// TimeLimit is in seconds, 0 for none.
 	TimeLimit     float64  `json:"time_limit_s"`
 	Retries       int      `json:"retries"`

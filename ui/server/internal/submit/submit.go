@@ -57,13 +57,17 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		err = s.earlier(r, &made.Spec, nil)
 	}
+	var restricted []api.Problem
+	if err == nil {
+		restricted, err = resolveInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, q.EnvironmentSnapshots, nil)
+	}
 	if err == nil {
 		err = question(s.View(r), r, made)
 	}
 	if err != nil {
 		return err
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, lacks), made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, append(lacks, restricted...)), made.Lists)
 }
 
 // addedOf begins the response to a submission. Filled settings are also a warning, which is all that
@@ -153,7 +157,11 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err := maySearch(s.View(r), &made.Spec); err != nil {
 		return err
 	}
-	limited := slices.Concat(lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
+	restricted, err := resolveInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, q.EnvironmentSnapshots, nil)
+	if err != nil {
+		return err
+	}
+	limited := slices.Concat(restricted, lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
@@ -319,6 +327,11 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 		}
 		made.Spec.Code, warnings = digest, append(warnings, lacks...)
 	}
+	more, err := repeatInputs(presenter.View, handler.CallerOf(r).User, &made.Spec, old, again, e.User == handler.CallerOf(r).User)
+	if err != nil {
+		return err
+	}
+	warnings = append(warnings, more...)
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
 }
 

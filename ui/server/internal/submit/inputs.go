@@ -1,0 +1,195 @@
+package submit
+
+import (
+	"cmp"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// resolveInputs gives a spec the trees of its datasets and environment snapshots, checks that user
+// may use them, and returns warnings. old is the spec that it repeats, or nil.
+func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old *fsm.Spec) ([]api.Problem, error) {
+	search := !slices.Contains(s.LocalData, spec.NoLocalData)
+	s.LocalData = slices.DeleteFunc(slices.Clone(s.LocalData), func(dir string) bool { return dir == spec.NoLocalData })
+	if v.Version() < fsm.VersionOfTrees {
+		if len(s.Inputs)+len(s.LocalData) > 0 {
+			return nil, api.NewError(http.StatusConflict, message.New("input.needs_version"))
+		}
+		return nil, nil
+	}
+	s.Inputs = slices.Clone(s.Inputs)
+	for i, in := range s.Inputs {
+		if in.Kind != fsm.TreeDataset {
+			continue
+		}
+		var err error
+		if s.Inputs[i], err = resolveDataset(v, user, in); err != nil {
+			return nil, err
+		}
+		// Shipped code starts in a subdirectory of the run, whose depth the node checks.
+		if (s.Code == "" || s.NeedsKit()) && strings.HasPrefix(in.Path, "../") {
+			return nil, unusable(message.New("input.outside_run", "path", in.Path))
+		}
+	}
+	if search {
+		addMentioned(v, user, s, old)
+	}
+	if err := addSnapshots(v, user, s, snapshots); err != nil {
+		return nil, err
+	}
+	return warnLocalData(v, user, s), nil
+}
+
+// repeatInputs is resolveInputs for a rerun or clone of old. exact is as in inheritSnapshots.
+func repeatInputs(v fsm.View, user string, s, old *fsm.Spec, q spec.Request, exact bool) ([]api.Problem, error) {
+	dropped, err := inheritSnapshots(v, user, s, old, q, exact)
+	if err != nil {
+		return nil, err
+	}
+	restricted, err := resolveInputs(v, user, s, q.EnvironmentSnapshots, old)
+	return append(dropped, restricted...), err
+}
+
+// resolveDataset returns a requested dataset with its tree. An input that has one, as in a rerun,
+// keeps it.
+func resolveDataset(v fsm.View, user string, in fsm.Input) (fsm.Input, error) {
+	d, why := v.FindDataset(user, spec.DatasetRef(in))
+	switch {
+	case d != nil && !v.MayUseDataset(user, d):
+		return in, api.NewError(http.StatusForbidden, message.New("input.not_shared", "dataset", d.String(), "user", d.Owner))
+	case d == nil && in.Tree != "" && in.Dataset.Owner == user:
+		return in, api.NewError(http.StatusConflict, cmp.Or(v.Unavailable(in), why))
+	case d == nil:
+		return in, api.NewError(http.StatusNotFound, why)
+	}
+	current := d.Input(in.Path)
+	if current.Sub = in.Sub; in.Tree == "" {
+		wanted := cmp.Or(in.Version, current.Version)
+		if wanted > current.Version {
+			return in, api.NewError(http.StatusNotFound, message.New("input.no_version", "dataset", d.String(), "version", wanted, "current", current.Version))
+		}
+		in = current
+		in.Version, in.Tree = wanted, ""
+		if i := slices.IndexFunc(d.Versions, func(x fsm.DatasetVersion) bool { return x.Number == wanted }); i >= 0 {
+			in.Tree = d.Versions[i].Tree
+		}
+	}
+	switch why := v.Unavailable(in); {
+	case why.IsZero():
+		return in, nil
+	case in.Tree == current.Tree:
+		return in, api.NewError(http.StatusConflict, why)
+	default:
+		return in, api.NewError(http.StatusConflict, why, message.New("input.hint_current", "dataset", d.String()))
+	}
+}
+
+// addMentioned adds the datasets whose directories a spec names by an absolute path. A dataset that
+// the run writes to is left in place, and so is a path that old already had.
+func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
+	var usable []*fsm.Dataset
+	for d := range v.Datasets() {
+		if v.MayUseDataset(user, d) && v.Unavailable(d.Input("")).IsZero() {
+			usable = append(usable, d)
+		}
+	}
+	if len(usable) == 0 {
+		return
+	}
+	// The user's own first, then the outermost, which contains the others.
+	rank := func(d *fsm.Dataset) int {
+		if d.Owner == user {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(usable, func(a, b *fsm.Dataset) int { return cmp.Or(rank(a)-rank(b), len(a.Path)-len(b.Path)) })
+	mentions, known := spec.PathsOf(s), map[string]bool{}
+	if old != nil {
+		for _, m := range spec.PathsOf(old) {
+			known[m.Path] = true
+		}
+	}
+	for _, d := range usable {
+		read, written := false, false
+		for _, m := range mentions {
+			switch inside := spec.Within(m.Path, d.Path); {
+			case !inside && m.Path != path.Dir(d.Path):
+			case m.Output():
+				written = written || inside
+			case !known[m.Path]:
+				read = true
+			}
+		}
+		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return spec.Within(dir, d.Path) || spec.Within(d.Path, dir) })
+		if read && !written && !inPlace && spec.Overlapping(s.Inputs, d.Path) == nil {
+			s.Inputs = append(s.Inputs, d.Input(d.Path))
+		}
+	}
+}
+
+// addSnapshots adds the user's environment snapshots to a spec.
+func addSnapshots(v fsm.View, user string, s *fsm.Spec, ids []string) error {
+	for _, id := range ids {
+		t := v.Tree(id)
+		if t == nil || t.Kind != fsm.TreeEnvironment || t.Owner != user {
+			return unusable(message.New("input.snapshot_unknown", "tree", message.Clip(id, 80)))
+		}
+		s.Inputs = slices.DeleteFunc(s.Inputs, func(in fsm.Input) bool { return in.Kind == t.Kind && in.Path == t.Path })
+		s.Inputs = append(s.Inputs, fsm.Input{Tree: id, Kind: t.Kind, Path: t.Path})
+	}
+	return nil
+}
+
+// inheritSnapshots gives s the environment snapshots of old, unless it uses other environments. If
+// exact is set, a snapshot that no machine holds is an error.
+func inheritSnapshots(v fsm.View, user string, s, old *fsm.Spec, q spec.Request, exact bool) (warnings []api.Problem, _ error) {
+	s.Inputs = slices.DeleteFunc(slices.Clone(s.Inputs), func(in fsm.Input) bool { return in.Kind == fsm.TreeEnvironment })
+	same := s.Environment == old.Environment && s.Image == old.Image && slices.Equal(s.ActiveEnvironments, old.ActiveEnvironments)
+	if !same || q.Environment != "" || len(q.EnvironmentSnapshots) > 0 {
+		return nil, nil
+	}
+	for _, in := range old.Inputs {
+		switch why := v.Unavailable(in); {
+		case in.Kind != fsm.TreeEnvironment:
+		case why.IsZero() && v.MayUse(user, in.Tree):
+			s.Inputs = append(s.Inputs, in)
+		case exact && !why.IsZero():
+			return nil, api.NewError(http.StatusConflict, why, message.New("input.hint_in_place", "path", spec.ShellWord(in.Path)))
+		default:
+			warnings = append(warnings, api.NewProblem("", message.New("input.snapshot_dropped", "path", in.Path)))
+		}
+	}
+	return warnings, nil
+}
+
+// warnLocalData explains which directories restrict a spec to some machines, and how to lift that.
+func warnLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Problem) {
+	if len(s.LocalData) == 0 {
+		return nil
+	}
+	taken := map[string]bool{}
+	var registered []string
+	for d := range v.Datasets() {
+		if v.MayUseDataset(user, d) {
+			registered, taken[d.Name] = append(registered, d.Path), true
+		}
+	}
+	for _, dir := range s.LocalData {
+		if slices.ContainsFunc(registered, func(at string) bool { return spec.Within(dir, at) }) {
+			warnings = append(warnings, api.NewProblem("", message.New("input.local_registered", "path", dir)))
+			continue
+		}
+		name := spec.DatasetNameFor(dir, taken)
+		taken[name] = true
+		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", spec.ShellWord(dir))))
+	}
+	return warnings
+}
