@@ -293,8 +293,10 @@ func (w *Worker) adopt(ctx context.Context, g *errgroup.Group, f executor.Found)
 			w.reportDamaged(ctx, token)
 		case executor.Running:
 			w.logger.InfoContext(ctx, "found running", "token", token.String())
+			w.preparer.Hold(ctx, token, f.Account)
 			w.attend(ctx, token, t)
 		case executor.Prepared:
+			w.preparer.Hold(ctx, token, f.Account)
 			res, port := w.preparer.Recover(ctx, token, f.Experiment, f.Attempt)
 			t.gathers = true
 			w.tasks.setPort(t, port)

@@ -247,7 +247,9 @@ func (w *Worker) take(ctx context.Context, g *errgroup.Group, o Order) {
 
 func (w *Worker) spawn(ctx context.Context, g *errgroup.Group, token fsm.Token, do func(context.Context)) {
 	g.Go(func() error {
-		do(ctx)
+		if do(ctx); ctx.Err() == nil { // otherwise the job outlives the daemon
+			w.preparer.Release(token)
+		}
 		w.tasks.drop(token)
 		return nil
 	})

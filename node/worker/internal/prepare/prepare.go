@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
@@ -70,6 +71,7 @@ type Request struct {
 
 	person *account.Person // local account to run as; nil means the node's
 	place  placement
+	trees  map[string]*trees.Lease // the inputs that this machine has, by tree
 }
 
 // Result is a prepared job, with the details that its fsm.Start reports.
@@ -104,6 +106,7 @@ type Preparer struct {
 	earlier  *earlierFiles
 	resumer  *resumer
 	heir     *heir
+	held     heldTrees
 	grids    sync.Pool // of *spec.Grid
 }
 
@@ -127,11 +130,17 @@ func (p *Preparer) Dirs() *Layout { return p.dirs }
 
 // Prepare creates everything that an attempt needs on this machine, and reports its progress
 // through archive.Progress. The error wraps ErrUnavailable if another machine may succeed, and
-// replica.ErrClosed if the attempt was closed in the meantime.
+// replica.ErrClosed if the attempt was closed in the meantime. Call Release afterwards in any case.
 func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err error) {
 	archive.Progress(ctx, 0)
 	if o.person, err = p.accounts.personOf(ctx, o); err != nil {
 		return res, err
+	}
+	if len(o.Spec.Inputs) > 0 {
+		o.HoldLease() // an original may be on a slow file server
+		if o.trees, err = p.holdInputs(ctx, o.Attempt.Token, o.Spec.Inputs); err != nil {
+			return res, err
+		}
 	}
 	meeting, err := o.Meet(ctx)
 	if err != nil {

@@ -4,16 +4,15 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 )
 
 // Trees provides the datasets and environment snapshots that this machine holds.
 type Trees interface {
-	// Use returns the directory of a tree, which is either a user's original or a read-only copy in
-	// the cache. A copy is not deleted until release is called, nor while an attempt that needs it
-	// is open on this machine. An error means that this machine cannot provide the tree.
-	Use(ctx context.Context, tree string) (dir string, original bool, release func(), err error)
+	// Use returns a lease on a tree. An error means that this machine cannot provide it.
+	Use(ctx context.Context, tree string) (*trees.Lease, error)
 }
 
 // AccountFinder returns the account under which a user's attempts run on this machine, or nil for
