@@ -64,7 +64,7 @@ address=$(srun --nodes=1 --ntasks=1 -w "$head" hostname --ip-address)
 RECIPE=torchrun srun --ntasks-per-node=1 torchrun --nnodes 2 --nproc_per_node 1 --rdzv_id $RANDOM --rdzv_backend c10d --rdzv_endpoint "$address:$1" group.py
 `})
 	_, port, _ := strings.Cut(freePort(t), ":")
-	sh("CONDA_PREFIX="+frameworks+" cvlab run -f --sbatch job.sh "+port, "procid: sum 10 of 4", "torchrun: sum 3 of 2")
+	sh("CONDA_PREFIX="+frameworks+" cvlab run --no-snapshot -f --sbatch job.sh "+port, "procid: sum 10 of 4", "torchrun: sum 3 of 2")
 }
 
 func TestRealLightningRequeuesUnderSrun(t *testing.T) {
@@ -72,7 +72,7 @@ func TestRealLightningRequeuesUnderSrun(t *testing.T) {
 	l := newLab(t, 2, "--cpu-slots", "1")
 	m := l.machines[0]
 	sh := projectShell(t, l, map[string]string{"train.py": slurmLightningProgram, "job.sh": "#!/bin/bash\n#SBATCH -N 2 --ntasks-per-node=1 --signal=SIGUSR1@90\nsrun python train.py\n"})
-	sh("CONDA_PREFIX=" + frameworks + " cvlab run --sbatch job.sh")
+	sh("CONDA_PREFIX=" + frameworks + " cvlab run --no-snapshot --sbatch job.sh")
 	l.eventually(10*time.Minute, "the training", func() bool {
 		out, _, _ := m.cvlab("logs", "1")
 		return strings.Contains(out, "training\n") || l.get(m, 1).Status.Ended()

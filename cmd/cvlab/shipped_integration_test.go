@@ -27,7 +27,7 @@ $3"
 }
 install() { python -m pip install -q --no-index --no-build-isolation --no-deps -e . "$@" >&2; }
 check() {
-	a=$(hold -- mynet); b=$(hold -- mynet)
+	a=$(hold --no-snapshot -- mynet); b=$(hold --no-snapshot -- mynet)
 	find . -name __init__.py -type f -exec sed -i s/submitted/edited/ {} +
 	finish $a; cd; rm -r p; finish $b
 }
@@ -48,7 +48,7 @@ put train.py 'import multiprocessing, os, mynet
 def work(): os.write(1, (mynet.V + "\n").encode())
 if __name__ == "__main__":
     p = multiprocessing.get_context("spawn").Process(target=work); p.start(); p.join()'
-a=$(hold -- python -m torch.distributed.run --nproc-per-node 2 train.py); sed -i s/submitted/edited/ src/mynet/__init__.py
+a=$(hold --no-snapshot -- python -m torch.distributed.run --nproc-per-node 2 train.py); sed -i s/submitted/edited/ src/mynet/__init__.py
 finish $a | grep -x 'submitted\|edited'`, want: twice},
 		{name: "uv", script: project + `project src hatchling.build; deactivate; cd; uv() { $FRAMEWORKS/bin/uv "$@"; }
 mkdir backend; for m in hatchling editables packaging pathspec pluggy trove_classifiers tomlkit; do ln -s $FRAMEWORKS/lib/python3.??/site-packages/$m backend/ || true; done
@@ -58,7 +58,7 @@ subprocess.run([sys.executable, "-c", "import mynet; mynet.main()"], check=True)
 export PYTHONPATH=~/backend; with="UV_OFFLINE=1 UV_NO_BUILD_ISOLATION=1 UV_PYTHON=$FRAMEWORKS/bin/python UV_CACHE_DIR=$HOME/cache"
 env $with $FRAMEWORKS/bin/uv sync -q; mkfifo ~/gate
 run="env $with $FRAMEWORKS/bin/uv run -q train.py"
-a=$(hold -- $run ~/gate); b=$(hold -- $run); c=$(hold -- $run); d=$(hold -- .venv/bin/python train.py)
+a=$(hold --no-snapshot -- $run ~/gate); b=$(hold --no-snapshot -- $run); c=$(hold --no-snapshot -- $run); d=$(hold --no-snapshot -- .venv/bin/python train.py)
 sed -i s/submitted/edited/ src/mynet/__init__.py
 cvlab release $a >&2; exec 3> ~/gate; finish $b; finish $c; exec 3>&-; cvlab logs -f $a; finish $d`, want: strings.Repeat("submitted\n", 4)},
 	}, "FRAMEWORKS="+frameworks)

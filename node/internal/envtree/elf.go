@@ -10,6 +10,7 @@ import (
 
 // object is what a program or shared library requires of the dynamic loader.
 type object struct {
+	loader     string   // path of the dynamic loader
 	needed     []string // library names
 	searchPath string   // RUNPATH or RPATH
 	versions   []string // symbol versions, such as GLIBC_2.28
@@ -64,13 +65,16 @@ func parseObject(r io.ReaderAt) (object, bool) {
 	if !f.read(h.Phoff, f.segments) {
 		return object{}, false
 	}
+	var o object
 	var entries []elf.Dyn64
 	for _, s := range f.segments {
-		if elf.ProgType(s.Type) == elf.PT_DYNAMIC {
+		if elf.ProgType(s.Type) == elf.PT_INTERP {
+			o.loader = f.text(s.Off) // f.strings is still 0
+		}
+		if elf.ProgType(s.Type) == elf.PT_DYNAMIC && entries == nil {
 			if entries = make([]elf.Dyn64, min(s.Filesz/16, maxDynamic)); !f.read(s.Off, entries) {
 				return object{}, false
 			}
-			break
 		}
 	}
 	values := map[elf.DynTag][]uint64{}
@@ -80,7 +84,6 @@ func parseObject(r io.ReaderAt) (object, bool) {
 		}
 		values[elf.DynTag(e.Tag)] = append(values[elf.DynTag(e.Tag)], e.Val)
 	}
-	var o object
 	if len(values[elf.DT_STRTAB]) == 0 {
 		return o, true // linked statically
 	}

@@ -24,8 +24,7 @@ type Environment struct {
 	// Prefixes are the directories that must appear at their original paths. The first is the
 	// environment itself.
 	Prefixes []Prefix
-	// Base is the interpreter of a venv. It is nil for a conda environment and for a venv that is
-	// based on one.
+	// Base is the interpreter of a venv, or nil for a conda environment.
 	Base *Interpreter
 
 	root root
@@ -37,6 +36,8 @@ type Prefix struct {
 	Dir string
 	// Aliases are the other paths by which the environment refers to Dir.
 	Aliases []string
+	// Conda is set for a conda environment.
+	Conda bool
 }
 
 // Names returns all paths of the prefix.
@@ -118,7 +119,7 @@ func (in *inspection) addPrefix(dir string) error {
 			in.include[real+"/"+name] = true
 		}
 	}
-	in.env.Prefixes = append(in.env.Prefixes, Prefix{Dir: real})
+	in.env.Prefixes = append(in.env.Prefixes, Prefix{Dir: real, Conda: in.root.isDir(real + "/conda-meta")})
 	in.addAlias(dir)
 	in.addAlias(in.scriptPrefix(real, names))
 	return nil
@@ -197,4 +198,19 @@ func IsSystem(dir string) bool {
 func within(dir, name string) bool {
 	rest, ok := strings.CutPrefix(name, dir)
 	return ok && (rest == "" || rest[0] == '/')
+}
+
+// Has reports whether the environment's file system has a file or directory.
+func (e *Environment) Has(name string) bool { return e.root.exists(name) }
+
+// Glob returns the paths in a directory of the environment's file system whose names match a valid
+// pattern.
+func (e *Environment) Glob(dir, pattern string) []string { return e.root.glob(dir, pattern) }
+
+// Subdirectories returns the names of the directories in a prefix. Symlinks are not among them.
+func (e *Environment) Subdirectories(p Prefix) []string {
+	names, _ := e.root.list(p.Dir) // Inspect has listed it
+	return slices.DeleteFunc(names, func(name string) bool {
+		return e.root.readlink(p.Dir+"/"+name) != "" || !e.root.isDir(p.Dir+"/"+name)
+	})
 }

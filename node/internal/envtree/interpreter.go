@@ -8,13 +8,11 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Interpreter is the Python installation that a venv was created from.
+// Interpreter is the Python installation that a venv was created from. One that is installed among
+// other software, as in /usr, has no Prefix and must be provided at another path.
 type Interpreter struct {
 	// Executable is its path without symlinks.
 	Executable string
-	// Shared is set if it is installed among other software, as in /usr. It then has no Prefix, and
-	// must be provided at another path.
-	Shared bool
 	// Libraries are the shared libraries that it loads, except for glibc's, by the names under
 	// which it requests them.
 	Libraries map[string]string
@@ -49,18 +47,23 @@ func (in *inspection) addBase(venv string) error {
 	if stdlib == "" {
 		return message.Err("environment.no_interpreter", "directory", venv)
 	}
+	// Homebrew and Nix bring their own glibc and libraries, in locations that are compiled in.
+	if o, _ := in.root.readObject(executable); o.loader != "" && !strings.HasPrefix(o.loader, "/lib") {
+		return message.Err("environment.own_loader", "directory", venv, "loader", o.loader)
+	}
 	for _, program := range in.root.glob(venv+"/bin", "py*") {
 		if real, _ := in.root.resolve(program, nil); real == executable {
 			in.add(program)
 		}
 	}
 	conda := in.root.isDir(prefix + "/conda-meta")
-	base := &Interpreter{Executable: executable, Shared: !conda && !isDedicated(prefix, path.Base(stdlib))}
+	shared := !conda && !isDedicated(prefix, path.Base(stdlib))
+	in.env.Base = &Interpreter{Executable: executable}
 	systemSite := strings.EqualFold(config["include-system-site-packages"], "true")
-	if base.Shared && systemSite {
+	if shared && systemSite {
 		return message.Err("environment.system_packages", "directory", venv, "prefix", prefix)
 	}
-	if base.Shared {
+	if shared {
 		in.add(executable)
 		in.add(stdlib)
 		// Extensions that are compiled at run time need the headers.
@@ -87,8 +90,7 @@ func (in *inspection) addBase(venv string) error {
 			in.exclude = append(in.exclude, in.root.glob(dir, "*.a")...)
 		}
 	}
-	base.Libraries = in.addLibraries(prefix, append(in.root.glob(stdlib+"/lib-dynload", "*.so"), executable))
-	in.env.Base = base
+	in.env.Base.Libraries = in.addLibraries(prefix, append(in.root.glob(stdlib+"/lib-dynload", "*.so"), executable))
 	return nil
 }
 

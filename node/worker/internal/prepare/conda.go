@@ -24,13 +24,14 @@ func condaRoots(env map[string]string) []string {
 
 // offerConda lets a job's scripts call "conda activate", as the user's terminal does. That command
 // is a shell function, so bash gets one that loads the real function at its first call.
-func offerConda(env map[string]string) {
+// copied is the conda installation among the job's snapshots, or "".
+func offerConda(env map[string]string, copied string) {
 	places := condaRoots(env)
 	if prefix := env["CONDA_PREFIX"]; prefix != "" {
 		places = append([]string{prefix, filepath.Dir(filepath.Dir(prefix)), creatorOf(prefix)}, places...)
 	}
-	for _, root := range places {
-		if _, err := os.Stat(filepath.Join(root, "etc/profile.d/conda.sh")); err != nil || !filepath.IsAbs(root) {
+	for _, root := range append([]string{copied}, places...) {
+		if _, err := os.Stat(filepath.Join(root, "etc/profile.d/conda.sh")); err != nil && root != copied || !filepath.IsAbs(root) {
 			continue
 		}
 		env["CONDA_EXE"] = filepath.Join(root, "bin/conda")

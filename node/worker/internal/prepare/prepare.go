@@ -107,6 +107,7 @@ type Preparer struct {
 	resumer  *resumer
 	heir     *heir
 	held     heldTrees
+	moved    *codeStore // relocated environment snapshots
 	grids    sync.Pool // of *spec.Grid
 }
 
@@ -119,6 +120,7 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 		python:   &pythonHooks{dir: dirs.pythonDir(), logger: logger},
 		portable: newPortableProgram(dirs),
 		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
+		moved:    &codeStore{dir: dirs.relocatedDir()},
 		earlier:  &earlierFiles{source: cfg.Earlier, code: cfg.Code, dirs: dirs, replica: r, logger: logger},
 		heir:     &heir{source: cfg.Restorer, dirs: dirs, replica: r, logger: logger},
 		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
@@ -181,7 +183,11 @@ func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) erro
 		p.relocate(o, &res.Job)
 		return p.contain(ctx, o, &res.Job)
 	}
-	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job) })
+	copies, err := p.provideSnapshots(ctx, o, &res.Job)
+	if err != nil {
+		return err
+	}
+	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job, copies) })
 }
 
 // Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and

@@ -2,6 +2,7 @@ package prepare
 
 import (
 	"cmp"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +19,7 @@ const DefaultEnvironment = "default"
 
 // surround wraps an experiment's command in its Python environment. It runs last, when the
 // directory and variables are known.
-func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
+func (p *Preparer) surround(s *fsm.Spec, job *executor.Job, copies snapshots) error {
 	if s.NeedsKit() {
 		return nil
 	}
@@ -26,9 +27,10 @@ func (p *Preparer) surround(s *fsm.Spec, job *executor.Job) error {
 	if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && findProgram("bash", env["PATH"], job.Dir) == "" {
 		job.Argv[0] = "sh"
 	}
-	if err := p.activate(s, job, env); err != nil {
+	if err := p.activate(s, job, env, copies); err != nil {
 		return notHere{err}
 	}
+	copies.addLibraries(env)
 	job.Env = asList(env)
 	return nil
 }
@@ -43,23 +45,23 @@ func asMap(list []string) map[string]string {
 }
 
 // activate has the same effect as activating a spec's Python environments in a shell.
-func (p *Preparer) activate(s *fsm.Spec, job *executor.Job, env map[string]string) error {
+func (p *Preparer) activate(s *fsm.Spec, job *executor.Job, env map[string]string, copies snapshots) error {
 	if s.Environment == fsm.EnvironmentNone {
 		return nil
 	}
 	var stack []pythonEnvironment
 	var missing []string
 	for _, dir := range s.ActiveEnvironments {
-		if e, err := openEnvironment(dir); err == nil {
+		if e, err := copies.open(dir); err == nil {
 			stack = append(stack, e)
 		} else {
 			missing = append(missing, dir)
 		}
 	}
 	// conda activates its base by itself, so that is no reason to skip the machine's default.
-	chosen := slices.ContainsFunc(stack, func(e pythonEnvironment) bool { return !e.isBase() })
+	chosen := slices.ContainsFunc(stack, func(e pythonEnvironment) bool { return !e.base })
 	if _, has := p.cfg.Environments[DefaultEnvironment]; s.Environment != "" || has && !chosen {
-		e, err := p.findEnvironment(cmp.Or(s.Environment, DefaultEnvironment), env)
+		e, err := p.findEnvironment(cmp.Or(s.Environment, DefaultEnvironment), env, copies)
 		if err != nil {
 			return err
 		}
@@ -68,22 +70,28 @@ func (p *Preparer) activate(s *fsm.Spec, job *executor.Job, env map[string]strin
 	for _, e := range stack {
 		e.enter(env)
 	}
-	offerConda(env)
+	offerConda(env, copies.conda)
 	for _, e := range slices.Backward(stack) {
 		if e.conda {
 			job.Argv = e.withScripts(job.Argv)
 			break
 		}
 	}
-	if s.Environment == "" && len(missing) > 0 && findProgram(job.Argv[0], env["PATH"], job.Dir) != "" {
-		note := message.New("sbatch.environment_absent", "node", p.cfg.NodeName, "directories", strings.Join(missing, ", "))
+	notes := copies.notes
+	if s.Environment == "" && len(missing) > 0 {
+		notes = append(notes, message.New("sbatch.environment_absent", "node", p.cfg.NodeName, "directories", strings.Join(missing, ", ")))
+	}
+	if len(copies.known) == 0 && findProgram(job.Argv[0], env["PATH"], job.Dir) == "" {
+		return nil // the supervisor explains a missing program better than sh
+	}
+	for _, note := range slices.Backward(notes) {
 		job.Argv = append([]string{"sh", "-c", `printf 'cvlab: %s\n' "$1" >&2; shift; exec "$@"`, "sh", note.String()}, job.Argv...)
 	}
 	return nil
 }
 
 // findEnvironment opens the environment with a name or a path.
-func (p *Preparer) findEnvironment(named string, env map[string]string) (pythonEnvironment, error) {
+func (p *Preparer) findEnvironment(named string, env map[string]string, copies snapshots) (pythonEnvironment, error) {
 	dir, known := p.cfg.Environments[named]
 	switch {
 	case known:
@@ -94,7 +102,7 @@ func (p *Preparer) findEnvironment(named string, env map[string]string) (pythonE
 			return pythonEnvironment{}, message.Err("job.environment_unknown", "name", named)
 		}
 	}
-	e, err := openEnvironment(expandHome(dir, env["HOME"]))
+	e, err := copies.open(expandHome(dir, env["HOME"]))
 	if err != nil {
 		return e, message.Err("job.environment_missing", "directory", dir)
 	}
@@ -125,23 +133,23 @@ func condaNamed(name string, env map[string]string) string {
 type pythonEnvironment struct {
 	dir   string
 	conda bool
+	// base is set for a conda installation itself, and scripts if it has activation scripts.
+	base, scripts bool
 }
 
 // openEnvironment opens a directory that is either an environment or a project with one in .venv.
 func openEnvironment(dir string) (pythonEnvironment, error) {
 	if isDir(filepath.Join(dir, "conda-meta")) {
-		return pythonEnvironment{dir, true}, nil
+		scripts, _ := fs.Glob(os.DirFS(dir), "etc/conda/activate.d/*.sh") // the pattern is valid
+		return pythonEnvironment{dir: dir, conda: true, base: isDir(filepath.Join(dir, "condabin")), scripts: len(scripts) > 0}, nil
 	}
 	for _, at := range []string{dir, filepath.Join(dir, ".venv")} {
 		if _, err := os.Stat(filepath.Join(at, "pyvenv.cfg")); err == nil {
-			return pythonEnvironment{at, false}, nil
+			return pythonEnvironment{dir: at}, nil
 		}
 	}
 	return pythonEnvironment{}, os.ErrNotExist
 }
-
-// isBase reports whether the environment is a conda installation itself.
-func (e pythonEnvironment) isBase() bool { return isDir(filepath.Join(e.dir, "condabin")) }
 
 func (e pythonEnvironment) enter(env map[string]string) {
 	bin := filepath.Join(e.dir, "bin")
@@ -159,7 +167,7 @@ func (e pythonEnvironment) enter(env map[string]string) {
 // withScripts wraps argv to run the activation scripts of a conda environment's packages. Compilers
 // and CUDA set their variables in them.
 func (e pythonEnvironment) withScripts(argv []string) []string {
-	if scripts, err := filepath.Glob(filepath.Join(e.dir, "etc/conda/activate.d/*.sh")); err != nil || len(scripts) == 0 {
+	if !e.scripts {
 		return argv
 	}
 	const run = `for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script"; done; exec "$@"`

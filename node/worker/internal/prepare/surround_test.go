@@ -58,7 +58,7 @@ func TestALoginShellThatFailsCostsNoJob(t *testing.T) {
 func runIn(t *testing.T, w *Preparer, s fsm.Spec, argv ...string) (string, error) {
 	t.Helper()
 	job := executor.Job{Argv: argv, Dir: t.TempDir(), Env: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}}
-	if err := w.surround(&s, &job); err != nil {
+	if err := w.surround(&s, &job, snapshots{}); err != nil {
 		return "", err
 	}
 	c := exec.Command(findProgram(job.Argv[0], asMap(job.Env)["PATH"], job.Dir), job.Argv[1:]...)
@@ -111,7 +111,7 @@ func TestShellCommandsRunInBash(t *testing.T) {
 	// A machine without bash falls back to sh.
 	dir := t.TempDir()
 	job := executor.Job{Argv: []string{"bash", "-c", "true"}, Env: []string{"PATH=" + dir}, Dir: dir}
-	if err := w.surround(&fsm.Spec{Shell: "true"}, &job); err != nil || job.Argv[0] != "sh" {
+	if err := w.surround(&fsm.Spec{Shell: "true"}, &job, snapshots{}); err != nil || job.Argv[0] != "sh" {
 		t.Errorf("%q, %v", job.Argv, err)
 	}
 }

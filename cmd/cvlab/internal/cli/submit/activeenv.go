@@ -21,8 +21,9 @@ import (
 
 // passEnvironments gives a command the active environments that surround has not required. A script
 // may well run without them, so it waits for one only if it uses it and this machine, which has it,
-// can run the experiment. Otherwise each machine activates those that it has.
-func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand) {
+// can run the experiment. Otherwise each machine activates those that it has. The
+// explanations that a snapshot would make untrue are added to says.
+func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand, says inPlace) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}
@@ -32,7 +33,7 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 		dir := environmentInScripts(shellWords(strings.Join(append(scripts, h.words...), "\n")), active)
 		if dir != "" && runsHere(ctx, env, c, *r) {
 			r.Environment, active = dir, slices.DeleteFunc(active, func(other string) bool { return other == dir })
-			fmt.Fprintf(env.Stderr, "Using the Python environment %s, on machines that have it (pass --environment none to disable)\n", term.Plain(dir))
+			says[dir] = fmt.Sprintf("Using the Python environment %s, on machines that have it (pass --environment none to disable)", term.Plain(dir))
 		}
 	}
 	if len(active) == 0 {
@@ -47,7 +48,7 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 	}
 	r.ActiveEnvironments = active
 	if r.Environment == "" {
-		fmt.Fprintf(env.Stderr, "Using the active Python environment %s if the machine has it (pass --environment %[1]s to require it, or --environment none)\n", innermost)
+		says[active[len(active)-1]] = fmt.Sprintf("Using the active Python environment %s if the machine has it (pass --environment %[1]s to require it, or --environment none)", innermost)
 	}
 }
 
@@ -87,7 +88,7 @@ func environmentInScripts(words, active []string) string {
 		}
 	}
 	for _, dir := range slices.Backward(active) {
-		if _, err := os.Stat(filepath.Join(dir, "condabin")); err == nil {
+		if isCondaBase(dir) {
 			continue
 		}
 		if slices.ContainsFunc(words, func(word string) bool { return provides(dir, word) }) {

@@ -64,6 +64,7 @@ time limit, or after 30 minutes of inactivity.`,
 	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
 	}
+	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -22,7 +23,7 @@ import (
 type submitFlags struct {
 	request                   spec.Request
 	with                      []string
-	noCode                    bool
+	noCode, noSnapshot        bool
 	fill, follow, dryRun, yes bool
 }
 
@@ -45,6 +46,7 @@ func runCommand(env *cli.Env) *cobra.Command {
 	optionFlags(flags, &f.request)
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&f.noCode, "no-code", false, "do not upload any code")
+	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.BoolVar(&f.yes, "yes", false, "submit without confirmation, even if the sweep is large or cannot start")
 	flags.BoolVar(&f.fill, "fill", false, "also add a csv logger if the config has none; required keys are always added")
@@ -81,7 +83,9 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 	if err != nil {
 		return added, "", err
 	}
-	passEnvironments(ctx, env, c, &request, at)
+	explanations := inPlace{}
+	passEnvironments(ctx, env, c, &request, at, explanations)
+	environments := environmentsToSnapshot(f, request, at)
 	suggestSbatch(env.IO, &request, at)
 	u := newUpload(ctx, c, f, request, at, code)
 	if f.fill {
@@ -90,11 +94,18 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 		}
 	}
 	if f.dryRun {
+		explanations.print(env.IO, previewSnapshots(ctx, env, c, environments))
 		return added, "", preview(ctx, env.IO, c, request, u)
 	}
-	if request.Code, err = shipDir(ctx, env.IO, c, u); err != nil {
+	var shipped *ship.Snapshot
+	if request.Code, shipped, err = shipDir(ctx, env.IO, c, u); err != nil {
 		return added, "", err
 	}
+	covered, err := snapshotEnvironments(ctx, env, c, &request, environments, shipped)
+	if err != nil {
+		return added, "", err
+	}
+	explanations.print(env.IO, covered)
 	request.Followed = f.follow
 	added, err = cli.UnderKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
 	return added, request.Key, err
@@ -109,21 +120,22 @@ func submitted(ios *term.IO, key *string, submit func() (api.Added, error)) (api
 	return added, printAdded(ios, added, *key)
 }
 
-// shipDir ships the code of a submission and returns its digest, or "" if it has none.
-func shipDir(ctx context.Context, ios *term.IO, c *client.Client, u upload) (string, error) {
+// shipDir ships the code of a submission and returns its digest and its closed snapshot. Both are
+// empty if it has no code.
+func shipDir(ctx context.Context, ios *term.IO, c *client.Client, u upload) (string, *ship.Snapshot, error) {
 	s, dir, err := u.take(ctx, ios)
 	if s == nil {
-		return "", err
+		return "", nil, err
 	}
 	defer s.Close()
 	sent, err := c.ShipCode(ctx, s.CodeSnapshot, s.Open)
 	if err != nil {
-		return "", fmt.Errorf("upload the code: %w", err)
+		return "", nil, fmt.Errorf("upload the code: %w", err)
 	}
 	if !ios.JSON {
 		fmt.Fprintf(ios.Stderr, "Uploaded %s: %s; %s new\n", term.Plain(dir), term.Plain(s.Summary()), term.Size(uint64(sent.Bytes)))
 	}
-	return sent.Digest, nil
+	return sent.Digest, s, nil
 }
 
 // buildRequest completes what the flags say by what the arguments say.
@@ -226,7 +238,7 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if q.Code, err = shipDir(cmd.Context(), env.IO, c, u); err != nil {
+				if q.Code, _, err = shipDir(cmd.Context(), env.IO, c, u); err != nil {
 					return err
 				}
 			}

@@ -1,0 +1,224 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+const noSnapshotUsage = "do not snapshot the Python environment; use what each machine has at its path"
+
+// inPlace holds, by directory, what to tell the user about environments that get no snapshot.
+type inPlace map[string]string
+
+func (p inPlace) print(ios *term.IO, except []string) {
+	var lines []string
+	for dir, line := range p {
+		if !slices.Contains(except, dir) {
+			lines = append(lines, line)
+		}
+	}
+	for _, line := range slices.Sorted(slices.Values(lines)) {
+		fmt.Fprintln(ios.Stderr, line)
+	}
+}
+
+// environmentsToSnapshot returns the environments on this computer that a command uses, innermost
+// first. An explicit --environment refers to what the machines have, so it gets no snapshot.
+func environmentsToSnapshot(f *submitFlags, r api.AddRequest, h submittedCommand) []string {
+	if f.noSnapshot || h.kit || h.environment != "" || r.Image != "" {
+		return nil
+	}
+	scripts := shellScripts(&r, h)
+	words := shellWords(strings.Join(append(scripts, h.words...), "\n"))
+	dirs := []string{r.Environment}
+	for _, dir := range slices.Backward(r.ActiveEnvironments) {
+		// conda activates its base by itself, and a plain program from elsewhere does not need it.
+		if !isCondaBase(dir) || len(scripts) > 0 || r.Interactive {
+			dirs = append(dirs, dir)
+		}
+	}
+	var found []string
+	for _, dir := range append(dirs, activatedBy(words)...) {
+		if dir != "" && isEnvironment(dir) && !slices.Contains(found, dir) {
+			found = append(found, dir)
+		}
+	}
+	if len(words) > 1 && filepath.Base(words[0]) == "uv" && slices.Contains(words, "run") && !slices.Contains(words, "--active") {
+		return slices.DeleteFunc(found, func(dir string) bool { return dir == os.Getenv("VIRTUAL_ENV") }) // uv creates its own
+	}
+	return found
+}
+
+func isCondaBase(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "condabin"))
+	return err == nil
+}
+
+// activatedBy returns the environments that shell commands activate by themselves, followed by the
+// conda installation that they need for it.
+func activatedBy(words []string) []string {
+	conda := ""
+	if exe := os.Getenv("CONDA_EXE"); filepath.IsAbs(exe) {
+		conda = filepath.Dir(filepath.Dir(exe))
+	}
+	var dirs, last []string
+	for i, word := range words {
+		if filepath.Base(word) != "activate" {
+			continue
+		}
+		dir := environmentOf(expandHome(word))
+		byConda := isCondaBase(dir) && dir != "" || word == "activate" && i > 0 && slices.Contains([]string{"conda", "mamba", "source", "."}, words[i-1])
+		if !byConda {
+			dirs = append(dirs, dir)
+			continue
+		}
+		root := cmp.Or(dir, conda)
+		if last = append(last, root); root == "" || i+1 == len(words) {
+			continue
+		}
+		if name := expandHome(words[i+1]); filepath.IsAbs(name) {
+			dirs = append(dirs, filepath.Clean(name))
+		} else if named := filepath.Join(root, "envs", name); isEnvironment(named) {
+			dirs = append(dirs, named)
+		} else {
+			dirs = append(dirs, expandHome("~/.conda/envs/"+name))
+		}
+	}
+	return append(dirs, last...)
+}
+
+// snapshotEnvironments has this computer's node take a snapshot of each of dirs, adds them to the
+// request, and returns the directories that they cover. code is the shipped code, or nil. A failure
+// only prints a note, since the run can still use machines that have the environment.
+func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, dirs []string, code *ship.Snapshot) ([]string, error) {
+	if len(dirs) == 0 {
+		return nil, nil
+	}
+	node, unable := snapshotNode(ctx, env, c)
+	var covered []string
+	for _, dir := range dirs {
+		if slices.Contains(covered, dir) {
+			continue
+		}
+		var scan api.Scan
+		err := cmp.Or(unable, checkEditable(dir, code))
+		if err == nil {
+			scan, err = snapshot(ctx, env.IO, c, api.SnapshotRequest{Path: dir, Node: node})
+		}
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if err != nil {
+			fmt.Fprintf(env.Stderr, "note: %s is not copied to other machines: %s\n", term.Plain(dir), term.Plain(err.Error()))
+			continue
+		}
+		tree := scan.Trees[0]
+		r.EnvironmentSnapshots, covered = append(r.EnvironmentSnapshots, tree.ID), append(covered, dir, baseOf(dir))
+		for _, w := range scan.Warnings {
+			fmt.Fprintf(env.Stderr, "note: %s\n", term.Plain(w))
+		}
+		state := "new"
+		if scan.Unchanged {
+			state = "unchanged"
+		}
+		if !env.JSON {
+			fmt.Fprintf(env.Stderr, "Snapshot of %s: %s, %s, %s (pass --no-snapshot to disable)\n",
+				term.Plain(dir), term.Count(int(tree.Files), "file"), term.Size(uint64(tree.Bytes)), state)
+		}
+	}
+	return covered, nil
+}
+
+// previewSnapshots prints which of dirs a submission would try to snapshot, and returns them.
+func previewSnapshots(ctx context.Context, env *cli.Env, c *client.Client, dirs []string) []string {
+	if len(dirs) == 0 {
+		return nil
+	}
+	list := term.Plain(strings.Join(dirs, ", "))
+	if _, err := snapshotNode(ctx, env, c); err != nil {
+		fmt.Fprintf(env.Stderr, "note: %s would not be copied to other machines: %s\n", list, term.Plain(err.Error()))
+		return nil
+	}
+	fmt.Fprintf(env.Stderr, "Would snapshot %s (pass --no-snapshot to disable)\n", list)
+	return dirs
+}
+
+// snapshotNode returns the machine that can take snapshots for this command, or why there is none.
+func snapshotNode(ctx context.Context, env *cli.Env, c *client.Client) (string, error) {
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	if status.StateVersion < fsm.VersionOfTrees {
+		return "", errors.New("that requires an upgrade of all machines; cvlab cluster shows their versions")
+	}
+	node, err := env.LocalNode(ctx, c)
+	if errors.Is(err, cli.ErrNoLocalNode) {
+		return "", errors.New("this computer is not part of the cluster; submit on one of its machines to have it copied")
+	}
+	return node, err
+}
+
+// checkEditable returns an error if an environment imports packages from directories that neither
+// its snapshot nor the shipped code contains. Other machines would fail to import them.
+func checkEditable(dir string, code *ship.Snapshot) error {
+	_, outside := upload{editable: ship.EditableIn(dir)}.editablePaths(code)
+	outside = slices.DeleteFunc(outside, func(name string) bool { return contains(dir, name) })
+	if len(outside) == 0 {
+		return nil
+	}
+	return fmt.Errorf("it has editable installs outside the uploaded code (%s); install them without -e, or include them with --code DIR", ship.List(outside))
+}
+
+// baseOf returns the prefix of the interpreter that a venv's snapshot includes, or "".
+func baseOf(venv string) string {
+	for line := range strings.Lines(head(filepath.Join(venv, "pyvenv.cfg"), maxScript)) {
+		if key, home, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "home" {
+			return filepath.Dir(strings.TrimSpace(home))
+		}
+	}
+	return ""
+}
+
+// maxStall is how long a snapshot may make no progress, as on a file server that hangs.
+const maxStall = 5 * time.Minute
+
+// snapshot takes one snapshot and shows its progress.
+func snapshot(ctx context.Context, ios *term.IO, c *client.Client, r api.SnapshotRequest) (api.Scan, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(maxStall, func() { cancel(fmt.Errorf("%s made no progress in reading it; check its disks", r.Node)) })
+	defer stalled.Stop()
+	scan, err := c.SnapshotEnvironment(ctx, r)
+	if err != nil {
+		return scan, err
+	}
+	bar := term.NewProgress(ios.Stderr)
+	defer bar.Clear()
+	var files, bytes int64
+	scan, err = c.AwaitScan(ctx, scan, func(s api.Scan) {
+		if s.Files != files || s.Bytes != bytes {
+			files, bytes = s.Files, s.Bytes
+			stalled.Reset(maxStall)
+		}
+		bar.Update(term.Task{Label: "Snapshotting " + term.Plain(filepath.Base(r.Path)), Done: s.Bytes, Total: s.TotalBytes, Note: term.Count(int(s.Files), "file")})
+	})
+	if err == nil && len(scan.Trees) == 0 {
+		err = fmt.Errorf("%s returned no snapshot; check its log", r.Node)
+	}
+	return scan, err
+}
