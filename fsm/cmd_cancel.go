@@ -109,6 +109,9 @@ func (c *Retry) apply(t *tx) Result {
 		if e.Status != Failed && e.Status != Cancelled {
 			return message.New("state.cannot_retry", "experiment", e.ID, "status", message.Word(e.Status))
 		}
+		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {
+			return why
+		}
 		if c.TimeLimit != nil {
 			if why := t.setTimeLimit(e, *c.TimeLimit, false); !why.IsZero() {
 				return why

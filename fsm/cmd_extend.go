@@ -71,6 +71,9 @@ func (c *ExtendSearch) apply(t *tx) Result {
 	if over := t.view().OverLimit(old.User, &old.Spec, c.Trials); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
+	if why := t.view().cannotRunAgain(old.User, old.ID, &old.Spec); !why.IsZero() {
+		return refuse(Conflict, why)
+	}
 
 	b, s := *old, *old.Spec.Search
 	s.Trials, s.Added = s.Trials+c.Trials, s.Added+c.Trials

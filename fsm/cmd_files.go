@@ -51,9 +51,7 @@ func (c *DeleteFiles) apply(t *tx) Result {
 		}
 		t.dropFiles(e)
 		t.putExperiment(e)
-		for _, in := range t.view().Spec(e).Inputs {
-			t.collectTree(in.Tree)
-		}
+		t.release(t.view().Spec(e))
 		return message.Message{}
 	})
 }
@@ -176,15 +174,4 @@ func (a *Attempt) measured(rank int, bytes uint64) {
 		a.DiskBytes += a.Gang[i].DiskBytes
 		a.DiskFinal = a.DiskFinal && a.Gang[i].DiskFinal
 	}
-}
-
-// DiskOf returns the size in bytes of the run files of a user and project. An empty user or project
-// matches all.
-func (v View) DiskOf(user, project string) (bytes uint64) {
-	for e := range v.whole().Experiments() {
-		if (user == "" || e.User == user) && (project == "" || e.Project == project) {
-			bytes += e.DiskBytes
-		}
-	}
-	return bytes
 }

@@ -78,7 +78,7 @@ func TestKeepTimes(t *testing.T) {
 	if at, why := c.state.View().Expiries().Of(c.experiment(better)); !at.IsZero() || why != fsm.KeptAsBest {
 		t.Errorf("the best run goes at %s, kept for %q", at, why)
 	}
-	if left := c.state.View().DiskOf("", "p"); left != 100 {
+	if left := c.state.View().Disks()[fsm.Subject{Project: "p"}].Total(); left != 100 {
 		t.Errorf("%d bytes are left", left)
 	}
 }

@@ -207,6 +207,7 @@ func (v View) mentions(is func(user string) bool) bool {
 		some(v.Limits(), func(l *Limit) bool { return is(l.User) }) ||
 		some(v.Reports(), func(r *Report) bool { return is(r.Author) }) ||
 		some(v.SavedViews(), func(s *SavedView) bool { return is(s.Author) }) ||
+		some(v.Trees(), func(t *Tree) bool { return is(t.Owner) }) ||
 		some(v.Newest(), func(e *Experiment) bool { return is(e.User) })
 }
 

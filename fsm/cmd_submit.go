@@ -83,6 +83,9 @@ func (c *Submit) Measure() (size int, digest []byte) {
 	if err != nil {
 		return 0, nil // Encode reports the error
 	}
+	if c.Spec.CodeBytes > 0 {
+		return len(body), commandDigest(c)
+	}
 	return len(body), digestOf(c.Kind(), body)
 }
 

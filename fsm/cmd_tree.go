@@ -33,11 +33,16 @@ func (c *RegisterTree) apply(t *tx) Result {
 	if t.by != c.Node && t.by != c.Tree.Owner {
 		return refuse(Forbidden, message.New("state.tree_not_yours"))
 	}
+	if t.trees.get(c.Tree.ID) == nil && c.Original == "" {
+		if why := t.view().SnapshotRefusal(c.Tree.Owner); !why.IsZero() {
+			return refuse(Forbidden, why)
+		}
+	}
 	tree, refusal := t.register(c.Tree, c.Node, c.Original)
 	if tree == nil {
 		return refusal
 	}
-	tree.keepUntil(t.now.Add(submissionGrace))
+	tree.KeepUntil = t.now.Add(submissionGrace)
 	t.put(tree)
 	return ok()
 }
@@ -83,12 +88,6 @@ func (t *tx) tree(id string) *Tree {
 	c := *old
 	c.Holders = slices.Clone(old.Holders)
 	return &c
-}
-
-func (t *Tree) keepUntil(at time.Time) {
-	if at.After(t.KeepUntil) {
-		t.KeepUntil = at
-	}
 }
 
 // enter moves a machine's holder into a state, and adds the holder if necessary.

@@ -17,7 +17,7 @@ const (
 )
 
 // claimInputs checks that the submitter may use all inputs, and ends their grace periods, because
-// the new experiments now keep them.
+// the new experiments now keep them and the code.
 func (t *tx) claimInputs(s *Spec) Result {
 	if len(s.Inputs) > MaxInputs || len(s.LocalData) > MaxInputs {
 		return refuse(Invalid, message.New("state.too_many_inputs", "most", MaxInputs))
@@ -33,6 +33,9 @@ func (t *tx) claimInputs(s *Spec) Result {
 		}
 	}
 	// Nothing is written before all checks have passed, since a group continues after a rejection.
+	if deleted := t.deletedCode.get(s.Code); deleted != nil {
+		t.drop(deleted) // it was shipped again
+	}
 	for _, in := range s.Inputs {
 		if tree := t.tree(in.Tree); !tree.KeepUntil.IsZero() {
 			tree.KeepUntil = time.Time{}
@@ -63,9 +66,9 @@ func (t *tx) keepForRetry(e *Experiment) {
 	}
 	until := t.now.Add(cancelGrace)
 	for _, in := range t.batches.get(e.Batch).Spec.Inputs {
-		if old := t.trees.get(in.Tree); old != nil && old.Kind == TreeEnvironment && old.KeepUntil.Before(until) {
+		if old := t.trees.get(in.Tree); old != nil && old.Kind == TreeEnvironment && old.RetryUntil.Before(until) {
 			tree := t.tree(in.Tree)
-			tree.KeepUntil = until
+			tree.RetryUntil = until
 			t.put(tree)
 		}
 	}
@@ -73,7 +76,7 @@ func (t *tx) keepForRetry(e *Experiment) {
 
 // needed reports whether a tree's last copy must be kept.
 func (f *tables) needed(tree *Tree, now time.Time) bool {
-	return f.treeUses.get(tree.ID).kept > 0 || tree.KeepUntil.After(now) || f.isCurrent(tree.ID)
+	return f.treeUses.get(tree.ID).kept > 0 || tree.KeepUntil.After(now) || tree.RetryUntil.After(now) || f.isCurrent(tree.ID)
 }
 
 // unused reports whether a tree's record can be dropped, which makes machines delete their copies.
@@ -138,8 +141,10 @@ func (t *tx) redateTrees(r redating, old tables) {
 		for i := range tree.Holders {
 			r.move(&tree.Holders[i].Since)
 		}
-		if tree.KeepUntil.After(r.to.Add(cancelGrace)) {
-			r.move(&tree.KeepUntil)
+		for _, until := range []*time.Time{&tree.KeepUntil, &tree.RetryUntil} {
+			if latest := r.to.Add(cancelGrace); until.After(latest) {
+				*until, r.moved = latest, true
+			}
 		}
 		if r.move(&tree.CreatedAt); r.took() {
 			t.put(tree)

@@ -185,6 +185,11 @@ func (t *tx) put(record any) { t.tables.put(t.edit, record) }
 func (t *tx) drop(record any) { t.tables.drop(t.edit, record) }
 
 func commandDigest(c Command) []byte {
+	if s, is := c.(*Submit); is && s.Spec.CodeBytes > 0 {
+		asked := *s
+		asked.Spec.CodeBytes, asked.Spec.CodeShared = 0, 0 // a repeat is measured against the first
+		c = &asked
+	}
 	if m, is := c.(*Move); is {
 		asked := *m
 		asked.Apart, asked.Queue = nil, nil // others may wait when the request is repeated

@@ -35,6 +35,7 @@ const (
 	tableSavedViews    = "views"
 	tableTrees         = "trees"
 	tableDatasets      = "datasets"
+	tableDeletedCode   = "deleted_code"
 )
 
 // tables are the whole state at one moment. A copy costs nothing, and what is changed in it is not seen here. Every record is a pointer to
@@ -65,6 +66,7 @@ type tables struct {
 	savedViews    sorted[uint64, *SavedView]
 	trees         sorted[string, *Tree]
 	datasets      sorted[DatasetName, *Dataset]
+	deletedCode   sorted[string, *deletedCode]
 
 	// These follow from the log of late and are in no snapshot.
 	changes  sorted[uint64, *change]
@@ -86,6 +88,9 @@ type tables struct {
 	treeUses sorted[string, treeUse]
 	// travelers counts the experiments that have not ended, by batch with inputs or local data.
 	travelers sorted[uint64, treeUse]
+	// codeUses and codeBatches count the experiments that keep shipped code, by digest and by batch.
+	codeUses    sorted[string, treeUse]
+	codeBatches sorted[uint64, treeUse]
 	// pending counts the experiments of that status.
 	pending int
 }
@@ -108,6 +113,7 @@ func newTables() *tables {
 		trees: newSorted[string, *Tree](text), datasets: newSorted[DatasetName, *Dataset](DatasetName.compare),
 		holdings: newSorted[holding, *Tree](holding.compare), versions: newSorted[versionKey, *Dataset](versionKey.compare),
 		treeUses: newSorted[string, treeUse](text), travelers: newSorted[uint64, treeUse](number),
+		deletedCode: newSorted[string, *deletedCode](text), codeUses: newSorted[string, treeUse](text), codeBatches: newSorted[uint64, treeUse](number),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
 		subscriptions: newSorted[string, *Subscription](text), notifications: newSorted[uint64, *Notification](number), collecting: newSorted[string, *Notification](text),
 	}
@@ -249,6 +255,8 @@ func (f *tables) put(e *edit, record any) {
 		f.putTree(e, r)
 	case *Dataset:
 		f.putDataset(e, r)
+	case *deletedCode:
+		f.deletedCode.set(e, r.Digest, r)
 	case *Subscription:
 		f.subscriptions.set(e, r.ID, r)
 	case *Notification:
@@ -351,6 +359,8 @@ func (f *tables) drop(e *edit, record any) {
 		f.dropTree(e, r.ID)
 	case *Dataset:
 		f.dropDataset(e, r.DatasetName)
+	case *deletedCode:
+		f.deletedCode.remove(e, r.Digest)
 	case *Subscription:
 		f.subscriptions.remove(e, r.ID)
 	case *Notification:
@@ -376,7 +386,7 @@ func (f *tables) each(yield func(table string, record any) bool) {
 		rows(tableUsage, f.usage, yield) &&
 		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
 		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield) &&
-		rows(tableTrees, f.trees, yield) && rows(tableDatasets, f.datasets, yield)
+		rows(tableTrees, f.trees, yield) && rows(tableDatasets, f.datasets, yield) && rows(tableDeletedCode, f.deletedCode, yield)
 }
 
 func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {

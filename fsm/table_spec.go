@@ -53,8 +53,10 @@ type Spec struct {
 	Resume string `json:"resume,omitempty" since:"13"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
-	// CodeBytes is the space that a copy of the shipped code occupies.
-	CodeBytes uint64 `json:"code_bytes,omitempty" since:"15"`
+	// CodeBytes is the space that a copy of the shipped code occupies, and CodeShared the part that
+	// it has in common with the user's previous snapshot.
+	CodeBytes  uint64 `json:"code_bytes,omitempty" since:"15"`
+	CodeShared uint64 `json:"code_shared,omitempty" since:"15"`
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the
 	// machine's default.
 	Environment string `json:"environment,omitempty" since:"3"`

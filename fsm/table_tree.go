@@ -70,9 +70,10 @@ func (i *TreeInfo) Occupied() uint64 {
 type Tree struct {
 	TreeInfo
 	CreatedAt time.Time `json:"created_at"`
-	// KeepUntil protects a tree that no run refers to: before its submission, and while a
-	// cancellation may still be undone.
-	KeepUntil time.Time `json:"keep_until,omitzero"`
+	// KeepUntil protects a tree before its submission, and RetryUntil after a run was cancelled
+	// before it started.
+	KeepUntil  time.Time `json:"keep_until,omitzero"`
+	RetryUntil time.Time `json:"retry_until,omitzero"`
 	// Holders are sorted by node, with at most one for each.
 	Holders []Holder `json:"holders,omitempty"`
 }
@@ -187,12 +188,21 @@ func (f *tables) countUses(e *edit, old, now *Experiment) {
 	for _, in := range b.Spec.Inputs {
 		countUse(e, &f.treeUses, in.Tree, was, is)
 	}
+	if b.Spec.Code != "" {
+		countUse(e, &f.codeUses, b.Spec.Code, treeUse{kept: was.kept}, treeUse{kept: is.kept})
+	}
+	if b.Spec.CodeBytes > 0 {
+		countUse(e, &f.codeBatches, b.ID, treeUse{kept: was.kept}, treeUse{kept: is.kept})
+	}
 	if len(b.Spec.Inputs)+len(b.Spec.LocalData) > 0 {
 		countUse(e, &f.travelers, b.ID, treeUse{active: was.active}, treeUse{active: is.active})
 	}
 }
 
 func countUse[K any](e *edit, index *sorted[K, treeUse], key K, was, is treeUse) {
+	if was == is {
+		return
+	}
 	u := index.get(key)
 	u.active += is.active - was.active
 	u.kept += is.kept - was.kept

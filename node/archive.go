@@ -75,7 +75,7 @@ func neededCode(v fsm.View, now time.Time) map[archive.Digest]bool {
 		if e.Status.Ended() && now.Sub(e.EndedAt) > keepCode {
 			continue
 		}
-		if s := v.Spec(e); s.Code != "" {
+		if s := v.Spec(e); s.Code != "" && v.CodeDeletedAt(s.Code) == 0 {
 			if d, err := archive.ParseDigest(s.Code); err == nil {
 				needed[d] = true
 			}

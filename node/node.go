@@ -272,7 +272,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
-	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, Logger: logger.With("component", "code")}
+	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Logger: logger.With("component", "code")}
 	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
 	own := localtoken.Access(n.id.ID(), n.token)
 	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}
@@ -344,7 +344,7 @@ func (n *Node) Run(ctx context.Context) error {
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
 	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
-	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
+	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
 		[]loop{{"mesh", n.runMesh}},
 		[]loop{{"cluster", n.member.Run}},

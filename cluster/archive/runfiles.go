@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // runFiles accesses the run directories and attempt records of this machine.
@@ -78,7 +79,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 	if err := checkRun(run); err != nil {
 		return 0, err
 	}
-	sum := uint64(0)
+	var sum fsm.Occupancy
 	seen := map[[2]uint64]bool{}
 	for _, place := range []struct {
 		dir, below string
@@ -103,7 +104,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 				}
 				seen[file] = true
 			}
-			sum += uint64(id.size)
+			sum.Add(uint64(id.size))
 			return nil
 		}}
 		err = w.walk(ctx, ".", nil, maxDepth)
@@ -114,7 +115,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 			return 0, fmt.Errorf("measure the files of experiment %d: %w", run.Experiment, err)
 		}
 	}
-	return sum, nil
+	return sum.Bytes(), nil
 }
 
 // isRecord reports whether the named file in an attempt's record directory is archived with the

@@ -28,6 +28,10 @@ type DeleteRequest struct {
 type Deleted struct {
 	Changed
 	Bytes uint64 `json:"bytes"`
+	// CodeBytes and EnvironmentBytes are the parts of Bytes that are shipped code and environment
+	// snapshots which no other run needs.
+	CodeBytes        uint64 `json:"code_bytes,omitempty"`
+	EnvironmentBytes uint64 `json:"environment_bytes,omitempty"`
 }
 
 // Expiring is what a project's keep time deletes within the next seven days.

@@ -16,12 +16,23 @@ type Limit struct {
 	GPUs    LimitOf `json:"gpus"`
 	Waiting LimitOf `json:"waiting"`
 	Disk    LimitOf `json:"disk"`
+	// DiskParts is what Disk.Used consists of.
+	DiskParts DiskParts `json:"disk_parts,omitzero"`
 	// Urgent reports whether the user may use the urgent priority and move their experiments ahead
 	// of other users'. It is always false for a project.
 	Urgent bool `json:"urgent"`
 	// Set names the limits that were set for this user or project: gpus, waiting, disk or urgent.
 	// The others use the default for everyone.
 	Set []string `json:"set"`
+}
+
+// DiskParts is disk usage by kind, in bytes. Everything counts once, however many runs share it and
+// however many machines have a copy. Environments and datasets belong to no project.
+type DiskParts struct {
+	Runs         uint64 `json:"runs"`
+	Code         uint64 `json:"code"`
+	Environments uint64 `json:"environments"`
+	Datasets     uint64 `json:"datasets"`
 }
 
 // LimitOf is one limit and its current usage.

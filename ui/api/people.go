@@ -25,7 +25,8 @@ type User struct {
 	GPUSeconds     Number  `json:"gpu_seconds"`
 	IdleGPUSeconds *Number `json:"idle_gpu_seconds"`
 	WaitedSeconds  Number  `json:"waited_seconds"`
-	// DiskBytes is how much the files of their runs take, without copies on other machines.
+	// DiskBytes is the size of their run files, shipped code, environment snapshots and dataset
+	// copies, each counted once.
 	DiskBytes uint64 `json:"disk_bytes"`
 	// Account is the Unix account that an administrator has given their experiments; empty: the one with their name.
 	Account string `json:"account"`
@@ -218,7 +219,7 @@ type Project struct {
 	Latest *Latest `json:"latest"`
 	// Sweep is the newest sweep that has not ended; null for none.
 	Sweep *Sweep `json:"sweep"`
-	// DiskBytes is how much the files of its runs take, without copies on other machines.
+	// DiskBytes is the size of its run files and shipped code, without copies on other machines.
 	DiskBytes uint64 `json:"disk_bytes"`
 	// Keep is how long files are kept after the end of a run, such as 90d, or forever; empty means KeepDefault, that of the cluster.
 	Keep        string `json:"keep"`

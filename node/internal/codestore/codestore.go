@@ -33,10 +33,16 @@ import (
 type Store struct {
 	Dir    string
 	Trees  trees
+	View   func() fsm.View
 	Logger *slog.Logger
 
-	mu     sync.Mutex
-	taking map[string]bool // by SHA-256: two who send the same must not write into one file
+	// saving is held for reading while a snapshot is stored, and for writing while one is removed.
+	saving sync.RWMutex
+
+	mu       sync.Mutex
+	taking   map[string]bool      // by SHA-256: two who send the same must not write into one file
+	expected map[string]time.Time // by SHA-256, the files of snapshots that are being sent
+	shipped  map[archive.Digest]shipment
 }
 
 // trees is what code needs of the archive.
@@ -45,6 +51,9 @@ type trees interface {
 	OpenTree(ctx context.Context, d archive.Digest, name string) (*runs.Reader, error)
 	Unpack(ctx context.Context, d archive.Digest, dir string) error
 	Spread(ctx context.Context, d archive.Digest) error
+	Trees() ([]archive.Digest, error)
+	DeleteTree(d archive.Digest) error
+	Prune(ctx context.Context) error
 }
 
 // Limits of what uploads leave behind. What is younger than keepUpload may belong to a snapshot that is being sent.
@@ -59,6 +68,7 @@ func (c *Store) Lacks(_ context.Context, s api.CodeSnapshot) ([]api.CodeGap, err
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the upload directory: %w", err)
 	}
+	c.expect(s)
 	var gaps []api.CodeGap
 	now, asked := time.Now(), map[string]bool{}
 	for _, f := range s.Files {
@@ -146,7 +156,7 @@ func (c *Store) Keep(ctx context.Context, s api.CodeSnapshot) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("store code: %w", err)
 	}
-	digest, err := c.Trees.Save(ctx, c.tree(s, list))
+	digest, err := c.save(ctx, s, list)
 	if err != nil {
 		return "", fmt.Errorf("store code: %w", err)
 	}
@@ -214,7 +224,7 @@ func (c *Store) tidy(ctx context.Context) {
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
 			infos = append(infos, info)
-			room -= info.Size()
+			room -= max(info.Size(), fsm.DiskBlock)
 		}
 	}
 	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
@@ -223,7 +233,7 @@ func (c *Store) tidy(ctx context.Context) {
 			break
 		}
 		if rerr := os.Remove(filepath.Join(c.Dir, info.Name())); rerr == nil {
-			room += info.Size()
+			room += max(info.Size(), fsm.DiskBlock)
 		} else {
 			err = errors.Join(err, rerr)
 		}

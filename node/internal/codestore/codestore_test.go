@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -26,7 +27,7 @@ func newCode(t *testing.T) *Store {
 	a, err := archive.New(archive.Options{Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: fixture.NodeA, Logger: fixture.Quiet()})
 	fixture.Must(t, err)
 	t.Cleanup(func() { fixture.Must(t, a.Close()) })
-	return &Store{Dir: filepath.Join(dir, "uploads"), Trees: a, Logger: fixture.Quiet()}
+	return &Store{Dir: filepath.Join(dir, "uploads"), Trees: a, View: fsm.New().View, Logger: fixture.Quiet()}
 }
 
 // Code that was uploaded in pieces is kept as it was, with the commit it came from, and is not asked for again.

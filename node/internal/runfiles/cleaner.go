@@ -24,8 +24,9 @@ type Cleaner struct {
 		Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	}
 	Archive *archive.Archive
-	Forget  func(*fsm.Attempt) error // deletes the data derived from an attempt's files
-	Running func() []string          // tokens of attempts with local processes
+	Purge   func(context.Context) (int, error) // deletes the code that was deleted with its runs
+	Forget  func(*fsm.Attempt) error           // deletes the data derived from an attempt's files
+	Running func() []string                    // tokens of attempts with local processes
 	Logger  *slog.Logger
 
 	seen  uint64          // last log index processed
@@ -110,6 +111,11 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 			d.Logger.WarnContext(ctx, "could not remove some copies of deleted runs; retrying in a minute", "error", err)
 		} else if n > 0 {
 			d.Logger.InfoContext(ctx, "copies of deleted runs were removed", "runs", n)
+		}
+		if n, err := d.Purge(ctx); err != nil && ctx.Err() == nil {
+			d.Logger.WarnContext(ctx, "could not remove some code of deleted runs; retrying in a minute", "error", err)
+		} else if n > 0 {
+			d.Logger.InfoContext(ctx, "code of deleted runs was removed", "snapshots", n)
 		}
 	}
 }

@@ -44,8 +44,19 @@ func (k *Expirer) Run(ctx context.Context) error {
 				return err
 			}
 			k.expire(ctx)
+			k.collect(ctx)
 		}
 	})
+}
+
+// collect drops the environment snapshots and dataset versions that nothing needs any more.
+func (k *Expirer) collect(ctx context.Context) {
+	if !k.Member.State().View().HasUnusedTrees(k.Member.Now()) {
+		return
+	}
+	if _, err := k.Member.Commit(ctx, fsm.Entry{By: k.Member.ID(), At: time.Now().UTC(), Command: &fsm.CollectTrees{}}); err != nil {
+		k.Logger.InfoContext(ctx, "could not drop unused snapshots; will retry", "error", err)
+	}
 }
 
 func (k *Expirer) expire(ctx context.Context) {

@@ -57,8 +57,12 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	for e := range view.Experiments() {
 		u := get(e.User)
 		u.Experiments++
-		u.DiskBytes += e.DiskBytes
 		u.Counts[e.Status]++
+	}
+	for subject, disk := range view.Disks() {
+		if u := by[subject.User]; u != nil && subject.User != "" {
+			u.DiskBytes = disk.Total()
+		}
 	}
 	used := map[string]fsm.Used{}
 	view.Usage(0, now, func(k fsm.UsageKey, u fsm.Used) {

@@ -44,8 +44,9 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		out.Experiments = append(out.Experiments, id)
-		out.Bytes += e.DiskBytes
 	}
+	freed := view.Freed(out.Experiments)
+	out.Bytes, out.CodeBytes, out.EnvironmentBytes = freed.Total(), freed.Code, freed.Environments
 	said := message.All(kept)
 	switch {
 	case len(out.Experiments) == 0:

@@ -123,7 +123,11 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 		p.add(e, now)
 	}
 	out := make([]api.Project, 0, len(by))
+	disks := view.Disks()
 	for _, p := range by {
+		if !view.HidesProject(p.Name) {
+			p.DiskBytes += disks[fsm.Subject{Project: p.Name}].Code
+		}
 		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
 		p.rank(now)
 		out = append(out, p.Project)

@@ -35,7 +35,7 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 			}
 		}
 	}
-	rows := []api.Limit{}
+	rows, disks := []api.Limit{}, v.Disks()
 	for subject := range subjects {
 		if !wanted(subject) || v.HidesProject(subject.Project) {
 			continue
@@ -44,7 +44,7 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 		row.Urgent = row.Urgent || roles[subject.User] == fsm.Admin
 		if !row.Everyone {
 			row.GPUs.Used, row.Waiting.Used = new(used[subject]), new(waiting[subject])
-			row.Disk.Used = new(int64(v.DiskOf(subject.User, subject.Project)))
+			row.Disk.Used, row.DiskParts = new(int64(disks[subject].Total())), api.DiskParts(disks[subject])
 		}
 		rows = append(rows, row)
 	}

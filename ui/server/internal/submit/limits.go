@@ -37,35 +37,49 @@ func warnOverLimit(v fsm.View, r *http.Request, s *fsm.Spec, count int) []api.Pr
 const largestNamed = 3
 
 // diskAllows rejects a submission if the user or the project exceeds its disk limit. Running
-// experiments continue.
+// experiments continue. Environment snapshots are automatic, so they never cause a rejection.
 func diskAllows(v fsm.View, user, project string) error {
 	for _, of := range []fsm.Subject{{User: user}, {Project: project}} {
 		limit := v.LimitsOf(of).Disk
 		if limit.Most == fsm.Unlimited {
 			continue
 		}
-		used := v.DiskOf(of.User, of.Project)
+		disk := v.Disks()[of]
+		used := disk.Total() - disk.Environments
 		if limit.Allows(int64(used)) {
 			continue
 		}
-		var runs []*fsm.Experiment
-		for e := range v.Experiments() {
-			if e.DiskBytes > 0 && e.HasFiles() && (e.User == of.User || e.Project == of.Project) {
-				runs = append(runs, e)
-			}
+		over := message.New("api.disk_limit", "used", present.SizeWords(used), "limit", present.SizeWords(uint64(limit.Most)), "whose", limit.Of.Whose())
+		if used > disk.Runs {
+			over = over.Recode("state.disk_limit_shipped", "used", "limit", "whose")
 		}
-		slices.SortFunc(runs, func(a, b *fsm.Experiment) int {
-			return cmp.Or(cmp.Compare(b.DiskBytes, a.DiskBytes), cmp.Compare(a.ID, b.ID))
-		})
-		var largest, ids []string
-		for _, e := range runs[:min(len(runs), largestNamed)] {
-			largest, ids = append(largest, fmt.Sprintf("%d (%s)", e.ID, present.SizeWords(e.DiskBytes))), append(ids, strconv.FormatUint(e.ID, 10))
-		}
-		hint := message.New("api.delete_largest", "runs", largest, "ids", strings.Join(ids, " "))
-		if len(ids) == 0 {
-			hint = message.New("api.disk_of_running") // no finished run uses disk space
-		}
-		return api.NewError(http.StatusForbidden, message.New("api.disk_limit", "used", present.SizeWords(used), "limit", present.SizeWords(uint64(limit.Most)), "whose", limit.Of.Whose()), hint)
+		return api.NewError(http.StatusForbidden, over, diskHint(v, of, disk))
 	}
 	return nil
+}
+
+// diskHint says what to delete.
+func diskHint(v fsm.View, of fsm.Subject, disk fsm.Disk) message.Message {
+	if disk.Datasets > disk.Runs+disk.Code {
+		return message.New("state.disk_of_datasets", "size", present.SizeWords(disk.Datasets))
+	}
+	type run struct{ id, bytes uint64 }
+	var runs []run
+	for e := range v.Experiments() {
+		if !e.HasFiles() || e.User != of.User && e.Project != of.Project {
+			continue
+		}
+		if bytes := e.DiskBytes + v.Spec(e).CodeBytes; bytes > 0 {
+			runs = append(runs, run{e.ID, bytes})
+		}
+	}
+	if len(runs) == 0 {
+		return message.New("api.disk_of_running")
+	}
+	slices.SortFunc(runs, func(a, b run) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.id, b.id)) })
+	var largest, ids []string
+	for _, x := range runs[:min(len(runs), largestNamed)] {
+		largest, ids = append(largest, fmt.Sprintf("%d (%s)", x.id, present.SizeWords(x.bytes))), append(ids, strconv.FormatUint(x.id, 10))
+	}
+	return message.New("api.delete_largest", "runs", largest, "ids", strings.Join(ids, " "))
 }

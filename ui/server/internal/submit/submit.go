@@ -96,6 +96,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if err := diskAllows(view, user, c.Spec.ProjectName()); err != nil && !view.Answered(user, key) {
 		return err
 	}
+	s.Code.Measure(r, &c.Spec)
 	w.Header().Set(api.HeaderKey, key)
 	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
 	lowered := lowerUrgent(s.View(r), r, &c.Spec)
@@ -304,6 +305,9 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	old := presenter.View.Spec(e)
 	if err := mayRepeat(r, e, old); err != nil {
 		return err
+	}
+	if q.Code == "" && presenter.View.CodeDeletedAt(old.Code) > 0 {
+		return api.NewError(http.StatusConflict, message.New("state.code_deleted", "experiment", e.ID))
 	}
 	made, err := spec.Again(old, e.Ordinal, again)
 	if err != nil {

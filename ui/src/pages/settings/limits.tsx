@@ -20,6 +20,13 @@ function Used({ of: l, write }: { of: LimitOf; write: (n: number) => string }) {
   return <span class={l.used >= l.limit ? "warn" : ""}>{t("limits.used", { used: write(l.used), limit: write(l.limit) })}</span>;
 }
 
+/** What the disk usage consists of, if it is more than run files. */
+function DiskParts({ of: { disk_parts: parts } }: { of: Limit }) {
+  if (!parts || parts.code + parts.environments + parts.datasets === 0) return null;
+  const kinds = (["runs", "code", "environments", "datasets"] as const).filter((kind) => parts[kind] > 0);
+  return <div class="muted small">{kinds.map((kind) => t(`limits.disk.${kind}`, { size: bytes(parts[kind]) })).join(" · ")}</div>;
+}
+
 /**
  * The limits on each user's and project's concurrent usage. All users can read them, and
  * administrators can change them.
@@ -43,7 +50,7 @@ export function Limits() {
                 <td><b>{whose(l)}</b></td>
                 <td class="end"><Used of={l.gpus} write={number} /></td>
                 <td class="end"><Used of={l.waiting} write={number} /></td>
-                <td class="end"><Used of={l.disk} write={bytes} /></td>
+                <td class="end"><Used of={l.disk} write={bytes} /><DiskParts of={l} /></td>
                 <td>{l.project ? "–" : t(l.urgent ? "limits.yes" : "limits.no")}</td>
                 {admin && <td class="end"><button type="button" class="bare" aria-label={`${t("limits.change")}: ${whose(l)}`} onClick={() => open(l)}>{t("limits.change")}</button></td>}
               </tr>

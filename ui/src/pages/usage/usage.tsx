@@ -74,7 +74,7 @@ function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
     <div class="scrolls" tabIndex={0} role="region" aria-label={t("usage")}>
       <table>
         <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th><th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th><th class="end">{t("usage.disk")}</th></tr></thead>
-        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row"><a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a></th>{line(r)}</tr>)}</tbody>
+        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row">{r[by] === "" ? t("usage.unassigned") : <a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a>}</th>{line(r)}</tr>)}</tbody>
         {rows.length > 1 && <tfoot><tr><th scope="row">{t("all")}</th>{line(total)}</tr></tfoot>}
       </table>
     </div>

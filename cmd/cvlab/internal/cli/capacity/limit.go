@@ -3,6 +3,7 @@ package capacity
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,29 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 			whose, urgent = "project "+l.Project, "-"
 		}
 		t.Row(whose, limited(l.GPUs, count), limited(l.Waiting, count), limited(l.Disk, bytes), urgent)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return printDiskParts(ios, limits)
+}
+
+// printDiskParts breaks down the disk usage of the users who have more than run files.
+func printDiskParts(ios *term.IO, limits []api.Limit) error {
+	var t *term.Table
+	for _, l := range limits {
+		d := l.DiskParts
+		if l.User == "" || d.Code <= fsm.SmallCode && d.Environments+d.Datasets == 0 {
+			continue
+		}
+		if t == nil {
+			fmt.Fprintln(ios.Stdout)
+			t = term.NewTable(ios.Stdout, "DISK OF", "RUN FILES", "CODE", "ENVIRONMENTS", "DATASETS")
+		}
+		t.Row(l.User, term.Size(d.Runs), term.Size(d.Code), term.Size(d.Environments), term.Size(d.Datasets))
+	}
+	if t == nil {
+		return nil
 	}
 	return t.Flush()
 }

@@ -27,7 +27,8 @@ func usageCommand(env *cli.Env) *cobra.Command {
 		Short: "Report GPU hours, idle time and wait times by user or project",
 		Long: `Report this month's usage by user or project. Two GPUs for one hour count as two GPU hours, and
 running attempts count up to now. Months start at midnight UTC. DISK is the current size of the
-files of attempts that started in that month.`,
+files of attempts that started in that month, and of the code, environment snapshots and dataset
+copies added then.`,
 		Example: `  cvlab usage                         # this month, by user
   cvlab usage --month 2026-11 --by project
   cvlab usage --since 2026-01 --csv   # one row per user, project and month`,
@@ -77,7 +78,7 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
 	}
 	t := term.NewTable(ios.Stdout, "MONTH", map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
 	for _, r := range answer.Rows {
-		t.Row(append([]string{r.Month, cmp.Or(r.User, r.Project)}, usageCells(r.UsageSum)...)...)
+		t.Row(append([]string{r.Month, cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)...)
 	}
 	if len(answer.Rows) > 1 {
 		t.Row(append([]string{"", "all"}, usageCells(answer.Total)...)...)

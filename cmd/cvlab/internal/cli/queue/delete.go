@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -27,7 +28,10 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 		Short: "Delete the files of finished runs from all machines",
 		Long: `Delete the output, metrics, checkpoints and all other files of finished runs, including their
 copies. Offline machines delete theirs when they are back. The record of each run (ID, config,
-results and cost) is kept, so it can still be rerun or cloned.`,
+results and cost) is kept, so it can still be rerun or cloned.
+
+Environment snapshots, and shipped code larger than 2 MiB, are deleted with the last run that uses
+them. Rerunning such a run then needs --code or --environment.`,
 		Example: `  cvlab delete 17 20-25                           # specific runs
   cvlab delete --project digits --status failed   # all failed runs of a project
   cvlab delete --older-than 90d --dry-run         # only show what would be deleted`,
@@ -71,7 +75,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 		case dry && ios.JSON:
 			return ios.PrintJSON(would)
 		}
-		said := fmt.Sprintf("%s of files from %s: %s", term.Size(would.Bytes), term.Count(len(would.Experiments), "run"), display.Ranges(would.Experiments))
+		said := fmt.Sprintf("%s of files from %s: %s", term.Size(would.Bytes), term.Count(len(would.Experiments), "run"), display.Ranges(would.Experiments)) + including(would)
 		if would.Message != "" {
 			fmt.Fprintln(ios.Stderr, term.Plain(would.Message))
 		}
@@ -101,8 +105,23 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	if done.Message != "" {
 		fmt.Fprintln(ios.Stderr, term.Plain(done.Message))
 	}
-	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s\n", term.Size(done.Bytes), display.Ranges(done.Experiments))
+	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s%s\n", term.Size(done.Bytes), display.Ranges(done.Experiments), including(done))
 	return nil
+}
+
+// including names the parts of a deletion that are not run files. Small code is retained.
+func including(d api.Deleted) string {
+	var parts []string
+	if d.CodeBytes > fsm.SmallCode {
+		parts = append(parts, term.Size(d.CodeBytes)+" of shipped code")
+	}
+	if d.EnvironmentBytes > 0 {
+		parts = append(parts, term.Size(d.EnvironmentBytes)+" of environment snapshots")
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return " (including " + strings.Join(parts, " and ") + ")"
 }
 
 // filesLine describes the size of a run's files and how long they are retained.
