@@ -41,6 +41,7 @@ func newDemand(s *survey, plan *Plan, rs *reserver) demand {
 // batch is the per-pass state of one submission, shared by all its experiments.
 type batch struct {
 	id      uint64
+	user    string
 	spec    *fsm.Spec
 	need    *need             // of its last experiment without an attempt
 	faults  map[string]*Fault // machines that fail it, by node ID
@@ -63,6 +64,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	}
 	k := d.s.keyOf(b.spec)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
+	k.inputText = inputText(b.user, b.spec)
 	if e.Attempts == 0 {
 		b.need = d.intern(k, b, nil)
 		return b.need
@@ -105,6 +107,9 @@ func (d *demand) intern(k needKey, b *batch, lacks map[string]fsm.Lack) *need {
 	if n == nil {
 		n = newNeed(d.s.view, k, b.spec)
 		n.faults, n.lacks = b.faults, lacks
+		if k.inputText != "" {
+			d.s.require(n, b.user, b.spec)
+		}
 		d.needs[k] = n
 	}
 	d.lastNeed = n
@@ -139,7 +144,7 @@ func (d *demand) batchOf(stored *fsm.Batch) *batch {
 
 func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	id, spec := stored.ID, &stored.Spec
-	b := &batch{id: id, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
+	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
 	if stored.Count > 1 { // a single run is not looked up again

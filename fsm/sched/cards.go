@@ -31,7 +31,7 @@ func (ex *explainer) cardReasons(n *need, verdicts []verdict, id uint64) []CardR
 	var list []CardReason
 	for _, v := range verdicts {
 		out := n.unfit(v.machine)
-		if v.avoided {
+		if v.avoided || v.lacking != noShortage && !v.fits() {
 			out = v.unfit
 		}
 		for _, c := range v.cards {

@@ -27,12 +27,11 @@ type FitOn struct {
 
 // Preview says how many of count experiments of a spec would start at once if a user submitted them now.
 func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
-	p, stored := newSurvey(in).newPass(), in.View.NextBatch(user, spec, count)
-	p.watch = make(map[uint64]bool, count)
-	for i := range uint64(count) {
-		p.watch[stored.ID+i] = true
+	stored, ids := in.View.NextBatch(user, spec, count), make([]uint64, count)
+	for i := range ids {
+		ids[i] = stored.ID + uint64(i)
 	}
-	p.walk(in.View.QueueWith(stored))
+	p := watching(in, in.View.QueueWith(stored), ids...)
 	ex, b := p.explainer(), p.demand.batchOf(stored)
 	f := Fit{On: []FitOn{}}
 	switch {
@@ -69,9 +68,19 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 	case over != nil:
 		f.Waiting = message.New("plan.others_wait_for_limit", "others", rest, "reason", over.atLimit(n))
 	case f.Now == 0:
-		f.Waiting = ex.noSlot(n).reason
+		s := ex.noSlot(n)
+		f.Waiting = s.reason
+		if c := ex.copyingFor(ids...); c != nil {
+			f.Waiting = message.New("plan.would_copy", "inputs", c.What, "nodes", few(c.Nodes), "left", c.Left)
+			if !s.onlyCopies && ex.bookings[next].queued {
+				f.Waiting = message.New("plan.would_also_copy", "reason", s.reason, "inputs", c.What, "nodes", few(c.Nodes), "left", c.Left)
+			}
+		}
 	default:
 		f.Waiting = message.New("plan.others_wait_for_slots", "others", rest)
+		if c := ex.copyingFor(ids...); c != nil {
+			f.Waiting = message.New("plan.others_wait_for_copies", "others", rest, "inputs", c.What, "nodes", few(c.Nodes), "left", c.Left)
+		}
 	}
 	return f
 }

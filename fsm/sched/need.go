@@ -21,6 +21,8 @@ type need struct {
 	faults map[string]*Fault
 	// lacks are the machines that lacked something lately, by node ID.
 	lacks map[string]fsm.Lack
+	// inputs is nil if it needs no dataset, environment or directory.
+	inputs *inputs
 	// full is set for the rest of a pass once no slot was found: during a pass slots are only taken.
 	full bool
 	// judged is set once it is known whether enough machines could serve it, which couldStart says.
@@ -53,6 +55,8 @@ type needKey struct {
 	kit bool
 	// faultText has the keys of the need's faults, and lackText the machines that lacked something lately.
 	faultText, lackText string
+	// inputText identifies its inputs.
+	inputText string
 }
 
 func (s *survey) keyOf(spec *fsm.Spec) needKey {
@@ -186,14 +190,19 @@ type verdict struct {
 	avoided bool
 	// faulty is set when the only reason is that it fails such work.
 	faulty bool
-	asked  []*card // cards of the sort asked for
-	give   []*card // those of them that can be given now, best first
+	// lacking is set when the only reason is the inputs.
+	lacking shortage
+	asked   []*card // cards of the sort asked for
+	give    []*card // those of them that can be given now, best first
 	// judged is machine.changes at that time, and cpuSlots how many of those it could give.
 	judged, cpuSlots int
 }
 
 // fits says whether the machine can take it now or later.
 func (v verdict) fits() bool { return v.unfit.IsZero() }
+
+// eligible reports whether the machine can take it now or later, possibly after a copy.
+func (v verdict) eligible() bool { return v.fits() || v.lacking == uncopied }
 
 // enough says whether the machine can take it now.
 func (v verdict) enough(n *need) bool {
@@ -230,6 +239,15 @@ func (v verdict) has(n *need) int {
 
 // judge compares one machine with a need, leaving what the need avoids to the caller.
 func (s *survey) judge(n *need, m *machine) verdict {
+	v := s.judgeSlots(n, m)
+	if n.inputs != nil && v.fits() {
+		v.lacking, v.unfit = s.shortageOf(n, m)
+	}
+	return v
+}
+
+// judgeSlots is like judge, but ignores the inputs.
+func (s *survey) judgeSlots(n *need, m *machine) verdict {
 	v := verdict{machine: s.load(m), judged: m.changes}
 	if v.unfit = n.unfit(m); !v.fits() {
 		return v

@@ -60,8 +60,8 @@ func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
 	return e
 }
 
-// lookAhead repeatedly plans and advances the time to the next end of a run, as long as more
-// returns true. It simulates with the planner itself, so the result accounts for limits,
+// lookAhead repeatedly plans and advances the time to the next end of a run or a copy, as long as
+// more returns true. It simulates with the planner itself, so the result accounts for limits,
 // dependencies, reservations and backfill.
 func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.Duration, more func(*pass) bool) {
 	queue, s.ended = slices.Clone(queue), map[uint64]bool{}
@@ -69,6 +69,10 @@ func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.
 	for steps := 0; steps < outlookSteps; steps += 10 + len(queue) + s.cards {
 		p := s.newPass()
 		p.walk(queue)
+		// Later copies are simulated only while slots are unused, which keeps long queues affordable.
+		if steps == 0 || p.placer.freeCards > 0 || p.waiting.slots > 0 {
+			steps += p.prefetch(queue) / 10
+		}
 		for _, a := range p.plan.Assignments {
 			i := slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == a.Experiment })
 			queue = slices.Delete(queue, i, i+1)
@@ -84,6 +88,11 @@ func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.
 		}
 		for _, r := range s.runs {
 			next = min(next, s.timed(r).leaves)
+		}
+		for _, d := range s.deliveries {
+			if s.active(d) {
+				next = min(next, d.arrives)
+			}
 		}
 		if !more(p) || next >= never {
 			return

@@ -56,15 +56,30 @@ type pass struct {
 	// watch are the experiments whose outcome is wanted.
 	watch    map[uint64]bool
 	outcomes map[uint64]outcome
+	// bookings holds where the watched experiments that wait for slots or copies are expected to start.
+	bookings map[uint64]booking
 }
 
 func (s *survey) newPass() *pass {
-	p := &pass{survey: s, outcomes: map[uint64]outcome{}}
+	p := &pass{survey: s, outcomes: map[uint64]outcome{}, bookings: map[uint64]booking{}}
 	s.packed = slices.ContainsFunc(s.runs, func(r *run) bool { return r.share > 0 })
 	p.demand = newDemand(s, &p.plan, &p.reserver)
 	p.placer = newPlacer(s)
 	p.reserver = reserver{s: s, plan: &p.plan, victims: map[uint64][]uint64{}}
 	p.reserver.claimReservations()
+	return p
+}
+
+// watching plans for a queue, and records what becomes of some of its experiments.
+func watching(in Input, queue []*fsm.Queued, ids ...uint64) *pass {
+	p := newSurvey(in).newPass()
+	p.watch = make(map[uint64]bool, len(ids))
+	p.outcomes = make(map[uint64]outcome, len(ids))
+	for _, id := range ids {
+		p.watch[id] = true
+	}
+	p.walk(queue)
+	p.prefetch(queue)
 	return p
 }
 

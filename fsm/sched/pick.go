@@ -91,7 +91,7 @@ func (s *survey) judgeAll(n *need) []verdict {
 	others := 0
 	for _, m := range s.machines {
 		v := s.judge(n, m)
-		if v.fits() && m.ID != n.avoid && n.faults[m.ID] == nil {
+		if v.eligible() && m.ID != n.avoid && n.faults[m.ID] == nil {
 			others++
 		}
 		verdicts = append(verdicts, v)
@@ -102,9 +102,9 @@ func (s *survey) judgeAll(n *need) []verdict {
 	for i := range verdicts {
 		v := &verdicts[i]
 		f := n.faults[v.ID]
-		fits := v.fits()
+		before := v.unfit
 		switch {
-		case !fits:
+		case !v.eligible():
 		case f != nil && v.ID == n.avoid:
 			v.unfit = message.New("plan.node_faulty_again", "reason", f.Why(s.view))
 		case f != nil && f.Until.After(s.now):
@@ -114,7 +114,9 @@ func (s *survey) judgeAll(n *need) []verdict {
 		case n.strictly && v.ID == n.avoid:
 			v.unfit, v.avoided = message.New("plan.node_avoided"), true
 		}
-		v.faulty = fits && !v.fits() && !v.avoided
+		if v.unfit != before {
+			v.faulty, v.lacking = !v.avoided, noShortage
+		}
 	}
 	return verdicts
 }

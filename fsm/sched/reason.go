@@ -13,12 +13,13 @@ type explainer struct {
 	demand    *demand
 	reserver  *reserver
 	outcomes  map[uint64]outcome
+	bookings  map[uint64]booking
 	freeCards int // after the pass
 }
 
 // explainer must be called after walk.
 func (p *pass) explainer() *explainer {
-	return &explainer{p.survey, &p.demand, &p.reserver, p.outcomes, p.placer.freeCards}
+	return &explainer{p.survey, &p.demand, &p.reserver, p.outcomes, p.bookings, p.placer.freeCards}
 }
 
 // Reason says why an experiment waits, naming machines and numbers. Of one that does not wait it says what it does instead.
@@ -26,13 +27,7 @@ func Reason(in Input, id uint64) message.Message { return Reasons(in, []uint64{i
 
 // Reasons gives the reasons of many experiments for the price of one plan.
 func Reasons(in Input, ids []uint64) map[uint64]message.Message {
-	p := newSurvey(in).newPass()
-	p.watch = make(map[uint64]bool, len(ids))
-	p.outcomes = make(map[uint64]outcome, len(ids))
-	for _, id := range ids {
-		p.watch[id] = true
-	}
-	p.walk(in.View.Queue())
+	p := watching(in, in.View.Queue(), ids...)
 	reasons := make(map[uint64]message.Message, len(ids))
 	ex, ofNeed := p.explainer(), map[*need]said{}
 	for _, id := range ids {
@@ -45,6 +40,10 @@ func Reasons(in Input, ids []uint64) map[uint64]message.Message {
 type said struct {
 	reason message.Message
 	never  bool
+	// onlyCopies is set if it has no slot only because machines lack its inputs. idle is a machine
+	// that could take it after a copy that is not in progress, or nil.
+	onlyCopies bool
+	idle       *machine
 }
 
 // reason is that of one watched experiment; ofNeed remembers what was said of the same need before.
@@ -76,15 +75,16 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	s, known := ofNeed[o.need]
 	switch {
 	case o.cause == atLimit:
-		s = said{o.over.atLimit(o.need), !o.over.Allows(o.need.gpusAtOnce())}
+		s = said{reason: o.over.atLimit(o.need), never: !o.over.Allows(o.need.gpusAtOnce())}
 	case !known:
 		s = ex.noSlot(o.need)
 		ofNeed[o.need] = s
 	}
+	reason := s.reason
 	if o.ahead > 0 && !s.never {
-		return message.New("plan.queued_behind", "ahead", o.ahead, "reason", s.reason)
+		reason = message.New("plan.queued_behind", "ahead", o.ahead, "reason", s.reason)
 	}
-	return s.reason
+	return ex.withCopies(id, o.need, s, reason)
 }
 
 // waitsFor says what a spec's experiments wait for, of others.
@@ -150,7 +150,7 @@ func (ex *explainer) backoff(e *fsm.Experiment) message.Message {
 
 // noSlot says what a need asks for and how near the cluster is to giving it.
 func (ex *explainer) noSlot(n *need) said {
-	verdicts := ex.s.judgeAll(n)
+	verdicts, idle := ex.s.judgeForReasons(n)
 	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
 	request := n.request(ex.s)
 	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.avoided }); i >= 0 {
@@ -160,7 +160,7 @@ func (ex *explainer) noSlot(n *need) said {
 		request = message.New("plan.avoiding_faulty", "request", request, "node", verdicts[i].Name)
 	}
 	because := func(status message.Message, never bool) said {
-		return said{message.New("plan.insufficient_resources", "request", request, "status", status), never}
+		return said{reason: message.New("plan.insufficient_resources", "request", request, "status", status), never: never}
 	}
 	switch {
 	case len(ex.s.machines) == 0:
@@ -168,9 +168,18 @@ func (ex *explainer) noSlot(n *need) said {
 	case n.node != "" && n.nodeID == "":
 		return because(message.New("plan.node_not_found", "node", n.node), true)
 	case len(fit) < n.nodes:
+		if status := ex.s.onlyCopies(n, verdicts, len(fit), idle); !status.IsZero() {
+			s := because(status, false)
+			s.onlyCopies = true
+			return s
+		}
 		return because(n.unfitNodes(verdicts), true)
 	}
-	return because(n.nearness(fit), false)
+	s := because(n.nearness(fit), false)
+	if i := slices.IndexFunc(idle, func(m *machine) bool { return ex.s.copying(n, m) == nil }); i >= 0 {
+		s.idle = idle[i]
+	}
+	return s
 }
 
 // nearness says how near the machines that could serve a need are to it.

@@ -137,6 +137,12 @@ type Excuse struct {
 	Experiments []uint64 `json:"experiments"`
 }
 
+// Copy is the transfer of a tree to a machine.
+type Copy struct {
+	Tree string `json:"tree"`
+	Node string `json:"node"` // ID
+}
+
 // Plan is what to do now. Assignments stand in the order of the queue.
 type Plan struct {
 	Assignments []Assignment  `json:"assignments,omitempty"`
@@ -144,6 +150,9 @@ type Plan struct {
 	Withdrawals []Withdrawal  `json:"withdrawals,omitempty"`
 	Excuses     []Excuse      `json:"excuses,omitempty"`
 	Preemptions []fsm.Preempt `json:"preemptions,omitempty"`
+	// Wanted are the copies to start for pending experiments, and Unwanted those to call off.
+	Wanted   []Copy `json:"wanted,omitempty"`
+	Unwanted []Copy `json:"unwanted,omitempty"`
 	// Promise is a new one; nil leaves the state's as it is.
 	Promise *fsm.Promise `json:"promise,omitempty"`
 	// Wake is when to plan again although nothing has changed; 0 means never.
@@ -152,7 +161,7 @@ type Plan struct {
 
 // Empty says that there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions) == 0 && p.Promise == nil
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Wanted)+len(p.Unwanted) == 0 && p.Promise == nil
 }
 
 // wake makes sure that the next plan is made no later than at, unless that is not after now.
@@ -172,6 +181,9 @@ func (p *pass) makePlan() Plan {
 	p.most = MostAssignments
 	p.withdraw()
 	p.excuse()
-	p.walk(p.view.Queue())
+	queue := p.view.Queue()
+	if p.walk(queue); len(p.plan.Assignments) < p.most {
+		p.prefetch(queue)
+	}
 	return p.plan
 }

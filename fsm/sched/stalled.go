@@ -95,7 +95,7 @@ func (d *demand) substitute(a *fsm.Attempt) bool {
 	n := d.needOf(d.batchOf(q.Submission), q)
 	stalled, others := d.s.stalledBy(a), 0
 	for _, m := range d.s.machines {
-		if m != stalled && d.s.judge(n, m).fits() {
+		if m != stalled && d.s.judge(n, m).eligible() {
 			others++
 		}
 	}

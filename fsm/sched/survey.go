@@ -79,6 +79,12 @@ type machine struct {
 	hasInstances bool
 	// tries is set while it runs something by which it is to show that it is well again.
 	tries bool
+	// online is set if it is heard often enough. quiet is how long it has not been heard.
+	online bool
+	quiet  time.Duration
+	travel Travel
+	// incoming lists the copies that it is receiving.
+	incoming []*delivery
 }
 
 func (m *machine) freeSlots() int { return max(0, m.CPUSlots-len(m.onCPU)) }
@@ -126,6 +132,7 @@ type survey struct {
 	// In a look ahead, actual says how long runs really take, and ended has the experiments that have completed.
 	actual func(fsm.Forecast) time.Duration
 	ended  map[uint64]bool
+	depot
 }
 
 // newSurvey loads all machines.
@@ -143,7 +150,10 @@ func surveyOf(in Input, skipFull bool) *survey {
 	s.began = s.now
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, travel: h.Travel}
+		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
+			m.quiet = in.Leading
+		}
 		switch {
 		case heard && h.Heard > s.limits.MaxHeard:
 			m.silent = heardAgo(h)
@@ -168,6 +178,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	for i, m := range s.machines {
 		m.place = i
 	}
+	s.loadDeliveries()
 	s.faults = Faults(v, s.now)
 	for _, f := range s.faults {
 		m := s.byID[f.Node.ID]

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ const forecastAge = time.Minute
 
 // Unchanged reports whether an empty plan is still valid. Machines report their health every
 // second, and nearly all changes are irrelevant, such as the load of a held GPU or a few MiB on a
-// free one.
+// free one. A copy that completes or fails changes the state, and so always causes a new plan.
 func Unchanged(before Input, plan Plan, now Input) bool {
 	passed, limits := now.Now.Sub(before.Now), now.Limits.orDefault()
 	if !plan.Empty() || before.View != now.View || passed >= forecastAge || plan.Wake > 0 && passed >= plan.Wake {
@@ -36,9 +37,16 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 	for n := range now.View.Nodes() {
 		a, was := before.Health[n.ID]
 		b, is := now.Health[n.ID]
-		if was != is || a.Unreached != b.Unreached || (a.Heard > limits.MaxHeard) != (b.Heard > limits.MaxHeard) || !slices.EqualFunc(a.GPUs, b.GPUs, same) {
+		if was != is || a.Unreached != b.Unreached || (a.Heard > limits.MaxHeard) != (b.Heard > limits.MaxHeard) || !slices.EqualFunc(a.GPUs, b.GPUs, same) || !a.Travel.like(b.Travel) {
 			return false
 		}
 	}
 	return true
+}
+
+// like reports whether two reports lead to the same copies. Progress only refines estimates, so it
+// can wait for forecastAge.
+func (t Travel) like(o Travel) bool {
+	near := func(a, b int64) bool { return max(a, b)-min(a, b) <= max(a, b)/16 }
+	return t.RoomKnown == o.RoomKnown && near(t.Room, o.Room) && near(t.Rate, o.Rate) && maps.Equal(t.Directories, o.Directories)
 }

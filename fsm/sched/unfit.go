@@ -22,7 +22,9 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 		unfit++
 		// A prerequisite that several machines lack is reported once, since its message includes
 		// the fix.
-		i := slices.IndexFunc(groups, func(g group) bool { return g.state == v.unfit && g.state.Code() == "plan.node_lacks" })
+		i := slices.IndexFunc(groups, func(g group) bool {
+			return g.state == v.unfit && (g.state.Code() == "plan.node_lacks" || v.lacking != noShortage)
+		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, group{state: v.unfit})
 		}

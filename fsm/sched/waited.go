@@ -52,6 +52,7 @@ type past struct {
 	holders    map[string]int      // by the same key
 	free       map[*machine]int
 	reserved   map[*machine]int
+	uncopied   map[*machine]int // inputs that it lacks
 	gpus       map[fsm.Subject]int64
 	siblings   int
 }
@@ -69,7 +70,7 @@ func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
 	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
 	h := &past{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
-		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
+		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, uncopied: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
 	}
 	for _, m := range ex.s.machines {
 		if a.On(m.ID) == nil && !h.need.unfit(m).IsZero() {
@@ -100,6 +101,17 @@ func (h *past) explain(from, to time.Time) []message.Message {
 		for _, id := range r.Nodes {
 			if !r.IsFor(h.experiment.User) {
 				during(r.From, r.To, func(by int) { h.reserved[h.byID[id]] += by })
+			}
+		}
+	}
+	on := h.view.Attempt(h.experiment.Token)
+	for _, in := range h.batch.spec.Inputs {
+		for _, m := range h.machines {
+			apply := func(by int) { h.uncopied[m] += by }
+			if held := h.view.Tree(in.Tree).Holder(m.ID); held != nil && held.State == fsm.HolderComplete {
+				during(from, held.Since, apply)
+			} else if on.On(m.ID) == nil && h.view.Tree(in.Tree) != nil {
+				during(from, to, apply)
 			}
 		}
 	}
@@ -185,11 +197,13 @@ func (h *past) cause() message.Message {
 			return message.New("plan.was_at_limit", "who", a.Name(), "most", a.Most)
 		}
 	}
-	free, enough, unreserved := 0, 0, 0
+	free, enough, unreserved, supplied := 0, 0, 0, 0
 	for _, m := range h.machines {
 		if free += max(0, h.free[m]); h.free[m] >= max(1, h.need.gpus) {
 			if enough++; h.reserved[m] == 0 {
-				unreserved++
+				if unreserved++; h.uncopied[m] == 0 {
+					supplied++
+				}
 			}
 		}
 	}
@@ -202,6 +216,8 @@ func (h *past) cause() message.Message {
 		return message.New("plan.was_too_few")
 	case unreserved < h.need.nodes:
 		return message.New("plan.was_reserved")
+	case supplied < h.need.nodes:
+		return message.New("plan.was_uncopied")
 	}
 	return message.New("plan.was_unavailable")
 }

@@ -41,6 +41,8 @@ type Explanation struct {
 	StartsBy time.Time `json:"starts_by,omitzero"`
 	// Hints are changes of the submission with which it would start now.
 	Hints []message.Message `json:"hints,omitempty"`
+	// Copying is set while it waits for a copy of its inputs.
+	Copying *Copying `json:"copying,omitempty"`
 	// Waited says why one that has started waited as long as it did, and Left how much longer it runs; nil when that is not known.
 	Waited []message.Message `json:"waited,omitempty"`
 	Left   *fsm.Forecast     `json:"left,omitempty"`
@@ -48,9 +50,8 @@ type Explanation struct {
 
 // Why explains at length what Reason says in a sentence.
 func Why(in Input, id uint64) Explanation {
-	p, queue := newSurvey(in).newPass(), in.View.Queue()
-	p.watch = map[uint64]bool{id: true}
-	p.walk(queue)
+	queue := in.View.Queue()
+	p := watching(in, queue, id)
 	ex := p.explainer()
 	x := Explanation{Experiment: id, Sentence: ex.reason(id, map[*need]said{})}
 	e := in.View.Experiment(id)
@@ -65,7 +66,7 @@ func Why(in Input, id uint64) Explanation {
 		ex.explain(e, o, &x)
 		x.Estimate, x.StartsBy = estimate(in, queue, id), p.reserver.startsBy(id)
 		if o.cause == noSlot && len(p.reserver.victims[id]) == 0 {
-			x.Hints = ex.hints(in, queue, o)
+			x.Hints = append(ex.hints(in, queue, o), x.Hints...)
 		}
 	default:
 		x.Waited = ex.waited(e)
@@ -83,9 +84,12 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 	if n == nil {
 		n = ex.demand.needOf(o.batch, o.queued)
 	}
-	verdicts := ex.s.judgeAll(n)
+	verdicts, idle := ex.s.judgeForReasons(n)
 	for _, v := range verdicts {
 		line := NodeReason{Node: v.ID, Name: v.Name, Sentence: n.line(v)}
+		if v.lacking == uncopied {
+			line.Sentence = ex.s.inputLine(n, v)
+		}
 		if o.cause == starts && slices.ContainsFunc(o.on, func(on verdict) bool { return on.machine == v.machine }) {
 			line.Sentence = message.New("plan.node_takes_it")
 		}
@@ -110,6 +114,10 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 		x.Blocking, x.Start, x.Lack = ex.missingAllowance(o.over, n)
 		x.Ahead, x.Line = o.ahead, o.ahead+1
 	case noSlot:
+		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e.User, verdicts)
+		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
+			return
+		}
 		x.Blocking, x.Start = ex.missing(n, verdicts)
 		if x.Summary = n.summary(verdicts); !x.Summary.IsZero() {
 			x.Line = o.ahead + 1

@@ -52,6 +52,10 @@ func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.
 	return sched.Reasons(m.input(), ids)
 }
 
+func (m machinesOf) Transfers(_ context.Context, ids []uint64) map[uint64]api.Transfer {
+	return present.Transfers(m.input(), ids)
+}
+
 func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
 	x, _ := present.Explanation(m.input(), id)
 	return x, nil

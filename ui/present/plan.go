@@ -17,6 +17,9 @@ func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation)
 	x := api.Explanation{ID: id, Status: w.Status, Blocking: w.Blocking, Line: w.Line, StartsBy: api.TimeOrNull(w.StartsBy)}
 	x.Sentence, x.Start, x.Summary = x.Codes.Say("sentence", w.Sentence), x.Codes.Say("start", w.Start), x.Codes.Say("summary", w.Summary)
 	x.Hints, x.Waited = x.Codes.SayAll("hints", w.Hints), x.Codes.SayAll("waited", w.Waited)
+	if w.Copying != nil {
+		x.Transfer = new(transfer(*w.Copying))
+	}
 	if w.Estimate != nil {
 		x.Estimate = estimate(*w.Estimate, in.Now, message.New("api.basis_plan"))
 	}
@@ -46,6 +49,24 @@ func estimate(e sched.Estimate, now time.Time, basis message.Message) *api.Estim
 	x := &api.Estimate{Seconds: max(0, e.Expected.Sub(now).Seconds()), At: e.Expected, Earliest: api.TimeOrNull(e.Earliest), Latest: api.TimeOrNull(e.Latest)}
 	x.Basis = x.Codes.Say("basis", basis)
 	return x
+}
+
+// Transfers asks the planner which copies some pending experiments wait for.
+func Transfers(in sched.Input, ids []uint64) map[uint64]api.Transfer {
+	all := map[uint64]api.Transfer{}
+	for id, c := range sched.Copies(in, ids) {
+		all[id] = transfer(c)
+	}
+	return all
+}
+
+// IsCopying reports whether a wait reason means that Transfers has an entry for the experiment.
+func IsCopying(reason message.Message) bool { return sched.IsCopying(reason) }
+
+func transfer(c sched.Copying) api.Transfer {
+	t := api.Transfer{Nodes: c.Nodes, TransferProgress: api.NewTransferProgress(c.Done, c.Total, c.Rate)}
+	t.What, t.Left = t.Codes.Say("what", c.What), new(c.Left.Seconds())
+	return t
 }
 
 func basis(b fsm.Basis) message.Message {

@@ -33,6 +33,8 @@ func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.
 	return out
 }
 
+func (machinesOf) Transfers(context.Context, []uint64) map[uint64]api.Transfer { return nil }
+
 func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
 	if id == 666 {
 		return api.Explanation{}, errors.New("dial leader: refused")

@@ -196,6 +196,8 @@ type Machines interface {
 	Devices(ctx context.Context) ([]api.Device, time.Duration)
 	// Reasons returns the wait reason of each given pending experiment. Unknown ones are omitted.
 	Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
+	// Transfers returns the copies that the given pending experiments wait for. Others are omitted.
+	Transfers(ctx context.Context, ids []uint64) map[uint64]api.Transfer
 	// Why explains in detail why an experiment is waiting, or has waited.
 	Why(ctx context.Context, id uint64) (api.Explanation, error)
 	// Timeline returns the current and expected runs of each GPU, by UUID. The result is shared and

@@ -62,12 +62,15 @@ func (l *Leader) plan(ctx context.Context) error {
 	}
 }
 
-// idle says that nothing waits and nothing runs.
+// idle says that nothing waits, nothing runs, and no pinned copy is to be retried.
 func idle(v fsm.View) bool {
 	for range v.ByStatus(fsm.Pending) {
 		return false
 	}
 	for range v.Open("") {
+		return false
+	}
+	for range sched.FailedPins(v) {
 		return false
 	}
 	return true
@@ -147,6 +150,12 @@ func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, hel
 	}
 	for _, c := range p.Preemptions {
 		list = append(list, &c)
+	}
+	for _, c := range p.Wanted {
+		list = append(list, &fsm.WantTree{Tree: c.Tree, Nodes: []string{c.Node}})
+	}
+	for _, c := range p.Unwanted {
+		list = append(list, &fsm.DropTree{Tree: c.Tree, Node: c.Node, Reason: fsm.DropUnwanted})
 	}
 	if p.Promise != nil {
 		list = append(list, p.Promise)

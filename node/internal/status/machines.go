@@ -77,12 +77,8 @@ func (m *Machines) Reasons(ctx context.Context, ids []uint64) map[uint64]message
 	if len(ids) == 0 {
 		return nil
 	}
-	query := url.Values{}
-	for _, id := range ids {
-		query.Add("id", strconv.FormatUint(id, 10))
-	}
 	var reasons map[uint64]message.Message
-	if m.Peers.AskLeader(ctx, m.Member, "/reasons", query, &reasons) {
+	if m.Peers.AskLeader(ctx, m.Member, "/reasons", queryOf(ids), &reasons) {
 		return reasons
 	}
 	if _, known := m.Member.Leader(); !known {
@@ -93,6 +89,23 @@ func (m *Machines) Reasons(ctx context.Context, ids []uint64) map[uint64]message
 		return reasons
 	}
 	return m.localReasons(ids)
+}
+
+func queryOf(ids []uint64) url.Values {
+	query := url.Values{}
+	for _, id := range ids {
+		query.Add("id", strconv.FormatUint(id, 10))
+	}
+	return query
+}
+
+// Transfers implements api.Machines.
+func (m *Machines) Transfers(ctx context.Context, ids []uint64) map[uint64]api.Transfer {
+	var transfers map[uint64]api.Transfer
+	if m.Peers.AskLeader(ctx, m.Member, "/transfers", queryOf(ids), &transfers) {
+		return transfers
+	}
+	return present.Transfers(m.input(), ids)
 }
 
 func noLeader() message.Message { return message.New("plan.no_leader") }
@@ -165,6 +178,7 @@ func (m *Machines) localDevices() []api.Device {
 // Mount registers the handlers for other nodes' requests.
 func (m *Machines) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /reasons", m.reasons)
+	mux.HandleFunc("GET /transfers", m.transfers)
 	mux.HandleFunc("GET /why", m.why)
 	mux.HandleFunc("GET /timeline", m.timeline)
 	mux.HandleFunc("GET /devices", m.devices)
@@ -173,16 +187,28 @@ func (m *Machines) Mount(mux *http.ServeMux) {
 }
 
 func (m *Machines) reasons(w http.ResponseWriter, r *http.Request) {
-	var ids []uint64
+	if ids, ok := readIDs(w, r); ok {
+		peer.Respond(w, m.localReasons(ids))
+	}
+}
+
+func (m *Machines) transfers(w http.ResponseWriter, r *http.Request) {
+	if ids, ok := readIDs(w, r); ok {
+		peer.Respond(w, present.Transfers(m.input(), ids))
+	}
+}
+
+// readIDs returns the experiments of a request. If one is invalid, it responds with an error.
+func readIDs(w http.ResponseWriter, r *http.Request) (ids []uint64, ok bool) {
 	for _, text := range r.URL.Query()["id"] {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			http.Error(w, "id must be a number", http.StatusBadRequest)
-			return
+			return nil, false
 		}
 		ids = append(ids, id)
 	}
-	peer.Respond(w, m.localReasons(ids))
+	return ids, true
 }
 
 func (m *Machines) why(w http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,7 @@ func (s *Status) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment)
 	s.FillAlerts(ctx, v, shown)
 }
 
-// FillReasons adds wait reasons to the pending experiments.
+// FillReasons adds wait reasons and transfers to the pending experiments.
 func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	var ids []uint64
 	for _, x := range shown {
@@ -28,6 +28,7 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 		return
 	}
 	why, english := s.machines.Reasons(ctx, ids), message.English.ForMany()
+	var copying []uint64
 	for i := range shown {
 		x := &shown[i]
 		if x.Status != fsm.Pending || x.Hidden {
@@ -40,6 +41,18 @@ func (s *Status) FillReasons(ctx context.Context, v fsm.View, shown []api.Experi
 		reason = v.Redact(reason)
 		x.Codes.Set("reason", reason)
 		x.Reason = english.Text(reason)
+		if present.IsCopying(reason) {
+			copying = append(copying, x.ID)
+		}
+	}
+	if len(copying) == 0 {
+		return
+	}
+	transfers := s.machines.Transfers(ctx, copying)
+	for i := range shown {
+		if t, ok := transfers[shown[i].ID]; ok {
+			shown[i].Transfer = &t
+		}
 	}
 }
 

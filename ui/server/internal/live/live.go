@@ -19,6 +19,7 @@ import (
 type Machines interface {
 	Devices(ctx context.Context) ([]api.Device, time.Duration)
 	Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
+	Transfers(ctx context.Context, ids []uint64) map[uint64]api.Transfer
 }
 
 // Status combines the state with live information. It is safe for concurrent use.

@@ -1,0 +1,205 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// Copying describes the copies in progress that a pending experiment waits for.
+type Copying struct {
+	// What names the inputs, and Nodes the machines that receive them.
+	What  message.Message `json:"what"`
+	Nodes []string        `json:"nodes"`
+	// Done and Total are sums in bytes. Rate is in bytes per second, and 0 until it is reported.
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
+	Rate  int64 `json:"rate,omitempty"`
+	// Left is the time until the last copy is complete.
+	Left time.Duration `json:"left"`
+}
+
+// Copies returns the copies that the given experiments wait for. Those without any are omitted.
+func Copies(in Input, ids []uint64) map[uint64]Copying {
+	ex, all := watching(in, in.View.Queue(), ids...).explainer(), map[uint64]Copying{}
+	for _, id := range ids {
+		if c := ex.copyingFor(id); c != nil {
+			all[id] = *c
+		}
+	}
+	return all
+}
+
+// IsCopying reports whether a wait reason describes a copy in progress.
+func IsCopying(reason message.Message) bool {
+	return reason.Code() == "plan.copying" || reason.Code() == "plan.also_copying"
+}
+
+// copyingFor returns the copies to the machines where watched experiments of one submission are
+// expected to start.
+func (ex *explainer) copyingFor(ids ...uint64) *Copying {
+	var n *need
+	var on []*machine
+	for _, id := range ids {
+		if b, booked := ex.bookings[id]; booked && ex.outcomes[id].cause == noSlot {
+			n, on = b.need, append(on, b.on...)
+		}
+	}
+	slices.SortFunc(on, byName)
+	return ex.s.copying(n, slices.Compact(on)...)
+}
+
+// copying returns the copies of a need's inputs to some machines, or nil if none is in progress.
+func (s *survey) copying(n *need, on ...*machine) *Copying {
+	var c Copying
+	var trees []input
+	for _, m := range on {
+		for _, in := range s.missingOn(n, m) {
+			d := in.deliveries[m]
+			if d == nil || !s.active(d) {
+				continue
+			}
+			if !slices.Contains(trees, in) {
+				trees = append(trees, in)
+			}
+			c.Nodes = append(c.Nodes, m.Name)
+			c.Done, c.Total, c.Rate, c.Left = c.Done+d.done, c.Total+d.total, c.Rate+d.rate, max(c.Left, d.arrives-s.at)
+		}
+	}
+	if trees == nil {
+		return nil
+	}
+	c.What, c.Nodes, c.Left = message.New("plan.inputs", "inputs", namesOfInputs(trees)), slices.Compact(c.Nodes), roughly(c.Left)
+	return &c
+}
+
+// progress returns a text such as "42% of 5 GiB, about 3m left".
+func (c *Copying) progress() message.Message {
+	percent := int64(0)
+	if c.Total > 0 {
+		percent = part(100, c.Done, c.Total)
+	}
+	return message.New("plan.copy_progress", "percent", percent, "size", bytes(uint64(c.Total)), "left", c.Left)
+}
+
+// roughly rounds an estimated duration to a precision that suits it.
+func roughly(d time.Duration) time.Duration {
+	if d >= 10*time.Minute {
+		return d.Round(time.Minute)
+	}
+	return seconds(d)
+}
+
+// withCopies adds the effect of copies to the reason why a watched experiment has no slot.
+func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Message) message.Message {
+	b, c := ex.bookings[id], ex.copyingFor(id)
+	switch {
+	case c != nil && (!b.queued || s.onlyCopies):
+		return message.New("plan.copying", "inputs", c.What, "nodes", few(c.Nodes), "progress", c.progress())
+	case c != nil:
+		return message.New("plan.also_copying", "reason", reason, "inputs", c.What, "nodes", few(c.Nodes), "progress", c.progress())
+	case s.idle == nil || b.on == nil || slices.ContainsFunc(b.on, func(m *machine) bool { return len(ex.s.missingOn(n, m)) > 0 }):
+		return reason
+	}
+	return message.New("plan.waiting_beats_copying", "reason", reason, "inputs", namesOfInputs(ex.s.missingOn(n, s.idle)), "node", s.idle.Name,
+		"duration", ex.s.copyTime(n, s.idle))
+}
+
+// onlyCopies returns what a need waits for if enough machines have free slots and merely lack its
+// inputs, or have yet to report on them. It returns the zero message otherwise.
+func (s *survey) onlyCopies(n *need, verdicts []verdict, fit int, idle []*machine) message.Message {
+	if fit+len(idle) >= n.nodes {
+		return message.New("plan.awaits_copy", "inputs", namesOfInputs(s.missingOn(n, idle[0])))
+	}
+	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked }) {
+		var paths []string
+		for _, d := range n.inputs.directories {
+			paths = append(paths, d.path)
+		}
+		return message.New("plan.checks_directories", "paths", few(paths))
+	}
+	return message.Message{}
+}
+
+// missingCopies returns what would start a watched experiment that waits for its inputs rather than
+// for slots, or the zero message.
+func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle []*machine) message.Message {
+	fit := 0
+	for _, v := range verdicts {
+		if v.fits() {
+			fit++
+		}
+	}
+	switch c := ex.copyingFor(id); {
+	case c != nil && (!ex.bookings[id].queued || fit < n.nodes):
+		return message.New("plan.copy_completes", "inputs", c.What, "nodes", few(c.Nodes))
+	case fit >= n.nodes:
+	case fit+len(idle) >= n.nodes:
+		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.missingOn(n, idle[0])), "nodes", idle[0].Name)
+	case slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked || v.lacking == unable }):
+		return message.New("plan.node_with_inputs_needed", "request", n.request(ex.s))
+	}
+	return message.Message{}
+}
+
+// copyTime returns how long it would take to copy the inputs that a machine lacks.
+func (s *survey) copyTime(n *need, m *machine) (took time.Duration) {
+	for _, in := range s.missingOn(n, m) {
+		took += s.newDelivery(in.stock, m, 0).arrives - s.at
+	}
+	return roughly(took)
+}
+
+// judgeForReasons is like judgeAll, but a busy machine that could get the inputs counts as merely
+// busy, since it gets them while an experiment waits for it. It also returns the machines that lack
+// nothing but a copy.
+func (s *survey) judgeForReasons(n *need) (verdicts []verdict, idle []*machine) {
+	verdicts = s.judgeAll(n)
+	for i, v := range verdicts {
+		if v.lacking != uncopied {
+			continue
+		}
+		if v.unfit = (message.Message{}); v.enough(n) {
+			idle = append(idle, v.machine)
+		} else {
+			verdicts[i] = v
+		}
+	}
+	return verdicts, idle
+}
+
+// inputLine returns the line of a machine that could get the inputs of a need.
+func (s *survey) inputLine(n *need, v verdict) message.Message {
+	copies := message.New("plan.node_would_copy", "inputs", namesOfInputs(s.missingOn(n, v.machine)), "duration", s.copyTime(n, v.machine))
+	if c := s.copying(n, v.machine); c != nil {
+		copies = message.New("plan.node_receives", "inputs", c.What, "progress", c.progress())
+	}
+	v.unfit = message.Message{}
+	return message.New("plan.node_with_inputs", "slots", n.line(v), "inputs", copies)
+}
+
+// directoryHints returns the commands that would let a need run on the machines that lack its local
+// data directories.
+func (s *survey) directoryHints(n *need, user string, verdicts []verdict) (hints []message.Message) {
+	if n.inputs == nil || len(n.inputs.directories) == 0 {
+		return nil
+	}
+	taken := map[string]bool{}
+	for d := range s.view.Datasets() {
+		taken[d.Name] = taken[d.Name] || d.Owner == user
+	}
+	for _, d := range n.inputs.directories {
+		lacks := func(v verdict) bool {
+			has, checked := v.travel.Directories[d.key]
+			return checked && !has && v.lacking != noShortage
+		}
+		if slices.ContainsFunc(verdicts, lacks) {
+			name := spec.DatasetNameFor(d.path, taken)
+			taken[name] = true
+			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", spec.ShellWord(d.path)))
+		}
+	}
+	return hints
+}

@@ -1,0 +1,214 @@
+package sched
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// inputs is what a need requires on a machine besides its slots.
+type inputs struct {
+	// trees lists the datasets and environments that must be complete, each tree once.
+	trees       []input
+	directories []directory
+}
+
+type input struct {
+	*stock
+	name message.Message
+	spec *fsm.Input
+}
+
+// isOptional reports whether a run can start without an input. Without its snapshot, a run uses the
+// environment that the machine has at the same path.
+func isOptional(in *fsm.Input) bool { return in.Optional || in.Kind == fsm.TreeEnvironment }
+
+// directory is a local data directory with its key in health reports.
+type directory struct {
+	path, key string
+}
+
+// inputText returns a string that is equal for submissions with equal inputs, and empty if there
+// are none.
+func inputText(user string, spec *fsm.Spec) string {
+	if len(spec.Inputs)+len(spec.LocalData) == 0 {
+		return ""
+	}
+	parts := make([]string, 0, 8)
+	for _, in := range spec.Inputs {
+		parts = append(parts, in.Tree, in.Dataset.Owner, in.Dataset.Name, in.Path, strconv.FormatBool(in.Optional))
+	}
+	for _, path := range spec.LocalData {
+		parts = append(parts, user, path)
+	}
+	return strings.Join(parts, "\x00")
+}
+
+// require adds a submission's inputs to a new need. An optional input is treated as required while
+// enough machines have it or can get it, so it decides where a run starts but never whether.
+func (s *survey) require(n *need, user string, spec *fsm.Spec) {
+	n.inputs = &inputs{}
+	for _, path := range spec.LocalData {
+		n.inputs.directories = append(n.inputs.directories, directory{path, Directory{user, path}.Key()})
+	}
+	for _, optional := range []bool{false, true} {
+		for i := range spec.Inputs {
+			given := &spec.Inputs[i]
+			st := s.stockOf(given.Tree)
+			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.stock == st }) {
+				continue
+			}
+			if in := (input{st, given.Name(), given}); !optional || s.attainable(n, in) {
+				n.inputs.trees = append(n.inputs.trees, in)
+			}
+		}
+	}
+}
+
+// mostFailures is the number of failed copies after which a machine no longer counts on getting an
+// optional input.
+const mostFailures = 2
+
+// attainable reports whether enough machines that suit a need have an optional input or can get it.
+func (s *survey) attainable(n *need, in input) bool {
+	// A machine that restarts or misses a few reports must not change what a run gets.
+	returns := func(m *machine) bool { return !m.online && m.quiet < s.limits.AvoidFor }
+	sourced, able := in.online || slices.ContainsFunc(in.offline, returns), 0
+	for _, m := range s.machines {
+		if !incompatible(in.Tree, m.Node, n.gpus > 0).IsZero() {
+			continue
+		}
+		if !s.holds(m, in.stock) {
+			h := in.Holder(m.ID)
+			if !sourced || s.backsOff(h) && h.Failures >= mostFailures || s.spaceOn(m, append(s.missingOn(n, m), in)) > m.cacheRoom() {
+				continue
+			}
+		}
+		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && (n.node == "" || m.ID == n.nodeID)
+		if !suits {
+			v := s.judge(n, m)
+			suits = v.fits() || v.lacking == uncopied || v.lacking == unchecked
+		}
+		if suits {
+			if able++; able == n.nodes {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// shortage is the way in which a machine that has suitable slots lacks the inputs of a need.
+type shortage int
+
+const (
+	noShortage shortage = iota
+	uncopied            // it lacks trees, and all of them can be copied to it now
+	unchecked           // it has not reported on a local data directory yet
+	unable              // it cannot get the inputs now, or cannot use them
+)
+
+// shortageOf returns how a machine lacks the inputs of a need, and the message that says so.
+func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
+	for _, in := range n.inputs.trees {
+		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
+			return unable, why
+		}
+	}
+	pending := ""
+	for _, d := range n.inputs.directories {
+		switch has, checked := m.travel.Directories[d.key]; {
+		case checked && !has:
+			return unable, message.New("plan.node_no_directory", "path", d.path)
+		case !checked:
+			pending = d.path
+		}
+	}
+	if pending != "" {
+		return unchecked, message.New("plan.node_checks_directory", "path", pending)
+	}
+	missing := s.missingOn(n, m)
+	if len(missing) == 0 {
+		return noShortage, message.Message{}
+	}
+	for _, in := range missing {
+		if why := s.obstacle(in, m); !why.IsZero() {
+			return unable, why
+		}
+	}
+	if space, room := s.spaceOn(m, missing), m.cacheRoom(); space > room {
+		return unable, message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
+	}
+	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
+}
+
+// spaceOn returns the cache space for those of some trees that are not on their way to a machine.
+func (s *survey) spaceOn(m *machine, trees []input) (space int64) {
+	for _, in := range trees {
+		if in.deliveries[m] == nil {
+			space += s.spaceFor(in.stock, m)
+		}
+	}
+	return space
+}
+
+// missingOn returns the trees of a need that a machine does not have.
+func (s *survey) missingOn(n *need, m *machine) (missing []input) {
+	if n.inputs == nil {
+		return nil
+	}
+	for _, in := range n.inputs.trees {
+		if !s.holds(m, in.stock) {
+			missing = append(missing, in)
+		}
+	}
+	return missing
+}
+
+// obstacle returns the reason why a tree cannot be copied to a machine now, or the zero message.
+func (s *survey) obstacle(in input, m *machine) message.Message {
+	switch h := in.Holder(m.ID); {
+	case !in.online && len(in.offline) == 0:
+		return message.New("plan.node_no_source", "reason", s.view.Unavailable(*in.spec))
+	case !in.online:
+		var names []string
+		for _, source := range in.offline {
+			names = append(names, source.Name)
+		}
+		slices.Sort(names)
+		return message.New("plan.node_sources_offline", "input", in.name, "nodes", few(names), "count", len(names))
+	case s.backsOff(h):
+		return message.New("plan.node_copy_failed", "input", in.name, "reason", h.Reason, "delay", seconds(retryAt(h).Sub(s.now)))
+	}
+	return message.Message{}
+}
+
+func namesOfInputs(list []input) any {
+	names := make([]message.Message, len(list))
+	for i, in := range list {
+		names[i] = in.name
+	}
+	return few(names)
+}
+
+// mostDirectories bounds the size of a health report. Further directories are checked once the
+// experiments before them have ended.
+const mostDirectories = 2000
+
+// Directories returns the local data directories of the experiments that have not ended, oldest
+// first and each once. Every machine reports which of them it has.
+func Directories(v fsm.View) []Directory {
+	var list []Directory
+	seen := map[Directory]bool{}
+	for b := range v.BatchesWithInputs() {
+		for _, path := range b.Spec.LocalData {
+			if d := (Directory{b.User, path}); !seen[d] && len(list) < mostDirectories {
+				seen[d], list = true, append(list, d)
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,181 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// A copy is assumed to take copySetup, perFile for each file, and its size at the machine's last
+// measured rate, or else at defaultRate, which a gigabit link sustains.
+const (
+	copySetup   = time.Second
+	perFile     = 100 * time.Microsecond
+	defaultRate = 100 << 20 // bytes per second
+)
+
+// stock is a tree with the machines that have it or are receiving it.
+type stock struct {
+	*fsm.Tree
+	// online is set if a machine that has the tree is reachable. offline lists the others.
+	online  bool
+	offline []*machine
+	// deliveries holds the copies in progress, including those that this plan starts.
+	deliveries map[*machine]*delivery
+}
+
+// delivery is the copy of a tree to a machine.
+type delivery struct {
+	*stock
+	to *machine
+	// done and total are in bytes. rate is 0 until the machine reports one.
+	done, total, rate int64
+	// space is the cache space that the rest of the copy takes.
+	space int64
+	// arrives is when the copy is expected to be complete, or never while either end is offline.
+	arrives time.Duration
+	// requested is set if a user asked for the copy, with sync or pin.
+	requested bool
+}
+
+// depot tracks the trees and their copies during a plan or a look-ahead.
+type depot struct {
+	stocks map[string]*stock // by tree ID, built on demand
+	// deliveries lists all copies in progress, in a deterministic order.
+	deliveries []*delivery
+	hasTrees   bool
+}
+
+// loadDeliveries records the copies that the state asks for.
+func (s *survey) loadDeliveries() {
+	for t := range s.view.Trees() {
+		s.hasTrees = true
+		for _, h := range t.Holders {
+			if h.State != fsm.HolderWanted {
+				continue
+			}
+			if m := s.byID[h.Node]; m != nil {
+				d := s.newDelivery(s.stockOf(t.ID), m, 0)
+				d.requested = h.Requested || h.Pinned
+				s.dispatch(d)
+			}
+		}
+	}
+}
+
+// stockOf returns the stock of a tree. Its Tree is nil if the state no longer has it.
+func (s *survey) stockOf(id string) *stock {
+	if st := s.stocks[id]; st != nil {
+		return st
+	}
+	st := &stock{Tree: s.view.Tree(id), deliveries: map[*machine]*delivery{}}
+	for _, h := range st.Sources() {
+		switch m := s.byID[h.Node]; {
+		case m == nil:
+		case m.online:
+			st.online = true
+		default:
+			st.offline = append(st.offline, m)
+		}
+	}
+	if s.stocks == nil {
+		s.stocks = map[string]*stock{}
+	}
+	s.stocks[id] = st
+	return st
+}
+
+// holds reports whether a machine has the whole tree. Deliveries arrive only in a look-ahead,
+// because each takes at least copySetup.
+func (s *survey) holds(m *machine, st *stock) bool {
+	if st.CompleteOn(m.ID) {
+		return true
+	}
+	d := st.deliveries[m]
+	return d != nil && d.arrives <= s.at
+}
+
+// newDelivery estimates the copy of a tree to a machine whose link it shares with other copies.
+func (s *survey) newDelivery(st *stock, m *machine, others int) *delivery {
+	d := &delivery{stock: st, to: m, total: int64(st.Bytes), space: s.spaceFor(st, m)}
+	rest, rate := d.total, m.travel.Rate
+	if rate <= 0 {
+		rate = defaultRate
+	}
+	if occupied := int64(st.Occupied()); d.space < occupied {
+		rest = part(rest, d.space, occupied)
+	}
+	files := time.Duration(st.Files) * perFile
+	if i := slices.IndexFunc(m.travel.Transfers, func(t Transfer) bool { return t.Tree == st.ID }); i >= 0 && m.travel.Transfers[i].Total > 0 {
+		t := m.travel.Transfers[i]
+		d.total, d.done, d.rate = t.Total, min(max(0, t.Done), t.Total), max(0, t.Rate)
+		rest = d.total - d.done
+		d.space, files = min(d.space, part(int64(st.Occupied()), rest, d.total)), time.Duration(part(int64(files), rest, d.total))
+		if d.rate > 0 {
+			rate, files, others = d.rate, 0, 0 // the measured rate accounts for both
+		}
+	}
+	d.arrives = never
+	if st.online && m.online {
+		seconds := min(float64(rest)/float64(rate)*float64(1+others), unknownWait.Seconds()/2)
+		d.arrives = s.at + max(copySetup, files+time.Duration(seconds*float64(time.Second)))
+	}
+	return d
+}
+
+// part returns x*n/of without overflow.
+func part(x, n, of int64) int64 { return int64(float64(x) * float64(n) / float64(of)) }
+
+// spaceFor returns the cache space that a copy takes. Versions of one directory share unchanged
+// files, but only between copies.
+func (s *survey) spaceFor(st *stock, m *machine) int64 {
+	space := st.Occupied()
+	if st.SharedBytes == 0 || st.Lineage == "" {
+		return int64(space)
+	}
+	for t, h := range s.view.TreesOn(m.ID) {
+		if t.Lineage == st.Lineage && t.Owner == st.Owner && h.State == fsm.HolderComplete && !h.Original {
+			return int64(space - min(space, st.SharedBytes))
+		}
+	}
+	return int64(space)
+}
+
+// dispatch records that a copy is in progress.
+func (s *survey) dispatch(d *delivery) {
+	d.deliveries[d.to] = d
+	d.to.incoming = append(d.to.incoming, d)
+	s.deliveries = append(s.deliveries, d)
+}
+
+// active reports whether a copy is making progress at the survey's time.
+func (s *survey) active(d *delivery) bool { return s.at < d.arrives && d.arrives < never }
+
+// cacheRoom returns the space in a machine's cache that copies in progress will leave.
+func (m *machine) cacheRoom() int64 {
+	if !m.travel.RoomKnown {
+		return 1 << 62
+	}
+	room := m.travel.Room
+	for _, d := range m.incoming {
+		room -= d.space
+	}
+	return max(0, room)
+}
+
+// A failed copy is retried after firstRetry. The delay doubles with each failure, up to lastRetry.
+const (
+	firstRetry = 30 * time.Second
+	lastRetry  = time.Hour
+)
+
+// retryAt returns when the copy to a failed holder may be tried again.
+func retryAt(h *fsm.Holder) time.Time {
+	return h.Since.Add(min(lastRetry, firstRetry<<min(10, max(0, h.Failures-1))))
+}
+
+// backsOff reports whether a holder, which may be nil, has failed too recently to be tried again.
+func (s *survey) backsOff(h *fsm.Holder) bool {
+	return h != nil && h.State == fsm.HolderFailed && retryAt(h).After(s.now)
+}

@@ -1,0 +1,93 @@
+package sched
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// usersOfTrees returns, for each tree that some machine lacks, the pending experiments that need
+// it, without repeating equal neighbors. No experiment from queue[last] on needs such a tree.
+func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued, last int) {
+	users = map[string][]*fsm.Queued{}
+	everywhere := map[string]bool{}
+	for i, q := range queue {
+		for j := range q.Submission.Spec.Inputs {
+			id := q.Submission.Spec.Inputs[j].Tree
+			all, known := everywhere[id]
+			if !known {
+				st := p.stockOf(id)
+				all = !slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.holds(m, st) })
+				everywhere[id] = all
+			}
+			if all {
+				continue
+			}
+			last = i + 1
+			if list := users[id]; len(list) == 0 || list[len(list)-1].Batch != q.Batch || list[len(list)-1].Attempts+q.Attempts > 0 {
+				users[id] = append(list, q)
+			}
+		}
+	}
+	return users, last
+}
+
+// callOff withdraws the copies that no pending experiment could use, and wakes the planner when a
+// failed copy may be retried. A copy that merely seems too slow continues: estimates change, and
+// what has arrived would be lost.
+func (p *pass) callOff(users map[string][]*fsm.Queued) {
+	for _, d := range p.deliveries {
+		if d.requested {
+			continue
+		}
+		uses := func(q *fsm.Queued) bool {
+			n := p.demand.needOf(p.demand.batchOf(q.Submission), q)
+			if !d.to.online { // it cannot be judged, and may return
+				return n.node == "" || n.nodeID == d.to.ID
+			}
+			return p.judge(n, d.to).lacking != noShortage && slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.stock == d.stock })
+		}
+		if !slices.ContainsFunc(users[d.ID], uses) {
+			p.plan.Unwanted = append(p.plan.Unwanted, Copy{Tree: d.ID, Node: d.to.ID})
+		}
+	}
+	for id := range users { // the earliest time is the same in any order
+		if t := p.stockOf(id).Tree; t != nil {
+			for i := range t.Holders {
+				if h := &t.Holders[i]; h.State == fsm.HolderFailed {
+					p.plan.wake(p.now, retryAt(h))
+				}
+			}
+		}
+	}
+}
+
+// retryPins asks again for the pinned copies that have failed, since a pin is a standing order.
+func (p *pass) retryPins() {
+	for t, h := range FailedPins(p.view) {
+		switch st, m := p.stockOf(t.ID), p.byID[h.Node]; {
+		case p.backsOff(h):
+			p.plan.wake(p.now, retryAt(h))
+		case m != nil && m.online && st.online && st.deliveries[m] == nil:
+			d := p.newDelivery(st, m, p.copiesTo(m))
+			d.requested = true
+			p.dispatch(d)
+			p.plan.Wanted = append(p.plan.Wanted, Copy{Tree: t.ID, Node: m.ID})
+		}
+	}
+}
+
+// FailedPins iterates over the pinned holders that have failed. While there are any, a plan may be
+// needed even though no experiment is pending.
+func FailedPins(v fsm.View) iter.Seq2[*fsm.Tree, *fsm.Holder] {
+	return func(yield func(*fsm.Tree, *fsm.Holder) bool) {
+		for t := range v.Trees() {
+			for i := range t.Holders {
+				if h := &t.Holders[i]; h.Pinned && h.State == fsm.HolderFailed && !yield(t, h) {
+					return
+				}
+			}
+		}
+	}
+}
