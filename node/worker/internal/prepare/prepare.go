@@ -108,7 +108,7 @@ type Preparer struct {
 	heir     *heir
 	held     heldTrees
 	moved    *codeStore // relocated environment snapshots
-	grids    sync.Pool // of *spec.Grid
+	grids    sync.Pool  // of *spec.Grid
 }
 
 // New returns a Preparer. If checkpoints is nil, no attempt resumes.
