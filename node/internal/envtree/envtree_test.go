@@ -95,7 +95,7 @@ func TestInspectRefuses(t *testing.T) {
 		"": "not_found", "project": "not_found", "/missing": "not_found", "/loop": "not_found", "/escape": "not_found",
 		"/usr": "mixed", "/project": "mixed", "/broken": "no_interpreter", "/system": "system_packages",
 	} {
-		if _, err := Inspect(dir, name); err == nil || message.Of(err).Code != "environment."+want {
+		if _, err := Inspect(dir, name); err == nil || message.Of(err).Code() != "environment."+want {
 			t.Errorf("%q: %v, want %s", name, err, want)
 		}
 	}
