@@ -11,6 +11,7 @@
 //	go run ./cmd/bench idle         memory and CPU of an idle node
 //	go run ./cmd/bench load         stability and latency under sustained load
 //	go run ./cmd/bench mirror       copying a checkpoint to another node, compared with rsync
+//	go run ./cmd/bench travel       copying datasets and environments, compared with rsync and conda-pack
 //	go run ./cmd/bench follow       log streaming latency; a job that prints 100 MB/s
 //	go run ./cmd/bench scale        100,000 finished and 10,000 pending experiments
 //	go run ./cmd/bench search       accuracy and GPU time of a search, compared with a grid

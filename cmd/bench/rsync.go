@@ -27,6 +27,7 @@ type rsyncServers struct {
 const (
 	plainRsync = "rsync, not encrypted"
 	sshRsync   = "rsync over ssh"
+	sshdPath   = "/usr/sbin/sshd"
 )
 
 func startRsync(ctx context.Context, dir string) (*rsyncServers, error) {
@@ -47,38 +48,58 @@ func startRsync(ctx context.Context, dir string) (*rsyncServers, error) {
 	if err := s.start(addr, "rsync", "--daemon", "--no-detach", "--config="+filepath.Join(dir, "rsyncd.conf")); err != nil {
 		return nil, errors.Join(err, s.end())
 	}
-	sshd, err := exec.LookPath("/usr/sbin/sshd")
-	if err != nil {
+	if _, err := exec.LookPath(sshdPath); err != nil {
 		return s, nil
 	}
-	if err := s.startSSH(ctx, sshd); err != nil {
+	if err := s.startSSH(ctx); err != nil {
 		return nil, errors.Join(err, s.end())
 	}
 	return s, nil
 }
 
-func (s *rsyncServers) startSSH(ctx context.Context, sshd string) error {
+func (s *rsyncServers) startSSH(ctx context.Context) error {
 	addr, err := processes.FreeAddress()
 	if err != nil {
 		return err
 	}
 	_, s.ssh, _ = net.SplitHostPort(addr) // just made
-	key := filepath.Join(s.dir, "key")
-	if out, err := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
-		return fmt.Errorf("create an ssh key: %w: %s", err, out)
+	if err := s.prepareSSH(ctx); err != nil {
+		return err
 	}
-	if os.Getuid() == 0 {
-		if err := os.MkdirAll("/run/sshd", 0o755); err != nil { // it does not start without
-			return fmt.Errorf("start sshd: %w", err)
-		}
-	}
-	err = s.start(addr, sshd, "-D", "-e", "-f", "/dev/null", "-h", key, "-o", "ListenAddress="+addr, "-o", "AuthorizedKeysFile="+key+".pub",
-		"-o", "StrictModes=no", "-o", "UsePAM=no", "-o", "PidFile=none")
-	if err != nil {
+	argv := s.sshd(addr)
+	if err := s.start(addr, argv[0], argv[1:]...); err != nil {
 		return err
 	}
 	s.kinds = append(s.kinds, sshRsync)
 	return nil
+}
+
+// prepareSSH creates the key that both ends use, and the directory that sshd requires.
+func (s *rsyncServers) prepareSSH(ctx context.Context) error {
+	if out, err := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", s.key()).CombinedOutput(); err != nil {
+		return fmt.Errorf("create an ssh key: %w: %s", err, out)
+	}
+	if os.Getuid() == 0 {
+		if err := os.MkdirAll("/run/sshd", 0o755); err != nil {
+			return fmt.Errorf("start sshd: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *rsyncServers) key() string { return filepath.Join(s.dir, "key") }
+
+// sshd returns the command line of a server that listens on addr and accepts only the key.
+func (s *rsyncServers) sshd(addr string) []string {
+	return []string{
+		sshdPath, "-D", "-e", "-f", "/dev/null", "-h", s.key(), "-o", "ListenAddress=" + addr, "-o", "AuthorizedKeysFile=" + s.key() + ".pub",
+		"-o", "PasswordAuthentication=no", "-o", "StrictModes=no", "-o", "UsePAM=no", "-o", "PidFile=none",
+	}
+}
+
+// shell returns the ssh command with which rsync reaches such a server.
+func (s *rsyncServers) shell(port string) string {
+	return fmt.Sprintf("ssh -F /dev/null -p %s -i %s -o IdentitiesOnly=yes -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR", port, s.key())
 }
 
 // start starts a server and waits until it answers.
@@ -121,8 +142,7 @@ func (s *rsyncServers) copyOnce(ctx context.Context, kind, file string) (ms floa
 	}
 	args := []string{"-a", "--whole-file", file, "rsync://" + s.rsync + "/to/"}
 	if kind == sshRsync {
-		shell := fmt.Sprintf("ssh -p %s -i %s -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR", s.ssh, filepath.Join(s.dir, "key"))
-		args = []string{"-a", "--whole-file", "-e", shell, file, "127.0.0.1:" + filepath.Join(s.dir, "to") + "/"}
+		args = []string{"-a", "--whole-file", "-e", s.shell(s.ssh), file, "127.0.0.1:" + filepath.Join(s.dir, "to") + "/"}
 	}
 	began := time.Now()
 	c := exec.CommandContext(ctx, "rsync", args...)
