@@ -38,6 +38,8 @@ type diskOptions struct {
 	samePath bool
 	// ordinary runs the nodes as an unprivileged user, who owns the local directories.
 	ordinary bool
+	// noMounts denies root nodes the capability to mount, as a container does.
+	noMounts bool
 	env      []string
 	args     []string
 	// argsOf holds further arguments by machine name.
@@ -88,6 +90,9 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 		m := l.machine(name, slices.Concat([]string{"--data", data}, o.args, o.argsOf[name])...)
 		m.dir = filepath.Join(hidden, name)
 		m.wrapper = slices.Concat([]string{unshare, "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, "sh", m.dir, disk, data, hidden, p.local}, p.asNodeUser())
+		if o.noMounts {
+			m.wrapper = append(m.wrapper, needs.Program(t, "setpriv", "util-linux"), "--bounding-set=-sys_admin", "--inh-caps=-sys_admin")
+		}
 		l.must(os.Mkdir(m.dir, 0o700))
 		l.must(os.Mkdir(p.localOf(m), 0o755))
 		p.own(m.dir)

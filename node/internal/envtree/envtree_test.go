@@ -86,14 +86,14 @@ func TestInspect(t *testing.T) {
 
 func TestInspectRefuses(t *testing.T) {
 	dir := fileSystem(t, map[string]string{
-		"loop": "-> loop", "escape": "-> ../../../../../../../../..", "usr/conda-meta/history": "", "project/pyvenv.cfg": "", "project/.git/HEAD": "",
+		"loop": "-> loop", "escape": "-> ../../../../../../../../..", "usr/local/conda-meta/history": "", "project/pyvenv.cfg": "", "project/.git/HEAD": "",
 		"broken/pyvenv.cfg": "home = /gone", "broken/bin/python": "-> /gone/python", "broken/lib/python3.9/x": "",
 		"usr/bin/python3": "", "usr/lib/python3.9/os.py": "",
 		"system/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = True", "system/lib/python3.9/x": "",
 	})
 	for name, want := range map[string]string{
 		"": "not_found", "project": "not_found", "/missing": "not_found", "/loop": "not_found", "/escape": "not_found",
-		"/usr": "mixed", "/project": "mixed", "/broken": "no_interpreter", "/system": "system_packages",
+		"/usr/local": "mixed", "/project": "mixed", "/broken": "no_interpreter", "/system": "system_packages",
 	} {
 		if _, err := Inspect(dir, name); err == nil || message.Of(err).Code() != "environment."+want {
 			t.Errorf("%q: %v, want %s", name, err, want)

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// fillEnvironment gives the environment in $env a compiled extension, a module that the test edits,
+// a console script, and an editable install of the project in ~/project.
+const fillEnvironment = `
+site=$("$env/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
+cat > ext.c <<'END'
+#include <stddef.h>
+extern void *PyModule_Create2(void *, int);
+extern int PyModule_AddIntConstant(void *, const char *, long);
+static struct { long count; void *type, *init; long index; void *copy; const char *name, *doc; long size; void *rest[5]; }
+	module = {1, NULL, NULL, 0, NULL, "ext", NULL, -1};
+void *PyInit_ext(void) { void *m = PyModule_Create2(&module, 1013); PyModule_AddIntConstant(m, "ANSWER", 42); return m; }
+END
+gcc -shared -fPIC -o "$site/ext.so" ext.c
+echo 'STATE = "submitted"' > "$site/edited.py"
+mkdir -p project/src; echo "$HOME/project/src" > "$site/mynet.pth"; echo 'NAME = "mynet"' > project/src/mynet.py
+printf '#!%s/bin/python\nprint("console script")\n' "$env" > "$env/bin/tool"; chmod +x "$env/bin/tool"
+cat > project/train.py <<'END'
+import ctypes, os, sqlite3, ssl, subprocess, sys
+import edited, ext, mynet
+print("result", os.environ["CVLAB_NODE"], ext.ANSWER, edited.STATE, mynet.NAME, flush=True)
+subprocess.run(["tool"], check=True)
+print("prefix", sys.prefix)
+print("stdlib", os.__file__)
+print("certificates", ssl.get_default_verify_paths().openssl_cafile)
+print("writable", os.access(os.path.dirname(edited.__file__), os.W_OK))
+END
+`
+
+const (
+	systemPython = "/usr/bin/python3"
+	createVenv   = `env=$HOME/venv; ` + systemPython + ` -m venv --without-pip "$env"`
+	inVenv       = `env=$HOME/venv; . "$env/bin/activate"; cd project; `
+)
+
+func needsVenv(t *testing.T) {
+	t.Helper()
+	needs.Program(t, systemPython, "python3")
+	needs.Program(t, "gcc", "gcc")
+}
+
+// environmentLab is a lab in which only the first machine has the environment.
+type environmentLab struct {
+	privateDisks
+	user  []string // variables that select the submitting user
+	enter string   // activates the environment and enters the project
+}
+
+func newEnvironmentLab(t *testing.T, o diskOptions, create, enter string) environmentLab {
+	t.Helper()
+	o.args = append(o.args, "--cpu-slots", "2")
+	l := environmentLab{privateDisks: newPrivateDisksWith(t, o), enter: enter}
+	l.mustOn(l.machines[0], create+fillEnvironment)
+	if !o.ordinary {
+		l.user = []string{"CVLAB_TOKEN=" + strings.TrimSpace(l.machines[0].must("token", "create", "--user", "ana-travels", "--role", "member"))}
+	}
+	return l
+}
+
+// sh runs a script in the environment, and checks that its output contains each of want.
+func (l environmentLab) sh(script string, want ...string) string {
+	l.t.Helper()
+	out := l.mustOn(l.machines[0], l.enter+script, l.user...)
+	l.expect(script, out, want...)
+	return out
+}
+
+func (l environmentLab) expect(what, out string, want ...string) {
+	l.t.Helper()
+	for _, text := range want {
+		if !strings.Contains(out, text) {
+			l.t.Errorf("%s: no %q in:\n%s", what, text, out)
+		}
+	}
+}
+
+func (l environmentLab) idIn(out string) uint64 {
+	l.t.Helper()
+	m := regexp.MustCompile(`experiment (\d+) added`).FindStringSubmatch(out)
+	if m == nil {
+		l.t.Fatalf("nothing was submitted:\n%s", out)
+	}
+	id, err := strconv.ParseUint(m[1], 10, 64)
+	l.must(err)
+	return id
+}
+
+// travels checks that the environment works on all machines as it was submitted. prefix begins the
+// path at which the other machines provide it.
+func (l environmentLab) travels(prefix string) {
+	l.t.Helper()
+	const train = " --gpus 0 -- python train.py"
+	if out := l.sh("cvlab run --dry-run"+train, "Would snapshot"); strings.Contains(out, "Snapshot of") {
+		l.t.Errorf("a dry run took a snapshot:\n%s", out)
+	}
+	l.sh("cvlab run -f --device m2"+train, ", new (", "result m2 42 submitted mynet", "console script", "prefix "+prefix)
+	// The original needs no mount, and the bytecode that it gains is no change.
+	l.sh("cvlab run -f --device m1"+train, ", unchanged (", "result m1 42 submitted mynet", "prefix "+l.local)
+	first := l.idIn(l.sh("cvlab run --hold --device m1"+train, ", unchanged ("))
+	third := l.idIn(l.sh("cvlab run --hold --device m3" + train))
+	l.sh(`sed -i s/submitted/changed/ "$env"/lib/python3*/site-packages/edited.py`)
+	for node, id := range map[string]uint64{"m1": first, "m3": third} {
+		l.sh("cvlab release "+word(id)+"; cvlab logs -f "+word(id), "result "+node+" 42 submitted mynet", "console script")
+	}
+	l.sh("cvlab run -f --device m2"+train, ", new (", "result m2 42 changed mynet")
+	l.sh("cvlab show "+word(third), l.local)
+
+	l.wipe(l.machines[0])
+	second := l.machines[1]
+	again := l.idIn(l.mustOn(second, "cvlab rerun --device m2 "+word(third), l.user...))
+	l.waitStatus(second, again, fsm.Completed)
+	l.expect("the rerun", second.must("logs", word(again)), "result m2 42 submitted mynet")
+}
+
+// keepsPrivate checks that another account can reach no copy of the environment on a root node.
+func (l environmentLab) keepsPrivate(m *machine) {
+	l.t.Helper()
+	out := l.mustOn(m, `for f in $(find "$CVLAB_DATA_DIR" -name edited.py); do
+		setpriv --reuid 30999 --regid 30999 --clear-groups sh -c 'if [ -r "$0" ] || [ -w "${0%/*}" ]; then echo "open $0"; else echo closed; fi' "$f"; done`)
+	if strings.Contains(out, "open") || !strings.Contains(out, "closed") {
+		l.t.Errorf("the copies on %s, for another account:\n%s", m.name, out)
+	}
+}
+
+func TestAVenvTravels(t *testing.T) {
+	t.Parallel()
+	needsVenv(t)
+	person := []string{"--accounts", "person"}
+	for name, o := range map[string]diskOptions{
+		"root": {args: person}, "ordinary": {ordinary: true}, "without mounts": {args: person, noMounts: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newEnvironmentLab(t, o, createVenv, inVenv)
+			second, third := l.machines[1], l.machines[2]
+			// One machine has another environment at the path.
+			l.mustOn(third, createVenv+`; echo 'STATE = "other"' > "$(echo "$env"/lib/*/site-packages)/edited.py"`)
+			if !o.ordinary {
+				// The other has no Python, and a closed directory in place of the home.
+				l.mustOn(second, `for d in /usr/lib/python3.*; do mount -t tmpfs none "$d"; done; chmod 700 "$HOME"`)
+			}
+			prefix := l.local + "/venv\n"
+			if o.noMounts {
+				prefix = second.args[1]
+			}
+			l.travels(prefix)
+			l.expect("the machine's own", l.mustOn(third, `venv/bin/python -c 'import edited; print(edited.STATE)'`), "other")
+			if !o.ordinary {
+				l.keepsPrivate(second)
+			}
+		})
+	}
+}
+
+func TestSnapshotsNeverStopASubmission(t *testing.T) {
+	t.Parallel()
+	needsVenv(t)
+	platform := filepath.Join(t.TempDir(), "old.json")
+	if err := os.WriteFile(platform, []byte(`{"platform": {"glibc": "2.3"}}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(filepath.Dir(platform), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	l := newEnvironmentLab(t, diskOptions{ordinary: true, argsOf: map[string][]string{"m3": {"--sim-file", platform}}}, createVenv, inVenv)
+	const train = " --gpus 0 -- python train.py"
+	for _, flag := range []string{"--no-snapshot", `--environment "$env"`} {
+		if out := l.sh("cvlab run -f "+flag+train, "result m1"); strings.Contains(out, "Snapshot of") {
+			t.Errorf("%s took a snapshot:\n%s", flag, out)
+		}
+	}
+	l.sh(`touch "$env/lib/closed"; chmod 0 "$env/lib/closed"; cvlab run -f`+train+`; rm -f "$env/lib/closed"`, "is not copied to other machines", "closed", "result m1")
+	l.sh(`pth=$(echo "$env"/lib/*/site-packages)/other.pth; mkdir -p ~/other; echo ~/other > "$pth"; cvlab run -f`+train+`; rm "$pth"`,
+		"editable installs outside the uploaded code", "result m1")
+
+	// A program's environment travels without being active, and a copy is read-only.
+	l.sh(`deactivate; cvlab run -f --device m2 --gpus 0 -- "$env/bin/python" train.py`, "result m2", "writable False")
+	// The only machine that may run the script cannot load the environment, so it runs without.
+	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "Snapshot of", "m3 has no copy of the snapshot", "ran in []")
+}
