@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -199,6 +200,7 @@ func grownCommands() map[string]fsm.Command {
 func TestWire(t *testing.T) {
 	seen := map[string]bool{}
 	commands := grownCommands()
+	maps.Copy(commands, treeCommands())
 	for _, c := range everyCommand() {
 		commands[c.Kind()] = c
 	}

@@ -130,6 +130,9 @@ func recordLogs(t *testing.T, version int) {
 	keep("raise to scheduling", raisedLog(t))
 	keep("group", groupLog(t))
 	keep("compressed", compressedLog(t))
+	for seed := range 10 {
+		keep(fmt.Sprint("trees ", seed), randomTreeLog(seed))
+	}
 	for seed := range 40 {
 		keep(fmt.Sprint("random ", seed), randomLog(seed, founded(version)))
 	}
