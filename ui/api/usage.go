@@ -18,7 +18,7 @@ type UsageSum struct {
 	// Ended counts the attempts that have ended, by class.
 	Ended map[fsm.Class]int `json:"ended"`
 	// DiskBytes is the current size of the files of the attempts that started in this period,
-	// excluding copies on other machines.
+	// and of the code, environment snapshots and dataset copies added in it. Each counts once.
 	DiskBytes uint64 `json:"disk_bytes"`
 }
 

@@ -101,12 +101,17 @@ export function hasFiles(e: Experiment): boolean {
   return ["completed", "failed", "cancelled"].includes(e.status) && e.attempt > 0 && !e.files_deleted;
 }
 
+/** Shipped code up to this size outlives its runs; see fsm.SmallCode. */
+const smallCode = 2 << 20;
+
 /** Deletes the files of runs on all machines, after a question that says how much goes. */
 export async function deleteFiles(list: readonly Experiment[]): Promise<void> {
   const path = "/api/queue/delete";
   const would = await change<Deleted>("POST", path, { ids: ids(list), dry_run: true });
   if (!would) return;
-  const text = [t("files.delete.text", { n: number(would.experiments!.length), size: bytes(would.bytes) }), said(would, "message")].filter(Boolean).join(" ");
+  const code = would.code_bytes ?? 0;
+  const shared = (code > smallCode ? code : 0) + (would.environment_bytes ?? 0);
+  const text = [t("files.delete.text", { n: number(would.experiments!.length), size: bytes(would.bytes) }), shared > 0 && t("files.delete.shared", { size: bytes(shared) }), said(would, "message")].filter(Boolean).join(" ");
   if (!(await ask({ title: t("files.delete.sure"), text, yes: t("files.delete.yes"), bad: true }))) return;
   const done = await change<Deleted>("POST", path, { ids: would.experiments });
   if (done) toast(t("files.deleted", { n: number(done.experiments!.length), size: bytes(done.bytes) }));

@@ -2,6 +2,7 @@ export const files = {
   "files.delete": "Delete files…",
   "files.delete.sure": "Delete experiment files?",
   "files.delete.text": "This permanently deletes the logs, metrics files, checkpoints and all other files of {n} {n|experiment|experiments} ({size}) from every machine. Configs and results are retained.",
+  "files.delete.shared": "This includes {size} of shipped code and environment snapshots that no other experiment uses. Running them again requires a new submission.",
   "files.delete.yes": "Delete files",
   "files.deleted": "Deleted the files of {n} {n|experiment|experiments} ({size})",
   "files.none": "These experiments have no files or have not finished",

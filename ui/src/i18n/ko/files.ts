@@ -4,6 +4,7 @@ export const files = {
   "files.delete": "파일 삭제…",
   "files.delete.sure": "이 실험들의 파일을 삭제할까요?",
   "files.delete.text": "실험 {n}개, {size}. 출력, 그래프, 체크포인트 등 모든 파일이 모든 머신에서 삭제되며 되돌릴 수 없습니다. Config와 결과는 남습니다.",
+  "files.delete.shared": "다른 실험이 쓰지 않는 전송한 코드와 환경 스냅샷 {size}도 포함됩니다. 다시 실행하려면 새로 제출해야 합니다.",
   "files.delete.yes": "파일 삭제",
   "files.deleted": "실험 {n}개의 파일 {size} 삭제됨",
   "files.none": "파일이 없거나 아직 끝나지 않은 실험입니다",
