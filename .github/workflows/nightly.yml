@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [properties, fuzz, faults, fsync, frameworks, containers]
+        step: [properties, fuzz, faults, fsync, frameworks, containers, travel]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -28,7 +28,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.step == 'frameworks' || matrix.step == 'containers'
+      - if: matrix.step == 'frameworks' || matrix.step == 'containers' || matrix.step == 'travel'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -116,6 +116,7 @@ func (u *upload) announce(ctx context.Context) error {
 		}
 		select {
 		case <-grown:
+		case <-time.After(time.Second): // the cache can also gain a tree by adopting a directory
 		case <-ctx.Done():
 			return ctx.Err()
 		}
