@@ -66,6 +66,7 @@ export interface AddRequest {
 }
 
 export interface Added {
+  chosen_files?: Array<ChosenFile> | null;
   experiments: Array<Experiment> | null;
   filled?: Array<string> | null;
   job?: UpstreamJob | null;
@@ -142,6 +143,7 @@ export interface AuditEntry {
 
 export interface Best {
   experiment: number;
+  failed: boolean;
   name: string;
   value: number;
 }
@@ -153,6 +155,7 @@ export interface BestSoFar {
 }
 
 export interface BestTrial {
+  failed: boolean;
   id: number;
   name: string;
   params: Record<string, unknown>;
@@ -232,6 +235,14 @@ export interface CheckpointRef {
 
 export interface CheckpointsAnswer {
   checkpoints: Array<Checkpoint> | null;
+}
+
+export interface ChosenFile {
+  codes?: Codes;
+  experiment: number;
+  name: string;
+  path: string;
+  reason: string;
 }
 
 export interface CloneRequest {
@@ -466,6 +477,7 @@ export interface Detail {
   project: string;
   reason: string;
   rerun_of: number | null;
+  result: Result | null;
   secrets: Array<ReceivedSecret> | null;
   spec: Spec;
   started_at: string | null;
@@ -650,6 +662,7 @@ export interface Experiment {
   progress: Progress | null;
   project: string;
   reason: string;
+  result: Result | null;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   stopped_early: boolean;
@@ -686,6 +699,11 @@ export interface Explanation {
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   summary: string;
   waited: Array<string> | null;
+}
+
+export interface ExtendRequest {
+  key?: string;
+  trials: number;
 }
 
 export interface FilesDeleted {
@@ -860,6 +878,7 @@ export interface Kept {
 }
 
 export interface Latest {
+  diverged: boolean;
   ended_at: string;
   experiment: number;
   name: string;
@@ -926,6 +945,20 @@ export interface Me {
   user: string;
 }
 
+export interface MeanTable {
+  at: string;
+  by: Array<string> | null;
+  caption: Array<string> | null;
+  codes?: Codes;
+  columns: Array<TableColumn> | null;
+  keys: Array<string> | null;
+  metrics: Array<string> | null;
+  notes: Array<string> | null;
+  ranking: Ranking | null;
+  rows: Array<TableRow> | null;
+  text?: string;
+}
+
 export interface Media {
   codes?: Codes;
   experiment: number;
@@ -983,6 +1016,7 @@ export interface MetricSeries {
   diverged?: number | null | null;
   file: string;
   first_step: number | null;
+  gaps?: number;
   key: string;
   last: number | null;
   last_step: number | null;
@@ -993,7 +1027,9 @@ export interface MetricSeries {
   min?: Array<number | null> | null;
   most: number | null;
   most_step: number | null;
+  name?: string;
   smooth?: Array<number | null> | null;
+  split?: string;
   steps?: Array<number | null> | null;
   values?: Array<number | null> | null;
   wall?: Array<number | null> | null;
@@ -1077,6 +1113,7 @@ export interface Notifications {
 export interface Outcomes {
   completed: number;
   diverged: number;
+  interrupted: number;
   left_out: number;
   open: number;
   stopped: number;
@@ -1355,6 +1392,7 @@ export interface ReportBlock {
   line: number;
   log_x?: boolean;
   log_y?: boolean;
+  means?: MeanTable | null;
   metrics?: Array<string> | null;
   notes: Array<string> | null;
   problems: Array<Problem> | null;
@@ -1422,6 +1460,7 @@ export interface ReportRequest {
 export interface ReportRun {
   cells?: Array<ReportCell> | null;
   color: number;
+  diverged: boolean;
   id: number;
   name: string;
   started_at: string | null;
@@ -1538,6 +1577,18 @@ export interface Restored {
   missing?: string;
 }
 
+export interface Result {
+  diverged: boolean;
+  epoch: number | null;
+  failed: boolean;
+  final?: Array<string> | null;
+  partial: boolean;
+  ranking: Ranking;
+  step: number | null;
+  value: number | null;
+  values: Record<string, number | null>;
+}
+
 export interface ResultRow {
   attempt: number;
   created_at: string;
@@ -1548,6 +1599,7 @@ export interface ResultRow {
   node: string;
   outcome: string;
   project: string;
+  result: Result | null;
   settings: Record<string, unknown>;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -1560,10 +1612,12 @@ export interface ResultRow {
 export interface ResultTable {
   analysis: Analysis | null;
   curves: Array<Metrics> | null;
+  goals: Record<string, string>;
   index: number;
   keys: Array<SettingKey> | null;
   missing: Array<number> | null;
   ranking: Ranking | null;
+  resolved: Record<string, string>;
   runs: Array<ResultRow> | null;
   same: Record<string, unknown>;
   total: number;
@@ -1642,6 +1696,7 @@ export interface Search {
   checks: Array<SearchCheck> | null;
   codes?: Codes;
   counts: Record<string, number>;
+  diverged: number;
   factor: number;
   goal: string;
   guessed: boolean;
@@ -1757,6 +1812,7 @@ export interface Spec {
   after: Array<number> | null;
   after_any?: Array<number> | null;
   after_failure?: Array<number> | null;
+  chosen_files?: Array<ChosenFile> | null;
   code: string;
   codes?: Codes;
   command: Array<string> | null;
@@ -1827,6 +1883,7 @@ export interface Sweep {
 }
 
 export interface SweepBest {
+  failed: boolean;
   id: number;
   name: string;
   value: number;
@@ -1844,6 +1901,32 @@ export interface Table {
   notes: Array<MetricNote> | null;
   rows: Array<Array<string> | null> | null;
   total: number;
+}
+
+export interface TableCell {
+  best: boolean;
+  deviation: number | null;
+  mean: number | null;
+  n: number;
+  text: string;
+}
+
+export interface TableColumn {
+  at: string;
+  goal: string;
+  metric: string;
+  name: string;
+  title: string;
+}
+
+export interface TableRow {
+  cells: Array<TableCell> | null;
+  codes?: Codes;
+  count: string;
+  excluded: Record<string, Array<number> | null>;
+  labels: Array<string> | null;
+  runs: Array<number> | null;
+  settings: Record<string, unknown>;
 }
 
 export interface Timeline {
@@ -2065,4 +2148,5 @@ export interface Value {
   last: number | null;
   max: number | null;
   min: number | null;
+  split?: string;
 }

@@ -1,1 +1,0 @@
-import{b as c,i as r,r as t}from"./base.js";function d({list:o}){return r(c,{children:o.map(e=>r("div",{"data-secret":e.name,children:[r("code",{children:e.name})," ",r("span",{class:"muted",children:e.source==="project"?t("received.project",{project:e.project,user:e.by}):t("received.own")})]},e.name))})}export{d as a};
