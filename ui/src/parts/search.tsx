@@ -1,15 +1,10 @@
-import { useState } from "preact/hooks";
-import { change, warn } from "../actions/change";
-import type { Added, ExtendRequest, Preview, Search, SearchAnswer, SearchRange } from "../api.gen";
+import type { ComponentType } from "preact";
+import type { Preview, Search, SearchAnswer, SearchRange } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
-import { health } from "../live/health";
 import { useRead } from "../live/read";
-import { Act } from "./act";
-import { Dialog } from "./dialog";
 import { Flag } from "./result";
 import { Said } from "./said";
-import { toast } from "./toast";
 
 const pace = 3000;
 
@@ -65,41 +60,12 @@ function Checks({ of: s }: { of: Search }) {
   );
 }
 
-/** A dialog that adds trials to a search. added is called after it succeeds. */
-function Extend({ of: s, close, added }: { of: Search; close: () => void; added: () => void }) {
-  const [busy, setBusy] = useState(false);
-  const submit = async (data: FormData): Promise<void> => {
-    const request: ExtendRequest = { trials: Number(data.get("trials")) };
-    setBusy(true);
-    const response = await change<Added>("POST", `/api/queue/${s.sweep}/extend`, request);
-    setBusy(false);
-    if (!response) return;
-    close();
-    added();
-    toast(t("trials.extend.done", { n: request.trials, id: s.sweep }));
-    warn(response.warnings);
-  };
-  return (
-    <Dialog title={t("trials.extend")} close={close}>
-      <form class="fields" onSubmit={(e) => {
-        e.preventDefault();
-        if (!busy) void submit(new FormData(e.currentTarget));
-      }}>
-        <p class="muted">{t("trials.extend.about")}</p>
-        <label>{t("trials.extend.count")}<input name="trials" type="number" required min={1} step={1} defaultValue={String(Math.min(s.trials, 10))} /></label>
-        <div class="ends"><button class="main" aria-busy={busy}>{t("trials.extend.submit")}</button></div>
-      </form>
-    </Dialog>
-  );
-}
-
 /**
  * The progress of a sweep's search, in one line that expands to its plan. It renders nothing for a
  * grid.
  */
-export function SearchStatus({ sweep }: { sweep: number }) {
+export function SearchStatus({ sweep, action: Action }: { sweep: number; action: ComponentType<{ of: Search; changed: () => void }> }) {
   const { answer, again } = useRead<SearchAnswer>(`/api/queue/${sweep}/search`, pace);
-  const [extending, setExtending] = useState(false);
   const s = answer?.search;
   if (!s) return null;
   const count = (status: "pending" | "running" | "held") => s.counts?.[status] ?? 0;
@@ -121,8 +87,7 @@ export function SearchStatus({ sweep }: { sweep: number }) {
           <a href="/help/search">{t("trials.help")}</a>
         </p>
       </details>
-      <Act class="search-extend" off={health.value.closed} run={() => setExtending(true)}>{t("trials.extend")}</Act>
-      {extending && <Extend of={s} close={() => setExtending(false)} added={again} />}
+      <Action of={s} changed={again} />
       {s.warning && <p class="warn" role="status"><Said of={s} field="warning" /></p>}
     </div>
   );

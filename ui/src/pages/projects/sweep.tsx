@@ -9,6 +9,7 @@ import { Flag } from "../../parts/result";
 import { StateBar } from "../../parts/sweep";
 import { SearchStatus } from "../../parts/search";
 import { withExperiments } from "./menus";
+import { AddTrials } from "./extend";
 
 /** A sweep's progress, and the actions that apply to all its experiments. */
 export function SweepBar({ sweep: s }: { sweep: Sweep }) {
@@ -22,7 +23,7 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
       <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
-      {s.search && <div class="trials"><SearchStatus sweep={s.id} /></div>}
+      {s.search && <div class="trials"><SearchStatus sweep={s.id} action={AddTrials} /></div>}
     </section>
   );
 }
