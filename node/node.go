@@ -24,6 +24,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/treesync"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
@@ -48,6 +49,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/systemd"
+	"github.com/deveronica/cvlab/node/internal/travel"
 	"github.com/deveronica/cvlab/node/internal/vault"
 	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/node/upgrade"
@@ -67,6 +69,7 @@ type Node struct {
 	peerList *membership.PeerList
 	id       *mesh.Identity
 	boot     string
+	glibc    string          // version, or ""
 	marks    []string        // what tells this machine from others, for them
 	sealed   hpke.PrivateKey // opens secrets that were sealed for this machine
 	vault    *vault.Vault
@@ -95,6 +98,7 @@ type Node struct {
 	programs *upgrade.Programs
 	notifier *notify.Notifier
 	attach   *attach.Proxy
+	travel   *travel.Service
 
 	kitInventory *kit.Inventory
 
@@ -188,6 +192,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 		return fmt.Errorf("detect GPUs: %w", err)
 	}
 	n.closers.add("GPU monitor", n.monitor.Close)
+	n.glibc = travel.Glibc(ctx)
 	if !n.o.Kit.UV {
 		_, lookErr := exec.LookPath("uv")
 		n.o.Kit.UV = lookErr == nil
@@ -276,9 +281,12 @@ func (n *Node) openHandlers(context.Context) error {
 	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
 	own := localtoken.Access(n.id.ID(), n.token)
 	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}
-	var err error
+	err := n.openTravel()
+	if err != nil {
+		return err
+	}
 	n.api, err = server.New(server.Options{
-		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get,
+		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Imports: &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
 		Version: n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
@@ -317,7 +325,7 @@ func (n *Node) Run(ctx context.Context) error {
 		GPUFault: n.gpuFault,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive, Trees: n.travel,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
@@ -334,7 +342,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -342,7 +350,7 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
-	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Travel: n.travel, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
@@ -354,6 +362,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"old records", n.runner.Tidy},
 			{"peer server", func(ctx context.Context) error { return peers.Run(ctx, n.member.PeerListener()) }},
 			{"archive", func(ctx context.Context) error { return n.archive.Run(ctx, n.mesh.Accept(archive.Protocol)) }},
+			{"datasets and environments", func(ctx context.Context) error { return n.travel.Run(ctx, n.mesh.Accept(treesync.Protocol)) }},
 		},
 		[]loop{
 			{"HTTP server", n.front.Run},
@@ -429,6 +438,7 @@ func (n *Node) self() fsm.Node {
 	if old != nil && awaited(r) {
 		self.GPUs = old.GPUs // they are not gone because their driver is slow, or hangs
 	}
+	self.Platform = n.platform(r, old)
 	n.kit.Describe(&self, old)
 	return self
 }

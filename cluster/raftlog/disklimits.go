@@ -43,6 +43,9 @@ func (l DiskLimits) withDefaults(u usage) DiskLimits {
 	return l
 }
 
+// FloorOn returns the Floor that applies to a file system of total bytes.
+func (l DiskLimits) FloorOn(total int64) int64 { return l.withDefaults(usage{total: total}).Floor }
+
 // nothing is so little free space that the next write may not find any.
 func (l DiskLimits) nothing() int64 { return min(l.Reserve/8, l.Floor/2, 16<<20) }
 

@@ -118,6 +118,7 @@ func TestEveryClientCall(t *testing.T) {
 	c.users(admin)
 	c.notifications(admin)
 	c.attachments(m, admin)
+	c.datasets(lab, admin)
 	c.cluster(lab, admin)
 	c.wantAll()
 }

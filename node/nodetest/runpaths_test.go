@@ -91,6 +91,9 @@ const routesWithoutRunBytes = `
 	GET /api/shares  GET /api/scheduling  PATCH /api/scheduling  GET /api/limits  PATCH /api/limits  DELETE /api/limits
 	GET /api/sessions  DELETE /api/sessions/{session}  GET /api/me  GET /api/me/tokens  POST /api/me/tokens
 	DELETE /api/me/tokens/{token}  GET /api/openapi.json  GET /healthz  GET /readyz  GET /login  GET /login/provider
+	GET /api/datasets  POST /api/datasets  GET /api/datasets/{name}  DELETE /api/datasets/{name}  POST /api/datasets/{name}/update
+	POST /api/datasets/{name}/share  POST /api/datasets/{name}/sync  POST /api/datasets/{name}/pin  POST /api/datasets/{name}/unpin
+	POST /api/environments  GET /api/scans/{scan}  DELETE /api/scans/{scan}
 	GET /login/callback  POST /login  POST /logout`
 
 // optionsWithRunBytes returns the submission fields that bring another run's data into the new run,

@@ -35,6 +35,11 @@ func ModeOfRuns(runs string) fs.FileMode { return prepare.ModeOfRuns(runs) }
 // Login returns the daemon's environment, completed by the login environment of its account.
 func Login(ctx context.Context, log *slog.Logger) map[string]string { return prepare.Login(ctx, log) }
 
+// NewAccountFinder returns a function that finds the account under which a user's attempts run here.
+func NewAccountFinder(runsDir string, log *slog.Logger) prepare.AccountFinder {
+	return prepare.NewAccountFinder(runsDir, log)
+}
+
 // Announce notifies this machine's daemon that path, below runDir, is a complete checkpoint.
 // checkpoints is the job's CVLAB_CKPT_DIR.
 func Announce(runDir, checkpoints, path string) error {

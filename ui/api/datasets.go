@@ -17,13 +17,17 @@ type Dataset struct {
 	// Ref names the dataset in the caller's commands and requests: NAME for their own, and
 	// OWNER/NAME for others.
 	Ref string `json:"ref"`
-	// Lab is true if all users may use the dataset. Otherwise its owner and the runs of Projects may.
+	// Lab is true if all users may use the dataset. Otherwise its owner and the readers of
+	// Projects may.
 	Lab      bool     `json:"lab"`
 	Projects []string `json:"projects"`
 	// Node is the name of the machine on which Path was registered.
 	Node string `json:"node"`
 	Path string `json:"path"`
-	// MayChange is true if the caller may update, share, pin or remove the dataset.
+	// Hub is "huggingface" or "torch" if the directory is that library's cache of pretrained weights.
+	Hub string `json:"hub"`
+	// MayChange is true if the caller may pin or remove the dataset. Only its owner may update or
+	// share it.
 	MayChange bool             `json:"may_change"`
 	Versions  []DatasetVersion `json:"versions"` // newest first
 	// Problem explains why the newest version cannot be used, or why it may be out of date.
@@ -41,7 +45,7 @@ type DatasetVersion struct {
 	Holders   []TreeHolder `json:"holders"`
 }
 
-// EnvironmentSnapshot is a stored Python environment, or the base interpreter of one.
+// EnvironmentSnapshot is a stored Python environment, including the base interpreter of a venv.
 type EnvironmentSnapshot struct {
 	Tree      string       `json:"tree"` // digest of the manifest
 	Owner     string       `json:"owner"`
@@ -91,7 +95,7 @@ type DatasetRequest struct {
 	Name string `json:"name"`
 	Path string `json:"path"`           // absolute
 	Node string `json:"node,omitempty"` // the machine that has Path; default: the contacted one
-	// Lab shares the dataset with all users, and Projects with the runs of those projects.
+	// Lab shares the dataset with all users, and Projects with the readers of those projects.
 	Lab      bool     `json:"lab,omitempty"`
 	Projects []string `json:"projects,omitempty"`
 }
@@ -115,9 +119,9 @@ type DatasetSharing struct {
 // DatasetCopies selects the copies of a dataset to make, pin or unpin.
 type DatasetCopies struct {
 	// Nodes are machine names. If it is empty, sync selects all machines that run experiments, and
-	// pin and unpin select all that hold the version.
+	// pin and unpin select all that hold the dataset.
 	Nodes []string `json:"nodes,omitempty"`
-	// Version defaults to the newest; for unpin, to all.
+	// Version is the version to sync, by default the newest. A pin always applies to the newest.
 	Version int `json:"version,omitempty"`
 }
 
@@ -152,8 +156,7 @@ type Scan struct {
 	Version int    `json:"version"`
 	// Unchanged is true if the content was already known, so that no version was added.
 	Unchanged bool `json:"unchanged"`
-	// Trees are the results: one for a dataset, and one for each part of an environment, beginning
-	// with the environment itself.
+	// Trees holds the result once the scan is done.
 	Trees []ScannedTree `json:"trees"`
 	// Warnings name what was left out, such as credential files.
 	Warnings []string `json:"warnings"`

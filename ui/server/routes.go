@@ -38,6 +38,7 @@ type route struct {
 // description.
 func (s *Server) routes() []route {
 	list := []string{"status", "project", "user", "node", "sweep", "text", "since", "until", "zone", "sort", "limit", "cursor"}
+	owner := []string{"owner"}
 	return []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.submit.Preview, summary: "Preview a submission without storing it", in: api.AddRequest{}, out: api.Preview{}},
@@ -144,6 +145,18 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/tokens", role: fsm.Admin, handle: s.users.ListTokens, summary: "List tokens, without their secrets", out: api.TokensAnswer{}},
 		{method: "POST", path: "/api/tokens", role: fsm.Admin, handle: s.users.CreateToken, summary: "Create a user token, sign-in code or join token", in: api.TokenRequest{}, out: api.NewToken{}},
 		{method: "DELETE", path: "/api/tokens/{token}", role: fsm.Admin, handle: s.users.RevokeToken, summary: "Revoke a token by its ID", out: api.MessageAnswer{}},
+		{method: "GET", path: "/api/datasets", role: fsm.Viewer, handle: s.datasets.List, summary: "List the datasets that you may use, your environment snapshots, and the machines that hold them", out: api.DatasetsAnswer{}},
+		{method: "POST", path: "/api/datasets", role: fsm.Member, handle: s.datasets.Add, summary: "Register a directory as a dataset, without copying it; returns a scan, with status 202 while it is running", in: api.DatasetRequest{}, out: api.Scan{}},
+		{method: "GET", path: "/api/datasets/{name}", role: fsm.Viewer, handle: s.datasets.Get, summary: "Get a dataset's versions, their holders and the progress of its copies", out: api.Dataset{}, query: owner},
+		{method: "DELETE", path: "/api/datasets/{name}", role: fsm.Member, personal: true, handle: s.datasets.Remove, summary: "Unregister a dataset and delete its copies, or only those on some machines; an original is never deleted", out: api.MessageAnswer{}, query: []string{"owner", "node"}},
+		{method: "POST", path: "/api/datasets/{name}/update", role: fsm.Member, handle: s.datasets.Update, summary: "Record the current content of a dataset's directory as a new version; returns a scan", in: api.DatasetUpdate{}, out: api.Scan{}, query: owner},
+		{method: "POST", path: "/api/datasets/{name}/share", role: fsm.Member, personal: true, handle: s.datasets.Share, summary: "Change who may use a dataset", in: api.DatasetSharing{}, out: api.Dataset{}, query: owner},
+		{method: "POST", path: "/api/datasets/{name}/sync", role: fsm.Member, handle: s.datasets.Sync, summary: "Start to copy a dataset to the named machines, or to all", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
+		{method: "POST", path: "/api/datasets/{name}/pin", role: fsm.Member, personal: true, handle: s.datasets.Pin, summary: "Make machines get and keep a dataset's newest version", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
+		{method: "POST", path: "/api/datasets/{name}/unpin", role: fsm.Member, personal: true, handle: s.datasets.Unpin, summary: "Allow a dataset's copies to be evicted again", in: api.DatasetCopies{}, out: api.Dataset{}, query: owner},
+		{method: "POST", path: "/api/environments", role: fsm.Member, handle: s.datasets.Snapshot, summary: "Snapshot a conda environment or venv for a submission; returns a scan", in: api.SnapshotRequest{}, out: api.Scan{}},
+		{method: "GET", path: "/api/scans/{scan}", role: fsm.Member, handle: s.datasets.Scan, summary: "Get the progress or result of a scan; waits half a second for a running one to end", out: api.Scan{}},
+		{method: "DELETE", path: "/api/scans/{scan}", role: fsm.Member, handle: s.datasets.Scan, summary: "Cancel a scan", out: api.Scan{}},
 		{method: "GET", path: "/api/secrets", role: fsm.Viewer, handle: s.secrets.List, summary: "List the names of your secrets and of project secrets; values are never returned", out: api.SecretsAnswer{}},
 		{method: "POST", path: "/api/secrets", role: fsm.Member, personal: true, handle: s.secrets.Set, summary: "Store a secret that your runs, or all runs of a project, receive as an environment variable", in: api.SecretRequest{}, out: api.MessageAnswer{}},
 		{method: "DELETE", path: "/api/secrets/{name}", role: fsm.Member, personal: true, handle: s.secrets.Remove, summary: "Delete a personal or project secret", out: api.MessageAnswer{}, query: []string{"project"}},

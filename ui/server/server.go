@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/attach"
 	"github.com/deveronica/cvlab/ui/server/internal/clusterapi"
 	"github.com/deveronica/cvlab/ui/server/internal/code"
+	"github.com/deveronica/cvlab/ui/server/internal/datasets"
 	"github.com/deveronica/cvlab/ui/server/internal/events"
 	"github.com/deveronica/cvlab/ui/server/internal/experiments"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -55,6 +56,9 @@ type Options struct {
 	Programs Programs
 	// Attachments connects to terminals and ports. It is nil if unsupported.
 	Attachments Attachments
+	// Trees reaches the machines' caches of datasets and environments. If it is nil, datasets can
+	// be listed but not added.
+	Trees Trees
 	// Notifier sends test notifications to an address. It is nil if unsupported.
 	Notifier Notifier
 	// Kit returns the inventory of the cvlab-kit that will read a config. Kit, or its result, is
@@ -89,6 +93,7 @@ type Server struct {
 	attach        *attach.Handlers
 	cluster       *clusterapi.Handlers
 	code          *code.Service
+	datasets      *datasets.Handlers
 	events        *events.Handler
 	experiments   *experiments.Handlers
 	files         *output.Files
@@ -152,6 +157,7 @@ func (s *Server) wire(o Options) {
 
 	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}
 	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, NodeName: o.NodeName}
+	s.datasets = &datasets.Handlers{Base: base, Trees: o.Trees, NodeID: o.NodeID}
 	s.events = events.New(base, status, o.NodeName, o.Version)
 	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}
 	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}
@@ -248,6 +254,14 @@ type (
 	Notifier = notifications.Notifier
 	// Programs distributes new binaries to machines.
 	Programs = machines.Programs
+	// Trees reaches the machines' caches of datasets and environments.
+	Trees = datasets.Trees
+	// ScanOrder asks a machine to read a directory.
+	ScanOrder = datasets.ScanOrder
+	// ScanQuery asks for the state of a scan.
+	ScanQuery = datasets.ScanQuery
+	// CacheStatus is the state of a machine's cache.
+	CacheStatus = datasets.CacheStatus
 )
 
 // assistant serves a coding assistant. A browser cookie is not accepted: the web UI does not use

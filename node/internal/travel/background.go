@@ -1,0 +1,119 @@
+package travel
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+)
+
+// background runs the goroutines that outlive a request or a pass of the loop.
+type background struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	mu    sync.Mutex
+	group sync.WaitGroup
+}
+
+// start runs f in a goroutine until the service stops, or cancel is called. Once the service has
+// stopped, it does not run f and returns nil.
+func (b *background) start(f func(ctx context.Context)) (cancel context.CancelFunc) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() != nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(b.ctx)
+	b.group.Go(func() {
+		defer cancel()
+		f(ctx)
+	})
+	return cancel
+}
+
+// stop cancels all goroutines and waits for them.
+func (b *background) stop() {
+	b.mu.Lock()
+	b.cancel()
+	b.mu.Unlock()
+	b.group.Wait()
+}
+
+// signal wakes one loop. Signals that arrive while it is busy are merged.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// lineage identifies the versions of one directory.
+type lineage struct {
+	owner, name string
+	kind        trees.Kind
+}
+
+func lineageOf(h trees.Header) lineage { return lineage{h.Owner, h.Lineage, h.Kind} }
+
+// locks holds a mutex for each lineage. A scan holds it until its result is committed, because
+// until then the disk is ahead of the state.
+type locks struct {
+	mu   sync.Mutex
+	held map[lineage]chan struct{}
+}
+
+func (l *locks) lock(ctx context.Context, key lineage) (unlock func(), err error) {
+	for {
+		l.mu.Lock()
+		released, taken := l.held[key]
+		if !taken {
+			if l.held == nil {
+				l.held = map[lineage]chan struct{}{}
+			}
+			released = make(chan struct{})
+			l.held[key] = released
+			l.mu.Unlock()
+			return func() {
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				delete(l.held, key)
+				close(released)
+			}, nil
+		}
+		l.mu.Unlock()
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// acquire takes a slot of a semaphore.
+func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// await reports whether done is closed within limit and before ctx is done.
+func await(ctx context.Context, done <-chan struct{}, limit time.Duration) bool {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	select {
+	case <-done:
+		return true
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return false
+}

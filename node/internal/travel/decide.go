@@ -1,0 +1,131 @@
+package travel
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// action is the next step that brings the disk and the state closer for one tree.
+type action string
+
+const (
+	idle     action = ""
+	obtain   action = "obtain"   // adopt an original or fetch a copy, because the state wants it
+	adopt    action = "adopt"    // look for an identical original
+	announce action = "announce" // report what the disk has
+	lose     action = "lose"     // report that the disk lacks what the state lists
+	discard  action = "discard"  // delete the copy
+	forget   action = "forget"   // delete everything, because the state has no such tree
+	verify   action = "verify"   // check that the original is unchanged
+	backUp   action = "back up"  // volunteer as the second holder
+)
+
+// facts is what is known about one tree on this machine.
+type facts struct {
+	tree *fsm.Tree   // nil if the state has no such tree
+	here *fsm.Holder // this machine's holder, or nil
+	disk trees.Info
+	// known is set if the cache has at least the manifest.
+	known bool
+	// needed is set if an experiment that has not ended refers to the tree.
+	needed bool
+	// due is set if it is time to look at the original's directory again.
+	due bool
+	// inherited is set for a copy that was here when the node started, until the state has listed
+	// or rejected it. restored is set if the state was ever restored from a backup.
+	inherited, restored bool
+}
+
+// decide returns the next action for a tree. It does not consider backUp.
+func (f facts) decide() action {
+	switch {
+	case f.tree == nil && f.known:
+		return forget
+	case f.tree == nil:
+		return idle
+	case f.here == nil:
+		return f.unlisted()
+	case f.here.State == fsm.HolderWanted:
+		return obtain
+	case f.here.State == fsm.HolderFailed:
+		// A partial copy stays, so that a retry resumes it.
+		if f.disk.Copy {
+			return discard
+		}
+		if f.due && (f.needed || f.here.Original) {
+			return adopt
+		}
+	case !f.disk.Complete():
+		return lose
+	case f.here.Original == f.disk.Copy:
+		return announce
+	case f.here.Original && f.due:
+		return verify
+	}
+	return idle
+}
+
+// unlisted decides about a tree for which the state has no holder on this machine.
+func (f facts) unlisted() action {
+	switch {
+	case f.disk.Copy && f.inherited && (f.restored || len(f.tree.Sources()) == 0):
+		// The state may be older than the copy, and the holders that it lists may have none.
+		return announce
+	case f.disk.Copy || f.disk.Partial:
+		return discard
+	case f.disk.Original != "":
+		return announce
+	case f.needed && f.due:
+		return adopt
+	}
+	return idle
+}
+
+// lookAgain returns the time between two looks at an original, given how long the last one took.
+// The factors bound the share of time that a machine spends on them.
+func lookAgain(took time.Duration, needed, newlyNeeded bool) time.Duration {
+	switch {
+	case newlyNeeded:
+		return 20 * took
+	case needed:
+		return 30*time.Second + 100*took
+	}
+	return 10*time.Minute + 1000*took
+}
+
+const (
+	// backUpAfter leaves time for the planner to order a copy, which makes a backup unnecessary.
+	backUpAfter = 5 * time.Second
+	// backUpTurn is how long each machine has to volunteer before the next one may.
+	backUpTurn = 10 * time.Second
+)
+
+// backUpTime returns when self should volunteer as the second holder of an environment, and false
+// if it should not. Machines take turns in an order that depends on the tree, so that the first one
+// with room gets it, without knowing the others' room.
+func backUpTime(t *fsm.Tree, self string, candidates []string) (time.Time, bool) {
+	// A tree has a grace period only while no submission refers to it.
+	if t.Kind != fsm.TreeEnvironment || !t.KeepUntil.IsZero() || t.Holder(self) != nil {
+		return time.Time{}, false
+	}
+	holders := slices.DeleteFunc(slices.Clone(t.Holders), func(h fsm.Holder) bool { return h.State == fsm.HolderFailed })
+	if len(holders) != 1 || holders[0].State != fsm.HolderComplete || !slices.Contains(candidates, self) {
+		return time.Time{}, false
+	}
+	rank := func(node string) string {
+		sum := sha256.Sum256([]byte(t.ID + node))
+		return string(sum[:])
+	}
+	turn, mine := 0, rank(self)
+	for _, node := range candidates {
+		if t.Holder(node) == nil && strings.Compare(rank(node), mine) < 0 {
+			turn++
+		}
+	}
+	return holders[0].Since.Add(backUpAfter + time.Duration(turn)*backUpTurn), true
+}

@@ -1,0 +1,160 @@
+package travel
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/envtree"
+	"github.com/deveronica/cvlab/ui/server"
+)
+
+// registered is the outcome of a scan.
+type registered struct {
+	trees.Result
+	index     uint64 // of the last committed entry
+	unchanged bool
+	version   int
+	warnings  []message.Message
+}
+
+// register reads the directory of an order and commits the tree.
+func (s *Service) register(ctx context.Context, order server.ScanOrder, progress func(trees.Progress)) (registered, error) {
+	header := trees.Header{Owner: order.User, Kind: trees.Dataset, Lineage: order.Dataset}
+	if order.Dataset == "" {
+		header.Kind, header.Lineage = trees.Environment, order.Path
+	}
+	unlock, err := s.lineages.lock(ctx, lineageOf(header))
+	if err != nil {
+		return registered{}, err
+	}
+	defer unlock()
+	if err := s.probe(ctx, order.User, order.Path); err != nil {
+		return registered{}, err
+	}
+	if order.Dataset == "" {
+		return s.registerEnvironment(ctx, order, header, progress)
+	}
+	return s.registerDataset(ctx, order, header, progress)
+}
+
+func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
+	var result trees.Result
+	var hub string
+	began := time.Now()
+	err := s.watch.run(ctx, order.Path, stallTime, func(ctx context.Context, alive func()) (err error) {
+		if result, err = s.cache.Scan(ctx, order.Path, header, func(p trees.Progress) { alive(); progress(p) }); err != nil {
+			return err
+		}
+		return s.asUser(ctx, order.User, func() error { hub = localdata.HubOf(order.Path, order.Path).Library; return nil })
+	})
+	if err != nil {
+		return registered{}, err
+	}
+	if result.Files == 0 {
+		return registered{}, message.Err("scan.empty", "node", s.name(), "path", order.Path)
+	}
+	s.looked(result.ID, time.Now().Add(-min(time.Since(began), time.Second)))
+
+	r, name := registered{Result: result}, fsm.DatasetName{Owner: order.User, Name: order.Dataset}
+	info := treeInfo(result, order.Path)
+	if d := s.view().Dataset(name); d != nil {
+		r.unchanged = d.Current().Tree == info.ID
+	}
+	var c fsm.Command = &fsm.AddDataset{Name: order.Dataset, Node: s.self, Path: order.Path, Hub: hub, Tree: info}
+	if order.Update {
+		c = &fsm.UpdateDataset{Dataset: name, Node: s.self, Path: order.Path, Tree: info}
+	}
+	if r.index, err = s.persist(ctx, order.User, c); err != nil {
+		return r, err
+	}
+	if d := s.view().Dataset(name); d != nil {
+		r.version = d.Current().Number
+	}
+	if !order.Lab && len(order.Projects) == 0 {
+		return r, nil
+	}
+	share := &fsm.ShareDataset{Dataset: name, Add: order.Projects, Admin: order.Admin}
+	if order.Lab {
+		share.Lab = &order.Lab
+	}
+	index, err := s.persist(ctx, order.User, share)
+	if r.index = max(r.index, index); err != nil {
+		r.warnings = append(r.warnings, message.New("scan.not_shared", "error", plain(err), "dataset", order.Dataset))
+	}
+	return r, nil
+}
+
+func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
+	// A known environment may be unchanged, and then needs no further space.
+	known := slices.ContainsFunc(s.cache.List(), func(i trees.Info) bool { return i.Copy && lineageOf(i.Header) == lineageOf(header) })
+	if why := s.view().SnapshotRefusal(order.User); !known && !why.IsZero() {
+		return registered{}, &message.Error{Message: why}
+	}
+	var result trees.Result
+	err := s.watch.run(ctx, order.Path, stallTime, func(ctx context.Context, alive func()) error {
+		err := s.asUser(ctx, order.User, func() error {
+			env, err := envtree.Inspect("/", order.Path)
+			if err == nil {
+				header.Include, header.Exclude = env.Include, env.Exclude
+			}
+			return err
+		})
+		if err == nil {
+			result, err = s.cache.Snapshot(ctx, "/", header, func(p trees.Progress) { alive(); progress(p) })
+		}
+		return err
+	})
+	if err != nil {
+		return registered{}, err
+	}
+	lease, err := s.cache.Use(result.ID) // against eviction, until the state protects it
+	if err != nil {
+		return registered{}, err
+	}
+	defer lease.Release()
+
+	r, info := registered{Result: result}, treeInfo(result, order.Path)
+	if t := s.view().Tree(info.ID); t != nil {
+		r.unchanged, info = true, t.TreeInfo
+	} else {
+		platform, err := envtree.PlatformOf(ctx, lease.Dir, order.Path, s.o.Glibc)
+		if err != nil {
+			return r, err
+		}
+		info.Platform = fsm.Platform(platform)
+	}
+	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self})
+	return r, err
+}
+
+func treeInfo(r trees.Result, dir string) fsm.TreeInfo {
+	return fsm.TreeInfo{
+		ID: r.ID.String(), Kind: fsm.TreeKind(r.Kind), Owner: r.Owner, Lineage: r.Lineage, Path: dir, Bytes: uint64(r.Bytes), Files: uint64(r.Files),
+	}
+}
+
+// persistTime is how long the result of a scan waits for the cluster to accept changes again.
+const persistTime = 30 * time.Second
+
+// persist commits a command that is harmless to repeat, and waits until this replica has it.
+func (s *Service) persist(ctx context.Context, user string, c fsm.Command) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, persistTime)
+	defer cancel()
+	for {
+		index, err := s.commit(ctx, user, c)
+		if err == nil {
+			_ = s.o.Member.WaitIndex(ctx, index) // it is committed in any case
+			return index, nil
+		}
+		if errors.Is(err, errRefused) || backoff.Sleep(ctx, 250*time.Millisecond) != nil {
+			return 0, err
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package travel
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm/sched"
+)
+
+const (
+	// sizableTransfer is the number of bytes from which a transfer's rate predicts that of others.
+	sizableTransfer = 16 << 20
+	// reprobeEvery is how often the local data directories of unfinished runs are checked again.
+	reprobeEvery = 30 * time.Second
+	// maxProbes is the maximum number of directories that are checked at once.
+	maxProbes = 16
+)
+
+// Travel implements health.Traveler.
+func (s *Service) Travel() sched.Travel {
+	t := sched.Travel{Directories: s.directories.results()}
+	if m := s.space.last.Load(); m != nil {
+		t.Room, t.RoomKnown = max(0, s.space.vacant(*m)+m.evictable), true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, r := range s.records {
+		if r.doing != obtain {
+			continue
+		}
+		p, active := s.sync.Progress(id)
+		if !active || p.Total == 0 {
+			continue
+		}
+		t.Transfers = append(t.Transfers, sched.Transfer{Tree: id.String(), Done: p.Done, Total: p.Total, Rate: p.Rate})
+		if p.Rate > 0 && p.Received >= sizableTransfer && p.Done < p.Total {
+			s.rate = p.Rate
+		}
+	}
+	if len(t.Transfers) > 0 { // the room shrinks as the bytes arrive
+		s.space.stale.send()
+	}
+	slices.SortFunc(t.Transfers, func(a, b sched.Transfer) int { return strings.Compare(a.Tree, b.Tree) })
+	t.Rate = s.rate
+	return t
+}
+
+// TravelChanged implements health.Traveler.
+func (s *Service) TravelChanged() <-chan struct{} {
+	d := &s.directories
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.changed == nil {
+		d.changed = make(chan struct{})
+	}
+	return d.changed
+}
+
+// directories tracks which of the runs' unregistered data directories this machine has.
+type directories struct {
+	mu      sync.Mutex
+	all     map[sched.Directory]*directory
+	probing int
+	changed chan struct{} // nil while nobody waits
+}
+
+type directory struct {
+	key string
+	// batch is the newest batch that needed the directory when its last probe started.
+	batch    uint64
+	probing  bool
+	probedAt time.Time // zero before the first result
+	present  bool
+}
+
+func (d *directories) results() map[string]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.all) == 0 {
+		return nil
+	}
+	results := make(map[string]bool, len(d.all))
+	for _, dir := range d.all {
+		if !dir.probedAt.IsZero() {
+			results[dir.key] = dir.present
+		}
+	}
+	return results
+}
+
+// probeDirectories checks the needed directories that are new, or due, and forgets the others.
+func (s *Service) probeDirectories(needed map[sched.Directory]uint64, next *earliest) {
+	d := &s.directories
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.all, func(name sched.Directory, _ *directory) bool { return needed[name] == 0 })
+	for name, batch := range needed {
+		dir := d.all[name]
+		if dir == nil {
+			if dir = (&directory{key: name.Key()}); d.all == nil {
+				d.all = map[sched.Directory]*directory{}
+			}
+			d.all[name] = dir
+		}
+		switch due := dir.probedAt.Add(reprobeEvery); {
+		case dir.probing || d.probing >= maxProbes: // the end of a probe starts another pass
+		case batch <= dir.batch && time.Now().Before(due):
+			next.add(due)
+		default:
+			dir.probing, dir.batch = true, batch
+			d.probing++
+			s.background.start(func(ctx context.Context) { s.probeDirectory(ctx, name, dir) })
+		}
+	}
+}
+
+func (s *Service) probeDirectory(ctx context.Context, name sched.Directory, dir *directory) {
+	holds := false
+	err := s.watch.run(ctx, name.Path, probeTime, func(ctx context.Context, _ func()) error {
+		return s.asUser(ctx, name.User, func() error { holds = localdata.Holds(name.Path); return nil })
+	})
+	s.directories.set(dir, err == nil && holds)
+	s.wakeup.send()
+}
+
+// set records the result of a probe.
+func (d *directories) set(dir *directory, present bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	news := dir.probedAt.IsZero() || dir.present != present
+	dir.probing, dir.probedAt, dir.present = false, time.Now(), present
+	d.probing--
+	if news && d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
+}

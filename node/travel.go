@@ -1,0 +1,36 @@
+package node
+
+import (
+	"cmp"
+	"path/filepath"
+	"runtime"
+
+	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/localtoken"
+	"github.com/deveronica/cvlab/node/internal/travel"
+	"github.com/deveronica/cvlab/node/worker"
+)
+
+// openTravel opens the cache of datasets and environments. It needs the archive and n.peers.
+func (n *Node) openTravel() (err error) {
+	logger := n.o.Logger.With("component", "travel")
+	n.travel, err = travel.Open(travel.Options{
+		DataDir: n.o.DataDir, Member: n.member, Peers: n.peers, Who: mesh.PeerID, Logger: logger,
+		Accounts: worker.NewAccountFinder(filepath.Join(n.o.DataDir, worker.RunsDir), logger), NodeUser: localtoken.Account(),
+		NoExec: n.o.NoExec || !n.unable.IsZero(), Glibc: n.glibc,
+		Size: n.o.CacheSize, Rate: n.o.TransferRate, Disk: n.o.Disk, Busy: n.archive.Busy,
+	})
+	return err
+}
+
+// platform returns what the machine provides to environments. old is its entry in the registry, or
+// nil.
+func (n *Node) platform(r gpu.Reading, old *fsm.Node) fsm.Platform {
+	p := fsm.Platform{Arch: cmp.Or(r.Platform.Arch, runtime.GOARCH), Glibc: cmp.Or(r.Platform.Glibc, n.glibc), CUDA: r.Platform.CUDA}
+	if old != nil && awaited(r) {
+		p.CUDA = old.Platform.CUDA
+	}
+	return p
+}
