@@ -3,6 +3,7 @@ package trees
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,6 +17,7 @@ var (
 	ErrChanged    = errors.New("the source has changed")
 	ErrUnreadable = errors.New("the source cannot be read")
 	ErrForbidden  = errors.New("the node's data directory and kernel file systems cannot be a source")
+	ErrTooLarge   = errors.New("the source is too large")
 	ErrDamaged    = errors.New("the copy on this machine is damaged")
 	ErrInvalid    = errors.New("the data does not match the tree") // a peer's manifest, piece or Want
 )
@@ -65,4 +67,15 @@ func writeError(path string, err error) error {
 		return &Error{Err: ErrNoSpace, Path: path, Cause: err}
 	}
 	return fmt.Errorf("write %q: %w", path, err)
+}
+
+// readError classifies a failed read of a source. The file was there a moment ago, so its absence
+// is a change.
+func readError(path string, err error) error {
+	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) ||
+		errors.Is(err, unix.EISDIR) || errors.Is(err, unix.ESPIPE) || errors.Is(err, unix.ENXIO) ||
+		errors.Is(err, io.ErrUnexpectedEOF) {
+		return &Error{Err: ErrChanged, Path: path}
+	}
+	return &Error{Err: ErrUnreadable, Path: path, Cause: err}
 }

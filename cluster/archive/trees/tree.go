@@ -1,6 +1,8 @@
 package trees
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -32,6 +34,53 @@ type Header struct {
 	Include []string `json:"include,omitempty"`
 	// Exclude lists relative paths to leave out, with everything below them.
 	Exclude []string `json:"exclude,omitempty"`
+}
+
+// selects reports whether the tree covers a relative path.
+func (h *Header) selects(path string) bool {
+	covers := func(dir string) bool { return within(path, dir) }
+	return (len(h.Include) == 0 || slices.ContainsFunc(h.Include, covers)) && !slices.ContainsFunc(h.Exclude, covers)
+}
+
+// includedIn returns the sorted names in dir that lead to included paths.
+func (h *Header) includedIn(dir string) []string {
+	var names []string
+	for _, path := range h.Include {
+		if rest, ok := below(path, dir); ok && rest != "" {
+			name, _, _ := strings.Cut(rest, "/")
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// isCache reports whether a path is one that using the tree creates or rewrites. Such files travel,
+// but a difference in them is not a change.
+func (h *Header) isCache(path string) bool {
+	return h.Kind == Environment && (strings.HasSuffix(path, "/__pycache__") || strings.Contains(path, "/__pycache__/"))
+}
+
+// normalized returns h with sorted paths, so that their order does not affect the ID.
+func (h Header) normalized() Header {
+	h.Include = slices.Compact(slices.Sorted(slices.Values(h.Include)))
+	h.Exclude = slices.Compact(slices.Sorted(slices.Values(h.Exclude)))
+	return h
+}
+
+func (h *Header) validate() error {
+	if h.Kind != Dataset && h.Kind != Environment {
+		return invalid("unknown kind %.40q", h.Kind)
+	}
+	if len(h.Owner) > maxPath || len(h.Lineage) > maxPath || len(h.Include) > maxSelected || len(h.Exclude) > maxSelected {
+		return invalid("the header is too long")
+	}
+	for _, path := range slices.Concat(h.Include, h.Exclude) {
+		if !validPath(path) {
+			return invalid("%.200q is not a clean relative path", path)
+		}
+	}
+	return nil
 }
 
 // Summary describes a tree, independently of any machine.

@@ -1,0 +1,345 @@
+package trees
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/executor/account"
+)
+
+const (
+	batchEntries  = 256
+	progressEvery = 100 * time.Millisecond
+)
+
+// workers returns the number of threads for one scan or local copy.
+func workers() int { return min(max(runtime.GOMAXPROCS(0), 2), 8) }
+
+// scanner computes the manifest of a directory. A walker produces batches of entries, several
+// threads hash the files that the stat cache does not know, and a collector encodes the batches in
+// order.
+type scanner struct {
+	cache    *Cache
+	dir      string
+	header   Header
+	quiet    bool           // hash at low priority
+	progress func(Progress) // may be nil
+	// expect, if set, is a manifest. The scan fails with ErrChanged at the first difference.
+	expect *decoder
+	totals Progress
+
+	files, bytes atomic.Int64
+	hashed       atomic.Bool // the stat cache lacked a file
+}
+
+type batch struct {
+	entries  []found
+	unhashed int64 // bytes
+	ready    chan struct{}
+}
+
+// scanned is the result of a scan. The caller discards the manifest.
+type scanned struct {
+	description
+	manifest     *os.File
+	omitted      []Omission
+	omittedCount int
+}
+
+// as calls f with the account's permissions. Like Account.Do, f must not start goroutines.
+func as(a *account.Account, f func() error) error {
+	var err error
+	if switchErr := a.Do(func() { err = f() }); switchErr != nil {
+		return &Error{Err: ErrUnreadable, Cause: switchErr}
+	}
+	return err
+}
+
+func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
+	if !filepath.IsAbs(s.dir) {
+		return nil, &Error{Err: ErrUnreadable, Path: s.dir, Cause: errors.New("the path is not absolute")}
+	}
+	if err := s.header.validate(); err != nil {
+		return nil, err
+	}
+	owner, err := s.cache.accountOf(ctx, s.header.Owner)
+	if err != nil {
+		return nil, err
+	}
+	w := &walker{header: &s.header, dir: s.dir, guard: s.cache.guard}
+	if err := as(owner, w.openRoot); err != nil {
+		return nil, err
+	}
+	defer closeFD(w.root.fd)
+
+	cachePath := s.cache.statCachePath(s.dir, &s.header)
+	known := openStatCache(cachePath)
+	defer known.close()
+	w.known = known.recall()
+	stamps, err := s.cache.tempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer discard(stamps)
+	manifest, err := s.cache.tempFile()
+	if err != nil {
+		return nil, err
+	}
+	about, err := s.pipeline(ctx, owner, w, manifest, stamps)
+	if err != nil {
+		discard(manifest)
+		return nil, err
+	}
+	if known != nil && known.id == about.ID && !s.hashed.Load() {
+		err = os.Chtimes(cachePath, time.Time{}, time.Now())
+	} else {
+		err = s.cache.writeStatCache(cachePath, about.ID, manifest, stamps)
+	}
+	if err != nil {
+		s.cache.logger.WarnContext(ctx, "failed to save the stat cache; the next scan reads all files", "directory", s.dir, "error", err)
+	}
+	return &scanned{about, manifest, w.omitted, w.omittedCount}, nil
+}
+
+func (w *walker) openRoot() error {
+	root, err := w.guard.resolve(unix.AT_FDCWD, w.dir)
+	switch {
+	case err != nil:
+		return &Error{Err: ErrUnreadable, Path: w.dir, Cause: err}
+	case !isDir(&root.stat):
+		err = &Error{Err: ErrUnreadable, Path: w.dir, Cause: unix.ENOTDIR}
+	case root.refused != "":
+		err = &Error{Err: ErrForbidden, Path: w.dir}
+	default:
+		w.root = root
+		return nil
+	}
+	closeFD(root.fd)
+	return err
+}
+
+func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walker, manifest, stamps *os.File) (description, error) {
+	group, ctx := errgroup.WithContext(ctx)
+	ordered, unhashed := make(chan *batch, 4*workers()), make(chan *batch, 4*workers())
+	w.ctx = ctx
+	group.Go(func() error {
+		defer close(unhashed)
+		err := as(owner, func() error { return s.produce(w, ordered, unhashed) })
+		if err == nil {
+			close(ordered)
+		}
+		return err
+	})
+	for range workers() {
+		group.Go(func() error {
+			// A scan that the stat cache answers needs no further threads.
+			first, ok := <-unhashed
+			if !ok {
+				return nil
+			}
+			return as(owner, func() error { return s.hashBatches(ctx, w.root.fd, first, unhashed) })
+		})
+	}
+	enc := newEncoder(manifest, s.header)
+	group.Go(func() error { return s.collect(ctx, ordered, enc, bufio.NewWriterSize(stamps, 64<<10)) })
+	if err := group.Wait(); err != nil {
+		return description{}, err
+	}
+	return enc.finish()
+}
+
+func (s *scanner) produce(w *walker, ordered, unhashed chan<- *batch) error {
+	var b *batch
+	send := func(to chan<- *batch) error {
+		select {
+		case to <- b:
+			return nil
+		case <-w.ctx.Done():
+			return w.ctx.Err()
+		}
+	}
+	flush := func() error {
+		if b == nil {
+			return nil
+		}
+		defer func() { b = nil }()
+		if b.unhashed == 0 {
+			close(b.ready)
+		} else if err := send(unhashed); err != nil {
+			return err
+		}
+		return send(ordered)
+	}
+	w.emit = func(f *found) error {
+		if b == nil {
+			b = &batch{entries: make([]found, 0, batchEntries), ready: make(chan struct{})}
+		}
+		b.entries = append(b.entries, *f)
+		if f.unhashed {
+			b.unhashed += f.size
+		} else if f.isFile() {
+			s.files.Add(1)
+			s.bytes.Add(f.size)
+		}
+		if len(b.entries) == batchEntries || b.unhashed >= 4*PieceSize {
+			return flush()
+		}
+		return nil
+	}
+	if err := w.run(); err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (s *scanner) hashBatches(ctx context.Context, root int, b *batch, more <-chan *batch) error {
+	if s.quiet {
+		store.Quietly()
+	}
+	s.hashed.Store(true)
+	files := cursor{root: root}
+	defer files.close()
+	buf := make([]byte, PieceSize)
+	for ; b != nil; b = <-more {
+		for i := range b.entries {
+			f := &b.entries[i]
+			if !f.unhashed {
+				continue
+			}
+			if err := s.hash(ctx, &files, f, buf); ctx.Err() != nil {
+				return ctx.Err()
+			} else if err != nil && !s.header.isCache(f.path) {
+				return readError(join(s.dir, f.path), err)
+			} else if err != nil {
+				f.vanished = true
+			}
+		}
+		close(b.ready)
+	}
+	return nil
+}
+
+// hash computes the digests of a file. It reads by path, and afterward verifies that it read the
+// file that the walker saw, and that the file did not change.
+func (s *scanner) hash(ctx context.Context, files *cursor, f *found, buf []byte) error {
+	start := time.Now()
+	fd, err := files.open(f.path, readFlags, 0)
+	if err != nil {
+		return err
+	}
+	defer closeFD(fd)
+	for offset := int64(0); offset < f.size && ctx.Err() == nil; offset += PieceSize {
+		block := buf[:min(PieceSize, f.size-offset)]
+		if err := readFull(fd, block, offset); err != nil {
+			return err
+		}
+		f.digest = store.Sum(block)
+		if f.isLarge() {
+			f.blocks = append(f.blocks, f.digest[:]...)
+		}
+		s.bytes.Add(int64(len(block)))
+	}
+	if f.isLarge() {
+		f.digest = store.Sum(f.blocks)
+	}
+	var st unix.Stat_t
+	if err := fstat(fd, &st); err != nil {
+		return err
+	}
+	if st.Dev != f.dev || st.Size != f.size || !isRegular(&st) || !f.stamp.sameContent(stampOf(&st)) {
+		return unix.ENOENT
+	}
+	if f.stamp != stampOf(&st) || !settled(&st, start) {
+		f.stamp = stamp{}
+	}
+	s.files.Add(1)
+	return nil
+}
+
+func (s *scanner) collect(ctx context.Context, ordered <-chan *batch, enc *encoder, stamps *bufio.Writer) error {
+	tick := time.NewTicker(progressEvery)
+	defer tick.Stop()
+	var b *batch
+	for {
+		next, ready := ordered, (chan struct{})(nil)
+		if b != nil {
+			next, ready = nil, b.ready
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+			s.report()
+		case b = <-next:
+			if b == nil {
+				s.report()
+				if err := s.compare(nil); err != nil {
+					return err
+				}
+				return writeError("stat cache", stamps.Flush())
+			}
+		case <-ready:
+			if err := s.encode(b, enc, stamps); err != nil {
+				return err
+			}
+			b = nil
+		}
+	}
+}
+
+func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
+	for i := range b.entries {
+		f := &b.entries[i]
+		if f.vanished {
+			continue
+		}
+		if err := s.compare(&f.entry); err != nil {
+			return err
+		}
+		if err := enc.add(&f.entry); err != nil {
+			return err
+		}
+		_, _ = stamps.Write(f.stamp[:]) // the error is sticky
+	}
+	return nil
+}
+
+// compare checks an entry, or with nil the end, against the expected manifest.
+func (s *scanner) compare(e *entry) error {
+	if s.expect == nil || e != nil && s.header.isCache(e.path) {
+		return nil
+	}
+	var want entry
+	more := s.expect.next(&want)
+	for more && s.header.isCache(want.path) {
+		more = s.expect.next(&want)
+	}
+	switch {
+	case s.expect.err != nil:
+		return &Error{Err: ErrDamaged, Cause: fmt.Errorf("read the manifest: %w", s.expect.err)}
+	case e == nil && more:
+		return &Error{Err: ErrChanged, Path: join(s.dir, want.path)}
+	case e != nil && !e.equal(&want):
+		return &Error{Err: ErrChanged, Path: join(s.dir, e.path)}
+	}
+	return nil
+}
+
+func (s *scanner) report() {
+	if s.progress != nil {
+		p := s.totals
+		p.Files, p.Bytes = s.files.Load(), s.bytes.Load()
+		s.progress(p)
+	}
+}
