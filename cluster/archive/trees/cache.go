@@ -78,7 +78,7 @@ type tree struct {
 	dir       string
 	receiving chan struct{} // full while an Incoming is open
 
-	original   string // changing it also requires Cache.changing
+	original   origin // changing it also requires Cache.changing
 	hasCopy    bool
 	hasPartial bool
 	have       Bitmap // the pieces of the partial copy that can be served
@@ -91,14 +91,21 @@ type tree struct {
 
 // record is the content of recordFile.
 type record struct {
-	Files    int64  `json:"files"`
-	Bytes    int64  `json:"bytes"`
-	Essence  ID     `json:"essence"`
-	Original []byte `json:"original,omitempty"` // a path need not be UTF-8
+	Files   int64 `json:"files"`
+	Bytes   int64 `json:"bytes"`
+	Essence ID    `json:"essence"`
+	// Paths are bytes, because they need not be UTF-8.
+	Original []byte   `json:"original,omitempty"`
+	Real     []byte   `json:"real,omitempty"`
+	Withheld [][]byte `json:"withheld,omitempty"`
 }
 
-func writeRecord(dir string, d description, original string) error {
-	data, err := json.Marshal(record{d.Files, d.Bytes, d.essence, []byte(original)})
+func writeRecord(dir string, d description, o origin) error {
+	r := record{Files: d.Files, Bytes: d.Bytes, Essence: d.essence, Original: []byte(o.dir), Real: []byte(o.real)}
+	for _, path := range o.withheld {
+		r.Withheld = append(r.Withheld, []byte(path))
+	}
+	data, err := json.Marshal(r)
 	if err == nil {
 		err = atomicfile.Write(filepath.Join(dir, recordFile), data, 0o600)
 	}
@@ -178,7 +185,11 @@ func (t *tree) load() error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return err
 	}
-	t.Files, t.Bytes, t.essence, t.original = r.Files, r.Bytes, r.Essence, string(r.Original)
+	t.Files, t.Bytes, t.essence = r.Files, r.Bytes, r.Essence
+	t.original = origin{dir: string(r.Original), real: string(r.Real)}
+	for _, path := range r.Withheld {
+		t.original.withheld = append(t.original.withheld, string(path))
+	}
 	manifest, err := os.Open(t.path(manifestFile))
 	if err != nil {
 		return err
@@ -199,7 +210,7 @@ func exists(path string) bool {
 }
 
 func (t *tree) info() Info {
-	return Info{Summary: t.Summary, Original: t.original, Copy: t.hasCopy, Partial: t.hasPartial, InUse: t.leases > 0, LastUsed: t.lastUsed}
+	return Info{Summary: t.Summary, Original: t.original.dir, Copy: t.hasCopy, Partial: t.hasPartial, InUse: t.leases > 0, LastUsed: t.lastUsed}
 }
 
 // List returns all trees that are known here, least recently used first.
@@ -352,7 +363,7 @@ func (c *Cache) create(t *tree, manifest *os.File) error {
 	if err := os.Rename(manifest.Name(), filepath.Join(dir, manifestFile)); err != nil {
 		return err
 	}
-	if err := writeRecord(dir, t.description, ""); err != nil {
+	if err := writeRecord(dir, t.description, origin{}); err != nil {
 		return err
 	}
 	if err := c.moveToTrash(t.dir); err != nil { // one that Open ignored

@@ -12,8 +12,11 @@ import (
 
 // Lease protects a tree from removal. Leases do not survive a restart.
 type Lease struct {
-	Dir      string // the copy if there is one, otherwise the original
+	Dir      string // the copy if there is one, otherwise the original's path without links
 	Original bool
+	// Withheld lists the credential files that an original had when it was last checked, relative to
+	// Dir. The caller must not modify it.
+	Withheld []string
 
 	cache *Cache
 	// These are guarded by Cache.mu.
@@ -33,7 +36,7 @@ func (c *Cache) Use(id ID) (*Lease, error) {
 	t.leases++
 	l := &Lease{Dir: t.path(copyDir), cache: c, tree: t}
 	if !t.hasCopy {
-		l.Dir, l.Original = t.original, true
+		l.Dir, l.Original, l.Withheld = t.original.real, true, t.original.withheld
 	}
 	c.mu.Unlock()
 	c.touch(t)

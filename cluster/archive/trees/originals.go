@@ -6,9 +6,17 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
+
+// origin is the original of a tree. The zero value means that there is none.
+type origin struct {
+	dir      string // as it was registered
+	real     string // without links
+	withheld []string
+}
 
 // Scan registers the absolute directory dir as the original of a tree, and no longer as that of
 // older versions. It reads only the files that changed since the last scan. progress may be nil.
@@ -24,7 +32,7 @@ func (c *Cache) Scan(ctx context.Context, dir string, h Header, progress func(Pr
 		return Result{}, err
 	}
 	defer c.release(t)
-	return Result{t.Summary, found.omitted, found.omittedCount}, c.setOriginal(t, s.dir)
+	return Result{t.Summary, found.omitted, found.omittedCount}, c.setOriginal(t, found.origin)
 }
 
 // Snapshot is like Scan, but also stores the content as a copy. If an environment differs from an
@@ -47,7 +55,7 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 		}
 	}
 	defer c.release(t)
-	return Result{t.Summary, found.omitted, found.omittedCount}, c.setOriginal(t, s.dir)
+	return Result{t.Summary, found.omitted, found.omittedCount}, c.setOriginal(t, found.origin)
 }
 
 // holdEquivalent returns and holds a tree that has a copy and the given essence, or returns nil.
@@ -106,7 +114,7 @@ func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Prog
 		return false, err
 	}
 	discard(found.manifest)
-	if err := c.setOriginal(t, s.dir); err != nil {
+	if err := c.setOriginal(t, found.origin); err != nil {
 		return false, err
 	}
 	return true, nil
@@ -125,41 +133,41 @@ func (c *Cache) Unchanged(ctx context.Context, id ID) (bool, error) {
 	return c.Adopt(ctx, id, info.Original, nil)
 }
 
-// setOriginal records that dir matches t, and therefore none of t's other versions.
-func (c *Cache) setOriginal(t *tree, dir string) error {
+// setOriginal records that a directory matches t, and therefore none of t's other versions.
+func (c *Cache) setOriginal(t *tree, o origin) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	header := t.encode()
 	for _, other := range c.all() {
-		if other.original == dir && other.essence != t.essence && bytes.Equal(other.encode(), header) {
-			if err := c.saveOriginal(other, ""); err != nil {
+		if other.original.dir == o.dir && other.essence != t.essence && bytes.Equal(other.encode(), header) {
+			if err := c.saveOriginal(other, origin{}); err != nil {
 				return err
 			}
 		}
 	}
 	c.touch(t)
-	return c.saveOriginal(t, dir)
+	return c.saveOriginal(t, o)
 }
 
 func (c *Cache) unsetOriginal(t *tree, dir string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	if t.original != dir {
+	if t.original.dir != dir {
 		return nil
 	}
-	return c.saveOriginal(t, "")
+	return c.saveOriginal(t, origin{})
 }
 
 // saveOriginal requires c.changing.
-func (c *Cache) saveOriginal(t *tree, dir string) error {
-	if t.original == dir {
+func (c *Cache) saveOriginal(t *tree, o origin) error {
+	if t.original.dir == o.dir && t.original.real == o.real && slices.Equal(t.original.withheld, o.withheld) {
 		return nil
 	}
-	err := writeRecord(t.dir, t.description, dir)
+	err := writeRecord(t.dir, t.description, o)
 	// A directory that has changed must go out of use even if the disk is full.
-	if err == nil || dir == "" {
+	if err == nil || o.dir == "" {
 		c.mu.Lock()
-		t.original = dir
+		t.original = o
 		c.mu.Unlock()
 	}
 	return err

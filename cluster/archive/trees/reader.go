@@ -99,8 +99,8 @@ func (r *Reader) locate(piece int) (t *tree, original string) {
 	switch {
 	case t == nil || t.hasCopy || t.have.Has(piece):
 		return t, ""
-	case t.original != "":
-		return t, t.original
+	case t.original.dir != "":
+		return t, t.original.dir
 	}
 	return nil, ""
 }

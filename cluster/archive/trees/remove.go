@@ -59,7 +59,7 @@ func (c *Cache) detach(id ID, choose func(*tree) removal) error {
 		return ErrInUse
 	}
 	paths := []string{t.path(progressFile), t.path(partialDir), t.path(copyDir)}
-	if choose(t) == removeTree || t.original == "" {
+	if choose(t) == removeTree || t.original.dir == "" {
 		paths = []string{t.dir}
 		delete(c.trees, id)
 	}
@@ -86,9 +86,16 @@ func (c *Cache) detach(id ID, choose func(*tree) removal) error {
 
 // moveToTrash renames path durably, so that no crash leaves a partly deleted copy in place.
 func (c *Cache) moveToTrash(path string) error {
-	// Moving a directory to another parent requires permission to write to it.
-	if err := os.Chmod(path, 0o700); errors.Is(err, fs.ErrNotExist) {
+	info, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	if err == nil && info.IsDir() {
+		// Moving a directory to another parent requires permission to write to it.
+		err = os.Chmod(path, info.Mode()|0o200)
+	}
+	if err != nil {
+		return err
 	}
 	return atomicfile.Rename(path, filepath.Join(c.dir, trashDir, rand.Text()))
 }

@@ -53,6 +53,7 @@ type batch struct {
 type scanned struct {
 	description
 	manifest     *os.File
+	origin       origin
 	omitted      []Omission
 	omittedCount int
 }
@@ -109,7 +110,7 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	if err != nil {
 		s.cache.logger.WarnContext(ctx, "failed to save the stat cache; the next scan reads all files", "directory", s.dir, "error", err)
 	}
-	return &scanned{about, manifest, w.omitted, w.omittedCount}, nil
+	return &scanned{about, manifest, origin{s.dir, w.root.path, w.withheld}, w.omitted, w.omittedCount}, nil
 }
 
 func (w *walker) openRoot() error {

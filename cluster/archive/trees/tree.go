@@ -32,14 +32,25 @@ type Header struct {
 	// Include limits the tree to these relative paths and everything below them. If it is empty,
 	// the tree covers the whole directory.
 	Include []string `json:"include,omitempty"`
-	// Exclude lists relative paths to leave out, with everything below them.
+	// Exclude lists relative paths to leave out, with everything below them that Include does not
+	// name.
 	Exclude []string `json:"exclude,omitempty"`
 }
 
 // selects reports whether the tree covers a relative path.
 func (h *Header) selects(path string) bool {
-	covers := func(dir string) bool { return within(path, dir) }
-	return (len(h.Include) == 0 || slices.ContainsFunc(h.Include, covers)) && !slices.ContainsFunc(h.Exclude, covers)
+	// closest returns the length of the longest of dirs that contains path, or -1.
+	closest := func(dirs []string) int {
+		n := -1
+		for _, dir := range dirs {
+			if within(path, dir) {
+				n = max(n, len(dir))
+			}
+		}
+		return n
+	}
+	excluded := closest(h.Exclude)
+	return closest(h.Include) > excluded || len(h.Include) == 0 && excluded < 0
 }
 
 // includedIn returns the sorted names in dir that lead to included paths.

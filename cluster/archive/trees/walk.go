@@ -9,8 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxOmissions is the length of Result.Omitted.
-const maxOmissions = 100
+const (
+	maxOmissions = 100    // the length of Result.Omitted
+	maxWithheld  = 10_000 // the length of Lease.Withheld
+)
 
 // found is an entry of a source, whose digests may still be missing.
 type found struct {
@@ -36,6 +38,7 @@ type walker struct {
 	buf          []byte
 	omitted      []Omission
 	omittedCount int
+	withheld     []string
 }
 
 // place is a directory that the walker is in.
@@ -87,7 +90,7 @@ func (w *walker) walk(in place) error {
 	defer func() { w.ancestors = w.ancestors[:len(w.ancestors)-1] }()
 	for name := range names {
 		path := join(in.path, name)
-		if slices.Contains(w.header.Exclude, path) {
+		if _, excluded := slices.BinarySearch(w.header.Exclude, path); excluded && len(w.header.includedIn(path)) == 0 {
 			continue
 		}
 		// Python writes its caches while the environment is in use.
@@ -179,8 +182,7 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 		}
 		if isCredential(w.header.Kind, join(in.real, name), st.Size, read) ||
 			target != "" && isCredential(w.header.Kind, target, st.Size, read) {
-			w.omit(path, Credential)
-			return nil
+			return w.withhold(path, target == "" && !in.followed)
 		}
 		if readErr != nil {
 			return w.failed(path, readErr)
@@ -188,6 +190,19 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 		f.unhashed = f.size > 0
 	}
 	return w.emit(&f)
+}
+
+// withhold omits a credential file. stored is whether it lies in the source rather than behind a
+// link.
+func (w *walker) withhold(path string, stored bool) error {
+	if len(w.withheld) == maxWithheld {
+		return &Error{Err: ErrTooLarge, Path: join(w.dir, path), Cause: errors.New("it has more than 10,000 credential files; move them elsewhere")}
+	}
+	if stored {
+		w.withheld = append(w.withheld, path)
+	}
+	w.omit(path, Credential)
+	return nil
 }
 
 // readSmall returns the content of the file that want describes.
