@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -22,7 +23,7 @@ const sharedDir = "data"
 // first. The worker has already restricted everything else.
 func openMode(entry string) fs.FileMode {
 	switch entry {
-	case worker.RunsDir, worker.PeopleDir:
+	case worker.RunsDir, worker.PeopleDir, trees.DirName:
 		return 0o711
 	case worker.PythonDir:
 		return 0o755

@@ -150,7 +150,7 @@ func (s *Syncer) openBase(h trees.Header, delta bool) manifestFile {
 			continue
 		}
 		if manifest, err := s.o.Cache.Manifest(info.ID); err == nil {
-			return manifest.(manifestFile)
+			return manifest
 		}
 	}
 	return nil

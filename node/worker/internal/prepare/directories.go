@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -111,7 +112,7 @@ func (l *Layout) openRuns(experiment string) error {
 	l.waysLock.Lock()
 	defer l.waysLock.Unlock()
 	if !l.nodeClosed { // its owner may have made it accessible to others
-		if err := closeAll(filepath.Dir(l.runs), "data", RunsDir, PeopleDir, PythonDir); err != nil {
+		if err := closeAll(filepath.Dir(l.runs), "data", RunsDir, PeopleDir, PythonDir, trees.DirName); err != nil {
 			return err
 		}
 		l.nodeClosed = true
