@@ -129,3 +129,21 @@ func WithoutComments(text string) string {
 	}
 	return b.String()
 }
+
+// ReplaceDirectory replaces the absolute directory from with to wherever a path in text begins with
+// it.
+func ReplaceDirectory(text, from, to string) string {
+	var b strings.Builder
+	for at, done := 0, 0; ; {
+		i := strings.Index(text[at:], from)
+		if i < 0 {
+			return b.String() + text[done:]
+		}
+		i += at
+		at = i + len(from)
+		if (i == 0 || strings.Contains(endsPath, text[i-1:i])) && (at == len(text) || strings.Contains(endsPath+"/", text[at:at+1])) {
+			b.WriteString(text[done:i] + to)
+			done = at
+		}
+	}
+}

@@ -1,0 +1,323 @@
+package prepare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// dataset is a dataset of one attempt on this machine.
+type dataset struct {
+	fsm.Input
+	lease *trees.Lease
+	// root is the real path of the tree, and source that of its part that appears at Path.
+	root, source string
+	// reachable is set if the job's account can enter source by its path. Otherwise a parent
+	// directory is private, and only a mount can provide it.
+	reachable bool
+	// anchor is where the job sees root. Links to the dataset point there.
+	anchor string
+}
+
+// linkTarget returns where the job sees the part of the dataset that appears at Path.
+func (d *dataset) linkTarget() string { return filepath.Join(d.anchor, d.Sub) }
+
+// provision collects what an attempt needs in order to see its datasets.
+type provision struct {
+	p   *Preparer
+	o   Request
+	job *executor.Job
+	// noMount is the reason why the job cannot have mounts, or nil if it can.
+	noMount error
+	mounts  []executor.Mount
+	notes   []message.Message
+}
+
+// checkLocalData verifies that this machine has the directories that a run uses in place. The
+// planner relies on reports, which may be out of date.
+func checkLocalData(o Request) error {
+	return asPerson(rightsOf(o.person), func() error {
+		for _, dir := range o.Spec.LocalData {
+			if !localdata.Holds(dir) {
+				return notHere{message.Err("input.local_missing", "path", dir, "name", spec.DatasetNameFor(dir, nil), "quoted", spec.ShellWord(dir))}
+			}
+		}
+		return nil
+	})
+}
+
+// provideDatasets makes an attempt's datasets appear at their paths: by read-only mounts if the job
+// can have them, and by links otherwise. It reads none of their files.
+func (p *Preparer) provideDatasets(ctx context.Context, o Request, res *Result) error {
+	v := &provision{p: p, o: o, job: &res.Job}
+	var all, relative []*dataset
+	for _, in := range o.Spec.Inputs {
+		if in.Kind != fsm.TreeDataset || o.trees[in.Tree] == nil {
+			continue
+		}
+		d, err := v.open(in)
+		if err != nil {
+			return err
+		}
+		all = append(all, d)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	if !inContainer(&o.Spec) {
+		v.noMount = v.try(ctx, v.anchorMounts(all))
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := v.anchor(all); err != nil {
+		return err
+	}
+	for _, d := range all {
+		if !path.IsAbs(d.Path) {
+			relative = append(relative, d)
+		} else if err := v.placeAbsolute(ctx, d); err != nil {
+			return err
+		}
+	}
+	if err := asPerson(v.job.Account, func() error { return v.placeRelative(relative) }); err != nil {
+		return err
+	}
+	if err := v.provideWeights(all); err != nil {
+		return err
+	}
+	for _, m := range v.mounts {
+		if inContainer(&o.Spec) && strings.Contains(m.Source+m.Target, ":") { // the runtimes' separator
+			return notHere{message.Err("input.cannot_mount", "dataset", m.Source, "path", m.Target, "error", fs.ErrInvalid)}
+		}
+	}
+	res.datasetMounts, res.datasetNotes = v.mounts, v.notes
+	return nil
+}
+
+// open locates a dataset. The node looks behind private parent directories only for the tree
+// itself: a link that its owner has planted must not lead the node to someone else's files.
+func (v *provision) open(in fsm.Input) (*dataset, error) {
+	d := &dataset{Input: in, lease: v.o.trees[in.Tree]}
+	locate := func() (err error) {
+		if d.root, err = filepath.EvalSymlinks(d.lease.Dir); err != nil {
+			return err
+		}
+		if d.source, err = filepath.EvalSymlinks(filepath.Join(d.root, in.Sub)); err != nil {
+			return err
+		}
+		_, err = os.Stat(d.source + onlyDir)
+		return err
+	}
+	err := asPerson(v.job.Account, locate)
+	if d.reachable = err == nil; errors.Is(err, fs.ErrPermission) && v.job.Account != nil {
+		if err = locate(); err == nil && (d.lease.Original && d.root != d.lease.Dir || !spec.Within(d.source, d.root) || !v.mayRead(d.source)) {
+			err = fs.ErrPermission
+		}
+	}
+	switch {
+	case err == nil:
+		return d, nil
+	case errors.Is(err, fs.ErrPermission):
+		return nil, d.unreadable(d.lease.Dir)
+	case in.Sub != "" && isDir(d.root):
+		return nil, message.Err("input.no_subdirectory", "dataset", in.Dataset, "path", in.Sub)
+	}
+	return nil, notHere{message.Err("input.not_here", "input", in.Name(), "error", err)}
+}
+
+func (d *dataset) unreadable(name string) error {
+	return notHere{message.Err("input.unreadable", "dataset", d.Dataset, "path", name)}
+}
+
+// mayRead reports whether the mode of a file lets the job's account read it, whatever its parents
+// allow.
+func (v *provision) mayRead(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && readableBy(info, v.job.Account)
+}
+
+// try returns an error if the job cannot have the mounts.
+func (v *provision) try(ctx context.Context, mounts []executor.Mount) error {
+	if v.p.cfg.CheckMounts == nil {
+		return errors.ErrUnsupported
+	}
+	for _, m := range mounts {
+		if spec.Within(v.p.dirs.realRuns(), m.Target) {
+			return fmt.Errorf("%s contains the run's own directory", m.Target)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, mountCheckTime)
+	defer cancel()
+	return v.p.cfg.CheckMounts(ctx, v.job.Account, mounts)
+}
+
+// mountPoint returns the anchor of a dataset in a job with mounts.
+func (v *provision) mountPoint(d *dataset) string {
+	if d.reachable {
+		return d.root
+	}
+	return filepath.Join(realPath(v.p.dirs.ownDir(v.job.Account.UID)), "datasets", d.Tree)
+}
+
+// anchorMounts returns the mounts that make each whole tree visible and read-only. An original is
+// thus also protected where the run reaches it by another path.
+func (v *provision) anchorMounts(all []*dataset) []executor.Mount {
+	var mounts []executor.Mount
+	for i, d := range all {
+		if !slices.ContainsFunc(all[:i], func(o *dataset) bool { return o.root == d.root }) {
+			mounts = append(mounts, v.mountsOf(d, d.root, v.mountPoint(d))...)
+		}
+	}
+	return mounts
+}
+
+// anchor sets the anchor of each dataset.
+func (v *provision) anchor(all []*dataset) error {
+	contained := inContainer(&v.o.Spec)
+	for _, d := range all {
+		// Links and container runtimes need the path itself.
+		if !d.reachable && (v.noMount != nil || contained) {
+			if d.lease.Original {
+				return d.unreadable(d.root)
+			}
+			if err := d.lease.Grant(v.job.Account.UID); err != nil {
+				return notHere{message.Err("input.not_here", "input", d.Name(), "error", err)}
+			}
+			d.reachable = true
+		}
+		if d.anchor = v.mountPoint(d); v.noMount != nil && d.lease.Original {
+			v.note(message.New("input.unprotected", "dataset", d.Dataset, "path", d.root))
+		}
+	}
+	if v.noMount == nil {
+		v.mounts = v.anchorMounts(all)
+	}
+	return nil
+}
+
+func (v *provision) note(m message.Message) {
+	if !slices.ContainsFunc(v.notes, func(o message.Message) bool { return o.String() == m.String() }) {
+		v.notes = append(v.notes, m)
+	}
+}
+
+// mountsOf returns the mounts that show the directory source of a dataset at target. The credential
+// files of another user's original are hidden, as they are missing in its copies.
+func (v *provision) mountsOf(d *dataset, source, target string) []executor.Mount {
+	mounts := []executor.Mount{{Source: source, Target: target, ReadOnly: true, NoFollow: true}}
+	if !d.lease.Original || d.Dataset.Owner == v.o.Experiment.User {
+		return mounts
+	}
+	for _, name := range d.lease.Withheld {
+		file := filepath.Join(d.root, name)
+		if info, err := os.Lstat(file); err == nil && spec.Within(file, source) && info.Mode()&fs.ModeSymlink == 0 {
+			blank := os.DevNull
+			if info.IsDir() {
+				blank = v.p.dirs.emptyDir()
+			}
+			mounts = append(mounts, executor.Mount{Source: blank, Target: target + file[len(source):], ReadOnly: info.IsDir()})
+		}
+	}
+	return mounts
+}
+
+// emptyDir returns a directory that stays empty. A mount reports it if it cannot be created.
+func (l *Layout) emptyDir() string {
+	dir := filepath.Join(l.pythonDir(), "empty")
+	_ = os.MkdirAll(dir, 0o755)
+	return dir
+}
+
+// placeAbsolute provides a dataset at an absolute path. Without a mount it rewrites the path where
+// the job names it. A link there would outlive the run, and could show only one version.
+func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
+	target, why := d.Path, v.noMount
+	if !inContainer(&v.o.Spec) {
+		if err := asPerson(v.job.Account, func() error { target = realPath(d.Path); return nil }); err != nil {
+			return err
+		}
+	}
+	if target == d.source && d.reachable { // its anchor is already there
+		return nil
+	}
+	mounts := v.mountsOf(d, d.source, target)
+	if why == nil && !inContainer(&v.o.Spec) {
+		why = v.try(ctx, mounts)
+	}
+	if why == nil {
+		v.mounts = append(v.mounts, mounts...)
+		return nil
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	moved := false
+	err := asPerson(v.job.Account, func() (err error) { moved, err = v.rewrite(d.Path, d.linkTarget()); return err })
+	if err != nil {
+		return fmt.Errorf("point the config at dataset %s: %w", d.Dataset, err)
+	}
+	if !moved {
+		return notHere{message.Err("input.cannot_mount", "dataset", d.Dataset, "path", d.Path, "error", why)}
+	}
+	v.note(message.New("input.moved", "dataset", d.Dataset, "path", d.Path, "actual", d.linkTarget()))
+	return nil
+}
+
+// rewrite replaces a directory in the job's command, variables and config, and reports whether it
+// occurred.
+func (v *provision) rewrite(from, to string) (found bool, _ error) {
+	replace := func(text string) string {
+		moved := spec.ReplaceDirectory(text, from, to)
+		found = found || moved != text
+		return moved
+	}
+	for _, list := range [][]string{v.job.Argv, v.job.Env} {
+		for i, s := range list {
+			list[i] = replace(s)
+		}
+	}
+	for _, name := range []string{spec.ConfigFile, spec.JSONFile} {
+		file := filepath.Join(v.o.place.real, name)
+		text, err := os.ReadFile(file)
+		if moved := replace(string(text)); moved != string(text) {
+			err = os.WriteFile(file, []byte(moved), 0o644)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return false, err
+		}
+	}
+	return found, nil
+}
+
+// announceDatasets makes a job begin its output with the ways in which its datasets deviate.
+func announceDatasets(_ context.Context, _ Request, res *Result) error {
+	job := &res.Job
+	if len(res.datasetNotes) == 0 {
+		return nil
+	}
+	return asPerson(job.Account, func() error {
+		if findProgram(job.Argv[0], asMap(job.Env)["PATH"], job.Dir) == "" {
+			return nil // the launch reports that
+		}
+		var text strings.Builder
+		for _, note := range res.datasetNotes {
+			fmt.Fprintf(&text, "cvlab: %s\n", note)
+		}
+		job.Argv = append([]string{"sh", "-c", `printf %s "$1" >&2; shift; exec "$@"`, "sh", text.String()}, job.Argv...)
+		return nil
+	})
+}
