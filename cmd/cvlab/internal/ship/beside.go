@@ -72,7 +72,7 @@ func (s *Snapshot) beside(above []string) {
 		default:
 			s.link(path.Join(fsm.CodeBesideDir, name), filepath.ToSlash(at))
 			if err == nil {
-				s.note("%s is outside the code directory; runs read it from %s on machines where that path exists", s.fromStart([]string{ref})[0], at)
+				s.notePlace(ref, "%s is outside the code directory; runs read it from %s on machines where that path exists", s.fromStart([]string{ref})[0], at)
 			}
 		}
 	}

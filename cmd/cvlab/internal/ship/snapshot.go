@@ -32,6 +32,10 @@ type Snapshot struct {
 	Notes []string
 	// withheld lists the files that are not shipped because they contain credentials.
 	withheld []string
+	// registered maps the directories that are datasets to whether they would otherwise be shipped.
+	registered map[string]bool
+	// placeNotes holds the notes about linked directories, by their paths.
+	placeNotes map[string]string
 	// paths holds the paths of Files[:indexed], and their directories.
 	paths   map[string]bool
 	indexed int
@@ -52,20 +56,24 @@ type Tree struct {
 	Editable []string
 	// FormerRoots are paths of an earlier version of the tree, which the command may contain.
 	FormerRoots []string
+	// Datasets are the absolute paths of registered datasets, which are not uploaded.
+	Datasets []string
 }
 
 // Take reads a tree.
 func Take(ctx context.Context, t Tree) (*Snapshot, error) {
-	code, err := readWorktree(ctx, t.Dir)
+	dir, err := filepath.Abs(t.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("read the code: %w", err)
+	}
+	s := &Snapshot{dir: dir, start: t.Start, placeNotes: map[string]string{}}
+	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
+	named := slices.Concat(mentioned, with)
+	s.CodeSnapshot, err = readWorktree(ctx, t.Dir, func(files []string) []string { return s.withoutDatasets(files, t.Datasets, with) })
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{CodeSnapshot: code, start: t.Start}
-	if s.dir, err = filepath.Abs(t.Dir); err != nil {
-		return nil, fmt.Errorf("read the code: %w", err)
-	}
-	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
-	named := slices.Concat(mentioned, with)
+	s.linkDatasets()
 	if err := s.ignoredStart(ctx, named); err != nil {
 		return nil, err
 	}
@@ -153,11 +161,7 @@ func (s *Snapshot) linkInside(name string) {
 }
 
 func (s *Snapshot) link(name, to string) {
-	// Windows C:/data becomes /C/data on the machines.
-	if volume := filepath.VolumeName(to); volume != "" {
-		to = "/" + strings.Trim(volume, ":/") + strings.TrimPrefix(to, volume)
-	}
-	s.Files = append(s.Files, api.CodeFile{Path: name, Link: to})
+	s.Files = append(s.Files, api.CodeFile{Path: name, Link: OnMachines(to)})
 }
 
 // links rewrites symlinks that point outside the tree so that they resolve from a run's copy, and
@@ -206,9 +210,10 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 		return err
 	}
 	var others, linked []string
+	inData := s.ignoredData(entries)
 	for _, entry := range entries {
 		name, isDir := strings.CutSuffix(entry, "/")
-		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) {
+		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) || s.inDataset(name) {
 			continue
 		}
 		at := filepath.Join(s.dir, filepath.FromSlash(name))
@@ -222,10 +227,10 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}
-		case needed || isDir && fsm.IsDataName(path.Base(name)):
+		case needed || info.IsDir() && fsm.IsDataName(path.Base(name)):
 			s.linkInside(name)
-			s.note("%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
-		case slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
+			s.notePlace(name, "%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
+		case inData[name], slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
 			s.linkInside(name)
 			linked = append(linked, entry)
 		case isDir:

@@ -23,8 +23,8 @@ import (
 )
 
 // readWorktree lists what of a directory is shipped: in a git repository what it tracks and what is new there, without what it ignores;
-// elsewhere everything but what .gitignore files and common sense leave out.
-func readWorktree(ctx context.Context, dir string) (api.CodeSnapshot, error) {
+// elsewhere everything but what .gitignore files and common sense leave out. Each of filters may remove further files before they are read.
+func readWorktree(ctx context.Context, dir string, filters ...func(names []string) []string) (api.CodeSnapshot, error) {
 	var s api.CodeSnapshot
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {
@@ -36,6 +36,9 @@ func readWorktree(ctx context.Context, dir string) (api.CodeSnapshot, error) {
 	names, err := listWorktree(ctx, dir, maxNested)
 	if err != nil {
 		return s, err
+	}
+	for _, filter := range filters {
+		names = filter(names)
 	}
 	if err := describeGit(ctx, dir, &s); err != nil {
 		return s, err

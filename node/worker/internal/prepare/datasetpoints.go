@@ -110,9 +110,11 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 // not written to. Unless dir has room for them, the link is pointed at a view of it.
 func (v *provision) placeBehind(link, dir string, points []point) error {
 	there := func(pt point) string { return realPath(filepath.Join(dir, pt.below)) }
-	if !slices.ContainsFunc(points, func(pt point) bool { return there(pt) != pt.source && (!v.mounted(pt.dataset) || !isDir(there(pt))) }) {
+	present := func(pt point) bool { return pt.reachable && there(pt) == pt.source }
+	lacksRoom := func(pt point) bool { return !present(pt) && (!v.mounted(pt.dataset) || !isDir(there(pt))) }
+	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
-			if there(pt) != pt.source {
+			if !present(pt) {
 				v.mounts = append(v.mounts, v.mountsOf(pt.dataset, pt.source, there(pt))...)
 			}
 		}

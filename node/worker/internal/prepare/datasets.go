@@ -165,12 +165,13 @@ func (v *provision) try(ctx context.Context, mounts []executor.Mount) error {
 	return v.p.cfg.CheckMounts(ctx, v.job.Account, mounts)
 }
 
-// mountPoint returns the anchor of a dataset in a job with mounts.
+// mountPoint returns the anchor of a dataset in a job with mounts. The original of a library's cache
+// stays writable at its own path, where the library keeps more than weights.
 func (v *provision) mountPoint(d *dataset) string {
-	if d.reachable {
+	if d.reachable && (d.Hub == "" || !d.lease.Original) {
 		return d.root
 	}
-	return filepath.Join(realPath(v.p.dirs.ownDir(v.job.Account.UID)), "datasets", d.Tree)
+	return v.viewFor("dataset", []string{d.Tree})
 }
 
 // anchorMounts returns the mounts that make each whole tree visible and read-only. An original is
@@ -178,7 +179,7 @@ func (v *provision) mountPoint(d *dataset) string {
 func (v *provision) anchorMounts(all []*dataset) []executor.Mount {
 	var mounts []executor.Mount
 	for i, d := range all {
-		if !slices.ContainsFunc(all[:i], func(o *dataset) bool { return o.root == d.root }) {
+		if !slices.ContainsFunc(all[:i], func(o *dataset) bool { return v.mountPoint(o) == v.mountPoint(d) }) {
 			mounts = append(mounts, v.mountsOf(d, d.root, v.mountPoint(d))...)
 		}
 	}
@@ -199,7 +200,9 @@ func (v *provision) anchor(all []*dataset) error {
 			}
 			d.reachable = true
 		}
-		if d.anchor = v.mountPoint(d); v.noMount != nil && d.lease.Original {
+		if d.anchor = d.root; v.noMount == nil {
+			d.anchor = v.mountPoint(d)
+		} else if d.lease.Original {
 			v.note(message.New("input.unprotected", "dataset", d.Dataset, "path", d.root))
 		}
 	}
@@ -237,7 +240,7 @@ func (v *provision) mountsOf(d *dataset, source, target string) []executor.Mount
 
 // emptyDir returns a directory that stays empty. A mount reports it if it cannot be created.
 func (l *Layout) emptyDir() string {
-	dir := filepath.Join(l.pythonDir(), "empty")
+	dir := filepath.Join(l.dataDir(), viewsDir, "empty")
 	_ = os.MkdirAll(dir, 0o755)
 	return dir
 }
@@ -251,7 +254,7 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 			return err
 		}
 	}
-	if target == d.source && d.reachable { // its anchor is already there
+	if target == d.source && d.reachable {
 		return nil
 	}
 	mounts := v.mountsOf(d, d.source, target)
@@ -305,19 +308,12 @@ func (v *provision) rewrite(from, to string) (found bool, _ error) {
 
 // announceDatasets makes a job begin its output with the ways in which its datasets deviate.
 func announceDatasets(_ context.Context, _ Request, res *Result) error {
-	job := &res.Job
-	if len(res.datasetNotes) == 0 {
-		return nil
+	var text strings.Builder
+	for _, note := range res.datasetNotes {
+		fmt.Fprintf(&text, "cvlab: %s\n", note)
 	}
-	return asPerson(job.Account, func() error {
-		if findProgram(job.Argv[0], asMap(job.Env)["PATH"], job.Dir) == "" {
-			return nil // the launch reports that
-		}
-		var text strings.Builder
-		for _, note := range res.datasetNotes {
-			fmt.Fprintf(&text, "cvlab: %s\n", note)
-		}
-		job.Argv = append([]string{"sh", "-c", `printf %s "$1" >&2; shift; exec "$@"`, "sh", text.String()}, job.Argv...)
-		return nil
-	})
+	if text.Len() > 0 {
+		res.Job.Argv = append([]string{"sh", "-c", `printf %s "$1" >&2; shift; exec "$@"`, "sh", text.String()}, res.Job.Argv...)
+	}
+	return nil
 }

@@ -89,6 +89,9 @@ type Result struct {
 
 	estate   estate
 	unusable bool // no published checkpoint could be fetched
+
+	datasetMounts []executor.Mount
+	datasetNotes  []message.Message // for the beginning of the job's output
 }
 
 // Preparer prepares the attempts of one machine. It is safe for concurrent use.
@@ -138,8 +141,11 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	if o.person, err = p.accounts.personOf(ctx, o); err != nil {
 		return res, err
 	}
-	if len(o.Spec.Inputs) > 0 {
-		o.HoldLease() // an original may be on a slow file server
+	if len(o.Spec.Inputs)+len(o.Spec.LocalData) > 0 {
+		o.HoldLease() // the directories may be on a slow file server
+		if err := checkLocalData(o); err != nil {
+			return res, err
+		}
 		if o.trees, err = p.holdInputs(ctx, o.Attempt.Token, o.Spec.Inputs); err != nil {
 			return res, err
 		}
@@ -162,7 +168,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 		p.heir.gather, p.resumer.resume, p.code.bringCode, p.earlier.bringEarlier, p.heir.place, p.dirs.noteOrigin,
 		p.dirs.noteShipped, p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
-		refreshGit, p.addScript(meeting), p.wrapCommand,
+		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, announceDatasets,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {
@@ -170,7 +176,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 			return res, err
 		}
 	}
-	p.finishMounts(ctx, o, &res.Job)
+	p.finishMounts(ctx, o, &res.Job, res.datasetMounts)
 	return res, nil
 }
 
@@ -204,6 +210,7 @@ func (p *Preparer) Recover(ctx context.Context, token fsm.Token, experiment uint
 func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint64, attempt int) {
 	p.Vacate(ctx, token, experiment, attempt)
 	dir := p.dirs.RunDir(experiment, attempt)
+	p.dropDatasets(token)
 	p.code.stripCode(ctx, token)
 	p.heir.dropPrevious(ctx, token, dir)
 	p.earlier.dropEarlier(ctx, token, p.code.startOf)

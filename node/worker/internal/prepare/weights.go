@@ -53,23 +53,19 @@ func (v *provision) provideWeights(all []*dataset) error {
 			}
 		}
 		v.job.Env = asList(env)
-		if err := asPerson(v.job.Account, func() error { return linkOwnCache(view, own, levels, caches) }); err != nil {
+		if err := asPerson(v.job.Account, func() error { return linkOwnCache(view, own, levels) }); err != nil {
 			return fmt.Errorf("prepare the cache of pretrained weights: %w", err)
 		}
 	}
 	return nil
 }
 
-// linkOwnCache adds the account's own downloads to a view. Entries of an original are left out,
-// because the job could not write to them.
-func linkOwnCache(view, own string, levels []string, caches []*dataset) error {
+// linkOwnCache adds the account's own downloads to a view.
+func linkOwnCache(view, own string, levels []string) error {
 	for _, level := range levels {
 		at, from := filepath.Join(view, level), filepath.Join(own, level)
 		if err := os.MkdirAll(at, 0o755); err != nil {
 			return err
-		}
-		if slices.ContainsFunc(caches, func(d *dataset) bool { return strings.HasPrefix(realPath(from)+"/", d.root+"/") }) {
-			continue
 		}
 		if err := linkEntries(at, from); err != nil {
 			return err

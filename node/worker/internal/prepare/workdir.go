@@ -131,12 +131,14 @@ func foreignDir(work string) string {
 }
 
 // finishMounts completes a job whose command is final. A container's paths were rewritten before it was
-// planned, and its runtime performs the mounts.
-func (p *Preparer) finishMounts(ctx context.Context, o Request, job *executor.Job) {
+// planned, and its runtime performs the mounts. The datasets come last, since they may lie in the
+// run directory.
+func (p *Preparer) finishMounts(ctx context.Context, o Request, job *executor.Job, datasets []executor.Mount) {
 	if !inContainer(&o.Spec) {
 		p.relocate(o, job)
 		p.nameUser(ctx, o, job)
 	}
+	job.Mounts = append(job.Mounts, datasets...)
 	if plan := job.Container; plan != nil {
 		for _, m := range job.Mounts {
 			plan.Mounts = append(plan.Mounts, container.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})

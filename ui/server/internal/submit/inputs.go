@@ -33,10 +33,6 @@ func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old
 		if s.Inputs[i], err = resolveDataset(v, user, in); err != nil {
 			return nil, err
 		}
-		// Shipped code starts in a subdirectory of the run, whose depth the node checks.
-		if (s.Code == "" || s.NeedsKit()) && strings.HasPrefix(in.Path, "../") {
-			return nil, unusable(message.New("input.outside_run", "path", in.Path))
-		}
 	}
 	if search {
 		addMentioned(v, user, s, old)
@@ -130,9 +126,24 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 		}
 		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return spec.Within(dir, d.Path) || spec.Within(d.Path, dir) })
 		if read && !written && !inPlace && spec.Overlapping(s.Inputs, d.Path) == nil {
-			s.Inputs = append(s.Inputs, d.Input(d.Path))
+			in := d.Input(d.Path)
+			if i := slices.IndexFunc(s.Inputs, func(o fsm.Input) bool { return o.Dataset == in.Dataset }); i >= 0 {
+				in.Tree, in.Version = s.Inputs[i].Tree, s.Inputs[i].Version // a run sees one version
+			}
+			s.Inputs = append(s.Inputs, in)
 		}
 	}
+}
+
+// datasetsInRun rejects a dataset path above the run's directory. Shipped code starts in a
+// subdirectory of it, whose depth the node checks.
+func datasetsInRun(s *fsm.Spec) error {
+	for _, in := range s.Inputs {
+		if (s.Code == "" || s.NeedsKit()) && strings.HasPrefix(in.Path, "../") {
+			return unusable(message.New("input.outside_run", "path", in.Path))
+		}
+	}
+	return nil
 }
 
 // addSnapshots adds the user's environment snapshots to a spec.

@@ -3,6 +3,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -85,7 +86,7 @@ func addedOf(made *spec.Result, more []api.Problem) api.Added {
 // form.
 func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c *fsm.Submit, out api.Added, lists bool) error {
 	view := s.View(r)
-	if err := maySearch(view, &c.Spec); err != nil {
+	if err := cmp.Or(maySearch(view, &c.Spec), datasetsInRun(&c.Spec)); err != nil {
 		return err
 	}
 	waitForArrays(view, &c.Spec)

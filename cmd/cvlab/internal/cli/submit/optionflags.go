@@ -33,7 +33,14 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 		case *spec.Duration:
 			flags.Var(field, o.Flag, help)
 		case *[]string:
-			flags.StringArrayVar(field, o.Flag, nil, help+" (repeatable)")
+			if absolute := pathsIn(o.Key); absolute != nil {
+				flags.Var(textFlag{"stringArray", func(text string) error {
+					*field = append(*field, absolute(text))
+					return nil
+				}}, o.Flag, help+" (repeatable)")
+			} else {
+				flags.StringArrayVar(field, o.Flag, nil, help+" (repeatable)")
+			}
 		case *[]uint64:
 			flags.Var(textFlag{"IDs", func(text string) error {
 				more, err := cli.ParseIDs([]string{text})

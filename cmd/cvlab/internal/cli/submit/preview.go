@@ -16,16 +16,19 @@ import (
 
 // preview says what a submission would make, and makes nothing.
 func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, u upload) error {
-	made, err := c.Preview(ctx, r)
-	if err != nil {
-		return err
-	}
 	s, code, err := u.take(ctx, ios)
 	if err != nil {
 		return err
 	}
 	if s != nil {
 		defer s.Close()
+	}
+	u.data.complete(&r)
+	made, err := c.Preview(ctx, r)
+	if err != nil {
+		return err
+	}
+	if s != nil {
 		fmt.Fprintf(ios.Stderr, "Would upload %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
 	}
 	if ios.JSON {
@@ -34,6 +37,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	printNotes(ios, made.Warnings, made.Filled, made.Supplied)
 	noteSecrets(ios, made.Secrets)
 	noteChosenFiles(ios, made.Spec.ChosenFiles)
+	noteDatasets(ios, made.Spec.Inputs)
 	each := ""
 	if made.Count > 1 {
 		each = "each "

@@ -37,6 +37,7 @@ func runCommand(env *cli.Env) *cobra.Command {
   cvlab run --gpus 2 -- python train.py          # any command
   cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
   cvlab run --file m.pt=sweep:17:best -- python eval.py m.pt   # evaluate a sweep's best checkpoint
+  cvlab run --dataset pets -- python train.py    # a registered dataset, at data/pets
   cvlab run --sbatch job.sh                      # a Slurm job script
   cvlab run config.yaml --dry-run                # preview without submitting
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
@@ -93,6 +94,7 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 			return added, "", err
 		}
 	}
+	u.data = newDataSearch(ctx, env, c, request)
 	if f.dryRun {
 		explanations.print(env.IO, previewSnapshots(ctx, env, c, environments))
 		return added, "", preview(ctx, env.IO, c, request, u)
@@ -101,6 +103,7 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 	if request.Code, shipped, err = shipDir(ctx, env.IO, c, u); err != nil {
 		return added, "", err
 	}
+	u.data.complete(&request)
 	covered, err := snapshotEnvironments(ctx, env, c, &request, environments, shipped)
 	if err != nil {
 		return added, "", err
@@ -174,6 +177,9 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 	printNotes(ios, a.Warnings, a.Filled, a.Supplied)
 	noteSecrets(ios, a.Secrets)
 	noteChosenFiles(ios, a.ChosenFiles)
+	if len(a.Experiments) > 0 {
+		noteDatasets(ios, a.Experiments[0].Spec.Inputs)
+	}
 	switch n := len(a.Experiments); {
 	case n == 1:
 		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))

@@ -33,6 +33,8 @@ type upload struct {
 	// current reports whether all nodes honor a snapshot's origin. Older ones would start in the
 	// root of the tree.
 	current func() bool
+	// data searches the submission for data directories. It is nil for a rerun.
+	data *dataSearch
 }
 
 func newUpload(ctx context.Context, c *client.Client, f *submitFlags, r api.AddRequest, h submittedCommand, dir string) upload {
@@ -88,6 +90,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 			fmt.Fprintf(ios.Stderr, "warning: cannot upload it either: %s\n", term.PlainLines(err.Error()))
 		}
 	}
+	u.data.search(s, u.command)
 	for _, note := range u.notes(s) {
 		fmt.Fprintf(ios.Stderr, "note: %s\n", term.Plain(note))
 	}
@@ -120,7 +123,7 @@ func (u upload) takeWidest(ctx context.Context, ios *term.IO, t ship.Tree) (*shi
 
 func (u upload) tree(dir, start string) ship.Tree {
 	mentioned := append(u.command.pieces(), valuesOf(u.command.text)...)
-	return ship.Tree{Dir: dir, Start: start, Mentioned: mentioned, With: u.with, Editable: u.editable.Paths, FormerRoots: u.former.Roots}
+	return ship.Tree{Dir: dir, Start: start, Mentioned: mentioned, With: u.with, Editable: u.editable.Paths, FormerRoots: u.former.Roots, Datasets: u.data.directories()}
 }
 
 // fallback returns the directory to ship if t cannot be, or "".

@@ -87,7 +87,7 @@ func (u upload) absolutePaths(origin spec.Origin) (moved, kept []string) {
 	for _, m := range all {
 		if m.Moved {
 			moved = append(moved, expandHome(m.Path))
-		} else if environmentOf(m.Path) == "" {
+		} else if environmentOf(m.Path) == "" && !u.data.explains(expandHome(m.Path)) {
 			kept = append(kept, expandHome(m.Path))
 		}
 	}

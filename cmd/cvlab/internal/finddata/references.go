@@ -1,0 +1,112 @@
+package finddata
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// commandSources returns the text of a submission's command, script, config and variables.
+func commandSources(s *fsm.Spec) []ship.Source {
+	all := []ship.Source{{Text: strings.Join(s.Command, " ")}, {Text: s.Script}, {Text: s.Config}}
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		if !strings.HasPrefix(name, "PYTHON") {
+			all = append(all, ship.Source{Text: name + "=" + s.Env[name]})
+		}
+	}
+	return all
+}
+
+// reference is an occurrence of a directory's name as a path.
+type reference struct {
+	// below is the rest of the path as far as it is literal, or "" for the directory itself.
+	below  string
+	output bool
+}
+
+// whole reports whether the program may read anything in the directory.
+func (r reference) whole() bool { return r.below == "" && !r.output }
+
+const (
+	// delimiters end a path in a command or a config.
+	delimiters = " \t\r\n\"'`;&|<>()[],=:\\"
+	// maxPath is how much of the text around a name is read as its path.
+	maxPath = 512
+)
+
+// joined matches the continuation of a Python path after a string: , "pets" or ) / "pets".
+var joined = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^["']\s*(?:,|\)?\s*/)\s*["']([\pL\pN_][^"'\n]*)["']`)
+})
+
+// references returns the relative paths in sources that lead through an entry with the given name.
+func references(sources []ship.Source, name string) []reference {
+	var all []reference
+	seen := map[reference]bool{}
+	for _, source := range sources {
+		if !strings.Contains(source.Text, name) {
+			continue
+		}
+		text := "\n" + spec.WithoutComments(source.Text) + "\n"
+		for at := 0; ; {
+			i := strings.Index(text[at:], name)
+			if i < 0 {
+				break
+			}
+			i += at
+			at = i + len(name)
+			r, ok := referenceAt(text[max(0, i-maxPath):i], text[at:min(len(text), at+maxPath)], path.Ext(source.Name) == ".py")
+			if ok && !seen[r] {
+				seen[r], all = true, append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// referenceAt interprets a name with the text before and after it, neither of which is empty. In
+// Python a path must be a string, since data is also a common variable.
+func referenceAt(before, after string, python bool) (reference, bool) {
+	begin := strings.LastIndexAny(before, delimiters) + 1
+	key, above := before[:begin], before[begin:]
+	end := strings.IndexAny(after+"\n", delimiters)
+	quote := key[max(0, len(key)-1):]
+	isString := quote == `"` || quote == "'"
+	if i := strings.Index(after, quote); isString && i > end && after[0] == '/' && !strings.Contains(after[:i], "\n") {
+		end = i // a name with spaces; the entry is then also tried up to the first of them
+	}
+	rest, next := after[:end], after[end:]
+	switch {
+	case above != "" && !strings.HasSuffix(above, "/"), rest != "" && rest[0] != '/':
+		return reference{}, false // a part of another name
+	case len(above) > 1 && (above[0] == '/' || above[0] == '~'):
+		return reference{}, false // an absolute path or a URL
+	case above == "" && rest == "" && (python && !isString || isKey(key, next)):
+		return reference{}, false
+	case python && above == "" && !isString && !strings.ContainsAny(key[strings.LastIndexByte(key, '\n')+1:], `"'`):
+		return reference{}, false // a division
+	}
+	if m := joined().FindStringSubmatch(next); python && m != nil && !strings.HasSuffix(strings.TrimRight(key, `"' `), "[") {
+		rest += "/" + m[1]
+	}
+	if i := strings.IndexAny(rest, "$*?{%"); i >= 0 {
+		rest = rest[:strings.LastIndexByte(rest[:i], '/')]
+	}
+	return reference{below: path.Clean("/" + rest)[1:], output: spec.IsOutput(key)}, true
+}
+
+// isKey reports whether a word between before and after is a key, as in data: or batch["data"].
+func isKey(before, after string) bool {
+	if after = strings.TrimLeft(after, `"' `); strings.HasPrefix(after, ":") || strings.HasPrefix(after, "=") {
+		return true
+	}
+	owner, ok := strings.CutSuffix(strings.TrimRight(before, `"'`), "[")
+	return ok && strings.HasPrefix(after, "]") && owner != "" && !strings.ContainsAny(owner[len(owner)-1:], " \t\n=(,:")
+}

@@ -1,0 +1,195 @@
+package ship
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// withoutDatasets records the datasets in the tree, and removes their files from a sorted list. A
+// dataset is shipped anyway if it has Python code or the start directory, or if with names it.
+func (s *Snapshot) withoutDatasets(files, datasets, with []string) []string {
+	s.registered = map[string]bool{}
+	root := filepath.ToSlash(Resolve(s.dir))
+	for _, dir := range slices.Sorted(slices.Values(datasets)) { // outermost first
+		name, ok := strings.CutPrefix(dir, root+"/")
+		inside := func(file string) bool { return spec.Within(file, name) }
+		if !ok || s.inDataset(name) || inside(s.start) || names(with, name) ||
+			slices.ContainsFunc(files, func(file string) bool { return inside(file) && path.Ext(file) == ".py" }) {
+			continue
+		}
+		if parent := filepath.Dir(s.local(name)); filepath.ToSlash(Resolve(parent)) != path.Dir(dir) {
+			continue // behind a link
+		}
+		s.registered[name] = slices.ContainsFunc(files, func(file string) bool { return inside(file) && !localdata.IsPlaceholder(path.Base(file)) })
+		files = slices.DeleteFunc(files, inside)
+	}
+	return files
+}
+
+// inDataset reports whether a path of the tree belongs to a dataset that is not shipped.
+func (s *Snapshot) inDataset(name string) bool {
+	for ; name != "." && name != "/"; name = path.Dir(name) {
+		if _, ok := s.registered[name]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// linkDatasets links the datasets whose files were removed, for a run that does not get them. The
+// others are ignored by Git, and are treated like any ignored directory.
+func (s *Snapshot) linkDatasets() {
+	for _, name := range slices.Sorted(maps.Keys(s.registered)) {
+		if s.registered[name] {
+			s.linkInside(name)
+		}
+	}
+}
+
+// maxDataLinks is the maximum number of ignored entries in data directories that are linked one by
+// one.
+const maxDataLinks = 5000
+
+// ignoredData returns the ignored entries that hold data below a data directory that is partly
+// shipped, such as data/coco beside data/README.md. They must not appear empty in a run.
+func (s *Snapshot) ignoredData(entries []string) map[string]bool {
+	byDir := map[string][]string{}
+	for _, entry := range entries {
+		name := strings.TrimSuffix(entry, "/")
+		if dir := s.dataAbove(name); dir != "" && s.has(dir) && !localdata.IsPlaceholder(path.Base(name)) && path.Ext(name) != ".so" {
+			byDir[dir] = append(byDir[dir], name)
+		}
+	}
+	found := map[string]bool{}
+	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
+		inside := func(f api.CodeFile) bool { return spec.Within(strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/"), dir) }
+		if len(byDir[dir]) > maxDataLinks { // link all of it instead
+			s.remove(inside)
+			s.linkInside(dir)
+			s.registered[dir] = false
+			continue
+		}
+		for _, name := range byDir[dir] {
+			info, err := os.Stat(s.local(name))
+			found[name] = err == nil && (!info.IsDir() || localdata.Holds(s.local(name)))
+		}
+	}
+	return found
+}
+
+// dataAbove returns the outermost data directory above a path of the tree that does not contain the
+// start directory, or "".
+func (s *Snapshot) dataAbove(name string) (dir string) {
+	for at := path.Dir(name); at != "." && !spec.Within(s.start, at) && path.Base(at) != ".."; at = path.Dir(at) {
+		if fsm.IsDataName(path.Base(at)) {
+			dir = at
+		}
+	}
+	return dir
+}
+
+// Place is a local directory that runs reach by a relative path, but that is not fully shipped.
+type Place struct {
+	// Path is relative to the start directory, with slashes.
+	Path string
+	// Local is its absolute path on this machine.
+	Local string
+	// Required is set for a dataset that would be part of the code if it were not registered.
+	Required bool
+
+	name string // relative to the root
+}
+
+// Places returns the directories in and beside the tree from which runs may read data.
+func (s *Snapshot) Places() []Place {
+	found := maps.Clone(s.registered)
+	for _, f := range s.Files {
+		name, inside := strings.CutPrefix(f.Path, fsm.CodeInsideDir+"/")
+		if beside, ok := strings.CutPrefix(f.Path, fsm.CodeBesideDir+"/"); ok {
+			name = "../" + beside
+		} else if !inside && (f.Link == "" || !fsm.LeadsOut(f.Path, f.Link) || path.Dir(f.Path) == fsm.CodeOriginDir) {
+			continue
+		}
+		if dir := s.dataAbove(name); dir != "" {
+			name = dir
+		}
+		found[name] = found[name] // keeps Required
+	}
+	var places []Place
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		places = append(places, Place{Path: s.fromStart([]string{name})[0], Local: s.local(name), Required: found[name], name: name})
+	}
+	return places
+}
+
+// Shipped returns the absolute paths of the files that runs get a copy of, and of the directories
+// above them. The value of a symlink that leads out of the tree is its target, and "" otherwise.
+func (s *Snapshot) Shipped() map[string]string {
+	all := map[string]string{}
+	for _, f := range s.Files {
+		if strings.HasPrefix(f.Path, ".cvlab/") || path.Base(f.Path) == fsm.CodeEmptyFile {
+			continue
+		}
+		for name := f.Path; name != "."; name = path.Dir(name) {
+			all[s.local(name)] = ""
+		}
+		if f.Link != "" && fsm.LeadsOut(f.Path, f.Link) {
+			all[s.local(f.Path)] = f.Link
+		}
+	}
+	return all
+}
+
+// Source is the text of a script or config.
+type Source struct{ Name, Text string }
+
+// Sources returns the shipped scripts and configs, within a size limit, and the targets of the
+// links inside the tree.
+func (s *Snapshot) Sources() []Source {
+	var all []Source
+	left := int64(readAllForParents)
+	for _, f := range s.Files {
+		readable := spec.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb" || spec.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
+		switch {
+		case strings.HasPrefix(f.Path, ".cvlab/"):
+		case f.Link != "" && !fsm.LeadsOut(f.Path, f.Link):
+			all = append(all, Source{f.Path, f.Link})
+		case f.Link == "" && readable && f.Size <= min(left, readForParents):
+			left -= f.Size
+			if text, err := os.ReadFile(s.local(f.Path)); err == nil {
+				all = append(all, Source{f.Path, string(text)})
+			}
+		}
+	}
+	return all
+}
+
+func (s *Snapshot) notePlace(name, format string, args ...any) {
+	s.placeNotes[name] = fmt.Sprintf(format, args...)
+	s.Notes = append(s.Notes, s.placeNotes[name])
+}
+
+// Provided removes the note that runs read a place from the machine, since they get a dataset there.
+func (s *Snapshot) Provided(p Place) {
+	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == s.placeNotes[p.name] })
+}
+
+// OnMachines returns the spelling of a local absolute path on the machines. Windows' C:\data becomes
+// /C/data.
+func OnMachines(name string) string {
+	name = filepath.ToSlash(name)
+	if volume := filepath.VolumeName(name); volume != "" {
+		return "/" + strings.Trim(volume, ":/") + strings.TrimPrefix(name, volume)
+	}
+	return name
+}
