@@ -185,7 +185,10 @@ func (m *mounter) linkTargets(dirs []string) (targets []string) {
 // and thus on the host, so that mount is replaced by mounts of its entries.
 func (m *mounter) makeRoom() {
 	for _, r := range m.required {
-		if r.Source == r.Target || isDir(m.root+r.Target) {
+		inMoved := func(parent Mount) bool {
+			return parent.Source != parent.Target && strings.HasPrefix(r.Target, parent.Target+"/")
+		}
+		if _, err := os.Stat(m.root + r.Target); err == nil || r.Source == r.Target || slices.ContainsFunc(m.required, inMoved) {
 			continue
 		}
 		inWay := func(parent Mount) bool { return parent != r && within(r.Target, parent.Target) }
@@ -217,10 +220,10 @@ func (m *mounter) result() []Mount {
 				parent = k
 			}
 		}
-		moved := mount.Source != mount.Target && slices.Contains(m.required, mount)
+		differs := (mount.Source != mount.Target || mount.ReadOnly) && slices.Contains(m.required, mount)
 		switch {
 		case strings.Contains(mount.Source+mount.Target, ":"), mount.Target == "/":
-		case parent.Target == "", moved && parent.Target != mount.Target:
+		case parent.Target == "", differs && parent.Target != mount.Target:
 			kept = append(kept, mount)
 		}
 	}

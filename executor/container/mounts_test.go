@@ -74,6 +74,15 @@ func TestMounts(t *testing.T) {
 			host: []string{"/var/runs/7/", "/data/coco/", "/data/nodes/b/"}, required: []Mount{{Source: "/var/runs/7", Target: "/data/nodes/a/7"}},
 			want: "/data/coco:/data/coco /var/runs/7:/data/nodes/a/7 /data/nodes/b:/data/nodes/b",
 		},
+		"a read-only directory below a writable one": {
+			host: []string{"/home/ana/pets/a"}, required: append(home[:1:1], Mount{Source: "/home/ana/pets", Target: "/home/ana/pets", ReadOnly: true}),
+			want: "/home:/home /home/ana/pets:/home/ana/pets:ro",
+		},
+		"a target inside a moved directory": {
+			host:     []string{"/var/runs/7/data/", "/var/sets/pets/"},
+			required: []Mount{{Source: "/var/runs/7", Target: "/var/a/7"}, {Source: "/var/sets/pets", Target: "/var/a/7/data", ReadOnly: true}},
+			want:     "/var/runs/7:/var/a/7 /var/sets/pets:/var/a/7/data:ro",
+		},
 		"another path in the container": {
 			host: []string{"/srv/runs/7/"}, required: []Mount{{Source: "/srv/runs/7", Target: "/var/other/7", ReadOnly: true}},
 			want: "/srv:/srv /srv/runs/7:/var/other/7:ro",

@@ -289,6 +289,8 @@ type Added struct {
 	Supplied []string `json:"supplied,omitempty"`
 	// ChosenFiles are the files that cvlab selected from earlier runs.
 	ChosenFiles []ChosenFile `json:"chosen_files,omitempty"`
+	// Inputs are the datasets and environment snapshots that the experiments get.
+	Inputs []Input `json:"inputs,omitempty"`
 	// Index is the log index of the submission (header X-Cvlab-Index).
 	Index uint64 `json:"-"`
 }

@@ -22,6 +22,9 @@ type Mount struct {
 	Source   string `json:"source"`
 	Target   string `json:"target"`
 	ReadOnly bool   `json:"read_only,omitempty"`
+	// NoFollow makes the mount fail if Source contains a symlink. Set it if a user could replace a
+	// directory on the way to Source, since root opens it.
+	NoFollow bool `json:"no_follow,omitempty"`
 	// Optional lets the job run without this mount if it fails.
 	Optional bool `json:"optional,omitempty"`
 	// Foreign, if set, is an ancestor of Target that belongs to another program. Nothing is created
@@ -77,6 +80,11 @@ func Apply(list []Mount, user *account.Account) error {
 	for i, m := range list {
 		if sources[i], errs[i] = os.OpenFile(m.Source, unix.O_PATH, 0); errs[i] == nil {
 			defer sources[i].Close()
+		}
+		if errs[i] == nil && m.NoFollow {
+			if opened, err := os.Readlink(pathOf(sources[i])); err != nil || opened != m.Source {
+				errs[i] = errors.Join(fmt.Errorf("%s contains a symlink", m.Source), err)
+			}
 		}
 	}
 	t := &tree{user: user, own: map[string]bool{}}

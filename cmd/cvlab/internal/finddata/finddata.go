@@ -34,7 +34,7 @@ type Submission struct {
 
 // Found is a registered directory that a run reaches.
 type Found struct {
-	Input fsm.Input
+	Input   fsm.Input
 	Dataset *Dataset
 }
 

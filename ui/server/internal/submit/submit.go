@@ -90,7 +90,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 		return err
 	}
 	waitForArrays(view, &c.Spec)
-	out.ChosenFiles = present.ChosenFiles(&c.Spec)
+	out.ChosenFiles, out.Inputs = present.ChosenFiles(&c.Spec), present.Inputs(&c.Spec)
 	dropReasons(view, &c.Spec)
 	user := handler.CallerOf(r).User
 	// A repeated request gets its original result.

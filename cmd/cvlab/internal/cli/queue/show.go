@@ -46,6 +46,13 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	for _, f := range d.Spec.ChosenFiles {
 		line("file", display.ChosenFile(f))
 	}
+	for _, in := range d.Spec.Inputs {
+		if in.Dataset != "" {
+			line("dataset", display.Input(in))
+		} else {
+			line("python", display.Input(in))
+		}
+	}
 	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
 	line("secrets", api.SecretsText(d.Secrets))
 	line("submitted", d.CreatedAt.Local().Format(time.DateTime))

@@ -177,9 +177,7 @@ func printAdded(ios *term.IO, a api.Added, key string) error {
 	printNotes(ios, a.Warnings, a.Filled, a.Supplied)
 	noteSecrets(ios, a.Secrets)
 	noteChosenFiles(ios, a.ChosenFiles)
-	if len(a.Experiments) > 0 {
-		noteDatasets(ios, a.Experiments[0].Spec.Inputs)
-	}
+	noteDatasets(ios, a.Inputs)
 	switch n := len(a.Experiments); {
 	case n == 1:
 		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
