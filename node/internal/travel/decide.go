@@ -36,6 +36,8 @@ type facts struct {
 	needed bool
 	// due is set if it is time to look at the original's directory again.
 	due bool
+	// damaged is set if the copy has failed verification.
+	damaged bool
 	// inherited is set for a copy that was here when the node started, until the state has listed
 	// or rejected it. restored is set if the state was ever restored from a backup.
 	inherited, restored bool
@@ -48,6 +50,10 @@ func (f facts) decide() action {
 		return forget
 	case f.tree == nil:
 		return idle
+	case f.damaged && f.here != nil && f.here.State == fsm.HolderComplete:
+		return lose
+	case f.damaged:
+		return discard
 	case f.here == nil:
 		return f.unlisted()
 	case f.here.State == fsm.HolderWanted:
@@ -55,7 +61,7 @@ func (f facts) decide() action {
 	case f.here.State == fsm.HolderFailed:
 		// A partial copy stays, so that a retry resumes it.
 		if f.disk.Copy {
-			return discard
+			return announce
 		}
 		if f.due && (f.needed || f.here.Original) {
 			return adopt
@@ -78,9 +84,7 @@ func (f facts) unlisted() action {
 		return announce
 	case f.disk.Copy || f.disk.Partial:
 		return discard
-	case f.disk.Original != "":
-		return announce
-	case f.needed && f.due:
+	case f.due && (f.needed || f.disk.Original != ""):
 		return adopt
 	}
 	return idle
@@ -88,11 +92,11 @@ func (f facts) unlisted() action {
 
 // lookAgain returns the time between two looks at an original, given how long the last one took.
 // The factors bound the share of time that a machine spends on them.
-func lookAgain(took time.Duration, needed, newlyNeeded bool) time.Duration {
+func lookAgain(took time.Duration, urgent, newlyNeeded bool) time.Duration {
 	switch {
 	case newlyNeeded:
 		return 20 * took
-	case needed:
+	case urgent:
 		return 30*time.Second + 100*took
 	}
 	return 10*time.Minute + 1000*took

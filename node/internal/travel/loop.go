@@ -29,9 +29,11 @@ type record struct {
 	took     time.Duration
 	// needed is as in facts; newlyNeeded is set from its start until the next look.
 	needed, newlyNeeded bool
-	inherited           bool
-	check               *check // the latest one
-	suspected           bool   // a fault that a transfer found is being handled
+	// lost is set while the state lists this machine's original as failed.
+	lost               bool
+	inherited, damaged bool   // as in facts
+	check              *check // the latest one
+	suspected          bool   // a fault that a transfer found is being handled
 }
 
 // recordOf returns a tree's record. The caller must hold s.mu.
@@ -139,7 +141,6 @@ func (s *Service) pass(v fsm.View, now, before needs, next *earliest) {
 		r.needed = batch != 0 && !s.o.NoExec
 		r.newlyNeeded = r.needed && (r.newlyNeeded || batch > before.trees[id.String()])
 		f := s.factsOf(v, id, r)
-		r.inherited = r.inherited && f.here == nil && f.disk.Copy
 		if r.doing != idle {
 			if f.tree == nil && r.doing != forget || r.doing == obtain && (f.here == nil || f.here.State != fsm.HolderWanted) {
 				r.cancel()
@@ -163,18 +164,21 @@ func (s *Service) pass(v fsm.View, now, before needs, next *earliest) {
 	}
 }
 
-// factsOf gathers the facts about a tree. The caller must hold s.mu.
+// factsOf gathers the facts about a tree and updates its record. The caller must hold s.mu.
 func (s *Service) factsOf(v fsm.View, id trees.ID, r *record) facts {
 	_, _, epoch := v.Cluster()
-	f := facts{tree: v.Tree(id.String()), needed: r.needed, inherited: r.inherited, restored: epoch > 1}
+	f := facts{tree: v.Tree(id.String()), needed: r.needed, restored: epoch > 1}
 	f.here = f.tree.Holder(s.self)
 	f.disk, f.known = s.cache.Info(id)
+	r.lost = f.here != nil && f.here.State == fsm.HolderFailed && f.here.Original
+	r.inherited, r.damaged = r.inherited && f.here == nil && f.disk.Copy, r.damaged && f.disk.Copy
+	f.inherited, f.damaged = r.inherited, r.damaged
 	f.due = !time.Now().Before(r.nextLook())
 	return f
 }
 
 func (r *record) nextLook() time.Time {
-	return r.lookedAt.Add(lookAgain(r.took, r.needed, r.newlyNeeded))
+	return r.lookedAt.Add(lookAgain(r.took, r.needed || r.lost, r.newlyNeeded))
 }
 
 // looked records the end of a look at a tree's original that started at began.
@@ -252,7 +256,8 @@ func (s *Service) perform(ctx context.Context, id trees.ID, act action) error {
 		case <-ctx.Done():
 		}
 	case s.adopt(ctx, id, t):
-		return s.announce(ctx, id)
+		_, err := s.persist(ctx, s.self, s.completion(id))
+		return err
 	}
 	return nil
 }
@@ -278,9 +283,9 @@ func (s *Service) settle(ctx context.Context, id trees.ID) error {
 	switch f.decide() {
 	case forget:
 		s.o.Logger.InfoContext(ctx, "deleting a tree that the cluster no longer lists", "tree", id, "copy", f.disk.Copy)
-		return ignoreMissing(s.cache.Remove(id))
+		return s.cache.Remove(id)
 	case discard:
-		return ignoreMissing(s.cache.RemoveCopy(id))
+		return s.cache.RemoveCopy(id)
 	case announce:
 		return s.announce(ctx, id)
 	case lose:

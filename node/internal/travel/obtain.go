@@ -42,7 +42,7 @@ func (s *Service) obtain(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 	}
 	s.o.Logger.WarnContext(ctx, "could not copy a tree", "tree", id, "owner", t.Owner, "kind", t.Kind, "error", err)
 	if errors.Is(err, trees.ErrNoSpace) { // a partial copy would only add to the shortage
-		if err := ignoreMissing(s.cache.RemoveCopy(id)); err != nil {
+		if err := s.cache.RemoveCopy(id); err != nil {
 			s.o.Logger.WarnContext(ctx, "could not delete a partial copy", "tree", id, "error", err)
 		}
 	}
@@ -110,26 +110,25 @@ func (s *Service) fetch(ctx context.Context, id trees.ID) error {
 
 // announce reports the tree that the disk has as complete.
 func (s *Service) announce(ctx context.Context, id trees.ID) error {
-	info, _ := s.cache.Info(id)
-	if !info.Complete() {
+	if info, _ := s.cache.Info(id); !info.Complete() {
 		return trees.ErrNotFound
 	}
-	return s.report(ctx, &fsm.CompleteTree{Tree: id.String(), Node: s.self, Original: s.originalPath(info)})
+	return s.report(ctx, s.completion(id))
 }
 
-// originalPath returns the path under which the state lists a local tree, or "" if it is a copy.
-func (s *Service) originalPath(info trees.Info) string {
-	if info.Copy {
-		return ""
+func (s *Service) completion(id trees.ID) *fsm.CompleteTree {
+	info, _ := s.cache.Info(id)
+	c := &fsm.CompleteTree{Tree: id.String(), Node: s.self}
+	if !info.Copy {
+		c.Original = directoryOf(info)
 	}
-	if info.Kind == trees.Environment {
+	return c
+}
+
+// directoryOf returns a tree's original as users know it, or "" if there is none.
+func directoryOf(info trees.Info) string {
+	if info.Kind == trees.Environment && info.Original != "" {
 		return info.Lineage // the tree itself is rooted at /
-	}
-	// The cache resolves symlinks, but the state must recognize the registered directory.
-	for _, d := range s.view().DatasetsOf(info.ID.String()) {
-		if d.Node == s.self && d.Current().Tree == info.ID.String() {
-			return d.Path
-		}
 	}
 	return info.Original
 }
@@ -138,7 +137,7 @@ func (s *Service) originalPath(info trees.Info) string {
 // elsewhere, and reports whether the tree now has an original.
 func (s *Service) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
 	defer s.looked(id, time.Now())
-	for _, dir := range s.places(t) {
+	for _, dir := range s.places(id, t) {
 		if s.probe(ctx, t.Owner, dir) != nil {
 			continue
 		}
@@ -153,12 +152,14 @@ func (s *Service) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
 }
 
 // places returns the paths at which a tree's original may be found here.
-func (s *Service) places(t *fsm.Tree) (dirs []string) {
+func (s *Service) places(id trees.ID, t *fsm.Tree) (dirs []string) {
 	add := func(dir string) {
 		if dir != "" && !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}
+	info, _ := s.cache.Info(id)
+	add(directoryOf(info))
 	if h := t.Holder(s.self); h != nil {
 		add(h.Path)
 	}
@@ -209,13 +210,16 @@ func (s *Service) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir str
 	return err == nil && same, err
 }
 
-// lose handles a tree that the state lists as complete here, but that the disk lacks.
+// lose handles a tree that the state lists as complete here, but that is missing or damaged.
 func (s *Service) lose(ctx context.Context, id trees.ID, f facts) error {
 	// After the cache was wiped, the user's directory may well be intact.
 	if f.here.Original && !f.known && s.adopt(ctx, id, f.tree) {
 		return nil
 	}
-	return s.withdraw(ctx, id, &trees.Error{Err: trees.ErrChanged})
+	if f.here.Original {
+		return s.withdraw(ctx, id, trees.ErrChanged)
+	}
+	return s.withdraw(ctx, id, trees.ErrDamaged)
 }
 
 // withdraw reports that this machine no longer has a tree. If the machine is a dataset's source,
@@ -234,11 +238,4 @@ func (s *Service) withdraw(ctx context.Context, id trees.ID, cause error) error 
 		}
 	}
 	return s.report(ctx, &fsm.DropTree{Tree: key, Node: s.self, Reason: fsm.DropLost})
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, trees.ErrNotFound) {
-		return nil
-	}
-	return err
 }

@@ -78,18 +78,14 @@ func (s *Service) runCheck(ctx context.Context, id trees.ID, c *check) {
 	began := time.Now()
 	defer s.looked(id, began)
 	info, _ := s.cache.Info(id)
-	dir := info.Original
-	if info.Kind == trees.Environment {
-		dir = info.Lineage
-	}
-	if info.Original == "" {
-		c.err = &trees.Error{Err: trees.ErrChanged}
+	if dir := directoryOf(info); dir == "" {
+		c.err = trees.ErrChanged
 	} else if c.err = s.probe(ctx, info.Owner, dir); c.err == nil {
 		close(c.reached)
 		c.err = s.watch.run(ctx, dir, stallTime+time.Duration(info.Files)*checkTime, func(ctx context.Context, _ func()) error {
 			same, err := s.cache.Unchanged(ctx, id)
 			if err == nil && !same {
-				return &trees.Error{Err: trees.ErrChanged}
+				return trees.ErrChanged
 			}
 			return err
 		})
@@ -103,15 +99,15 @@ func (s *Service) runCheck(ctx context.Context, id trees.ID, c *check) {
 	}
 }
 
-// giveUp stops using a tree's original or damaged copy.
+// giveUp stops using a tree's original.
 func (s *Service) giveUp(ctx context.Context, id trees.ID, cause error) {
 	defer s.wakeup.send()
 	if err := s.withdraw(ctx, id, cause); err != nil {
 		s.o.Logger.InfoContext(ctx, "could not report a lost tree", "tree", id, "error", err)
 	}
 	// A changed original is already forgotten, and its manifest stays for the next adoption.
-	if info, _ := s.cache.Info(id); info.Complete() {
-		if err := ignoreMissing(s.cache.Remove(id)); err != nil {
+	if info, _ := s.cache.Info(id); info.Original != "" && !info.Copy {
+		if err := s.cache.Remove(id); err != nil {
 			s.o.Logger.InfoContext(ctx, "could not forget a lost tree", "tree", id, "error", err)
 		}
 	}
@@ -122,15 +118,17 @@ func (s *Service) suspect(id trees.ID, fault *treesync.SourceError) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.recordOf(id)
-	if r.suspected {
+	info, _ := s.cache.Info(id)
+	if info.Copy && errors.Is(fault, trees.ErrDamaged) {
+		r.damaged = true
+		s.wakeup.send()
+	}
+	if info.Copy || info.Original == "" || r.suspected {
 		return
 	}
-	r.suspected, r.inherited = true, false
+	r.suspected = true
 	s.background.start(func(ctx context.Context) {
-		// A partial copy is verified when its transfer resumes, and a copy outlives its original.
-		if info, _ := s.cache.Info(id); info.Complete() && info.Copy == errors.Is(fault, trees.ErrDamaged) {
-			s.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
-		}
+		s.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		r.suspected = false

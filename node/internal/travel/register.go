@@ -129,6 +129,9 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 			return r, err
 		}
 		info.Platform = fsm.Platform(platform)
+		if usage, err := s.cache.Usage(ctx); known && err == nil {
+			info.SharedBytes = info.Occupied() - min(uint64(usage.Trees[result.ID].Exclusive), info.Occupied())
+		}
 	}
 	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self})
 	return r, err

@@ -84,11 +84,12 @@ func Open(o Options) (*Service, error) {
 	}
 	s.background.ctx, s.background.cancel = context.WithCancel(context.Background())
 	err := s.space.init(o)
-	if err == nil {
-		s.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: s.accountOf, MakeRoom: s.makeRoom, MinFree: s.space.minFree, Logger: o.Logger})
-	}
 	if err != nil {
-		return nil, fmt.Errorf("open the cache of datasets and environments: %w", err)
+		return nil, fmt.Errorf("measure the disk of the dataset cache: %w", err)
+	}
+	s.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: s.accountOf, MakeRoom: s.makeRoom, MinFree: s.space.minFree, Logger: o.Logger})
+	if err != nil {
+		return nil, err
 	}
 	for _, info := range s.cache.List() {
 		s.records[info.ID] = &record{inherited: info.Copy}

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,25 +35,22 @@ type space struct {
 	stale            signal
 	last             atomic.Pointer[measurement]
 
-	mu       sync.Mutex // serializes decisions about room
-	reserved map[trees.ID]reservation
+	mu sync.Mutex // serializes decisions about room
 }
 
 // measurement is the state of the cache at one time.
 type measurement struct {
-	used, free int64 // free is on the whole file system
-	evictable  int64
-}
-
-// reservation is the room that a copy was promised. It ends with the context of the transfer.
-type reservation struct {
-	ended <-chan struct{}
-	// upTo is the exclusive size that the copy will reach.
-	upTo int64
+	// used counts incoming copies with their final size, of which pending has yet to arrive.
+	used, pending int64
+	free          int64 // on the whole file system
+	evictable     int64
 }
 
 func (p *space) init(o Options) error {
-	p.dir, p.stale, p.reserved = o.DataDir, newSignal(), map[trees.ID]reservation{}
+	p.dir, p.stale = filepath.Join(o.DataDir, trees.DirName), newSignal()
+	if _, err := os.Stat(p.dir); err != nil { // otherwise it may be a link to a larger disk
+		p.dir = o.DataDir
+	}
 	total, _, err := p.disk()
 	floor := o.Disk.FloorOn(total)
 	p.limit, p.minFree, p.lowFree = cmp.Or(o.Size, total/2), 2*floor, floor+floor/2
@@ -69,7 +67,7 @@ func (p *space) disk() (total, free int64, err error) {
 
 // vacant returns how much more the cache may take without evicting. It is negative if the cache is
 // too large.
-func (p *space) vacant(m measurement) int64 { return min(p.limit-m.used, m.free-p.minFree) }
+func (p *space) vacant(m measurement) int64 { return min(p.limit-m.used, m.free-m.pending-p.minFree) }
 
 func (p *space) used() int64 {
 	if m := p.last.Load(); m != nil {
@@ -85,24 +83,6 @@ func (p *space) spare() int64 {
 		return p.vacant(*m) - p.limit/10
 	}
 	return 0
-}
-
-// promised returns what the running transfers, except the one of a tree, have yet to write.
-func (p *space) promised(usage trees.Usage, except trees.ID) (sum int64) {
-	maps.DeleteFunc(p.reserved, func(_ trees.ID, r reservation) bool {
-		select {
-		case <-r.ended:
-			return true
-		default:
-			return false
-		}
-	})
-	for id, r := range p.reserved {
-		if id != except {
-			sum += max(0, r.upTo-usage.Trees[id].Exclusive)
-		}
-	}
-	return sum
 }
 
 // tend keeps the measurement current, and evicts copies when the cache is over its limit or the
@@ -132,7 +112,7 @@ func (s *Service) shrink(ctx context.Context) error {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
 	for tried := map[trees.ID]bool{}; ; {
-		m, _, victims, err := s.measure(ctx)
+		m, victims, err := s.measure(ctx, trees.ID{})
 		if err != nil || m.used <= s.space.limit && m.free >= s.space.lowFree || !s.evictOne(ctx, victims, tried) {
 			return err
 		}
@@ -144,18 +124,17 @@ func (s *Service) makeRoom(ctx context.Context, tree trees.Summary, need int64) 
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
 	for tried := map[trees.ID]bool{tree.ID: true}; ; {
-		m, usage, victims, err := s.measure(ctx)
+		m, victims, err := s.measure(ctx, tree.ID)
 		if err != nil {
 			return err
 		}
-		lack := need + s.space.promised(usage, tree.ID) - s.space.vacant(m)
-		if lack <= 0 || need == 0 {
-			s.space.reserved[tree.ID] = reservation{ended: ctx.Done(), upTo: usage.Trees[tree.ID].Exclusive + need}
+		lack := need - s.space.vacant(m)
+		if lack <= 0 {
 			return nil
 		}
 		if lack > m.evictable || !s.evictOne(ctx, victims, tried) {
 			refusal := message.Err("cache.disk_full", "node", s.name(), "needed", size(need), "missing", size(lack))
-			if s.space.limit-m.used < m.free-s.space.minFree {
+			if s.space.limit-m.used < m.free-m.pending-s.space.minFree {
 				refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(s.space.limit))
 			}
 			return refusal.Because(trees.ErrNoSpace)
@@ -164,19 +143,26 @@ func (s *Service) makeRoom(ctx context.Context, tree trees.Summary, need int64) 
 }
 
 // measure measures the cache, and returns the copies that may be evicted in the order of eviction.
-func (s *Service) measure(ctx context.Context) (m measurement, usage trees.Usage, victims []trees.ID, err error) {
-	if usage, err = s.cache.Usage(ctx); err != nil {
-		return m, usage, nil, err
+// The tree that is asking for room, if any, has none yet.
+func (s *Service) measure(ctx context.Context, asking trees.ID) (m measurement, victims []trees.ID, err error) {
+	usage, err := s.cache.Usage(ctx)
+	if err != nil {
+		return m, nil, err
+	}
+	for id, u := range usage.Trees {
+		if p, active := s.sync.Progress(id); active && id != asking {
+			m.pending += min(p.Total-p.Done, u.Exclusive)
+		}
 	}
 	if _, m.free, err = s.space.disk(); err != nil {
-		return m, usage, nil, err
+		return m, nil, err
 	}
 	m.used, victims = usage.Total, s.victims()
 	for _, id := range victims {
 		m.evictable += usage.Trees[id].Share
 	}
 	s.space.last.Store(&m)
-	return m, usage, victims, nil
+	return m, victims, nil
 }
 
 // victims returns abandoned partial copies, and then the evictable copies, least recently used first.
@@ -298,7 +284,7 @@ func (s *Service) evict(ctx context.Context, id trees.ID) error {
 	if err := s.drop(ctx, id); err != nil {
 		return err
 	}
-	return ignoreMissing(s.cache.RemoveCopy(id))
+	return s.cache.RemoveCopy(id)
 }
 
 // drop removes this machine from a tree's holders, which the state refuses for a copy that must stay.
