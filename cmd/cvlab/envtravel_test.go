@@ -165,6 +165,23 @@ func TestAVenvTravels(t *testing.T) {
 	}
 }
 
+func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
+	t.Parallel()
+	needsVenv(t)
+	l := newEnvironmentLab(t, diskOptions{ordinary: true}, createVenv, inVenv)
+	second := l.machines[1]
+	l.mustOn(second, createVenv+fillEnvironment)
+	const train = " --device m2 --gpus 0 -- python train.py"
+	l.sh("cvlab run -f"+train, "result m2 42 submitted", "stdlib /usr/lib", "writable True")
+	if copies := l.mustOn(second, `find "$CVLAB_DATA_DIR" -name edited.py`); copies != "" {
+		t.Errorf("m2 has copies:\n%s", copies)
+	}
+	// Once that machine's environment changes, a waiting run gets a copy after all.
+	id := word(l.idIn(l.sh("cvlab run --hold" + train)))
+	l.mustOn(second, "sed -i s/submitted/changed/ venv/lib/python3*/site-packages/edited.py")
+	l.sh("cvlab release "+id+"; cvlab logs -f "+id, "result m2 42 submitted", "writable False")
+}
+
 func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	t.Parallel()
 	needsVenv(t)

@@ -48,6 +48,13 @@ func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error)
 	if ctx.Err() != nil || errors.Is(why, replica.ErrClosed) {
 		return
 	}
+	if errors.Is(why, prepare.ErrOutdated) { // unlike a lack, this lets the run return once the copy is here
+		r, err := w.replica.Propose(ctx, &fsm.Withdraw{Token: token, Node: w.replica.ID(), Reason: message.Of(why)})
+		if err == nil && !r.Refused() {
+			w.replica.CatchUp(ctx, r.Index)
+			return
+		}
+	}
 	how := outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)}
 	if errors.Is(why, prepare.ErrUnavailable) { // no fault of the experiment's; another machine may do better
 		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.VersionOfLacks

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
 // heldTrees keeps the leases on the inputs of this machine's attempts.
@@ -18,7 +19,7 @@ type heldTrees struct {
 }
 
 // holdInputs takes a lease on each input of an attempt until Release, and returns them by tree. An
-// optional input that this machine lacks is left out.
+// optional input is left out only if the planner knew that this machine lacks it.
 func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm.Input) (map[string]*trees.Lease, error) {
 	held := map[string]*trees.Lease{}
 	for _, in := range inputs {
@@ -26,7 +27,9 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 			continue
 		}
 		lease, err := (*trees.Lease)(nil), errors.ErrUnsupported
+		listed := false
 		if p.cfg.Trees != nil {
+			listed = p.replica.View().Tree(in.Tree).CompleteOn(p.replica.ID())
 			lease, err = p.cfg.Trees.Use(ctx, in.Tree)
 		}
 		switch {
@@ -35,12 +38,30 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 			p.held.add(token, lease)
 		case ctx.Err() != nil:
 			return held, context.Cause(ctx)
-		case !in.Optional:
+		case listed && p.awaitUnlisted(ctx, in.Tree):
+			return held, outdated{notHere{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}}
+		case listed || !in.Optional:
 			return held, notHere{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}
 		}
 	}
 	return held, nil
 }
+
+// awaitUnlisted reports whether the state stops listing this machine as a holder of a tree.
+func (p *Preparer) awaitUnlisted(ctx context.Context, tree string) bool {
+	ctx, cancel := context.WithTimeout(ctx, replica.LagTimeout)
+	defer cancel()
+	return p.replica.Await(ctx, func(v fsm.View) bool { return !v.Tree(tree).CompleteOn(p.replica.ID()) })
+}
+
+// ErrOutdated means that an attempt was assigned for an input that this machine has just lost, such
+// as an original that has changed. The planner knows by now, and can order a copy.
+var ErrOutdated = errors.New("the assignment is outdated")
+
+type outdated struct{ notHere }
+
+// Is implements errors.Is for ErrOutdated and ErrUnavailable.
+func (e outdated) Is(target error) bool { return target == ErrOutdated || e.notHere.Is(target) }
 
 func (h *heldTrees) add(token fsm.Token, lease *trees.Lease) {
 	h.mu.Lock()
