@@ -63,7 +63,7 @@ func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, h
 	s.looked(result.ID, time.Now().Add(-min(time.Since(began), time.Second)))
 
 	r, name := registered{Result: result}, fsm.DatasetName{Owner: order.User, Name: order.Dataset}
-	info := treeInfo(result, order.Path)
+	info := s.describe(ctx, result, order.Path)
 	if d := s.view().Dataset(name); d != nil {
 		r.unchanged = d.Current().Tree == info.ID
 	}
@@ -120,7 +120,7 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 	}
 	defer lease.Release()
 
-	r, info := registered{Result: result}, treeInfo(result, order.Path)
+	r, info := registered{Result: result}, s.describe(ctx, result, order.Path)
 	if t := s.view().Tree(info.ID); t != nil {
 		r.unchanged, info = true, t.TreeInfo
 	} else {
@@ -135,12 +135,6 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 	}
 	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self})
 	return r, err
-}
-
-func treeInfo(r trees.Result, dir string) fsm.TreeInfo {
-	return fsm.TreeInfo{
-		ID: r.ID.String(), Kind: fsm.TreeKind(r.Kind), Owner: r.Owner, Lineage: r.Lineage, Path: dir, Bytes: uint64(r.Bytes), Files: uint64(r.Files),
-	}
 }
 
 // persistTime is how long the result of a scan waits for the cluster to accept changes again.
