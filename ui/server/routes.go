@@ -145,7 +145,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/tokens", role: fsm.Admin, handle: s.users.ListTokens, summary: "List tokens, without their secrets", out: api.TokensAnswer{}},
 		{method: "POST", path: "/api/tokens", role: fsm.Admin, handle: s.users.CreateToken, summary: "Create a user token, sign-in code or join token", in: api.TokenRequest{}, out: api.NewToken{}},
 		{method: "DELETE", path: "/api/tokens/{token}", role: fsm.Admin, handle: s.users.RevokeToken, summary: "Revoke a token by its ID", out: api.MessageAnswer{}},
-		{method: "GET", path: "/api/datasets", role: fsm.Viewer, handle: s.datasets.List, summary: "List the datasets that you may use, your environment snapshots, and the machines that hold them", out: api.DatasetsAnswer{}},
+		{method: "GET", path: "/api/datasets", role: fsm.Viewer, handle: s.datasets.List, summary: "List the datasets that you may use, your environment snapshots, and the machines that hold them", out: api.DatasetsAnswer{}, query: []string{"brief"}},
 		{method: "POST", path: "/api/datasets", role: fsm.Member, handle: s.datasets.Add, summary: "Register a directory as a dataset, without copying it; returns a scan, with status 202 while it is running", in: api.DatasetRequest{}, out: api.Scan{}},
 		{method: "GET", path: "/api/datasets/{name}", role: fsm.Viewer, handle: s.datasets.Get, summary: "Get a dataset's versions, their holders and the progress of its copies", out: api.Dataset{}, query: owner},
 		{method: "DELETE", path: "/api/datasets/{name}", role: fsm.Member, personal: true, handle: s.datasets.Remove, summary: "Unregister a dataset and delete its copies, or only those on some machines; an original is never deleted", out: api.MessageAnswer{}, query: []string{"owner", "node"}},

@@ -39,7 +39,7 @@ func (s *Handlers) newListing(r *http.Request, v fsm.View, ask func(node string)
 // List lists the caller's datasets and environment snapshots, and the machines' caches.
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
-	l := s.newListing(r, v, func(string) bool { return true })
+	l := s.newListing(r, v, func(string) bool { return !handler.Flag(r, "brief") })
 	out := api.DatasetsAnswer{Datasets: []api.Dataset{}, Environments: []api.EnvironmentSnapshot{}, Machines: []api.MachineCache{}}
 	for d := range v.Datasets() {
 		out.Datasets = append(out.Datasets, l.dataset(d))

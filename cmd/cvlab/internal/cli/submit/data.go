@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,7 +44,7 @@ func newDataSearch(ctx context.Context, env *cli.Env, c *client.Client, r api.Ad
 		ios: env.IO, spec: &made.Spec,
 		// The submission reports an unreachable cluster, and an older one has no datasets.
 		registered: sync.OnceValue(func() []finddata.Dataset {
-			all, _ := c.Datasets(ctx)
+			all, _ := client.Get[api.DatasetsAnswer](ctx, c, "/api/datasets", url.Values{"brief": {"1"}})
 			return finddata.Locate(all.Datasets)
 		}),
 		supported: sync.OnceValue(func() bool {
