@@ -161,10 +161,10 @@ func (s *survey) judgeForReasons(n *need) (verdicts []verdict, idle []*machine) 
 		if v.lacking != uncopied {
 			continue
 		}
-		if v.unfit = (message.Message{}); v.enough(n) {
+		if v.enoughSlots(n) {
 			idle = append(idle, v.machine)
 		} else {
-			verdicts[i] = v
+			verdicts[i].unfit = message.Message{}
 		}
 	}
 	return verdicts, idle

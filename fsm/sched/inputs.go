@@ -14,6 +14,8 @@ type inputs struct {
 	// trees lists the datasets and environments that must be complete, each tree once.
 	trees       []input
 	directories []directory
+	// waived lists the optional inputs that too few machines can get.
+	waived []input
 }
 
 type input struct {
@@ -63,6 +65,8 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 			}
 			if in := (input{st, given.Name(), given}); !optional || s.attainable(n, in) {
 				n.inputs.trees = append(n.inputs.trees, in)
+			} else {
+				n.inputs.waived = append(n.inputs.waived, in)
 			}
 		}
 	}
@@ -134,15 +138,39 @@ func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
 	if len(missing) == 0 {
 		return noShortage, message.Message{}
 	}
+	if why := s.obstacles(missing, m); !why.IsZero() {
+		return unable, why
+	}
+	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
+}
+
+// whyWaived returns the reason why a machine does not get a need's waived inputs, or the zero
+// message.
+func (s *survey) whyWaived(n *need, m *machine) message.Message {
+	missing := s.missingOn(n, m)
+	for _, in := range n.inputs.waived {
+		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
+			return why
+		}
+		if !s.holds(m, in.stock) {
+			missing = append(missing, in)
+		}
+	}
+	return s.obstacles(missing, m)
+}
+
+// obstacles returns the reason why some trees cannot all be copied to a machine now, or the zero
+// message.
+func (s *survey) obstacles(missing []input, m *machine) message.Message {
 	for _, in := range missing {
 		if why := s.obstacle(in, m); !why.IsZero() {
-			return unable, why
+			return why
 		}
 	}
 	if space, room := s.spaceOn(m, missing), m.cacheRoom(); space > room {
-		return unable, message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
+		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
 	}
-	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
+	return message.Message{}
 }
 
 // spaceOn returns the cache space for those of some trees that are not on their way to a machine.
@@ -192,23 +220,4 @@ func namesOfInputs(list []input) any {
 		names[i] = in.name
 	}
 	return few(names)
-}
-
-// mostDirectories bounds the size of a health report. Further directories are checked once the
-// experiments before them have ended.
-const mostDirectories = 2000
-
-// Directories returns the local data directories of the experiments that have not ended, oldest
-// first and each once. Every machine reports which of them it has.
-func Directories(v fsm.View) []Directory {
-	var list []Directory
-	seen := map[Directory]bool{}
-	for b := range v.BatchesWithInputs() {
-		for _, path := range b.Spec.LocalData {
-			if d := (Directory{b.User, path}); !seen[d] && len(list) < mostDirectories {
-				seen[d], list = true, append(list, d)
-			}
-		}
-	}
-	return list
 }

@@ -205,10 +205,10 @@ func (v verdict) fits() bool { return v.unfit.IsZero() }
 func (v verdict) eligible() bool { return v.fits() || v.lacking == uncopied }
 
 // enough says whether the machine can take it now.
-func (v verdict) enough(n *need) bool {
-	if !v.fits() {
-		return false
-	}
+func (v verdict) enough(n *need) bool { return v.fits() && v.enoughSlots(n) }
+
+// enoughSlots is like enough, but also applies to a machine that lacks the inputs.
+func (v verdict) enoughSlots(n *need) bool {
 	if n.gpus == 0 {
 		return v.slots(n) > 0
 	}
@@ -240,8 +240,15 @@ func (v verdict) has(n *need) int {
 // judge compares one machine with a need, leaving what the need avoids to the caller.
 func (s *survey) judge(n *need, m *machine) verdict {
 	v := s.judgeSlots(n, m)
-	if n.inputs != nil && v.fits() {
+	switch {
+	case n.inputs == nil:
+	case v.fits():
 		v.lacking, v.unfit = s.shortageOf(n, m)
+	case v.unfit.Code() == "plan.node_lacks":
+		// The run was tried there without its snapshot, so say why it had none.
+		if why := s.whyWaived(n, m); !why.IsZero() {
+			v.unfit = message.New("plan.node_lacks", "reason", message.New("plan.lacks_without_copy", "cause", why, "reason", n.lacks[m.ID].Reason))
+		}
 	}
 	return v
 }

@@ -50,6 +50,7 @@ type scenarioNode struct {
 	Closed   bool              `json:"closed"` // it is heard, and not reached
 	// Begins says how long ago the experiments in its hands got on that are not started; null: it says nothing of them.
 	Begins map[uint64]string `json:"begins"`
+	scenarioTravel
 }
 
 type cardState struct {
@@ -82,6 +83,7 @@ type step struct {
 	Scheduling *fsm.SetScheduling `json:"scheduling"`
 	Plan       bool               `json:"plan"` // plans are carried out, and what they assign starts
 	Wait       string             `json:"wait"`
+	treeStep
 }
 
 const gib = 1 << 30
@@ -141,10 +143,10 @@ func (s scenario) join(t *testing.T, w *world, n scenarioNode) {
 	t.Helper()
 	node := gpuNode(n.Name, n.GPUs, n.Model, n.GiB*gib)
 	node.ID, node.CPUSlots, node.Labels, node.NoExec = n.id(), n.CPUSlots, n.Labels, n.NoExec
-	node.Kit = !n.NoKit
+	node.Kit, node.Platform = !n.NoKit, n.Platform
 	w.join(node)
 	h := w.health[node.ID]
-	h.CPU = n.CPU
+	h.CPU, h.Travel = n.CPU, n.travel()
 	h.Unreached = n.Closed
 	switch n.Heard {
 	case "":
@@ -162,7 +164,7 @@ func (st step) apply(t *testing.T, w *world) {
 	switch {
 	case st.Submit != nil:
 		w.by = st.By
-		w.submit(*st.Submit, st.Times)
+		w.submit(w.using(*st.Submit, st.Uses...), st.Times)
 		w.by = ""
 	case st.Assign != nil:
 		w.do(st.Assign)
@@ -194,6 +196,7 @@ func (st step) apply(t *testing.T, w *world) {
 		w.settle()
 	case st.Wait != "":
 		w.now = w.now.Add(duration(t, st.Wait))
+	case st.change(w):
 	default:
 		t.Fatalf("a step that does nothing: %+v", st)
 	}

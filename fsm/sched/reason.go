@@ -179,6 +179,11 @@ func (ex *explainer) noSlot(n *need) said {
 	if i := slices.IndexFunc(idle, func(m *machine) bool { return ex.s.copying(n, m) == nil }); i >= 0 {
 		s.idle = idle[i]
 	}
+	// A free machine beside a waiting run needs an explanation.
+	excluded := func(v verdict) bool { return v.lacking == unable && v.enoughSlots(n) }
+	if i := slices.IndexFunc(verdicts, excluded); i >= 0 {
+		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", verdicts[i].Name, "state", verdicts[i].unfit)
+	}
 	return s
 }
 

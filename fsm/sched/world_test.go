@@ -156,6 +156,7 @@ func (w *world) settle() {
 		for _, c := range p.Preemptions {
 			w.do(&c)
 		}
+		w.order(p)
 		if p.Promise != nil {
 			w.do(p.Promise)
 		}

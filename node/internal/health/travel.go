@@ -34,8 +34,11 @@ type transferReport struct {
 	Rate  int64  `json:"r,omitempty"`
 }
 
-// maxTransfers is the maximum number of transfers in a report.
-const maxTransfers = 16
+// Limits that keep a report below the size at which it would be dropped.
+const (
+	maxTransfers   = 16
+	maxDirectories = 1000 // each of Has and Lacks
+)
 
 func newTravelReport(t sched.Travel) travelReport {
 	r := travelReport{Rate: t.Rate}
@@ -52,6 +55,7 @@ func newTravelReport(t sched.Travel) travelReport {
 			r.Lacks = append(r.Lacks, key)
 		}
 	}
+	r.Has, r.Lacks = r.Has[:min(len(r.Has), maxDirectories)], r.Lacks[:min(len(r.Lacks), maxDirectories)]
 	return r
 }
 
