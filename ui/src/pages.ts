@@ -13,6 +13,7 @@ export const pages: readonly Page[] = [
   { path: /^\/compare$/, load: () => import("./pages/projects/compare") },
   { path: /^\/usage$/, load: () => import("./pages/usage/usage") },
   { path: /^\/reports((?:\/new|\/\d+(?:\/edit)?)?)$/, load: () => import("./pages/reports/reports"), nav: { href: "/reports", within: /^\/reports/, text: "nav.reports", icon: "report", key: "r" } },
+  { path: /^\/datasets$/, load: () => import("./pages/datasets/datasets"), nav: { href: "/datasets", within: /^\/datasets/, text: "nav.datasets", icon: "dataset", key: "d" } },
   { path: /^\/settings(?:\/(\w+))?$/, load: () => import("./pages/settings/settings"), nav: { href: "/settings", within: /^\/(settings|add-machine)/, text: "nav.settings", icon: "settings", key: "s" } },
   { path: /^\/help(?:\/([\w-]+))?$/, load: () => import("./pages/help/help"), nav: { href: "/help", within: /^\/help/, text: "nav.help", icon: "help", key: "h" } },
   { path: /^\/add-machine$/, load: () => import("./pages/settings/add-machine") },

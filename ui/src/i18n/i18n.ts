@@ -86,8 +86,13 @@ export const said = <T extends object>(of: T, field: Field<T>): string => plain(
 
 /** A text in the language of now, with {names} filled in. */
 export function t(text: Text, values: Record<string, string | number> = {}): string {
+  return fill(texts.value?.[text] ?? text, values);
+}
+
+/** Inserts values into a label. */
+export function fill(label: string, values: Record<string, string | number>): string {
   // {n|file|files} selects the singular if n is 1 and the plural otherwise, as in fsm/message.
-  return (texts.value?.[text] ?? text).replace(/\{(\w+)(?:\|([^|}]*)\|([^}]*))?\}/g, (whole, name: string, one?: string, other?: string) => {
+  return label.replace(/\{(\w+)(?:\|([^|}]*)\|([^}]*))?\}/g, (whole, name: string, one?: string, other?: string) => {
     const value = String(values[name] ?? whole);
     return (value === "1" ? one : other) ?? value;
   });

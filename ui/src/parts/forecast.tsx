@@ -1,6 +1,8 @@
-import type { Estimate, Explanation, Kept } from "../api.gen";
+import type { Estimate, Explanation, Kept, Transfer } from "../api.gen";
 import { language, t } from "../i18n/i18n";
+import { bytes, duration } from "../lib/format";
 import { Said } from "./said";
+import { Bar } from "./spark";
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 const near = (at: string | number) => Math.abs(+new Date(at) - Date.now()) < 600_000;
@@ -65,4 +67,15 @@ export function Headline({ of: x }: { of: Explanation }) {
 /** Lists the changes that would start an experiment now, or the reasons that it has waited. */
 export function Points({ of: x, field }: { of: Explanation; field: "hints" | "waited" }) {
   return x[field]?.length ? <ul class="findings">{x[field]!.map((text, i) => <li key={text}><Said of={x} field={`${field}.${i}`} /></li>)}</ul> : null;
+}
+
+/** The progress of the copies that an experiment waits for. */
+export function TransferLine({ of: x }: { of: Transfer }) {
+  const figures = [`${bytes(x.done)} / ${bytes(x.total)}`, x.rate > 0 && `${bytes(x.rate)}/s`, x.left_s !== null && t("queue.left", { time: duration(x.left_s) })];
+  return (
+    <p class="row transfer">
+      <a href="/datasets"><Said of={x} field="what" /> → {x.nodes?.join(", ")}</a>
+      <Bar share={x.fraction} high={2} /><span class="muted">{figures.filter(Boolean).join(" · ")}</span>
+    </p>
+  );
 }

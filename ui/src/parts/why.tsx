@@ -2,7 +2,7 @@ import type { Experiment, Explanation } from "../api.gen";
 import { said, t } from "../i18n/i18n";
 import { duration } from "../lib/format";
 import { useRead } from "../live/read";
-import { Headline, keptFor, Points } from "./forecast";
+import { Headline, keptFor, Points, TransferLine } from "./forecast";
 import { Dialog } from "./dialog";
 import { model } from "./gpus";
 import { experiments } from "../live/live";
@@ -24,6 +24,7 @@ export function Why({ experiment: e, close }: { experiment: Experiment; close: (
     <Dialog kind="side" title={t("queue.why.of", { id: e.id })} close={close}>
       {x ? <Headline of={x} /> : <p><Said of={e} field="reason" /></p>}
       {x?.summary && <p><Said of={x} field="sentence" /></p>}
+      {x?.transfer && <TransferLine of={x.transfer} />}
       {x && <Points of={x} field="waited" />}
       {x && !x.waited?.length && (
         <>

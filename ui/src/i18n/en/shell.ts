@@ -4,6 +4,7 @@ export const shell = {
   "nav.queue": "Queue",
   "nav.execute": "Execute",
   "nav.projects": "Projects",
+  "nav.datasets": "Datasets",
   "nav.settings": "Settings",
   "nav.help": "Help",
   "help.contents": "Contents",

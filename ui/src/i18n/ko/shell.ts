@@ -6,6 +6,7 @@ export const shell = {
   "nav.queue": "대기열",
   "nav.execute": "새 실험",
   "nav.projects": "프로젝트",
+  "nav.datasets": "데이터셋",
   "nav.settings": "설정",
   "nav.help": "도움말",
   "help.contents": "목차",

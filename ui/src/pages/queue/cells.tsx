@@ -22,7 +22,8 @@ export function Priority({ experiment: { priority, ended_at } }: { experiment: E
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
   return (
     <span class="state">
-      <Badge status={shownStatus(e)} bare={e.status === "running" && !e.frozen_since && !!e.progress && e.priority !== "normal"} />
+      <Badge status={shownStatus(e)} bare={(e.status === "running" && !e.frozen_since && !!e.progress || !!e.transfer) && e.priority !== "normal"} />
+      {e.transfer && <><Bar share={e.transfer.fraction} high={2} /><span>{percent(e.transfer.fraction)}</span></>}
       {e.status === "running" && e.progress && e.progress.epochs === 0 && e.progress.epoch > 0 && <span>{t("run.epochalone", { epoch: e.progress.epoch })}</span>}
       {e.status === "running" && e.progress && (e.progress.epochs > 0 || e.progress.epoch === 0) && <><Bar share={e.progress.fraction} high={2} /><span>{percent(e.progress.fraction)}</span></>}
       <Priority experiment={e} />

@@ -1,0 +1,99 @@
+import "../../base";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { DatasetsAnswer, EnvironmentSnapshot, MachineCache, TreeHolder } from "../../api.gen";
+import { Head } from "../../app/frame";
+import { dt } from "../../i18n/datasets";
+import { t } from "../../i18n/i18n";
+import { bytes, number, when } from "../../lib/format";
+import { place, setQuery } from "../../lib/router";
+import { me } from "../../live/live";
+import { useRead } from "../../live/read";
+import { Act } from "../../parts/act";
+import { Command } from "../../parts/copy";
+import { Empty } from "../../parts/empty";
+import { Refusal } from "../../parts/said";
+import { Bar } from "../../parts/spark";
+import { Card } from "./card";
+import { changes } from "./changes";
+import { SourceForm } from "./forms";
+import { Holders } from "./holders";
+import { Scans } from "./scans";
+
+/** The polling interval in milliseconds. The progress of a copy changes without an event. */
+const pace = 1500;
+
+const fold = (text: string): string => text.normalize().toLowerCase();
+
+/** Reports whether each word of a filter occurs in one of the texts or in a holder's name. */
+function matches(filter: string, texts: string[], holders: readonly TreeHolder[] | null | undefined): boolean {
+  const all = fold([...texts, ...(holders ?? []).map((h) => h.node)].join("\n"));
+  return fold(filter).split(/\s+/).every((word) => all.includes(word));
+}
+
+/** Shows which machine has which dataset and environment. */
+export default function Datasets(): JSX.Element {
+  const { answer, error } = useRead<DatasetsAnswer>("/api/datasets", pace, [changes.value]);
+  const [adding, setAdding] = useState(false);
+  const filter = place.value.searchParams.get("find") ?? "";
+  const mayWrite = !!me.value && me.value.role !== "viewer";
+  const machines = answer?.machines ?? [];
+  const all = answer?.datasets ?? [];
+  const datasets = all.filter((d) => matches(filter, [`${d.owner}/${d.name}`, d.path], d.versions?.[0]?.holders));
+  const environments = (answer?.environments ?? []).filter((e) => matches(filter, [e.owner, e.path, e.tree], e.holders));
+  return (
+    <>
+      <Head title={t("nav.datasets")} help="data">
+        {mayWrite && answer && <Act class="main" run={() => setAdding(true)}>{dt("add")}</Act>}
+      </Head>
+      <div class="body settings datasets">
+        {!answer ? (error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div aria-busy="true" />) : (
+          <>
+            {(filter || all.length + environments.length > 0) && (
+              <input type="search" data-begin aria-label={dt("find")} placeholder={dt("find")} value={filter} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
+            )}
+            <Scans />
+            {all.length === 0 && <section class="box"><Empty title={dt("none")}><p>{dt("none.what")}</p><Command text="cvlab dataset add NAME DIR" /></Empty></section>}
+            {all.length > 0 && datasets.length + environments.length === 0 && <p class="muted">{dt("unmatched")}</p>}
+            {datasets.map((d) => <Card key={`${d.owner}/${d.name}`} dataset={d} machines={machines} mayWrite={mayWrite} />)}
+            {environments.length > 0 && <Environments list={environments} />}
+            <Caches machines={machines} />
+          </>
+        )}
+      </div>
+      {adding && <SourceForm machines={machines} close={() => setAdding(false)} />}
+    </>
+  );
+}
+
+function Environments({ list }: { list: readonly EnvironmentSnapshot[] }): JSX.Element {
+  return (
+    <section class="box" id="environments">
+      <h2>{dt("environments")}</h2>
+      <p class="muted small">{dt("environments.what")}</p>
+      {list.map((e) => (
+        <article key={e.tree}>
+          <p><code>{e.path}</code> <span class="muted">· {e.owner} · {dt("contents", { n: number(e.files), size: bytes(e.bytes) })} · {when(e.created_at)}</span></p>
+          <Holders list={e.holders} size={e.bytes} />
+        </article>
+      ))}
+    </section>
+  );
+}
+
+function Caches({ machines }: { machines: readonly MachineCache[] }): JSX.Element {
+  return (
+    <section class="box" id="caches">
+      <h2>{dt("caches")}</h2>
+      <p class="muted small">{dt("caches.what")}</p>
+      <ul class="holders">
+        {machines.map((m) => (
+          <li key={m.node} class="row">
+            <b>{m.node}</b>
+            {!m.online ? <span class="tag">{dt("offline")}</span> : m.limit > 0 ? <><Bar share={m.used / m.limit} />{bytes(m.used)} / {bytes(m.limit)}</> : bytes(m.used)}
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
