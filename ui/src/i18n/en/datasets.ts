@@ -54,9 +54,8 @@ export const datasets = {
   "environment": "Environment snapshot",
   "caches": "Cache use",
   "caches.what": "A full cache evicts the least recently used copy, but never a pinned one, one in use or the last one.",
-  "input.at": "at {path}",
   "local": "Local data",
-  "local.what": "Runs only on machines that have these directories. Register them to run anywhere.",
-  "pick.none": "None",
+  "pick": "Select",
+  "pick.some": "{n} selected",
   "pick.manage": "Manage datasets",
 };

@@ -56,9 +56,8 @@ export const datasets = {
   "environment": "환경 스냅샷",
   "caches": "캐시 사용량",
   "caches.what": "캐시가 가득 차면 가장 오래 쓰지 않은 사본부터 지웁니다. 고정했거나 사용 중이거나 마지막 하나인 사본은 지우지 않습니다.",
-  "input.at": "위치: {path}",
   "local": "로컬 데이터",
-  "local.what": "이 디렉터리가 있는 머신에서만 실행됩니다. 데이터셋으로 등록하면 어디서나 실행할 수 있습니다.",
-  "pick.none": "없음",
+  "pick": "선택",
+  "pick.some": "{n}개 선택",
   "pick.manage": "데이터셋 관리",
 } satisfies Record<keyof typeof english, string>;

@@ -23,6 +23,8 @@ export interface Draft {
   resume?: "in-place" | "clean";
   name?: string;
   retries?: string;
+  /** Datasets in addition to those of the config. */
+  datasets?: string[];
   from?: Origin;
   /**
    * Whether it has unsaved changes. Drafts from older versions lack this field and count as edited.
@@ -57,12 +59,12 @@ export function replace(next: Draft): void {
 
 /**
  * Clears the options after a submission, since they applied only to it. The text remains, with the
- * code that it needs.
+ * code and datasets that it needs.
  */
 export function submitted(): void {
-  const { config, from } = draft.value;
+  const { config, from, datasets } = draft.value;
   endNotice?.(); // its Undo would appear next to the submission's
-  draft.value = { config, edited: false, ...(from && { from }) };
+  draft.value = { config, edited: false, ...(from && { from }), ...(datasets && { datasets }) };
 }
 
 /** Loads an experiment, or its entire sweep, as a draft. */
@@ -93,6 +95,7 @@ export function request(d: Draft, device: string): AddRequest {
     ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
     ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
     ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
+    ...(!!d.datasets?.length && { datasets: d.datasets }),
   };
 }
 

@@ -4,6 +4,7 @@ import { priorities, reserved } from "../../actions/experiments";
 import { t } from "../../i18n/i18n";
 import { setQuery } from "../../lib/router";
 import { MenuButton } from "../../parts/menu";
+import { DatasetPicker } from "./dataset-picker";
 import { deviceOf, DevicePicker, words } from "./device";
 import { draft, isScript, isSlurmJob, revise } from "./draft";
 
@@ -25,6 +26,7 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
           { text: t("execute.device.pick"), run: () => pick(true) },
         ]}>{device || !spec ? words(device) : deviceOf(spec)}</MenuButton>
       </label>
+      <DatasetPicker />
       <label>{t("queue.priority")}
         <select value={d.priority ?? priorities.find((p) => p === planned.priority) ?? "normal"} onChange={(e) => revise({ priority: priorities.find((p) => p === e.currentTarget.value)! })}>
           {priorities.map((p) => <option key={p} value={p} disabled={!!reserved(p)}>{t(`queue.priority.${p}`)}</option>)}

@@ -1,8 +1,10 @@
 import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
+import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
 import { bytes, duration, number } from "../../lib/format";
 import { ChosenFiles } from "../../parts/chosen";
 import { Icon } from "../../parts/icon";
+import { Inputs, inputsOf } from "../../parts/inputs";
 import { Said } from "../../parts/said";
 import { SearchPreview } from "../../parts/search";
 import { ReceivedSecrets } from "../../parts/secrets";
@@ -56,7 +58,7 @@ function commandAt(config: string): [line: number, column: number] {
 }
 
 /** Options that the "Each needs" line or the page footer already shows. */
-const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search", "script"];
+const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search", "script", "datasets"];
 
 function valueText(v: unknown): string {
   if (Array.isArray(v)) return v.map(valueText).join(", ");
@@ -99,6 +101,8 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   const fix = remedy(p, config);
   const filled = p.filled ?? [];
   const supplied = p.supplied ?? [];
+  const datasets = inputsOf(p.spec, "dataset");
+  const environments = inputsOf(p.spec, "environment");
   const hydra = p.hydra_sweep;
   const fixer = fix && !filled.length && (
     <div id="execute-fill" class="fix">
@@ -146,6 +150,8 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {supplied.length > 0 && <section id="execute-supplied"><h2>{t("execute.supplied")}</h2><Settings list={supplied} /></section>}
       {!reasons.length && fixer}
       <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
+      {datasets.length > 0 && <section><h2>{t("nav.datasets")}</h2><Inputs list={datasets} /></section>}
+      {environments.length > 0 && <section><h2>{dt("environment")}</h2><Inputs list={environments} /></section>}
       {!!p.spec.chosen_files?.length && <section><h2>{t("chosen.files")}</h2><ChosenFiles list={p.spec.chosen_files} /></section>}
       {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
       {command.length > 0 && (

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Attempt, Detail } from "../../api.gen";
+import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
 import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
@@ -8,6 +9,7 @@ import { devices } from "../../live/live";
 import { ChosenFiles } from "../../parts/chosen";
 import { Command, Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
+import { Inputs, inputsOf } from "../../parts/inputs";
 import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
 import { Glance, type Known } from "./glance";
@@ -22,6 +24,8 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
   const params = Object.entries(run.params);
   const s = run.spec;
   const command = s.shell || (s.command ?? []).join(" ");
+  const datasets = inputsOf(s, "dataset");
+  const environments = inputsOf(s, "environment");
   return (
     <div class="overview" aria-busy={!ready}>
       {run.status === "pending" && <Waiting run={run} />}
@@ -58,6 +62,9 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
             <Pair name={t("queue.priority")}>{t(`queue.priority.${run.priority as "low" | "normal" | "high" | "urgent"}`)}</Pair>
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
+            {datasets.length > 0 && <Pair name={t("nav.datasets")}><Inputs list={datasets} /></Pair>}
+            {!!s.local_data?.length && <Pair name={dt("local")}><div>{s.local_data.map((dir) => <p key={dir}><code>{dir}</code></p>)}</div></Pair>}
+            {environments.length > 0 && <Pair name={dt("environment")}><Inputs list={environments} /></Pair>}
           {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
           {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
           {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
@@ -92,7 +99,7 @@ function Disk({ run }: { run: Detail }) {
 }
 
 /** Options that have their own label on this page. The others are shown as in a config. */
-const shown = ["priority", "gpus", "gpu_memory", "nodes"];
+const shown = ["priority", "gpus", "gpu_memory", "nodes", "datasets", "local_data"];
 
 function Pair({ name, children }: { name: ComponentChildren; children: ComponentChildren }) {
   return <><dt>{name}</dt><dd>{children}</dd></>;
