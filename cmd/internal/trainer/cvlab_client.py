@@ -341,8 +341,9 @@ class Lab:
         values sets keys of the config, or replaces {key} in the command. code is a directory with
         files that the run needs; the cvlab binary uploads them. Any config option can be passed as
         a keyword, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2,
-        priority="high", env={"A": "1"} or after=[17]. With preemptible=True, the run may start on
-        GPUs that are reserved for others, and is stopped and requeued when they are needed.
+        priority="high", env={"A": "1"}, datasets=["pets"] or after=[17]. With preemptible=True, the
+        run may start on GPUs that are reserved for others, and is stopped and requeued when they
+        are needed.
         """
         return self._submit(what, values, code, options, one=True)[0]
 
@@ -443,7 +444,7 @@ class Lab:
         args = [program, "run", "--json", "--code", os.fspath(code)] + (["--dry-run"] if dry else [])
         args += [word for text in sets for word in ("--set", text)]
         for key, value in options.items():
-            flag = "--file" if key == "files" else "--" + key.replace("_", "-")
+            flag = {"files": "--file", "datasets": "--dataset"}.get(key, "--" + key.replace("_", "-"))
             items = [f"{k}={v}" for k, v in value.items()] if isinstance(value, Mapping) else value if isinstance(value, (list, tuple)) else [value]
             args += [f"{flag}={str(item).lower() if isinstance(item, bool) else item}" for item in items]
         server = self._servers[self._now]
