@@ -5,6 +5,7 @@ import { dt } from "../../i18n/datasets";
 import { said } from "../../i18n/i18n";
 import { bytes, number, when } from "../../lib/format";
 import { health } from "../../live/health";
+import { me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { MenuButton, type Item } from "../../parts/menu";
@@ -60,12 +61,13 @@ function Version({ dataset: d, version: v, mayWrite }: { dataset: Dataset; versi
 export function Card({ dataset: d, machines, mayWrite }: { dataset: Dataset; machines: readonly MachineCache[]; mayWrite: boolean }): JSX.Element {
   const [form, open] = useState<"share" | "move" | null>(null);
   const [newest, ...earlier] = d.versions ?? [];
+  const own = d.may_change && d.owner === me.value?.user; // administrators may only pin and remove
   const absent = machines.map((m) => m.node).filter((node) => !newest?.holders?.some((h) => h.node === node));
   return (
     <section class="box" data-dataset={d.ref}>
       <header>
         <h2>{d.ref}</h2><span class="tag">{sharing(d)}</span><span class="space" />
-        {d.may_change && <Act title={dt("update.what")} run={() => update(d)}>{dt("update")}</Act>}
+        {own && <Act title={dt("update.what")} run={() => update(d)}>{dt("update")}</Act>}
         {mayWrite && (
           <MenuButton label={dt("sync")} items={() => [
             item(dt("sync.all"), () => copies(d, "sync", {})), "-",
@@ -74,7 +76,7 @@ export function Card({ dataset: d, machines, mayWrite }: { dataset: Dataset; mac
         )}
         {d.may_change && (
           <MenuButton label={dt("actions", { name: d.ref })} items={() => [
-            item(dt("share"), () => open("share")), item(dt("move"), () => open("move")), "-", item(dt("remove"), () => remove(d), true),
+            own && item(dt("share"), () => open("share")), own && item(dt("move"), () => open("move")), "-", item(dt("remove"), () => remove(d), true),
           ]} />
         )}
       </header>

@@ -25,8 +25,8 @@ const (
 	offlinePolls = 20
 )
 
-// copiesCommand completes a command that takes NAME [MACHINE…] and --version.
-func copiesCommand(env *cli.Env, cmd *cobra.Command, run func(context.Context, *client.Client, string, api.DatasetCopies) error, versionUsage string) *cobra.Command {
+// copiesCommand completes a command that takes NAME [MACHINE…].
+func copiesCommand(env *cli.Env, cmd *cobra.Command, run func(context.Context, *client.Client, string, api.DatasetCopies) error) *cobra.Command {
 	var q api.DatasetCopies
 	cmd.Args = cli.RangeArgs(1, math.MaxInt, datasetArg)
 	cmd.ValidArgsFunction = completeNameThen(env, func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -36,7 +36,6 @@ func copiesCommand(env *cli.Env, cmd *cobra.Command, run func(context.Context, *
 		q.Nodes = machineNames(append(q.Nodes, args[1:]...))
 		return run(ctx, c, args[0], q)
 	})
-	cmd.Flags().IntVar(&q.Version, "version", 0, versionUsage)
 	nodesFlag(env, cmd, &q.Nodes, "a machine, like the MACHINE arguments (repeatable)")
 	return cmd
 }
@@ -57,6 +56,7 @@ func machineNames(args []string) []string {
 
 func syncCommand(env *cli.Env) *cobra.Command {
 	var noWait bool
+	var number int
 	cmd := copiesCommand(env, &cobra.Command{
 		Use:   "sync NAME [MACHINE…]",
 		Short: "Copy a dataset to the named machines, or to all",
@@ -66,12 +66,14 @@ if you interrupt it.`,
 		Example: `  cvlab dataset sync pets             # all machines that run experiments
   cvlab dataset sync pets gpu2 gpu3 --no-wait`,
 	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
+		q.Version = number
 		d, err := c.SyncDataset(ctx, ref, q)
 		if err != nil {
 			return err
 		}
 		return finishCopies(ctx, env.IO, c, d, q, noWait, "is on")
-	}, "copy this version (default: the newest)")
+	})
+	cmd.Flags().IntVar(&number, "version", 0, "copy this version (default: the newest)")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as copying has started")
 	return cmd
 }
@@ -81,17 +83,16 @@ func pinCommand(env *cli.Env) *cobra.Command {
 	cmd := copiesCommand(env, &cobra.Command{
 		Use:   "pin NAME [MACHINE…]",
 		Short: "Protect copies of a dataset from eviction",
-		Long: `Pin a version of a dataset on the named machines, or on all that have it, so that a full cache never
-evicts it. A named machine that lacks the version receives it first.`,
-		Example: `  cvlab dataset pin imagenet gpu2
-  cvlab dataset pin pets gpu2 --version 3   # keep the version that a paper used`,
+		Long: `Pin a dataset to the named machines, or to all that have it. They receive its newest version, also
+after updates, and a full cache never evicts it.`,
+		Example: `  cvlab dataset pin imagenet gpu2 gpu3`,
 	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
 		d, err := c.PinDataset(ctx, ref, q)
 		if err != nil {
 			return err
 		}
 		if len(q.Nodes) == 0 {
-			v, _ := version(d, q.Version)
+			v, _ := version(d, 0)
 			for _, h := range v.Holders {
 				if h.Pinned {
 					q.Nodes = append(q.Nodes, h.Node)
@@ -99,7 +100,7 @@ evicts it. A named machine that lacks the version receives it first.`,
 			}
 		}
 		return finishCopies(ctx, env.IO, c, d, q, noWait, "is pinned on")
-	}, "pin this version (default: the newest)")
+	})
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for missing copies")
 	return cmd
 }
@@ -118,7 +119,7 @@ func unpinCommand(env *cli.Env) *cobra.Command {
 			where = list(q.Nodes)
 		}
 		return env.Done(d, "Unpinned dataset %s on %s", d.Ref, where)
-	}, "unpin this version (default: all)")
+	})
 }
 
 // copies is the status of one dataset version on the machines that a command selected.
