@@ -33,6 +33,7 @@ export const datasets = {
   "share.of": "Share {name}",
   "share.lab": "All users may use it",
   "share.projects": "Projects whose readers may use it, one per line",
+  "share.public": "All users can read a project unless it is private.",
   "save": "Save",
   "sync": "Sync",
   "sync.all": "Copy to all machines",

@@ -35,6 +35,7 @@ export const datasets = {
   "share.of": "{name} 공유",
   "share.lab": "모든 사용자가 사용 가능",
   "share.projects": "열람자가 사용할 수 있는 프로젝트(한 줄에 하나)",
+  "share.public": "비공개가 아닌 프로젝트는 모든 사용자가 열람할 수 있습니다.",
   "save": "저장",
   "sync": "동기화",
   "sync.all": "모든 머신에 복사",

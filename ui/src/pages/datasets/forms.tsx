@@ -71,6 +71,7 @@ export function ShareForm({ dataset, close }: { dataset: Dataset; close: () => v
     <Form title={dt("share.of", { name: dataset.ref })} button={dt("save")} submit={submit} close={close}>
       <label class="choice">{dt("share.lab")}<input type="checkbox" name="lab" defaultChecked={initial.lab} autoFocus /></label>
       <label>{dt("share.projects")}<textarea name="projects" rows={3} spellcheck={false} defaultValue={(initial.projects ?? []).join("\n")} /></label>
+      <p class="muted small">{dt("share.public")}</p>
     </Form>
   );
 }

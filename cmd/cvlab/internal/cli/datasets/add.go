@@ -47,7 +47,7 @@ DIR is on this machine unless you pass --node.`,
 	}
 	nodeFlag(env, cmd, &q.Node, "the machine that has DIR (default: this one)")
 	cmd.Flags().BoolVar(&q.Lab, "lab", false, "share the dataset with all users")
-	cmd.Flags().StringArrayVar(&q.Projects, "project", nil, "share the dataset with the runs of this project (repeatable)")
+	cmd.Flags().StringArrayVar(&q.Projects, "project", nil, "share the dataset with the readers of this project (repeatable)")
 	return cmd
 }
 

@@ -18,7 +18,9 @@ func shareCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "share NAME",
 		Short: "Share a dataset with a project or the lab, or make it private",
-		Example: `  cvlab dataset share pets --project vision   # any user's runs in this project
+		Long: `Let other users list and read a dataset. All users can read a project unless it is private (see
+cvlab readers), so only sharing with a private project limits the dataset to a group.`,
+		Example: `  cvlab dataset share pets --project vision   # the readers of this project
   cvlab dataset share pets --lab              # all users
   cvlab dataset share pets --private          # only you`,
 		Args: cli.ExactArgs(1, datasetArg), ValidArgsFunction: completeNameThen(env, cobra.NoFileCompletions),
@@ -45,7 +47,7 @@ func shareCommand(env *cli.Env) *cobra.Command {
 			})(cmd, args)
 		},
 	}
-	cmd.Flags().StringArrayVar(&q.Add, "project", nil, "share it with the runs of this project (repeatable)")
+	cmd.Flags().StringArrayVar(&q.Add, "project", nil, "share it with the readers of this project (repeatable)")
 	cmd.Flags().StringArrayVar(&q.Remove, "remove-project", nil, "stop sharing it with this project (repeatable)")
 	cmd.Flags().BoolVar(&lab, "lab", false, "share it with all users; --lab=false stops that")
 	cmd.Flags().BoolVar(&q.Private, "private", false, "stop all sharing, except with the projects in --project")
