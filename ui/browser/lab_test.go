@@ -54,6 +54,9 @@ type lab struct {
 	runs     map[fsm.Token]*metrics.Run // read as a node does; they win over series
 	line     line
 	kit      atomic.Pointer[spec.Inventory] // nil while nobody knows it
+
+	scan      api.Scan                    // the latest
+	transfers map[string][]sched.Transfer // by receiving node
 }
 
 // machine makes a member with so many GPUs of a model.
@@ -101,8 +104,8 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	l.srv, err = server.New(server.Options{
 		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
 		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
-		Secrets: sealer{machines[0].ID},
-		Logger:  slog.New(slog.DiscardHandler), Pages: ui.Handler(),
+		Secrets: sealer{machines[0].ID}, Trees: treesOf{l},
+		Logger: slog.New(slog.DiscardHandler), Pages: ui.Handler(),
 	})
 	if err != nil {
 		t.Fatal(err)
