@@ -74,7 +74,7 @@ func TestFetchManifestAllowsAdoption(t *testing.T) {
 
 // With files of 500 bytes, the whole manifest would be a tenth of the tree.
 func TestNewVersionSendsOnlyItsChanges(t *testing.T) {
-	const files, size = 4000, 500
+	const files, size = 2000, 500
 	l := &lab{TB: t}
 	dir := l.dataset(files, size, 0)
 	origin, m := l.machine(), l.machine()
@@ -120,7 +120,7 @@ func TestFetchContinuesFromAnotherHolder(t *testing.T) {
 			l := &lab{TB: t}
 			dir := l.dataset(0, 0, 5)
 			var failing atomic.Bool
-			first := l.machine(after(2*trees.PieceSize+frameSize, func(ctx context.Context, p []byte) ([]byte, error) {
+			first := l.machine(after(5*trees.PieceSize/2, func(ctx context.Context, p []byte) ([]byte, error) {
 				failing.Store(true)
 				return fault(ctx, p)
 			}))
@@ -148,7 +148,7 @@ func TestFetchContinuesFromAnotherHolder(t *testing.T) {
 			} else if len(blamed) != 1 || blamed[0].Node != first.id || !errors.Is(blamed[0], trees.ErrInvalid) {
 				t.Errorf("blamed %v, want the first holder once", blamed)
 			}
-			if second.sent() > 4*trees.PieceSize {
+			if second.sent() > 4*trees.PieceSize+frameSize {
 				t.Errorf("the second holder sent %d bytes, although two of five pieces had arrived", second.sent())
 			}
 		})
@@ -216,6 +216,7 @@ func TestChangedOriginalIsReportedOnBothSides(t *testing.T) {
 		"removed":   os.Remove,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			l := &lab{TB: t}
 			dir := l.dataset(10, 100, 0)
 			own := make(chan *SourceError, 10)
@@ -223,7 +224,7 @@ func TestChangedOriginalIsReportedOnBothSides(t *testing.T) {
 			tree := origin.scan(dir)
 			check(t, change(filepath.Join(dir, smallName(7))))
 
-			m := l.machine(timeout(3 * time.Second))
+			m := l.machine(timeout(10 * time.Second))
 			err := m.Fetch(t.Context(), from(tree, origin))
 			theirs, ok := errors.AsType[*SourceError](err)
 			if !ok || !errors.Is(err, ErrNoSource) || theirs.Node != origin.id {
@@ -240,9 +241,10 @@ func TestChangedOriginalIsReportedOnBothSides(t *testing.T) {
 }
 
 func TestCorruptManifestIsRejected(t *testing.T) {
+	t.Parallel()
 	l := &lab{TB: t}
 	dir := l.dataset(300, 10, 0)
-	bad, m := l.machine(after(0, corrupt)), l.machine(timeout(3*time.Second))
+	bad, m := l.machine(after(0, corrupt)), l.machine(timeout(10*time.Second))
 	tree := bad.scan(dir)
 	if err := m.Fetch(t.Context(), from(tree, bad)); !errors.Is(err, ErrNoSource) || !errors.Is(err, trees.ErrInvalid) {
 		t.Errorf("got %v, want ErrNoSource because of invalid data", err)

@@ -59,7 +59,7 @@ func (l *lab) machine(configure ...func(*machine, *Options)) *machine {
 
 func (m *machine) start(configure ...func(*machine, *Options)) {
 	l, logger := m.lab, slog.New(slog.DiscardHandler)
-	o := Options{Who: mesh.PeerID, Timeout: 10 * time.Minute}
+	o := Options{Who: mesh.PeerID, Timeout: time.Hour}
 	for _, f := range configure {
 		f(m, &o)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -134,14 +135,9 @@ func (f *fetch) manifestFrom(ctx context.Context, node string, delta bool) (summ
 	return summary, err
 }
 
-type manifestFile interface {
-	io.ReaderAt
-	io.Closer
-}
-
 // openBase opens the manifest of the most recently used version with the same lineage, if there is
 // one and a delta is wanted.
-func (s *Syncer) openBase(h trees.Header, delta bool) manifestFile {
+func (s *Syncer) openBase(h trees.Header, delta bool) *os.File {
 	if !delta {
 		return nil
 	}
