@@ -33,7 +33,8 @@ type Incoming struct {
 	complete bool
 	closed   bool
 
-	writing [64]sync.Mutex // by piece, for duplicates
+	writing   [64]sync.Mutex // by piece, for duplicates
+	writeback writeback
 
 	mu      sync.Mutex
 	missing []missing // by piece
@@ -283,7 +284,10 @@ func (in *Incoming) WritePiece(w Want, data []byte) error {
 		}
 		rest = rest[p.length:]
 	}
-	return in.writeVerified(w.Piece, parts, data)
+	if err := in.writeVerified(w.Piece, parts, data); err != nil {
+		return err
+	}
+	return in.writeback.wrote(in.journal, parts)
 }
 
 // writeVerified stores all missing parts of a piece.
