@@ -29,8 +29,11 @@ func (s *Service) obtain(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 	if s.adopt(ctx, id, t) {
 		return s.announce(ctx, id)
 	}
+	began := time.Now()
 	err := s.fetch(ctx, id)
 	if err == nil {
+		p, _ := s.sync.Progress(id)
+		s.o.Logger.InfoContext(ctx, "copied a tree", "tree", t.ID, "received", p.Received, "bytes", t.Bytes, "took", time.Since(began).Round(time.Millisecond))
 		return s.announce(ctx, id)
 	}
 	if ctx.Err() != nil || errors.Is(err, errSourcesOffline) {
