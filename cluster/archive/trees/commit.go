@@ -103,7 +103,11 @@ func symlink(files *cursor, e *entry) error {
 	return replacing(dir, name, func() error { return unix.Symlinkat(e.target, dir, name) })
 }
 
-// syncFiles makes the copy durable with one call, except on FUSE, which that call does not reach.
+// fewEntries is the size up to which a copy is synced file by file.
+const fewEntries = 64
+
+// syncFiles makes the copy durable. One syncfs replaces an fsync per file, but it also waits for
+// the writes of all other processes, and does not reach a FUSE file system.
 func (in *Incoming) syncFiles(ctx context.Context) error {
 	root, err := os.Open(in.tree.path(partialDir))
 	if err != nil {
@@ -111,7 +115,7 @@ func (in *Incoming) syncFiles(ctx context.Context) error {
 	}
 	defer root.Close()
 	var fs unix.Statfs_t
-	if err := unix.Fstatfs(int(root.Fd()), &fs); err == nil && fs.Type != unix.FUSE_SUPER_MAGIC {
+	if err := unix.Fstatfs(int(root.Fd()), &fs); err == nil && in.layout.entries > fewEntries && fs.Type != unix.FUSE_SUPER_MAGIC {
 		return writeError(root.Name(), unix.Syncfs(int(root.Fd())))
 	}
 	err = in.layout.each(ctx, func(e *entry) error {

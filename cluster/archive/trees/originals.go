@@ -102,10 +102,8 @@ func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Prog
 	if err != nil {
 		return false, &Error{Err: ErrDamaged, Path: manifest.Name(), Cause: err}
 	}
-	s := &scanner{
-		cache: c, dir: filepath.Clean(dir), header: t.Header, quiet: true, expect: expect,
-		progress: progress, totals: Progress{TotalFiles: t.Files, TotalBytes: t.Bytes},
-	}
+	s := &scanner{cache: c, dir: filepath.Clean(dir), header: t.Header, quiet: true, expect: expect, progress: progress}
+	s.totals.Store(&Progress{TotalFiles: t.Files, TotalBytes: t.Bytes})
 	found, err := s.run(ctx)
 	if errors.Is(err, ErrChanged) || errors.Is(err, ErrUnreadable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR)) {
 		c.logger.DebugContext(ctx, "the directory does not match the tree", "tree", id, "difference", err)

@@ -43,6 +43,7 @@ type layout struct {
 	start    position
 	spans    []span
 	pieces   int
+	entries  int64
 }
 
 // span is a piece of small files, or all pieces of a large file.
@@ -108,6 +109,7 @@ func (l *layout) index() error {
 		l.spans = append(l.spans, s)
 		l.pieces += s.pieces()
 	}
+	l.entries = d.index
 	return d.err
 }
 

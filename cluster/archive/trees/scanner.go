@@ -20,6 +20,7 @@ import (
 
 const (
 	batchEntries  = 256
+	estimateAfter = 500 * time.Millisecond
 	progressEvery = 100 * time.Millisecond
 )
 
@@ -37,8 +38,8 @@ type scanner struct {
 	progress func(Progress) // may be nil
 	// expect, if set, is a manifest. The scan fails with ErrChanged at the first difference.
 	expect *decoder
-	totals Progress
 
+	totals       atomic.Pointer[Progress] // nil until known
 	files, bytes atomic.Int64
 	hashed       atomic.Bool // the stat cache lacked a file
 }
@@ -153,11 +154,35 @@ func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walke
 		})
 	}
 	enc := newEncoder(manifest, s.header)
-	group.Go(func() error { return s.collect(ctx, ordered, enc, bufio.NewWriterSize(stamps, 64<<10)) })
+	estimating, stopEstimating := context.WithCancel(ctx)
+	defer stopEstimating()
+	e := &estimator{ctx: estimating, root: w.root, guard: s.cache.guard}
+	group.Go(func() error {
+		s.estimate(owner, e)
+		return nil
+	})
+	group.Go(func() error {
+		defer stopEstimating()
+		return s.collect(ctx, ordered, enc, bufio.NewWriterSize(stamps, 64<<10))
+	})
 	if err := group.Wait(); err != nil {
 		return description{}, err
 	}
 	return enc.finish()
+}
+
+// estimate sets the totals of a scan that covers a whole directory and takes a while.
+func (s *scanner) estimate(owner *account.Account, e *estimator) {
+	if s.progress == nil || s.totals.Load() != nil || len(s.header.Include)+len(s.header.Exclude) > 0 {
+		return
+	}
+	select {
+	case <-e.ctx.Done():
+	case <-time.After(estimateAfter):
+		if as(owner, func() error { return e.add(e.root.fd, ".", true) }) == nil {
+			s.totals.Store(&e.total)
+		}
+	}
 }
 
 func (s *scanner) produce(w *walker, ordered, unhashed chan<- *batch) error {
@@ -338,9 +363,12 @@ func (s *scanner) compare(e *entry) error {
 }
 
 func (s *scanner) report() {
-	if s.progress != nil {
-		p := s.totals
-		p.Files, p.Bytes = s.files.Load(), s.bytes.Load()
-		s.progress(p)
+	if s.progress == nil {
+		return
 	}
+	p := Progress{Files: s.files.Load(), Bytes: s.bytes.Load()}
+	if totals := s.totals.Load(); totals != nil {
+		p.TotalFiles, p.TotalBytes = max(totals.TotalFiles, p.Files), max(totals.TotalBytes, p.Bytes)
+	}
+	s.progress(p)
 }
