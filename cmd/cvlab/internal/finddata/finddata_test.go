@@ -1,0 +1,148 @@
+//go:build unix
+
+package finddata
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// create makes the entries "dir/", "file" and "link>target" below root.
+func create(t *testing.T, root, entries string) {
+	t.Helper()
+	for entry := range strings.FieldsSeq(entries) {
+		name, target, isLink := strings.Cut(entry, ">")
+		err := os.MkdirAll(filepath.Dir(root+"/"+name), 0o755)
+		if err == nil && isLink {
+			err = os.Symlink(strings.Replace(target, "@", root, 1), filepath.Join(root, name))
+		} else if err == nil && !strings.HasSuffix(name, "/") {
+			err = os.WriteFile(filepath.Join(root, name), []byte("x"), 0o644)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func registered(dir string) api.Dataset {
+	name := strings.TrimPrefix(filepath.Base(dir), "models--")
+	return api.Dataset{
+		Name: name, Ref: name, Owner: "ana", Path: dir, Hub: localdata.HubOf(dir, dir).Library,
+		Versions: []api.DatasetVersion{{Version: 1, CreatedAt: time.Now(), Holders: []api.TreeHolder{{State: api.HolderComplete}}}},
+	}
+}
+
+// The project is @/p, where @ is a temporary home directory.
+func TestFind(t *testing.T) {
+	needs.Program(t, "git", "git")
+	const pets, model = "p/data/pets/cat/1.png ", ".cache/huggingface/hub/models--lab--tiny"
+	for name, c := range map[string]struct {
+		files, ignored, script, args, registered, datasets string
+		want                                               string // datasets, then local data
+		notShipped                                         string
+	}{
+		"unregistered":       {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, want: "@/p/data/pets"},
+		"registered":         {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, registered: "p/data/pets", want: "pets=data/pets"},
+		"joined":             {files: pets + "p/data/junk/a", script: `join("data", "pets"); Path("./data") / "pets"`, registered: "p/data/pets", want: "pets=data/pets"},
+		"parent":             {files: pets + "p/data/more/a p/data/pets.tar", script: `root = "./data"`, registered: "p/data/pets", want: "pets=data/pets @/p/data/more"},
+		"a file beside":      {files: pets + "p/data/split.csv", script: `"data/pets", "data/split.csv"`, registered: "p/data/pets", want: "pets=data/pets @/p/data"},
+		"subdirectory":       {files: pets, script: `f"{root}/data/pets"`, registered: "p/data", want: "data=data"},
+		"only on a machine":  {script: `"data/pets"`, registered: "p/data/pets", want: "pets=data/pets"},
+		"requested":          {files: pets, script: `"data"`, datasets: "other=data/pets"},
+		"not used":           {files: pets, script: "import torch.utils.data\n# 'data/pets'\ndata = batch[\"data\"]\nx = data/255; y = {'data': '/mnt/data'}", registered: "p/data/pets"},
+		"downloaded":         {files: "p/data/.gitkeep p/data/empty/", script: `CIFAR10("data", download=True)`},
+		"written":            {files: pets, args: "--out data/pets"},
+		"written and read":   {files: pets, args: "data/pets --out data/pets/cache", registered: "p/data/pets", want: "@/p/data/pets"},
+		"partly ignored":     {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data"`, want: "@/p/data/pets"},
+		"partly, registered": {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data/pets"`, registered: "p/data", want: "data=data"},
+		"ignored files":      {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
+		"not ignored":        {files: "p/images/1.png", ignored: "nothing", registered: "p/images", want: "images=images", notShipped: "images/1.png"},
+		"another name":       {files: "p/images/1.png", ignored: "images", script: `"images"`, registered: "p/images", want: "images=images"},
+		"named":              {files: "p/images/1.png p/results/a", ignored: "images\nresults", args: "images --resume results/a", want: "@/p/images"},
+		"beside":             {files: "datasets/coco/a datasets/voc/a", script: `"../datasets/coco"`, registered: "datasets/coco datasets/voc", want: "coco=../datasets/coco"},
+		"ignored link":       {files: "disk/coco/a p/data>@/disk/coco", ignored: "data", script: `"data"`, want: "@/p/data"},
+		"link into":          {files: "disk/coco/train/a p/data>@/disk/coco/train", ignored: "nothing", script: `"data"`, registered: "disk/coco", want: "coco:train=data"},
+		"shipped link":       {files: "disk/coco/a p/data/coco>@/disk/coco", ignored: "nothing", script: `"data/coco"`, want: "@/disk/coco"},
+		"link in data":       {files: "disk/coco/a p/data/c>@/disk/coco", script: `"data"`, registered: "disk/coco", want: "coco=data/c"},
+		"registered by link": {files: "disk/coco/a mnt>disk", args: "@/disk/coco/a", registered: "mnt/coco", want: "coco=@/disk/coco"},
+		"absolute":           {files: "disk/coco/a disk/out/a", args: "@/disk/coco --save-dir @/disk/out @/disk/missing @ /usr/lib", want: "@/disk/coco"},
+		"absolute link":      {files: "disk/coco/train/a mnt>disk", args: "--data=@/mnt/coco/train", registered: "disk/coco", want: "coco=@/mnt/coco"},
+		"absolute parent":    {files: "disk/coco/a disk/voc/a", args: "@/disk", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
+		"one version":        {files: "disk/coco/a", args: "@/disk/coco", datasets: "coco@3", registered: "disk/coco", want: "coco@3=@/disk/coco"},
+		"in the script":      {files: "disk/coco/a disk/voc/a disk/fonts/a", script: "a = '@/disk/coco'\ndata_dir = '@/disk/voc'\nb = '@/disk/fonts'", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
+		"environment":        {files: "p/env/pyvenv.cfg p/env/bin/python", ignored: "env", args: "env/bin/python @/p/env"},
+		"model":              {files: model + "/snapshots/a/b", script: `from_pretrained("lab/tiny")`, registered: model, want: "lab--tiny=.cvlab-weights/lab--tiny"},
+		"another model":      {files: model + "/snapshots/a/b", script: `from_pretrained("lab/large")`, registered: model},
+		"torch cache":        {files: ".cache/torch/hub/checkpoints/a", script: `resnet18(weights=ResNet18_Weights.DEFAULT)`, registered: ".cache/torch", want: "torch=.cvlab-weights/torch"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			home := ship.Resolve(t.TempDir())
+			create(t, home, "p/ "+c.files)
+			script := strings.ReplaceAll(c.script, "@", home)
+			for file, text := range map[string]string{"train.py": script, ".gitignore": cmp.Or(c.ignored, "data/")} {
+				if err := os.WriteFile(filepath.Join(home, "p", file), []byte(text), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			var all []api.Dataset
+			for dir := range strings.FieldsSeq(c.registered) {
+				all = append(all, registered(filepath.Join(home, dir)))
+			}
+			located, args := Locate(all), strings.Fields("train.py "+strings.ReplaceAll(c.args, "@", home))
+			tree := ship.Tree{Dir: filepath.Join(home, "p"), Mentioned: args}
+			for _, d := range located {
+				tree.Datasets = append(tree.Datasets, d.Dirs...)
+			}
+			code, err := ship.Take(t.Context(), tree)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer code.Close()
+			made, err := spec.Make(spec.Request{Command: append([]string{"python"}, args...), Datasets: strings.Fields(c.datasets)}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			getenv := func(name string) string { return map[string]string{"HOME": home}[name] }
+			found := Find(Submission{Spec: &made.Spec, Code: code, Named: []ship.Source{{Name: "train.py", Text: script}}, Getenv: getenv}, located)
+			var got []string
+			for _, f := range found.Datasets {
+				got = append(got, spec.FormatDataset(f.Input))
+			}
+			if got := strings.ReplaceAll(strings.Join(append(got, found.LocalData...), " "), home, "@"); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+			if _, shipped := code.Shipped()[filepath.Join(tree.Dir, c.notShipped)]; shipped && c.notShipped != "" {
+				t.Errorf("%s is uploaded", c.notShipped)
+			}
+		})
+	}
+}
+
+func TestModified(t *testing.T) {
+	dir := t.TempDir()
+	create(t, dir, "cat/1.png")
+	d := Locate([]api.Dataset{registered(dir)})[0]
+	if name := d.Modified(); name != "" {
+		t.Errorf("%s counts as modified", name)
+	}
+	recorded, file := time.Now().Add(-time.Hour), filepath.Join(dir, "cat", "1.png")
+	for _, name := range []string{dir, filepath.Dir(file)} {
+		if err := os.Chtimes(name, recorded, recorded); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d.Versions[0].CreatedAt = recorded; d.Modified() != file {
+		t.Errorf("got %q, want %s", d.Modified(), file)
+	}
+}
