@@ -250,6 +250,23 @@ func TestRealPodmanOnRootNode(t *testing.T) {
 	}
 }
 
+func TestRealPodmanMountsDatasets(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	c := newPodmanLab(t)
+	c.up(nil)
+	c.must("cluster", "accounts", "--allow-setuid")
+	c.asAna("mkdir ~/pets; echo cat >~/pets/1.png")
+	c.ana.must("dataset", "add", "pets", filepath.Join(c.ana.home, "pets"))
+	id := c.run(c.ana, `for dir in data/pets /sets/pets ~/pets; do cat $dir/1.png; touch $dir/new || echo protected; done 2>/dev/null`,
+		"--dataset", "pets", "--dataset", "pets=/sets/pets")
+	c.expectEnd(id, fsm.Completed)
+	if out := c.output(id); !strings.Contains(out, strings.Repeat("cat\nprotected\n", 3)) {
+		t.Errorf("output:\n%s", out)
+	}
+}
+
 func TestRealPodmanOnUserNode(t *testing.T) {
 	if !isolated(t) {
 		return
