@@ -11,15 +11,15 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// dataLab is three machines, of which only the first has a project with ignored data.
-type dataLab struct {
+// petsLab is three machines, of which only the first has a project with ignored data.
+type petsLab struct {
 	privateDisks
 	noMounts bool
 }
 
-func newDataLab(t *testing.T, o diskOptions) dataLab {
+func newPetsLab(t *testing.T, o diskOptions) petsLab {
 	o.args = append(o.args, "--cpu-slots", "2", "--kit-command", "find data/pets/ {config}")
-	l := dataLab{newPrivateDisksWith(t, o), o.noMounts}
+	l := petsLab{newPrivateDisksWith(t, o), o.noMounts}
 	l.mustOn(l.machines[0], `mkdir -p project/data/pets/cat project/data/pets/dog; cd project; echo data/ >.gitignore
 for i in 1 2 3; do echo $i >data/pets/cat/$i.png; echo $i >data/pets/dog/$i.png; done
 printf 'epoch,loss\n1,0.5\n' >data/pets/metrics.csv
@@ -28,7 +28,7 @@ echo 'echo "$CVLAB_NODE sees $(ls data/pets/*/*.png | wc -l) images"' >count.sh`
 }
 
 // sh runs a script in the project, and checks that its output contains each of want.
-func (l dataLab) sh(script string, want ...string) string {
+func (l petsLab) sh(script string, want ...string) string {
 	l.t.Helper()
 	out := l.mustOn(l.machines[0], `cd project; run() { cvlab run --gpus 0 "$@"; }; `+script)
 	for _, text := range want {
@@ -40,7 +40,7 @@ func (l dataLab) sh(script string, want ...string) string {
 }
 
 // first returns the ID of the first experiment that out reports as added.
-func (l dataLab) first(out string) uint64 {
+func (l petsLab) first(out string) uint64 {
 	l.t.Helper()
 	m := regexp.MustCompile(`experiments? (\d+)\S* added`).FindStringSubmatch(out)
 	if m == nil {
@@ -57,7 +57,7 @@ func TestDatasetsFollowRuns(t *testing.T) {
 		"root": {args: person}, "ordinary": {ordinary: true}, "without mounts": {args: person, noMounts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newDataLab(t, o)
+			l := newPetsLab(t, o)
 			l.staysWithItsData()
 			l.providesAtPaths()
 			l.keepsDownloadsShared()
@@ -71,7 +71,7 @@ func TestDatasetsFollowRuns(t *testing.T) {
 }
 
 // staysWithItsData runs a sweep whose data only one machine has, then follows the printed advice.
-func (l dataLab) staysWithItsData() {
+func (l petsLab) staysWithItsData() {
 	command := "cvlab dataset add pets " + l.local + "/project/data/pets"
 	id := l.first(l.sh(`run --set seed='[1,2,3,4]' -- sh count.sh {seed}`, command))
 	for i := range uint64(4) {
@@ -85,7 +85,7 @@ func (l dataLab) staysWithItsData() {
 	}
 }
 
-func (l dataLab) providesAtPaths() {
+func (l petsLab) providesAtPaths() {
 	const probe = `sh -c 'echo "found $(find "$0"/ -name "*.png" | wc -l)"; touch "$0/new" || rm "$0/cat/1.png" || echo protected'`
 	absolute := l.local + "/project/data/pets"
 	l.sh(`run -f --device m2 --dataset pets -- `+probe+` data/pets`, "found 6", "protected")
@@ -108,7 +108,7 @@ func (l dataLab) providesAtPaths() {
 }
 
 // keepsDownloadsShared puts a dataset into a data/ that is a link to the user's or a shared directory.
-func (l dataLab) keepsDownloadsShared() {
+func (l petsLab) keepsDownloadsShared() {
 	l.sh(`echo 'ls data/extra/cat; mkdir data/mnist || echo "downloaded before"' >get.sh
 for machine in m1 m2 m2; do run -f --device $machine --dataset pets=data/extra -- sh get.sh; done; rm get.sh`, "3.png", "downloaded before")
 	if out := l.sh("ls data"); out != "pets\n" {
@@ -116,7 +116,7 @@ for machine in m1 m2 m2; do run -f --device $machine --dataset pets=data/extra -
 	}
 }
 
-func (l dataLab) recordsVersions() {
+func (l petsLab) recordsVersions() {
 	m := l.machines[0]
 	old := l.first(l.sh(`run -f --device m2 -- sh count.sh`))
 	l.sh(`echo 4 >data/pets/cat/4.png; run --dry-run -- sh count.sh`, "cvlab dataset update")
@@ -130,7 +130,7 @@ func (l dataLab) recordsVersions() {
 }
 
 // sharesWithoutCredentials has a second account use weights from a private directory.
-func (l dataLab) sharesWithoutCredentials() {
+func (l petsLab) sharesWithoutCredentials() {
 	l.sh(`cd; repo=private/hf/hub/models--lab--tiny; mkdir -p $repo/blobs $repo/refs $repo/snapshots/abc
 echo weights >$repo/blobs/1; echo abc >$repo/refs/main; ln -s ../../blobs/1 $repo/snapshots/abc/model.bin; echo hf_secret >private/hf/token
 cvlab dataset add hf private/hf; chmod 711 private`)
@@ -148,7 +148,7 @@ cd models--lab--tiny; cat snapshots/$(cat refs/main)/model.bin; echo def >refs/m
 }
 
 // keepsVersionOnRetry checks that a later attempt on another machine gets the version of the first.
-func (l dataLab) keepsVersionOnRetry() {
+func (l petsLab) keepsVersionOnRetry() {
 	first, second, third := l.machines[0], l.machines[1], l.machines[2]
 	first.must("drain", first.name)
 	first.must("drain", third.name)
