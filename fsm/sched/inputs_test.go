@@ -330,7 +330,6 @@ func BenchmarkMakeWithInputs(b *testing.B) {
 			for range 10_000 / batch {
 				w.submit(w.using(gpus(1), "pets"), batch)
 			}
-			w.order(sched.Make(w.input()))
 			in := w.input()
 			for b.Loop() {
 				sched.Make(in)

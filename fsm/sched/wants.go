@@ -8,29 +8,40 @@ import (
 )
 
 // usersOfTrees returns, for each tree that some machine lacks, the pending experiments that need
-// it, without repeating equal neighbors. No experiment from queue[last] on needs such a tree.
+// it, without repeating equal neighbors. Placing the experiments from queue[last] on would neither
+// start a copy nor explain one.
 func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued, last int) {
+	type status struct{ lacked, matters bool }
 	users = map[string][]*fsm.Queued{}
-	everywhere := map[string]bool{}
+	statuses := map[string]status{}
 	for i, q := range queue {
 		for j := range q.Submission.Spec.Inputs {
 			id := q.Submission.Spec.Inputs[j].Tree
-			all, known := everywhere[id]
+			s, known := statuses[id]
 			if !known {
 				st := p.stockOf(id)
-				all = !slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.holds(m, st) })
-				everywhere[id] = all
+				s.lacked = slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.holds(m, st) })
+				s.matters = s.lacked && (len(p.watch) > 0 || slices.ContainsFunc(p.machines, func(m *machine) bool { return p.couldReceive(m, st) }))
+				statuses[id] = s
 			}
-			if all {
+			if s.matters {
+				last = i + 1
+			}
+			if !s.lacked {
 				continue
 			}
-			last = i + 1
 			if list := users[id]; len(list) == 0 || list[len(list)-1].Batch != q.Batch || list[len(list)-1].Attempts+q.Attempts > 0 {
 				users[id] = append(list, q)
 			}
 		}
 	}
 	return users, last
+}
+
+// couldReceive reports whether some experiment might start a copy of a tree to a machine.
+func (s *survey) couldReceive(m *machine, st *stock) bool {
+	return st.online && m.out.IsZero() && !st.CompleteOn(m.ID) && st.deliveries[m] == nil &&
+		incompatible(st.Tree, m.Node, false).IsZero() && s.spaceFor(st, m) <= m.cacheRoom()
 }
 
 // callOff withdraws the copies that no pending experiment could use, and wakes the planner when a
