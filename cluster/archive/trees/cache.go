@@ -63,7 +63,6 @@ type Config struct {
 type Cache struct {
 	cfg    Config
 	dir    string
-	guard  guard
 	logger *slog.Logger
 
 	sweeping sync.Mutex // held while the trash is emptied
@@ -125,22 +124,15 @@ func (c *Cache) open() (err error) {
 	if c.dir, err = filepath.Abs(filepath.Join(c.cfg.DataDir, DirName)); err != nil {
 		return err
 	}
-	if err := atomicfile.MkdirAll(c.dir, 0o700); err != nil {
+	if err := removeAll(unix.AT_FDCWD, filepath.Join(c.dir, tempDir)); err != nil {
 		return err
 	}
-	var data, cache unix.Stat_t
-	err = errors.Join(unix.Stat(filepath.Dir(c.dir), &data), unix.Stat(c.dir, &cache), removeAll(unix.AT_FDCWD, filepath.Join(c.dir, tempDir)))
-	if err != nil {
+	// A full disk must not keep the node from starting. The next write tries again.
+	if err := c.makeDirs(); err != nil && !errors.Is(err, ErrNoSpace) {
 		return err
-	}
-	c.guard = guard{data: idOf(&data), cache: idOf(&cache)}
-	for _, name := range []string{scansDir, tempDir, trashDir} {
-		if err := os.MkdirAll(filepath.Join(c.dir, name), 0o700); err != nil {
-			return err
-		}
 	}
 	entries, err := os.ReadDir(c.dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, e := range entries {
@@ -158,6 +150,16 @@ func (c *Cache) open() (err error) {
 	}
 	c.expireStatCaches()
 	return nil
+}
+
+func (c *Cache) makeDirs() error {
+	err := atomicfile.MkdirAll(c.dir, 0o700)
+	for _, name := range []string{trashDir, scansDir, tempDir} {
+		if err == nil {
+			err = os.MkdirAll(filepath.Join(c.dir, name), 0o700)
+		}
+	}
+	return writeError(c.dir, err)
 }
 
 func (c *Cache) expireStatCaches() {
@@ -284,7 +286,13 @@ func (c *Cache) accountOf(ctx context.Context, owner string) (*account.Account, 
 }
 
 func (c *Cache) tempFile() (*os.File, error) {
-	f, err := os.CreateTemp(filepath.Join(c.dir, tempDir), "")
+	dir := filepath.Join(c.dir, tempDir)
+	if !exists(dir) {
+		if err := c.makeDirs(); err != nil {
+			return nil, err
+		}
+	}
+	f, err := os.CreateTemp(dir, "")
 	return f, writeError(c.dir, err)
 }
 

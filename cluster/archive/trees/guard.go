@@ -1,6 +1,8 @@
 package trees
 
 import (
+	"errors"
+	"fmt"
 	"path/filepath"
 	"strconv"
 
@@ -15,6 +17,14 @@ const sharedDir = "data"
 type guard struct {
 	data, cache fileID
 	allowed     string // the last directory that passed
+}
+
+func (c *Cache) newGuard() (guard, error) {
+	var data, cache unix.Stat_t
+	if err := errors.Join(unix.Stat(filepath.Dir(c.dir), &data), unix.Stat(c.dir, &cache)); err != nil {
+		return guard{}, fmt.Errorf("examine %s: %w", c.dir, err)
+	}
+	return guard{data: idOf(&data), cache: idOf(&cache)}, nil
 }
 
 // resolved is an open file and its location.

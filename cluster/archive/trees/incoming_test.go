@@ -3,6 +3,7 @@ package trees
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -219,6 +220,19 @@ func TestAFullDisk(t *testing.T) {
 		return errors.Join(err, b.Remove(first))
 	}
 	transfer(t, a, b, second)
+}
+
+func TestOpenOnAFullDisk(t *testing.T) {
+	disk, dir := newDir(t), images(1).create(t)
+	needs.Disk(t, disk, "nr_inodes=20")
+	for i := 0; os.MkdirAll(fmt.Sprint(disk, "/filler/", i), 0o700) == nil; i++ {
+	}
+	c := openCache(t, Config{DataDir: disk})
+	_, err := c.Scan(t.Context(), dir, pets, nil)
+	fails(t, err, ErrNoSpace, "")
+	_, err = c.Usage(t.Context())
+	must(t, err, os.RemoveAll(disk+"/filler"))
+	equal(t, "files", scan(t, c, dir, pets).Files, 1)
 }
 
 func TestRemove(t *testing.T) {

@@ -94,6 +94,9 @@ func (c *Cache) moveToTrash(path string) error {
 		// Moving a directory to another parent requires permission to write to it.
 		err = os.Chmod(path, info.Mode()|0o200)
 	}
+	if err == nil && !exists(filepath.Join(c.dir, trashDir)) {
+		err = c.makeDirs()
+	}
 	if err != nil {
 		return err
 	}
@@ -109,7 +112,9 @@ func (c *Cache) emptyTrash() error {
 	c.changing.Lock()
 	entries, err := os.ReadDir(trash)
 	c.changing.Unlock()
-	if len(entries) == 0 {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if len(entries) == 0 {
 		return err
 	}
 	for _, e := range entries {

@@ -60,10 +60,11 @@ func TestOnlyContentMakesANewVersion(t *testing.T) {
 func TestAnUpdateReplacesTheOriginalAcrossRestarts(t *testing.T) {
 	c, parent := openCache(t, Config{}), files{"\xff/a": "1", "\xff/.env": "A=1", "\xfe": "-> \xff"}.create(t)
 	dir := parent + "/\xfe"
+	settle(t)
 	first := scan(t, c, dir, pets)
 	files{"b": "22"}.writeTo(t, dir)
 	second := scan(t, c, dir, pets)
-	equal(t, "size", [2]int64{second.Files, second.Bytes}, [2]int64{2, 3})
+	equal(t, "files, bytes and reused bytes", [3]int64{second.Files, second.Bytes, second.Reused}, [3]int64{2, 3, 1})
 	c = openCache(t, c.cfg)
 	old, _ := c.Info(first.ID)
 	now, _ := c.Info(second.ID)
@@ -132,7 +133,7 @@ func TestLinksOfADataset(t *testing.T) {
 		{"broken", BrokenLink}, {"dir/self", LinkLoop}, {"pipe", Special}, {"topipe", Special}, {"up", LinkLoop},
 	})
 
-	root, err := a.guard.resolve(unix.AT_FDCWD, top+"/set")
+	root, err := new(guard).resolve(unix.AT_FDCWD, top+"/set")
 	must(t, err)
 	defer closeFD(root.fd)
 	e := &estimator{ctx: t.Context(), root: root}

@@ -40,6 +40,7 @@ type scanner struct {
 	expect *decoder
 
 	totals       atomic.Pointer[Progress] // nil until known
+	reused       int64                    // see Result.Reused; only the walker's thread changes it
 	files, bytes atomic.Int64
 	hashed       atomic.Bool // the stat cache lacked a file
 }
@@ -79,7 +80,15 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &walker{header: &s.header, dir: s.dir, guard: s.cache.guard}
+	stamps, err := s.cache.tempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer discard(stamps)
+	w := &walker{header: &s.header, dir: s.dir}
+	if w.guard, err = s.cache.newGuard(); err != nil {
+		return nil, err
+	}
 	if err := as(owner, w.openRoot); err != nil {
 		return nil, err
 	}
@@ -89,11 +98,6 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	known := openStatCache(cachePath)
 	defer known.close()
 	w.known = known.recall()
-	stamps, err := s.cache.tempFile()
-	if err != nil {
-		return nil, err
-	}
-	defer discard(stamps)
 	manifest, err := s.cache.tempFile()
 	if err != nil {
 		return nil, err
@@ -135,6 +139,9 @@ func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walke
 	group, ctx := errgroup.WithContext(ctx)
 	ordered, unhashed := make(chan *batch, 4*workers()), make(chan *batch, 4*workers())
 	w.ctx = ctx
+	estimating, stopEstimating := context.WithCancel(ctx)
+	defer stopEstimating()
+	e := &estimator{ctx: estimating, root: w.root, guard: w.guard}
 	group.Go(func() error {
 		defer close(unhashed)
 		err := as(owner, func() error { return s.produce(w, ordered, unhashed) })
@@ -154,9 +161,6 @@ func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walke
 		})
 	}
 	enc := newEncoder(manifest, s.header)
-	estimating, stopEstimating := context.WithCancel(ctx)
-	defer stopEstimating()
-	e := &estimator{ctx: estimating, root: w.root, guard: s.cache.guard}
 	group.Go(func() error {
 		s.estimate(owner, e)
 		return nil
@@ -217,6 +221,7 @@ func (s *scanner) produce(w *walker, ordered, unhashed chan<- *batch) error {
 		} else if f.isFile() {
 			s.files.Add(1)
 			s.bytes.Add(f.size)
+			s.reused += f.size
 		}
 		if len(b.entries) == batchEntries || b.unhashed >= 4*PieceSize {
 			return flush()

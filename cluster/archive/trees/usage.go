@@ -16,7 +16,7 @@ type Usage struct {
 	Trees map[ID]TreeUsage
 }
 
-// TreeUsage is the disk space of one tree. A copy that is being received counts with its final size.
+// TreeUsage is the disk space of one tree. A copy that is being received counts in full.
 type TreeUsage struct {
 	Share     int64 // its part of Usage.Total
 	Exclusive int64 // what removing it frees
@@ -106,7 +106,11 @@ func (u *TreeUsage) add(ctx context.Context, dir int, name string) error {
 // free returns the space that copies may still take. It is negative below Config.MinFree.
 func (c *Cache) free() (int64, error) {
 	var fs unix.Statfs_t
-	if err := retry(func() error { return unix.Statfs(c.dir, &fs) }); err != nil {
+	err := retry(func() error { return unix.Statfs(c.dir, &fs) })
+	if errors.Is(err, unix.ENOENT) { // the disk was too full to create it
+		err = unix.Statfs(filepath.Dir(c.dir), &fs)
+	}
+	if err != nil {
 		return 0, fmt.Errorf("measure the free space of %s: %w", c.dir, err)
 	}
 	return int64(fs.Bavail)*fs.Bsize - c.cfg.MinFree, nil
