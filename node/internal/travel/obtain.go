@@ -200,7 +200,7 @@ func (s *Service) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir str
 	}
 	same := false
 	err = s.watch.run(ctx, dir, stallTime, func(ctx context.Context, alive func()) (err error) {
-		progress := func(trees.Progress) { alive() }
+		progress := advancing(alive, func(trees.Progress) {})
 		if known {
 			same, err = s.cache.Adopt(ctx, id, root, progress)
 			return err

@@ -49,7 +49,7 @@ func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, h
 	var hub string
 	began := time.Now()
 	err := s.watch.run(ctx, order.Path, stallTime, func(ctx context.Context, alive func()) (err error) {
-		if result, err = s.cache.Scan(ctx, order.Path, header, func(p trees.Progress) { alive(); progress(p) }); err != nil {
+		if result, err = s.cache.Scan(ctx, order.Path, header, advancing(alive, progress)); err != nil {
 			return err
 		}
 		return s.asUser(ctx, order.User, func() error { hub = localdata.HubOf(order.Path, order.Path).Library; return nil })
@@ -107,7 +107,7 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 			return err
 		})
 		if err == nil {
-			result, err = s.cache.Snapshot(ctx, "/", header, func(p trees.Progress) { alive(); progress(p) })
+			result, err = s.cache.Snapshot(ctx, "/", header, advancing(alive, progress))
 		}
 		return err
 	})

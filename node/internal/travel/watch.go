@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 )
 
 // errStalled indicates that a file system has stopped responding.
@@ -69,6 +71,18 @@ func (w *watchdog) run(ctx context.Context, dir string, patience time.Duration, 
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// advancing returns a progress callback that calls alive and report for each change. The cache also
+// repeats its progress while it is blocked.
+func advancing(alive func(), report func(trees.Progress)) func(trees.Progress) {
+	var last atomic.Pointer[trees.Progress]
+	return func(p trees.Progress) {
+		if before := last.Swap(&p); before == nil || *before != p {
+			alive()
+			report(p)
+		}
+	}
 }
 
 func (w *watchdog) refuses(dir string) bool {
