@@ -13,11 +13,14 @@ export function sourceOf(id: number, key: string, attempt?: number, smoothing = 
   return `/api/queue/${id}/metrics?key=${encodeURIComponent(key)}&smoothing=${smoothing}${attempt === undefined ? "" : `&attempt=${attempt}`}`;
 }
 
-/** Reads every value of a series, page by page. */
+/** Reads every value of a series. A long one comes in pages, which have no smoothed values. */
 async function readPages(source: string): Promise<Points[]> {
+  const whole = (await get<Metrics>(`${source}&points=${maxPoints}`)).series?.[0];
+  if (whole && !whole.min) return [whole];
+  const raw = source.replace(/&smoothing=[^&]*/, "");
   const pages: Points[] = [];
   for (let offset = 0; ;) {
-    const page = (await get<Metrics>(`${source}&points=${maxPoints}&offset=${offset}`)).series?.[0];
+    const page = (await get<Metrics>(`${raw}&points=${maxPoints}&offset=${offset}`)).series?.[0];
     if (!page) throw new Error("the series no longer exists");
     pages.push(page);
     offset += page.steps?.length ?? 0;
