@@ -32,7 +32,7 @@ func (c *Cache) Scan(ctx context.Context, dir string, h Header, progress func(Pr
 		return Result{}, err
 	}
 	defer c.release(t)
-	return Result{Summary: t.Summary, Reused: s.reused, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
+	return Result{Summary: t.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
 }
 
 // Snapshot is like Scan, but also stores the content as a copy. If an environment differs from an
@@ -55,7 +55,7 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 		}
 	}
 	defer c.release(t)
-	return Result{Summary: t.Summary, Reused: s.reused, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
+	return Result{Summary: t.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
 }
 
 // holdEquivalent returns and holds a tree that has a copy and the given essence, or returns nil.

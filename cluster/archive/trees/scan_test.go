@@ -64,7 +64,7 @@ func TestAnUpdateReplacesTheOriginalAcrossRestarts(t *testing.T) {
 	first := scan(t, c, dir, pets)
 	files{"b": "22"}.writeTo(t, dir)
 	second := scan(t, c, dir, pets)
-	equal(t, "files, bytes and reused bytes", [3]int64{second.Files, second.Bytes, second.Reused}, [3]int64{2, 3, 1})
+	equal(t, "size", [2]int64{second.Files, second.Bytes}, [2]int64{2, 3})
 	c = openCache(t, c.cfg)
 	old, _ := c.Info(first.ID)
 	now, _ := c.Info(second.ID)

@@ -40,7 +40,6 @@ type scanner struct {
 	expect *decoder
 
 	totals       atomic.Pointer[Progress] // nil until known
-	reused       int64                    // see Result.Reused; only the walker's thread changes it
 	files, bytes atomic.Int64
 	hashed       atomic.Bool // the stat cache lacked a file
 }
@@ -221,7 +220,6 @@ func (s *scanner) produce(w *walker, ordered, unhashed chan<- *batch) error {
 		} else if f.isFile() {
 			s.files.Add(1)
 			s.bytes.Add(f.size)
-			s.reused += f.size
 		}
 		if len(b.entries) == batchEntries || b.unhashed >= 4*PieceSize {
 			return flush()

@@ -125,8 +125,6 @@ type Progress struct {
 // Result is the outcome of Scan or Snapshot.
 type Result struct {
 	Summary
-	// Reused is the size of the files that were unchanged since the last scan of the directory.
-	Reused int64
 	// Omitted lists the first paths whose content is not in the tree; OmittedCount counts them all.
 	Omitted      []Omission
 	OmittedCount int
