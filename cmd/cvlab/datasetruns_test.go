@@ -19,6 +19,9 @@ type petsLab struct {
 
 func newPetsLab(t *testing.T, o diskOptions) petsLab {
 	o.args = append(o.args, "--cpu-slots", "2", "--kit-command", "find data/pets/ {config}")
+	if !o.ordinary {
+		o.argsOf = map[string][]string{"m1": {"--accounts", "person"}}
+	}
 	l := petsLab{newPrivateDisksWith(t, o), o.noMounts}
 	l.mustOn(l.machines[0], `mkdir -p project/data/pets/cat project/data/pets/dog; cd project; echo data/ >.gitignore
 for i in 1 2 3; do echo $i >data/pets/cat/$i.png; echo $i >data/pets/dog/$i.png; done
@@ -30,10 +33,14 @@ echo 'echo "$CVLAB_NODE sees $(ls data/pets/*/*.png | wc -l) images"' >count.sh`
 // sh runs a script in the project, and checks that its output contains each of want.
 func (l petsLab) sh(script string, want ...string) string {
 	l.t.Helper()
-	out := l.mustOn(l.machines[0], `cd project; run() { cvlab run --gpus 0 "$@"; }; `+script)
+	out, err := l.shellOn(l.machines[0], `cd project; run() { timeout 90 cvlab run --gpus 0 "$@"; }; `+script)
+	if err != nil {
+		l.t.Errorf("%s: %v\n%s", script, err, out)
+		return out
+	}
 	for _, text := range want {
 		if !strings.Contains(out, text) {
-			l.t.Fatalf("%s: the output lacks %q:\n%s", script, text, out)
+			l.t.Errorf("%s: the output lacks %q:\n%s", script, text, out)
 		}
 	}
 	return out
@@ -52,11 +59,11 @@ func (l petsLab) first(out string) uint64 {
 
 func TestDatasetsFollowRuns(t *testing.T) {
 	t.Parallel()
-	person := []string{"--accounts", "person"}
 	for name, o := range map[string]diskOptions{
-		"root": {args: person}, "ordinary": {ordinary: true}, "without mounts": {args: person, noMounts: true},
+		"root": {}, "ordinary": {ordinary: true}, "without mounts": {noMounts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			l := newPetsLab(t, o)
 			l.staysWithItsData()
 			l.providesAtPaths()

@@ -43,7 +43,7 @@ func TestRealPretrainedWeightsTravel(t *testing.T) {
 	defer hub.Close()
 	// All other requests go to the same server, which drops them.
 	variables := "HF_ENDPOINT=" + hub.URL + " https_proxy=" + hub.URL + " HF_HUB_DISABLE_TELEMETRY=1 HF_HUB_DISABLE_XET=1"
-	l := newPetsLab(t, diskOptions{args: []string{"--accounts", "person"}})
+	l := newPetsLab(t, diskOptions{})
 	l.sh(`cat >load.py <<'END'
 ` + loadWeights + `END
 torch=~/.cache/torch/hub; mkdir -p $torch/checkpoints $torch/lab_nets_main
