@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -27,16 +28,24 @@ func isCredential(kind Kind, file string, size int64, read func() []byte) bool {
 		return !packaged || ext != ".p12" && ext != ".pfx" && ext != ".jks"
 	case strings.HasSuffix(file, "huggingface/stored_tokens"):
 		return true
+	case (base == "token" || base == "stored_tokens") && hasHub(path.Dir(file)):
+		return true // also the token of a mirror, which may have any form
 	case packaged || size == 0 || size > credential.MostRead:
 		return false
 	case strings.HasSuffix(file, "/.git/config"):
 		return urlLogin().Match(read())
 	case mayHoldToken(base):
-		// HF_HOME can have any name, so only the content identifies its token.
+		// HF_HOME can have any name, so the content identifies its token.
 		text := read()
 		return hubToken().Match(text) || credential.InFile(file, text)
 	}
 	return credential.MayBeFile(file) && credential.InFile(file, read())
+}
+
+// hasHub reports whether dir looks like an HF_HOME.
+func hasHub(dir string) bool {
+	info, err := os.Stat(path.Join(dir, "hub"))
+	return err == nil && info.IsDir()
 }
 
 func mayHoldToken(name string) bool {
