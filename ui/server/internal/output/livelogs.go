@@ -3,6 +3,7 @@ package output
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"strconv"
@@ -254,11 +255,15 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 	}
 	shown := []api.Experiment{present.New(l.s.View(l.r)).Experiment(e)}
 	l.s.live.FillReasons(ctx, l.s.View(l.r), shown)
-	if shown[0].Reason == l.waits {
+	stage := shown[0].Reason
+	if t := shown[0].Transfer; t != nil { // its progress changes every second, so report each tenth
+		stage = fmt.Sprint(t.What, t.Nodes, int(10*t.Fraction))
+	}
+	if stage == l.waits {
 		return nil
 	}
-	l.waits = shown[0].Reason
-	return l.note(shown[0].Codes.Of("reason", l.waits))
+	l.waits = stage
+	return l.note(shown[0].Codes.Of("reason", shown[0].Reason))
 }
 
 func (l *liveLogs) note(m message.Message) error {

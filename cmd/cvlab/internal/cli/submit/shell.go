@@ -179,9 +179,13 @@ func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Co
 		if d.Position > 1 {
 			why = fmt.Sprintf("Experiment %d is queued at position %d: %s", s.id, d.Position, d.Reason)
 		}
-		if d.Reason != "" && why != said {
+		stage := why
+		if t := d.Transfer; t != nil { // its progress changes every second, so print each tenth
+			stage = fmt.Sprint(t.What, t.Nodes, int(10*t.Fraction))
+		}
+		if d.Reason != "" && stage != said {
 			fmt.Fprintln(ios.Stderr, term.Plain(why))
-			said = why
+			said = stage
 		}
 		if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return nil, context.Cause(ctx)
