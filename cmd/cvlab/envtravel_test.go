@@ -138,9 +138,9 @@ func (l environmentLab) keepsPrivate(m *machine) {
 func TestAVenvTravels(t *testing.T) {
 	t.Parallel()
 	needsVenv(t)
-	person := []string{"--accounts", "person"}
+	person := map[string][]string{"m1": {"--accounts", "person"}}
 	for name, o := range map[string]diskOptions{
-		"root": {args: person}, "ordinary": {ordinary: true}, "without mounts": {args: person, noMounts: true},
+		"root": {argsOf: person}, "ordinary": {ordinary: true}, "without mounts": {argsOf: person, noMounts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -199,7 +199,7 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 			t.Errorf("%s took a snapshot:\n%s", flag, out)
 		}
 	}
-	l.sh(`touch "$env/lib/closed"; chmod 0 "$env/lib/closed"; cvlab run -f`+train+`; rm -f "$env/lib/closed"`, "is not copied to other machines", "closed", "result m1")
+	l.sh(`echo x > "$env/lib/closed"; chmod 0 "$env/lib/closed"; cvlab run -f`+train+`; rm -f "$env/lib/closed"`, "is not copied to other machines", "closed", "result m1")
 	l.sh(`pth=$(echo "$env"/lib/*/site-packages)/other.pth; mkdir -p ~/other; echo ~/other > "$pth"; cvlab run -f`+train+`; rm "$pth"`,
 		"editable installs outside the uploaded code", "result m1")
 

@@ -22,9 +22,9 @@ func createConda(t *testing.T, packages string) string {
 
 func TestRealCondaEnvironmentTravels(t *testing.T) {
 	t.Parallel()
-	person := []string{"--accounts", "person"}
+	person := map[string][]string{"m1": {"--accounts", "person"}}
 	for name, o := range map[string]diskOptions{
-		"root": {args: person}, "ordinary": {ordinary: true}, "without mounts": {args: person, noMounts: true},
+		"root": {argsOf: person}, "ordinary": {ordinary: true}, "without mounts": {argsOf: person, noMounts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newEnvironmentLab(t, o, createConda(t, "python=3.12"), inConda)
