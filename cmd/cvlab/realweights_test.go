@@ -34,14 +34,15 @@ func TestRealPretrainedWeightsTravel(t *testing.T) {
 	hub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := serves.Load().(string)
 		if r.URL.Path != "/lab/"+name+"/resolve/main/model.bin" {
-			panic(http.ErrAbortHandler) // as without a network
+			http.Error(w, "gated", http.StatusUnauthorized)
+			return
 		}
 		w.Header().Set("X-Repo-Commit", strings.Repeat("a", 40))
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(name))))
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader("weights of "+name))
 	}))
 	defer hub.Close()
-	// All other requests go to the same server, which drops them.
+	// All other requests go to the same server, which refuses them.
 	variables := "HF_ENDPOINT=" + hub.URL + " https_proxy=" + hub.URL + " HF_HUB_DISABLE_TELEMETRY=1 HF_HUB_DISABLE_XET=1"
 	l := newPetsLab(t, diskOptions{})
 	l.sh(`cat >load.py <<'END'
@@ -57,8 +58,8 @@ cvlab dataset add hf ~/.cache/huggingface --lab; cvlab dataset add torch ~/.cach
 	want := []string{"loaded weights of tiny", "loaded weights of other", "token None", "state 7 42"}
 	l.sh(run+" --device m2 -- "+python+" load.py tiny other", append(want, "Using the registered dataset hf", "Using the registered dataset torch")...)
 	bo := "export HOME=/nonexistent CVLAB_TOKEN=" + regexp.MustCompile(`cvu_\S+`).FindString(l.sh("cvlab token create --user bo")) + "; "
-	for _, machine := range []string{"m1", "m2"} {
-		l.sh(bo+run+" --dataset hf --dataset torch --device "+machine+" -- "+python+" load.py tiny other", want...)
-	}
+	run = bo + run + " --dataset hf --dataset torch"
+	l.sh(run+" --device m1 -- "+python+" load.py tiny other", want...)
+	l.sh(run+" --device m2 -- unshare --user --net "+python+" load.py tiny", "loaded weights of tiny", "state 7 42") // offline
 	l.sh("test ! -e ~/.cache/huggingface/hub/models--lab--other")
 }

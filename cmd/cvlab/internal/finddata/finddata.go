@@ -159,7 +159,7 @@ func (f *finder) allSources() []ship.Source {
 	if f.sources == nil {
 		f.sources = slices.Concat(f.command, f.Named)
 		if f.Code != nil {
-			f.sources = append(f.sources, f.Code.Sources()...)
+			f.sources = append(f.sources, withoutOtherPrograms(f.Code.Sources(), f.command, f.Named)...)
 		}
 	}
 	return f.sources

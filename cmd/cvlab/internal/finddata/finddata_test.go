@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,7 @@ func TestFind(t *testing.T) {
 	for name, c := range map[string]struct {
 		files, ignored, script, args, registered, datasets string
 		want                                               string // datasets, then local data
-		notShipped                                         string
+		notShipped, linked                                 string
 	}{
 		"unregistered":       {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, want: "@/p/data/pets"},
 		"registered":         {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, registered: "p/data/pets", want: "pets=data/pets"},
@@ -63,8 +64,11 @@ func TestFind(t *testing.T) {
 		"downloaded":         {files: "p/data/.gitkeep p/data/empty/", script: `CIFAR10("data", download=True)`},
 		"written":            {files: pets, args: "--out data/pets"},
 		"written and read":   {files: pets, args: "data/pets --out data/pets/cache", registered: "p/data/pets", want: "@/p/data/pets"},
+		"all of it written":  {files: pets, args: "data --out data/cache", registered: "p/data", want: "@/p/data", linked: "data"},
 		"partly ignored":     {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data"`, want: "@/p/data/pets"},
 		"partly, registered": {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data/pets"`, registered: "p/data", want: "data=data"},
+		"only ignored files": {files: pets, ignored: "*.png", script: `"data/pets"`, want: "@/p/data/pets", linked: "data", notShipped: "data"},
+		"ignored classes":    {files: pets + "p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/pets", linked: "data/pets"},
 		"ignored files":      {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
 		"not ignored":        {files: "p/images/1.png", ignored: "nothing", registered: "p/images", want: "images=images", notShipped: "images/1.png"},
 		"another name":       {files: "p/images/1.png", ignored: "images", script: `"images"`, registered: "p/images", want: "images=images"},
@@ -122,6 +126,14 @@ func TestFind(t *testing.T) {
 			if got := strings.ReplaceAll(strings.Join(append(got, found.LocalData...), " "), home, "@"); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
+			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(tree.Dir, c.linked) }) {
+				t.Errorf("%s is not linked: %v", c.linked, code.Files)
+			}
+			for _, f := range code.Files {
+				if c.linked != "" && strings.HasPrefix(strings.TrimPrefix(f.Path, ".cvlab/inside/"), c.linked+"/") {
+					t.Errorf("%s is below a link", f.Path)
+				}
+			}
 			if _, shipped := code.Shipped()[filepath.Join(tree.Dir, c.notShipped)]; shipped && c.notShipped != "" {
 				t.Errorf("%s is uploaded", c.notShipped)
 			}
@@ -144,5 +156,23 @@ func TestModified(t *testing.T) {
 	}
 	if d.Versions[0].CreatedAt = recorded; d.Modified() != file {
 		t.Errorf("got %q, want %s", d.Modified(), file)
+	}
+}
+
+func TestWithoutOtherPrograms(t *testing.T) {
+	code := []ship.Source{
+		{Name: "train.py", Text: "import loader"}, {Name: "loader.py"}, {Name: "eval.py", Text: "usage: eval.py"}, {Name: "get-data.sh"},
+		{Name: "sets/__init__.py"}, {Name: "sets/pets.py"}, {Name: "base.yaml"},
+	}
+	command := []ship.Source{{Text: "python train.py"}}
+	var kept []string
+	for _, s := range withoutOtherPrograms(slices.Clone(code), command, code[:1]) {
+		kept = append(kept, s.Name)
+	}
+	if got, want := strings.Join(kept, " "), "train.py loader.py sets/__init__.py sets/pets.py base.yaml"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got := withoutOtherPrograms(slices.Clone(code), command, nil); len(got) != len(code) {
+		t.Errorf("without a named script, only these are kept: %v", got)
 	}
 }

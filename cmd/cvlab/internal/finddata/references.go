@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm"
@@ -22,6 +23,36 @@ func commandSources(s *fsm.Spec) []ship.Source {
 		}
 	}
 	return all
+}
+
+// withoutOtherPrograms removes the scripts that nothing else names: the project's other programs,
+// whose data this run does not need. It keeps modules of packages, which may be imported
+// dynamically, and everything if the command may find its scripts by itself, as pytest does.
+func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
+	own := slices.Concat(command, named)
+	if !slices.ContainsFunc(named, func(s ship.Source) bool { return spec.IsScript(s.Name) }) || mentionsAny(own, []string{"*.py", "*.sh", "pytest"}) {
+		return code
+	}
+	packages, unnamed := map[string]bool{}, map[string][]string{}
+	for _, s := range code {
+		packages[path.Dir(s.Name)] = packages[path.Dir(s.Name)] || path.Base(s.Name) == "__init__.py"
+	}
+	isBreak := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }
+	stemOf := func(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
+	for _, s := range code {
+		if stem := stemOf(s.Name); spec.IsScript(s.Name) && !packages[path.Dir(s.Name)] && stem != "__main__" && !strings.ContainsFunc(stem, isBreak) {
+			unnamed[stem] = append(unnamed[stem], s.Name)
+		}
+	}
+	for _, s := range slices.Concat(own, code) {
+		self := stemOf(s.Name)
+		for word := range strings.FieldsFuncSeq(s.Text, isBreak) {
+			if word != self || len(unnamed[word]) > 1 {
+				delete(unnamed, word)
+			}
+		}
+	}
+	return slices.DeleteFunc(code, func(s ship.Source) bool { return slices.Contains(unnamed[stemOf(s.Name)], s.Name) })
 }
 
 // reference is an occurrence of a directory's name as a path.

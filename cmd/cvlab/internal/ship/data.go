@@ -46,11 +46,11 @@ func (s *Snapshot) inDataset(name string) bool {
 	return false
 }
 
-// linkDatasets links the datasets whose files were removed, for a run that does not get them. The
-// others are ignored by Git, and are treated like any ignored directory.
+// linkDatasets links the datasets in the tree to which no link leads yet, for a run that uses them
+// in place.
 func (s *Snapshot) linkDatasets() {
 	for _, name := range slices.Sorted(maps.Keys(s.registered)) {
-		if s.registered[name] {
+		if _, err := os.Stat(s.local(name)); err == nil && !s.behindLink(name) {
 			s.linkInside(name)
 		}
 	}
@@ -64,9 +64,11 @@ const maxDataLinks = 5000
 // shipped, such as data/coco beside data/README.md. They must not appear empty in a run.
 func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 	byDir := map[string][]string{}
+	listed := map[string]bool{}
 	for _, entry := range entries {
 		name := strings.TrimSuffix(entry, "/")
-		if dir := s.dataAbove(name); dir != "" && s.has(dir) && !localdata.IsPlaceholder(path.Base(name)) && path.Ext(name) != ".so" {
+		listed[name] = true
+		if dir := s.dataAbove(name); dir != "" && !listed[path.Dir(name)] && !localdata.IsPlaceholder(path.Base(name)) && path.Ext(name) != ".so" {
 			byDir[dir] = append(byDir[dir], name)
 		}
 	}

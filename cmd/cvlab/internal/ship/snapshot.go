@@ -34,6 +34,8 @@ type Snapshot struct {
 	withheld []string
 	// registered maps the directories that are datasets to whether they would otherwise be shipped.
 	registered map[string]bool
+	// linked holds the arguments of linkInside.
+	linked map[string]bool
 	// placeNotes holds the notes about linked directories, by their paths.
 	placeNotes map[string]string
 	// paths holds the paths of Files[:indexed], and their directories.
@@ -66,14 +68,13 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the code: %w", err)
 	}
-	s := &Snapshot{dir: dir, start: t.Start, placeNotes: map[string]string{}}
+	s := &Snapshot{dir: dir, start: t.Start, placeNotes: map[string]string{}, linked: map[string]bool{}}
 	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
 	named := slices.Concat(mentioned, with)
 	s.CodeSnapshot, err = readWorktree(ctx, t.Dir, func(files []string) []string { return s.withoutDatasets(files, t.Datasets, with) })
 	if err != nil {
 		return nil, err
 	}
-	s.linkDatasets()
 	if err := s.ignoredStart(ctx, named); err != nil {
 		return nil, err
 	}
@@ -87,6 +88,7 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	if err := s.leftOut(ctx, mentioned, with, above); err != nil {
 		return nil, err
 	}
+	s.linkDatasets()
 	s.withhold(named)
 	s.beside(above)
 	if err := s.emptyDirectories(ctx); err != nil {
@@ -157,7 +159,19 @@ func (s *Snapshot) local(name string) string { return filepath.Join(s.dir, filep
 
 // linkInside makes runs read a path of the tree from its original location.
 func (s *Snapshot) linkInside(name string) {
+	s.linked[name] = true
 	s.link(path.Join(fsm.CodeInsideDir, name), filepath.ToSlash(s.local(name)))
+}
+
+// behindLink reports whether a path is at or below one that linkInside has linked. Git lists the
+// entries of a directory too if it is ignored only because they all are.
+func (s *Snapshot) behindLink(name string) bool {
+	for ; name != "." && name != "/"; name = path.Dir(name) {
+		if s.linked[name] {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Snapshot) link(name, to string) {
@@ -213,7 +227,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 	inData := s.ignoredData(entries)
 	for _, entry := range entries {
 		name, isDir := strings.CutSuffix(entry, "/")
-		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) || s.inDataset(name) {
+		if name == "" || isLitter(name) && !names(mentioned, name) || s.has(name) || s.inDataset(name) || s.behindLink(name) {
 			continue
 		}
 		at := filepath.Join(s.dir, filepath.FromSlash(name))
