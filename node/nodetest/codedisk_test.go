@@ -95,3 +95,44 @@ func TestShippedCodeCountsAndIsDeleted(t *testing.T) {
 	run(m.Client().Rerun(ctx, small, api.RerunRequest{}))
 	run(submit(shipFiles(t, m, "blob", string(data), "t.sh", "echo 1")))
 }
+
+func TestDatasetCopiesCountAsDiskUsage(t *testing.T) {
+	const size = 1 << 20
+	lab, ctx := nodetest.Start(t, 2), t.Context()
+	c, dir := lab.Nodes[0].Client(), t.TempDir()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantUsed := func(want uint64) {
+		t.Helper()
+		until(t, fmt.Sprint("datasets to use ", want, " bytes"), func(ctx context.Context) bool {
+			limits, err := c.Limits(ctx)
+			used := uint64(0)
+			for _, l := range limits.Limits {
+				used += l.DiskParts.Datasets
+			}
+			return err == nil && used == want
+		})
+	}
+	register := func(scan api.Scan, err error) {
+		t.Helper()
+		must(nil, err)
+		must(c.AwaitScan(ctx, scan, func(api.Scan) {}))
+	}
+	must(nil, os.WriteFile(filepath.Join(dir, "train"), make([]byte, size), 0o644))
+	register(c.AddDataset(ctx, api.DatasetRequest{Name: "pets", Path: dir}))
+	wantUsed(0)
+	// With an extra file, the second machine cannot adopt the directory that both of them see.
+	must(nil, os.WriteFile(filepath.Join(dir, "val"), make([]byte, size/2), 0o644))
+	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{}))
+	wantUsed(size)
+	register(c.UpdateDataset(ctx, "pets", api.DatasetUpdate{}))
+	must(nil, os.WriteFile(filepath.Join(dir, "test"), nil, 0o644))
+	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{}))
+	wantUsed(size + size/2)
+	must(c.RemoveDataset(ctx, "pets"))
+	wantUsed(0)
+}
