@@ -99,9 +99,10 @@ func TestDatasetsPage(t *testing.T) {
 		l.scan.State, l.scan.Version, l.scan.Warnings = api.ScanDone, 1, []string{"kaggle.json is not copied"}
 	})
 	x.read("kaggle.json is not copied", "[data-scan=done]")
-	x.click("[data-scan] button", "Close")
 	x.read("gpu-1 Original /mnt/pets", "[data-holder]")
 	x.read("Not on gpu-2, gpu-3, gpu-4")
+	x.click("[data-scan] button", "Close")
+	x.until(`!document.querySelector("[data-scan]")`)
 
 	x.click("[data-dataset] header button", "Sync")
 	x.click(".menu button", "Copy to all machines")
@@ -134,6 +135,7 @@ func TestDatasetsPage(t *testing.T) {
 	x.pictures("datasets")
 
 	x.walk("/execute?template=sweep&device=gpu-2")
+	x.read("6 experiments", ".plan")
 	x.click("#execute-datasets button")
 	x.click(".menu button", "pets")
 	x.read("minji/pets · Version 1 → data/pets", ".plan")
@@ -144,9 +146,10 @@ func TestDatasetsPage(t *testing.T) {
 	x.read("40%", ".state")
 	x.click(".why", "pets")
 	x.read("4 GiB / 10 GiB · 32 MiB/s · 3m 12s left", "dialog .transfer")
-	x.picture("datasets-why")
+	x.accessible()
 	x.press("Escape")
 	x.walk("/runs/1?tab=overview")
+	x.see("#run-waiting .transfer")
 	x.click("[data-input=dataset] a", "minji/pets")
 	x.see("[data-dataset=pets]")
 
