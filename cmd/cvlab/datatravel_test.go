@@ -42,8 +42,9 @@ func TestADatasetFollowsItsRuns(t *testing.T) {
 func datasetTravels(t *testing.T, scale dataScale) {
 	for name, ordinary := range map[string]bool{"root": false, "ordinary": true} {
 		t.Run(name, func(t *testing.T) {
-			args := []string{"--sim-gpus", "1", "--accounts", "person", "--transfer-rate", scale.rate}
-			l := dataLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: ordinary, args: args}), dataScale: scale}
+			args := []string{"--sim-gpus", "1", "--transfer-rate", scale.rate}
+			o := diskOptions{ordinary: ordinary, args: args, argsOf: map[string][]string{"m1": {"--accounts", "person"}}}
+			l := dataLab{privateDisks: newPrivateDisksWith(t, o), dataScale: scale}
 			l.dir = filepath.Join(l.localOf(l.machines[0]), "pets")
 			l.create()
 			first := l.register()

@@ -55,8 +55,8 @@ func newPrivateDisks(t *testing.T, samePath bool, env []string, args ...string) 
 	return newPrivateDisksWith(t, diskOptions{samePath: samePath, env: env, args: args})
 }
 
-// newPrivateDisksWith starts three machines. Runs have their users' own IDs only if o.args has
-// "--accounts person".
+// newPrivateDisksWith starts three machines. Runs have their users' own IDs only if m1, which
+// founds the cluster, has "--accounts person" in o.argsOf.
 func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 	t.Helper()
 	needs.Root(t)

@@ -148,7 +148,7 @@ func TestTheCacheEvictsTheLeastRecentlyUsedCopy(t *testing.T) {
 		"disk": {func(t *testing.T, o *node.Options) {
 			dir := filepath.Join(o.DataDir, "trees")
 			curator{t: t}.must(os.MkdirAll(dir, 0o700))
-			needs.Disk(t, dir, "size=14m") // of which a quarter stays free
+			needs.Disk(t, dir, "size=14m,mode=700") // of which a quarter stays free
 			o.CacheSize = 1 << 30
 		}, "the disk of m2 is too full"},
 	} {
@@ -232,15 +232,24 @@ func TestWipedCachesAgreeWithTheStateAgain(t *testing.T) {
 	second.Start()
 	until(t, "the deletion of what was removed meanwhile", func(context.Context) bool { return len(copiesOn(second)) == 2 })
 
-	for _, m := range lab.Nodes {
+	wipe := func(m *nodetest.Node) {
 		m.Stop()
 		c.must(os.Rename(filepath.Join(m.DataDir(), "trees"), filepath.Join(m.DataDir(), "wiped")))
 		m.Start()
 		c.Client = source.Client()
 	}
+	wipe(second)
 	until(t, "the pinned copy to return", func(context.Context) bool {
 		return len(copiesOn(second)) == 1 && c.holder("pinned", "m2").State == api.HolderComplete && c.holder("loose", "m2").State == ""
 	})
+	wipe(source)
+	until(t, "the source to find its originals again", func(context.Context) bool {
+		manifests, err := filepath.Glob(filepath.Join(source.DataDir(), "trees", "*", "manifest"))
+		return err == nil && len(manifests) == 2
+	})
+	if h := c.sync("loose"); h.State != api.HolderComplete {
+		t.Errorf("a copy from the wiped source: %+v", h)
+	}
 	if h := c.holder("loose", "m1"); h.State != api.HolderComplete || !h.Original {
 		t.Errorf("the intact original: %+v", h)
 	}
