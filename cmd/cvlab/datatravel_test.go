@@ -78,6 +78,7 @@ func (l dataLab) create() {
 	}
 	l.write("features.bin", l.large, "large")
 	l.own(l.dir)
+	l.must(os.WriteFile(filepath.Join(l.witness, "train.sh"), []byte(trainScript), 0o644))
 }
 
 // sumScript is a script that prints one word that depends on all files in the current directory.
@@ -165,13 +166,17 @@ func (l dataLab) register() petsVersion {
 	return v
 }
 
-// training returns a run that notes its machine, waits for the file gate, and then notes the
+// trainScript notes its machine in the witness, waits for the file $1 there, and then notes the
 // checksum of the dataset.
+const trainScript = `witness=$(dirname "$0")
+echo "$CVLAB_NODE" >>"$witness/$CVLAB_EXPERIMENT"
+until [ -e "$witness/$1" ]; do sleep 0.1; done
+cd data/pets && ` + sumScript + ` >>"$witness/$CVLAB_EXPERIMENT"
+`
+
+// training returns a run of trainScript.
 func (l dataLab) training(gate string) api.AddRequest {
-	return api.AddRequest{Datasets: []string{"pets"}, Command: []string{"sh", "-ec", `
-		echo "$CVLAB_NODE" >>"$0/$CVLAB_EXPERIMENT"
-		until [ -e "$0/$1" ]; do sleep 0.1; done
-		out="$0/$CVLAB_EXPERIMENT"; cd data/pets; ` + sumScript + ` >>"$out"`, l.witness, gate}}
+	return api.AddRequest{Datasets: []string{"pets"}, Config: "cvlab: {command: sh " + filepath.Join(l.witness, "train.sh") + " " + gate + "}\n"}
 }
 
 func (l dataLab) open(gate string) { l.must(os.WriteFile(filepath.Join(l.witness, gate), nil, 0o644)) }
@@ -220,7 +225,7 @@ func (l dataLab) sweep(v petsVersion) {
 	source, second, third := l.machines[0], l.machines[1], l.machines[2]
 	source.must("drain", third.name)
 	r := l.training("sweep")
-	r.Config = "seed: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]\n"
+	r.Config += "seed: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]\n"
 	added, err := source.client().Add(l.t.Context(), r)
 	if l.must(err); len(added.Experiments) != 12 {
 		l.t.Fatalf("submitted %d experiments", len(added.Experiments))
