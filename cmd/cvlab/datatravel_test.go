@@ -36,7 +36,7 @@ type dataLab struct {
 
 func TestADatasetFollowsItsRuns(t *testing.T) {
 	t.Parallel()
-	datasetTravels(t, dataScale{small: 1000, large: 32 << 20, rate: "12MiB", patience: 2 * time.Minute})
+	datasetTravels(t, dataScale{small: 1000, large: 32 << 20, rate: "8MiB", patience: 2 * time.Minute})
 }
 
 func datasetTravels(t *testing.T, scale dataScale) {
