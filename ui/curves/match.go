@@ -147,7 +147,9 @@ func (m *matcher) match(s *metrics.Series, split fsm.Split) (metrics.Point, bool
 func (m *matcher) sharesSteps(s *metrics.Series, end metrics.Point) bool {
 	// In trackers' files, each series has its own steps.
 	if s.File == m.goal.File && !strings.Contains(s.File, ".tfevents.") && !strings.Contains(s.File, "mlflow") {
-		return true
+		// mmengine counts validations in epochs and training in iterations, in one file.
+		mixed := m.last.Step > 0 && m.last.Step == m.last.Epoch && end.Step > end.Epoch+1
+		return !mixed
 	}
 	if !math.IsNaN(end.Epoch) && !math.IsNaN(m.last.Epoch) {
 		own, other := m.last.Step == m.last.Epoch, end.Step == end.Epoch
