@@ -32,8 +32,8 @@ var (
 		return regexp.MustCompile(`(?i)^(['")]?\s*[=:])?\s*['"]?(?:tensor\(|np\.float\d+\()?` + number + `(?:/\d+ \(([\d.]+)%\)|\s*\(\s*` + number + `\))?`)
 	})
 	resultName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:loss|acc|accuracy|f1|auc|auroc|iou|meaniu|map|dice|psnr|ssim|mse|mae|bleu|ppl|perplexity|reward|top[-_]?\d|` +
-			`(?:^|[_/-])(?:ap|wer|cer|bpc|fid|err|error|score|precision|recall))[-_@\d.]*$`)
+		return regexp.MustCompile(`(?i)(?:loss|acc|accuracy|f1|auc|auroc|iou|meaniu|map|dice|psnr|ssim|mse|mae|bleu|ppl|perplexity|reward|top[-_]?\d|손실|정확도|` +
+			`(?:^|[_/-])(?:ap|wer|cer|bpc|fid|err|error|score|precision|recall))[-_@\d.:]*(?:[_/](?:train|val|valid|test))?$`)
 	})
 )
 
@@ -71,7 +71,11 @@ func scanLine(text []byte) printedLine {
 		if at = bytes.IndexFunc(text[start:], func(r rune) bool { return !inName(r) }); at < 0 {
 			at = len(text) - start
 		}
-		at += start
+		if at += start; bytes.HasPrefix(text[at:], []byte(":0.95")) && bytes.ContainsRune(text[start:at], '@') {
+			if m := assigned().Find(text[at+len(":0.95"):]); len(m) > 0 && bytes.ContainsAny(m[:1], " :=") {
+				at += len(":0.95") // mAP@0.5:0.95 is one name
+			}
+		}
 		word := text[start:at]
 		if n := s.value(word, previous, text[at:]); n > 0 {
 			previous, at = nil, at+n
@@ -107,8 +111,8 @@ func (s *lineScanner) value(word, previous, rest []byte) int {
 		return 0
 	}
 	name, number, after := string(word), m[2], rest[len(m[0]):]
-	if len(after) > 0 && (bytes.ContainsAny(after[:1], ":/_") || after[0] < unicode.MaxASCII && unicode.IsLetter(rune(after[0]))) {
-		return 0 // 10:00:00, 3/10, 5s
+	if bytes.HasPrefix(after, []byte("%|")) || len(after) > 0 && (bytes.ContainsAny(after[:1], ":/_") || after[0] < unicode.MaxASCII && unicode.IsLetter(rune(after[0]))) {
+		return 0 // a progress bar, 10:00:00, 3/10, 5s
 	}
 	if m[3] != nil {
 		number = m[3]
@@ -127,7 +131,7 @@ func (s *lineScanner) value(word, previous, rest []byte) int {
 	case bytes.EqualFold(previous, []byte("ema")):
 		name = "ema_" + name
 	}
-	if s.best || slices.Contains(words(plain), "best") {
+	if s.best || slices.Contains(words(plain), "best") || bytes.EqualFold(previous, []byte("max")) && strings.HasPrefix(plain, "acc") {
 		s.best = false
 		return len(m[0])
 	}

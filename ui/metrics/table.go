@@ -30,6 +30,9 @@ type tableReader struct {
 	about  bool     // a column identifies the subject of a row
 	last   string   // if so, the split and step of the previous row
 	cells  [][]byte
+
+	// In a long table, one column names the metric and another holds its value. -1 otherwise.
+	nameAt, valueAt int
 }
 
 // heldLine is a line that may be the header.
@@ -80,6 +83,11 @@ func (r *tableReader) row(sink Sink) {
 	n, valid := &r.norm, true
 	for i, c := range r.cells[:min(len(r.cells), len(r.labels))] {
 		l := r.labels[i]
+		if i == r.valueAt && r.nameAt < len(r.cells) {
+			if name := strings.TrimSpace(string(legible(r.cells[r.nameAt]))); name != "" && !IsStep(name) {
+				l = n.label(name)
+			}
+		}
 		if l == nil || n.text(l, c, r.comma) {
 			continue
 		}
@@ -280,6 +288,10 @@ func (r *tableReader) head(names []string) {
 	if first := plainName(names[0]); r.step < 0 && slices.Contains([]string{"epochs", "iterations", "it", "round"}, first) {
 		r.step, r.labels[0] = 0, &label{name: names[0], rank: 1, epoch: first == "epochs"}
 	}
+	r.nameAt = slices.IndexFunc(names, func(name string) bool {
+		return slices.Contains([]string{"metric", "metric_name", "key", "variable"}, plainName(name))
+	})
+	r.valueAt = slices.IndexFunc(names, func(name string) bool { return r.step >= 0 && r.nameAt >= 0 && plainName(name) == "value" })
 }
 
 // clipped truncates text for quoting in a note.
