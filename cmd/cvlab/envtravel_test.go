@@ -208,3 +208,18 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	// The only machine that may run the script cannot load the environment, so it runs without.
 	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "Snapshot of", "m3 has no copy of the snapshot", "ran in []")
 }
+
+func TestAScriptActivatesACondaEnvironment(t *testing.T) {
+	t.Parallel()
+	l := environmentLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: true, args: []string{"--cpu-slots", "1"}})}
+	l.enter = `export CONDA_EXE=$HOME/conda/bin/conda CONDA_PREFIX=$HOME/conda; cd project; `
+	const install = `install() { mkdir -p conda/bin conda/condabin conda/conda-meta conda/pkgs conda/etc/profile.d conda/envs/$1/bin conda/envs/$1/conda-meta
+		echo "conda() { echo base of $1; PATH=$HOME/conda/envs/\$2/bin:\$PATH; }" > conda/etc/profile.d/conda.sh
+		printf '#!/bin/sh\necho "trained in %s"\n' $1 > conda/envs/$1/bin/trainer; chmod +x conda/envs/$1/bin/trainer; }; `
+	l.mustOn(l.machines[0], install+`install vision; echo x > conda/pkgs/download; mkdir project
+		printf 'conda activate vision\ntrainer\necho sees $(ls ~/conda/envs) $(ls ~/conda/pkgs 2>/dev/null) only\n' > project/job.sh`)
+	l.mustOn(l.machines[2], install+"install speech")
+	l.sh("cvlab run -f --gpus 0 --device m2 -- bash job.sh", "base of vision", "trained in vision", "sees vision only")
+	// The machine's own environments stay visible below the snapshot of the base.
+	l.sh("cvlab run -f --gpus 0 --device m3 -- bash job.sh", "base of vision", "trained in vision", "sees speech vision only")
+}
