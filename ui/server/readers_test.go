@@ -85,6 +85,14 @@ func privateLab(t *testing.T) *lab {
 	l.apply(&fsm.Subscribe{Subscription: fsm.Subscription{ID: "sub", User: "ana", Project: privateProject, URL: "https://canary-hook.example/x"}})
 	l.apply(&fsm.SaveReport{Title: new("canary-report"), Text: new("canary-text"), Project: new(privateProject), Shared: new(true)})
 	l.apply(&fsm.SaveView{Name: "canary-view", Page: "/projects/" + privateProject, Project: privateProject})
+	for _, c := range []fsm.Command{
+		&fsm.AddDataset{Name: privateProject, Node: nodeA, Path: "/canary-dataset", Tree: fsm.TreeInfo{ID: "tree", Kind: fsm.TreeDataset, Owner: "ana"}},
+		&fsm.ShareDataset{Dataset: fsm.DatasetName{Owner: "ana", Name: privateProject}, Add: []string{privateProject}},
+	} {
+		if r, err := l.commit(fsm.Entry{By: "ana", At: time.Now(), Command: c}); err != nil || r.Refused() {
+			t.Fatalf("%s: %v %s", c.Kind(), err, r.Message)
+		}
+	}
 	l.want(200, "POST", "/api/secrets", tokenAna, `{"name": "CANARY_API_KEY", "value": "0123456789", "project": "skunkworks"}`)
 	l.want(200, "PATCH", "/api/readers", tokenAna, `{"project": "skunkworks", "add": ["vera"]}`)
 	return l
@@ -106,7 +114,7 @@ func privatePaths(t testing.TB, row route) []string {
 	for place, values := range map[string][]string{
 		"{id}": runs, "{uid}": runs[:3], "{other}": runs, "{run}": runs, "{name}": {privateProject, "(private%201)"}, "{path}": {"a/b.pt"}, "{digest}": {"code1"},
 		"{node}": {"gpu1"}, "{port}": {"8888"}, "{subscription}": {"sub"}, "{session}": {"none"}, "{token}": {"none"},
-		"{ticket}": {"none"},
+		"{ticket}": {"none"}, "{scan}": {"none"},
 	} {
 		var filled []string
 		for _, path := range paths {
@@ -119,7 +127,7 @@ func privatePaths(t testing.TB, row route) []string {
 	if strings.Contains(paths[0], "{") {
 		t.Errorf("%s: add an example of its parameter that leads to the private project", row.path)
 	}
-	examples := map[string]string{"id": "4,1,2", "project": privateProject, "user": "ana", "sort": "name", "text": "a", "by": "project", "status": "failed"}
+	examples := map[string]string{"id": "4,1,2", "project": privateProject, "user": "ana", "owner": "ana", "sort": "name", "text": "a", "by": "project", "status": "failed"}
 	for _, path := range slices.Clone(paths) {
 		for _, name := range row.query {
 			value, has := examples[name]
@@ -169,6 +177,14 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 		return []string{`{"base": "", "text": "x"}`}
 	case api.SavedViewRequest:
 		return []string{`{"name": "x"}`, `{"name": "x", "address": "/queue"}`}
+	case api.DatasetRequest:
+		return []string{`{"name": "x", "path": "/x", "projects": ["skunkworks"]}`}
+	case api.DatasetUpdate, api.DatasetCopies:
+		return []string{`{}`}
+	case api.DatasetSharing:
+		return []string{`{"lab": true}`}
+	case api.SnapshotRequest:
+		return []string{`{"path": "/x"}`}
 	case api.MoveRequest:
 		return []string{`{"before": 3}`}
 	case api.ReserveRequest:
@@ -224,7 +240,7 @@ func TestNoRouteShowsAPrivateProject(t *testing.T) {
 				assistant.WriteString(answer)
 			}
 		})
-		for place := range strings.FieldsSeq("-name -config -param -command -code -output -file -path -curve -checkpoint -error -tail -metric -process -fault -program -tag -note -about -hook -report -text -view _api_key") {
+		for place := range strings.FieldsSeq("-name -config -param -command -code -output -file -path -curve -checkpoint -error -tail -metric -process -fault -program -tag -note -about -hook -report -text -view -dataset _api_key") {
 			if !strings.Contains(shown.String(), "canary"+place) {
 				t.Errorf("a reader is never shown canary%s", place)
 			}
