@@ -36,7 +36,7 @@ func TestShippedCodeRunsAnywhere(t *testing.T) {
 
 	taker.kill()
 	l.must(os.RemoveAll(dir))
-	leads.must("rerun", "2", "--set", "word=three")
+	leads.must("rerun", "2", "--set", "word=three", "--local-data", "none") // its data is gone too
 	if got := leads.must("logs", "-f", "3"); got != want {
 		t.Errorf("after the machine died that took the code: %q", got)
 	}
