@@ -9,7 +9,8 @@ import (
 
 func TestGoalsAreGuessedFromNames(t *testing.T) {
 	for names, want := range map[string]string{
-		"train_loss val_loss val_acc train_acc lr":                            "val_acc max",
+		"학습_정확도 검증정확도 테스트_정확도 검증_손실":               "검증정확도 max",
+		"train_loss val_loss val_acc train_acc lr": "val_acc max",
 		"train_acc val_loss":                                                  "val_loss min",
 		"train_loss val_loss accuracy train_accuracy":                         "accuracy max",
 		"loss train_loss val_loss":                                            "val_loss min",

@@ -25,17 +25,17 @@ const (
 var vocabulary = func() map[string]wordKind {
 	kinds := map[string]wordKind{}
 	for kind, list := range [...]string{
-		wordTrain:      "train training trn",
-		wordValidation: "val valid validation validate validating eval evaluation dev",
-		wordTest:       "test testing",
-		wordLoss:       "loss losses nll ce bce xent crossentropy logloss",
+		wordTrain:      "train training trn 학습 훈련",
+		wordValidation: "val valid validation validate validating eval evaluation dev 검증 평가",
+		wordTest:       "test testing 테스트",
+		wordLoss:       "loss losses nll ce bce xent crossentropy logloss 손실",
 		wordLower: "err error errors mse rmse mae mape smape msle nmse ppl perplexity wer cer ter eer fid fvd kid lpips niqe epe rmsle " +
-			"regret distance dist hd hd95 assd hausdorff chamfer ece brier fpr fpr95 mpjpe nme ade fde absrel silog bpd bpb bpc cost",
+			"regret distance dist hd hd95 assd hausdorff chamfer ece brier fpr fpr95 mpjpe nme ade fde absrel silog bpd bpb bpc cost 오차 오류율",
 		wordHigher: "acc accuracy top1 top5 map ap ap50 map50 mar iou miou macc aacc mdice dice dsc jaccard f1 fscore fmeasure auc auroc " +
 			"auprc aupr precision prec recall sensitivity specificity psnr ssim msssim bleu sacrebleu chrf rouge rougel rougelsum cider " +
 			"meteor ndcg mrr hits r2 pq pck nds mota hota idf1 reward rewards rew return score success kappa mcc matthews pearson " +
-			"pearsonr spearman spearmanr exactmatch fitness",
-		wordNeutral: "scale scaler weight lr time runtime second seconds sec std stddev variance count num threshold coef lambda norm",
+			"pearsonr spearman spearmanr exactmatch fitness 정확도 정밀도 재현율 점수",
+		wordNeutral: "scale scaler weight lr time runtime second seconds sec std stddev variance count num threshold coef lambda norm 시간 가중치",
 		wordDetail:  "class classes best max min step iter batch running small medium large top5 aux",
 	} {
 		for _, word := range strings.Fields(list) {
@@ -82,7 +82,7 @@ func appendWords(words []string, field string) []string {
 	if kindOf(lower) != wordOther {
 		return append(words, lower)
 	}
-	for _, split := range [...]string{"train", "valid", "val", "eval", "test"} {
+	for _, split := range [...]string{"train", "valid", "val", "eval", "test", "학습", "훈련", "검증", "평가", "테스트"} {
 		if rest, found := strings.CutPrefix(lower, split); found && kindOf(rest) != wordOther {
 			return append(words, split, rest)
 		}
