@@ -31,9 +31,11 @@ export interface AddRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
   environment?: string;
+  environment_snapshots?: Array<string> | null;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -45,6 +47,7 @@ export interface AddRequest {
   key?: string;
   launcher?: string;
   lease?: string;
+  local_data?: Array<string> | null;
   max_parallel?: number;
   name?: string;
   nodes?: number;
@@ -69,6 +72,7 @@ export interface Added {
   chosen_files?: Array<ChosenFile> | null;
   experiments: Array<Experiment> | null;
   filled?: Array<string> | null;
+  inputs?: Array<Input> | null;
   job?: UpstreamJob | null;
   secrets: Array<ReceivedSecret> | null;
   supplied?: Array<string> | null;
@@ -253,9 +257,11 @@ export interface CloneRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
   environment?: string;
+  environment_snapshots?: Array<string> | null;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -268,6 +274,7 @@ export interface CloneRequest {
   key?: string;
   launcher?: string;
   lease?: string;
+  local_data?: Array<string> | null;
   max_parallel?: number;
   name?: string;
   nodes?: number;
@@ -412,6 +419,61 @@ export interface ConfusionCell {
   predicted: number;
 }
 
+export interface Dataset {
+  codes?: Codes;
+  hub: string;
+  lab: boolean;
+  may_change: boolean;
+  name: string;
+  node: string;
+  owner: string;
+  path: string;
+  problem: string;
+  projects: Array<string> | null;
+  ref: string;
+  versions: Array<DatasetVersion> | null;
+}
+
+export interface DatasetCopies {
+  nodes?: Array<string> | null;
+  version?: number;
+}
+
+export interface DatasetRequest {
+  lab?: boolean;
+  name: string;
+  node?: string;
+  path: string;
+  projects?: Array<string> | null;
+}
+
+export interface DatasetSharing {
+  add?: Array<string> | null;
+  lab?: boolean | null;
+  private?: boolean;
+  remove?: Array<string> | null;
+}
+
+export interface DatasetUpdate {
+  node?: string;
+  path?: string;
+}
+
+export interface DatasetVersion {
+  bytes: number;
+  created_at: string;
+  files: number;
+  holders: Array<TreeHolder> | null;
+  tree: string;
+  version: number;
+}
+
+export interface DatasetsAnswer {
+  datasets: Array<Dataset> | null;
+  environments: Array<EnvironmentSnapshot> | null;
+  machines: Array<MachineCache> | null;
+}
+
 export interface DeleteRequest {
   dry_run?: boolean;
   ids?: Array<number> | null;
@@ -420,7 +482,9 @@ export interface DeleteRequest {
 
 export interface Deleted {
   bytes: number;
+  code_bytes?: number;
   codes?: Codes;
+  environment_bytes?: number;
   experiments: Array<number> | null;
   message: string;
   unchanged: Array<Unchanged> | null;
@@ -487,6 +551,7 @@ export interface Detail {
   tags: Array<string> | null;
   tail: string;
   timeline: Array<Moment> | null;
+  transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
   warning?: string;
@@ -505,6 +570,7 @@ export interface Device {
   frozen: Array<Frozen> | null;
   gpus: Array<GPU> | null;
   id: string;
+  incoming?: Array<Incoming> | null;
   kit_code: string;
   labels: Record<string, string>;
   last_heard_s: number | null;
@@ -550,6 +616,13 @@ export interface Differences {
 export interface Different {
   experiment: number;
   values: Record<string, unknown>;
+}
+
+export interface DiskParts {
+  code: number;
+  datasets: number;
+  environments: number;
+  runs: number;
 }
 
 export interface Draft {
@@ -605,6 +678,16 @@ export interface EndedEvent {
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   user: string;
+}
+
+export interface EnvironmentSnapshot {
+  bytes: number;
+  created_at: string;
+  files: number;
+  holders: Array<TreeHolder> | null;
+  owner: string;
+  path: string;
+  tree: string;
 }
 
 export interface Error {
@@ -668,6 +751,7 @@ export interface Experiment {
   stopped_early: boolean;
   sweep: number | null;
   tags: Array<string> | null;
+  transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
   warning?: string;
@@ -698,6 +782,7 @@ export interface Explanation {
   starts_by: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   summary: string;
+  transfer?: Transfer | null;
   waited: Array<string> | null;
 }
 
@@ -856,6 +941,25 @@ export interface Imported {
   state: string;
 }
 
+export interface Incoming {
+  done: number;
+  fraction: number;
+  left_s: number | null;
+  rate: number;
+  total: number;
+  tree: string;
+}
+
+export interface Input {
+  dataset?: string;
+  hub?: string;
+  kind: string;
+  path: string;
+  subdirectory?: string;
+  tree: string;
+  version?: number;
+}
+
 export interface JoinRequest {
   peer: string;
   token: string;
@@ -888,6 +992,7 @@ export interface Latest {
 
 export interface Limit {
   disk: LimitOf;
+  disk_parts?: DiskParts;
   everyone: boolean;
   gpus: LimitOf;
   project: string;
@@ -934,6 +1039,13 @@ export interface LogLines {
   lines: Array<number> | null;
   next: number;
   size: number;
+}
+
+export interface MachineCache {
+  limit: number;
+  node: string;
+  online: boolean;
+  used: number;
 }
 
 export interface Me {
@@ -1496,9 +1608,11 @@ export interface RerunRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
   environment?: string;
+  environment_snapshots?: Array<string> | null;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -1510,6 +1624,7 @@ export interface RerunRequest {
   key?: string;
   launcher?: string;
   lease?: string;
+  local_data?: Array<string> | null;
   max_parallel?: number;
   name?: string;
   nodes?: number;
@@ -1680,6 +1795,32 @@ export interface SavedViewsAnswer {
   views: Array<SavedView> | null;
 }
 
+export interface Scan {
+  bytes: number;
+  codes?: Codes;
+  dataset: string;
+  error: string;
+  files: number;
+  id: string;
+  index: number;
+  node: string;
+  path: string;
+  state: string;
+  total_bytes: number;
+  total_files: number;
+  trees: Array<ScannedTree> | null;
+  unchanged: boolean;
+  version: number;
+  warnings: Array<string> | null;
+}
+
+export interface ScannedTree {
+  bytes: number;
+  files: number;
+  id: string;
+  path: string;
+}
+
 export interface Scheduling {
   available: boolean;
   order: string;
@@ -1793,6 +1934,11 @@ export interface Shares {
   projects: Array<Share> | null;
 }
 
+export interface SnapshotRequest {
+  node?: string;
+  path: string;
+}
+
 export interface Space {
   total: number;
   used: number;
@@ -1824,7 +1970,9 @@ export interface Spec {
   gpu_memory: number;
   gpus: number;
   image: string;
+  inputs?: Array<Input> | null;
   launcher: string;
+  local_data?: Array<string> | null;
   max_parallel: number;
   nodes: number;
   on_contact_loss: string;
@@ -1958,6 +2106,31 @@ export interface TokenRequest {
 
 export interface TokensAnswer {
   tokens: Array<TokenInfo> | null;
+}
+
+export interface Transfer {
+  codes?: Codes;
+  done: number;
+  fraction: number;
+  left_s: number | null;
+  nodes: Array<string> | null;
+  rate: number;
+  total: number;
+  what: string;
+}
+
+export interface TreeHolder {
+  codes?: Codes;
+  node: string;
+  online: boolean;
+  original: boolean;
+  path: string;
+  pinned: boolean;
+  rate: number;
+  reason: string;
+  received: number;
+  remaining: number;
+  state: string;
 }
 
 export interface Unchanged {
