@@ -42,6 +42,8 @@ func TestEachChangeOfANodeIsAnnounced(t *testing.T) {
 			v.Set(reflect.ValueOf([]string{"card 1a2b"}))
 		case map[string]string:
 			v.Set(reflect.ValueOf(map[string]string{"zone": "b"}))
+		case fsm.Platform:
+			v.Set(reflect.ValueOf(fsm.Platform{CUDA: "12.4"}))
 		case message.Message:
 			v.Set(reflect.ValueOf(message.Plain("no torch")))
 		default:
