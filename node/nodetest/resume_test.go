@@ -65,7 +65,8 @@ func origins(d api.Detail) string {
 
 func TestResumeInPlace(t *testing.T) {
 	t.Parallel()
-	lab, _ := twoMachines(t)
+	// With a second machine, these failures can make one look faulty, which refunds a retry.
+	lab := newSharedLab(t, 24)
 	for name, c := range map[string]struct {
 		script  string
 		retries int
