@@ -125,7 +125,9 @@ func (s *Snapshot) Places() []Place {
 		if dir := s.dataAbove(name); dir != "" {
 			name = dir
 		}
-		found[name] = found[name] // keeps Required
+		if _, known := found[name]; !known {
+			found[name] = false
+		}
 	}
 	var places []Place
 	for _, name := range slices.Sorted(maps.Keys(found)) {
