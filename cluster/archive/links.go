@@ -49,7 +49,7 @@ func linkTarget(run runs.Ref, name, target string) (to string, inside bool) {
 
 // resolve replaces the links in a path by their targets. It works on names only, and the result is
 // opened like any other path, so the kernel never follows a link of the job. A link that leaves the
-// run gives runs.ErrNotRegular.
+// run returns runs.ErrNotRegular.
 func resolve(run runs.Ref, name string, readlink func(string) string) (string, error) {
 	for range maxLinks {
 		link, target := name, readlink(name)

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// fillEnvironment gives the environment in $env a compiled extension, a module that the test edits,
+// fillEnvironment adds to $env a compiled extension, a module that the test edits,
 // a console script, and an editable install of the project in ~/project.
 const fillEnvironment = `
 site=$("$env/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')

@@ -34,7 +34,7 @@ type privateDisks struct {
 
 // diskOptions describes the machines of a privateDisks.
 type diskOptions struct {
-	// samePath gives all data directories the same path, as in most labs.
+	// samePath puts all data directories at one path, as in most labs.
 	samePath bool
 	// ordinary runs the nodes as an unprivileged user, who owns the local directories.
 	ordinary bool
@@ -114,7 +114,7 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 // localOf returns the directory that m sees at p.local.
 func (p privateDisks) localOf(m *machine) string { return m.dir + ".local" }
 
-// own gives path and everything below it to the nodes' user.
+// own transfers path and everything below it to the nodes' user.
 func (p privateDisks) own(path string) {
 	p.t.Helper()
 	p.must(filepath.WalkDir(path, func(name string, _ fs.DirEntry, err error) error {

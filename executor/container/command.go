@@ -128,7 +128,7 @@ func podmanOptions() []string {
 	return args
 }
 
-// dockerOptions gives the container the credentials of this process, rather than the daemon's.
+// dockerOptions makes the container use this process's credentials, rather than the daemon's.
 func dockerOptions() []string {
 	args := []string{"--init", "--ipc", "host", "--user", strconv.Itoa(os.Geteuid()) + ":" + strconv.Itoa(os.Getegid())}
 	groups, _ := os.Getgroups() // cannot fail on Linux

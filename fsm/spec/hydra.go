@@ -206,7 +206,7 @@ func (m *multirun) script(text string, replacements map[int]string) string {
 var notInKey = pattern(`[^\w.]+|\.{2,}|\.$`)
 
 // freeKey returns a config key for an override: its own name if the config has room for it and
-// cvlab gives it no meaning.
+// cvlab does not interpret it.
 func freeKey(config, override string) string {
 	key := notInKey().ReplaceAllString(strings.TrimLeft(override, "+"), "_")
 	if first, _, _ := strings.Cut(key, "."); slices.Contains([]string{blockKey, deviceKey, "project", "run_name"}, first) {

@@ -130,7 +130,7 @@ func modeOf(m Mount, path string) fs.FileMode {
 	return 0o755
 }
 
-// disown gives a directory that was created as the user to root, whose program may return to it.
+// disown transfers a directory created as the user to root, whose program may return to it.
 func (t *tree) disown(path string) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// passEnvironments gives a command the active environments that surround has not required. A script
+// passEnvironments adds to a request the active environments that surround has not required. A script
 // may well run without them, so it waits for one only if it uses it and this machine, which has it,
 // can run the experiment. Otherwise each machine activates those that it has. The
 // explanations that a snapshot would make untrue are added to says.
