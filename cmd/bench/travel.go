@@ -196,6 +196,10 @@ func (t *travelBed) cold(ctx context.Context) error {
 	}
 	name := "cold: submission to import " + t.module + " on an empty machine"
 	for round := range t.rounds {
+		// Otherwise whoever goes first would fill the page cache for the other.
+		if err := readTree(t.environment); err != nil {
+			return err
+		}
 		var ours, theirs float64
 		err := inTurns(round, func() error {
 			return t.withNodes(ctx, func(ctx context.Context, l *lab.Cluster) { ours = t.start(ctx, l, true, t.importing()) })

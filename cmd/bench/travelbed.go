@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -91,6 +93,22 @@ func (t *travelBed) writeFiles(ctx context.Context, n, step, version int, size f
 		}
 	}
 	return ctx.Err()
+}
+
+// readTree reads every file below dir, which brings it into the page cache.
+func readTree(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = io.Copy(io.Discard, f)
+		return err
+	})
 }
 
 // withNodes calls f with a new cluster in which only the first node sees the dataset and the
