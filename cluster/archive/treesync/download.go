@@ -213,10 +213,10 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 		if err != nil {
 			return err
 		}
-		if content == nil && (kind == frameData || kind == frameZstd || kind == frameEnd) {
+		if content == nil && (kind == frameData || kind == frameS2 || kind == frameEnd) {
 			content = d.s.buffer()
 		}
-		if kind == frameData || kind == frameZstd {
+		if kind == frameData || kind == frameS2 {
 			before := len(*content)
 			if *content, err = l.readContent(ctx, kind, n, *content); err != nil {
 				return err

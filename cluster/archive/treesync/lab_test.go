@@ -79,8 +79,7 @@ func (m *machine) start(configure ...func(*machine, *Options)) {
 		}
 		return port.Dial(ctx, node, addr.(string), Protocol)
 	}
-	m.Syncer, err = New(o)
-	check(l, err)
+	m.Syncer = New(o)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	listener := port.Accept(Protocol)

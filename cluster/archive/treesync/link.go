@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klauspost/compress/s2"
+
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/mesh"
@@ -24,7 +26,7 @@ const (
 	frameRequest  wire.Kind = 'r' // piece u32, insist u8, bitmap of the files to skip
 	frameReferral wire.Kind = 'p' // the ID of a node that was sent the piece
 	frameData     wire.Kind = 'd' // part of a piece or stream
-	frameZstd     wire.Kind = 'z' // the same, compressed
+	frameS2       wire.Kind = 'c' // the same, compressed with S2
 	frameEnd      wire.Kind = 'e' // end of a piece or stream
 	frameFailure  wire.Kind = 'f' // JSON of a failure; the connection ends
 )
@@ -84,14 +86,11 @@ func (l *link) write(kind wire.Kind, payload []byte) error {
 
 // writeContent sends content in data frames, within the rate limits.
 func (l *link) writeContent(ctx context.Context, content []byte) error {
-	// After a frame that compressed well, the sample would cost more than it saves.
-	shrank := false
 	for part := range slices.Chunk(content, frameSize) {
 		kind := frameData
-		if shrank || l.s.zstd.Shrinks(part) {
-			if l.out, shrank = l.s.zstd.Compress(part, l.out); shrank {
-				kind, part = frameZstd, l.out
-			}
+		// S2 skips incompressible content at several GB/s, so no sample is needed.
+		if l.out = s2.Encode(l.out[:cap(l.out)], part); len(l.out) < len(part)-len(part)/16 {
+			kind, part = frameS2, l.out
 		}
 		if err := l.s.limit.Wait(ctx, len(part)); err != nil {
 			return err
@@ -164,11 +163,12 @@ func (l *link) readContent(ctx context.Context, kind wire.Kind, n int, buf []byt
 	if err != nil {
 		return nil, err
 	}
-	content, err := l.s.zstd.Expand(block, free)
-	if err != nil || len(content) > cap(free) {
-		return nil, sourceError(l.node, trees.ErrInvalid, fmt.Errorf("%w: invalid compressed data", trees.ErrInvalid))
+	if size, err := s2.DecodedLen(block); err == nil && size <= min(cap(free), frameSize) {
+		if content, err := s2.Decode(free[:size], block); err == nil {
+			return append(buf, content...), nil // the decoder may have used a buffer of its own
+		}
 	}
-	return append(buf, content...), nil // the decoder may have used a buffer of its own
+	return nil, sourceError(l.node, trees.ErrInvalid, fmt.Errorf("%w: invalid compressed data", trees.ErrInvalid))
 }
 
 // streamWriter sends bytes as data frames. Wrap it in a buffer of frameSize.
@@ -213,7 +213,7 @@ func (r *streamReader) fill() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if kind == frameData || kind == frameZstd {
+	if kind == frameData || kind == frameS2 {
 		return r.l.readContent(r.ctx, kind, n, r.buf)
 	}
 	if _, err := r.l.payload(kind, n); err != nil {

@@ -1,6 +1,6 @@
 // Package treesync copies trees between the caches of a cluster's machines.
 //
-//	s, err := treesync.New(treesync.Options{Cache: cache, Dial: dial, Who: mesh.PeerID, Logger: logger})
+//	s := treesync.New(treesync.Options{Cache: cache, Dial: dial, Who: mesh.PeerID, Logger: logger})
 //	go s.Run(ctx, listener) // serves the cache
 //	err = s.Fetch(ctx, treesync.Request{Tree: id, Peers: peers})
 //
@@ -79,7 +79,6 @@ type Progress struct {
 // Syncer serves a cache's trees and fetches trees into it. It is safe for concurrent use.
 type Syncer struct {
 	o       Options
-	zstd    *wire.Compressor
 	limit   wire.Limiter
 	trickle wire.Limiter
 	uploads chan struct{} // a semaphore of uploadSlots
@@ -94,11 +93,7 @@ type Syncer struct {
 type traffic struct{ sent, received atomic.Int64 }
 
 // New returns a Syncer.
-func New(o Options) (*Syncer, error) {
-	zstd, err := wire.NewCompressor(frameSize, frameSize)
-	if err != nil {
-		return nil, fmt.Errorf("start tree transfers: %w", err)
-	}
+func New(o Options) *Syncer {
 	if o.Timeout <= 0 {
 		o.Timeout = wire.Stall
 	}
@@ -106,10 +101,10 @@ func New(o Options) (*Syncer, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Syncer{
-		o: o, zstd: zstd, limit: wire.Limiter{Rate: o.Rate}, trickle: wire.Limiter{Rate: busyRate},
+		o: o, limit: wire.Limiter{Rate: o.Rate}, trickle: wire.Limiter{Rate: busyRate},
 		uploads: make(chan struct{}, uploadSlots), transfers: map[trees.ID]*transfer{},
 		buffers: sync.Pool{New: func() any { return new(make([]byte, 0, trees.PieceSize)) }},
-	}, nil
+	}
 }
 
 // Run serves other machines on l until ctx ends.

@@ -97,8 +97,8 @@ func Open(o Options) (*Service, error) {
 	dial := func(ctx context.Context, node string) (net.Conn, error) {
 		return o.Member.DialPeer(ctx, node, treesync.Protocol)
 	}
-	s.sync, err = treesync.New(treesync.Options{Cache: s.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Busy: o.Busy, Failed: s.suspect, Logger: o.Logger})
-	return s, err
+	s.sync = treesync.New(treesync.Options{Cache: s.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Busy: o.Busy, Failed: s.suspect, Logger: o.Logger})
+	return s, nil
 }
 
 // Run serves other machines on l and keeps the disk in line with the state, until ctx is done.

@@ -5,18 +5,16 @@ import (
 	"sync"
 
 	"lukechampine.com/blake3"
-
-	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 )
 
 // codec turns content into what is stored, and back. It may be used by many at once.
 type codec struct {
-	zstd *wire.Compressor
+	zstd *compressor
 	sums sync.Pool // of *blake3.Hasher
 }
 
 func newCodec() (*codec, error) {
-	zstd, err := wire.NewCompressor(MaxChunk, MaxList)
+	zstd, err := newCompressor(MaxChunk, MaxList)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package wire provides the framing, compression and rate limiting that the archive and tree
+// Package wire provides the framing and rate limiting that the archive and tree
 // transfers share.
 package wire
 

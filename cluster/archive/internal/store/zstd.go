@@ -1,4 +1,4 @@
-package wire
+package store
 
 import (
 	"fmt"
@@ -6,15 +6,15 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Compressor compresses blocks with zstd at its fastest level. It is safe for concurrent use.
-type Compressor struct {
+// compressor compresses blocks with zstd at its fastest level. It is safe for concurrent use.
+type compressor struct {
 	enc *zstd.Encoder
 	dec *zstd.Decoder
 }
 
-// NewCompressor returns a Compressor with the given window that expands blocks to at most limit
+// newCompressor returns a compressor with the given window that expands blocks to at most limit
 // bytes. Close it.
-func NewCompressor(window, limit int) (*Compressor, error) {
+func newCompressor(window, limit int) (*compressor, error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2),
 		zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
 	if err != nil {
@@ -25,17 +25,17 @@ func NewCompressor(window, limit int) (*Compressor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the compressor: %w", err)
 	}
-	return &Compressor{enc: enc, dec: dec}, nil
+	return &compressor{enc: enc, dec: dec}, nil
 }
 
-// Close frees the Compressor's resources.
-func (c *Compressor) Close() {
+// Close frees the compressor's resources.
+func (c *compressor) Close() {
 	c.dec.Close()
 	_ = c.enc.Close() // it has no writer that could fail
 }
 
 // Shrinks estimates from a sample whether content is worth compressing.
-func (c *Compressor) Shrinks(content []byte) bool {
+func (c *compressor) Shrinks(content []byte) bool {
 	const enough = 16 << 10
 	sample := content
 	if len(sample) > enough {
@@ -47,12 +47,12 @@ func (c *Compressor) Shrinks(content []byte) bool {
 
 // Compress appends the compressed content to buf[:0], and reports whether that saves enough to be
 // worth expanding.
-func (c *Compressor) Compress(content, buf []byte) ([]byte, bool) {
+func (c *compressor) Compress(content, buf []byte) ([]byte, bool) {
 	small := c.enc.EncodeAll(content, buf[:0])
 	return small, len(small) < len(content)-len(content)/16
 }
 
 // Expand appends the content of a compressed block to buf[:0].
-func (c *Compressor) Expand(block, buf []byte) ([]byte, error) {
+func (c *compressor) Expand(block, buf []byte) ([]byte, error) {
 	return c.dec.DecodeAll(block, buf[:0])
 }
