@@ -135,7 +135,7 @@ var owners = map[string][]string{
 	"github.com/evanw/esbuild":         {"ui/build"},
 	"github.com/yuin/goldmark":         {"ui/docs"},
 	"github.com/chromedp":              {},
-	"github.com/klauspost/compress":    {"cluster/archive/internal/wire", "fsm"},
+	"github.com/klauspost/compress":    {"cluster/archive/internal/store", "cluster/archive/treesync", "fsm"},
 	"lukechampine.com/blake3":          {"cluster/archive/internal/store"},
 	"github.com/wneessen/go-mail":      {"node/internal/notify"},
 	"github.com/modelcontextprotocol":  {"ui/assistant"},
