@@ -269,6 +269,11 @@ func (l dataLab) killSource(v petsVersion) {
 	// Only the pieces that were in flight may be sent twice.
 	l.wantReceivedOnce(third, v.Tree, v.Bytes*11/10+16<<20)
 	source.restart()
+	// After a long absence, raft's backoff delays the first entries by up to ten seconds.
+	l.eventually(l.patience, source.name+" to catch up", func() bool {
+		_, err := source.client().Get(l.t.Context(), id)
+		return err == nil
+	})
 }
 
 // update changes 1 % of the files while a run uses the first version.
