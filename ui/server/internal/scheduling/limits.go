@@ -36,6 +36,11 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 		}
 	}
 	rows, disks := []api.Limit{}, v.Disks()
+	for subject := range disks { // files outlast their owner's runs and tokens
+		if subject.User != "" {
+			subjects[subject] = true
+		}
+	}
 	for subject := range subjects {
 		if !wanted(subject) || v.HidesProject(subject.Project) {
 			continue
