@@ -18,6 +18,23 @@ func (r *Runner) Terminal(token string) (http.RoundTripper, error) {
 	return supervisor.ToTerminal(a.dir, a.rec.Nonce), nil
 }
 
+// Session starts an SSH server inside a running attempt and returns the connection to it. The
+// server does not authenticate its client, so the caller must. ctx applies only to connecting.
+//
+// The error wraps supervisor.ErrNoSessions, ErrNotAccepting or ErrTooManySessions if the supervisor
+// rejects the request.
+func (r *Runner) Session(ctx context.Context, token string) (net.Conn, error) {
+	a, err := r.running(token)
+	if err != nil {
+		return nil, fmt.Errorf("open a session in attempt %s: %w", token, err)
+	}
+	conn, err := supervisor.DialSession(ctx, a.dir, a.rec.Nonce)
+	if err != nil {
+		return nil, fmt.Errorf("open a session in attempt %s: %w", token, err)
+	}
+	return conn, nil
+}
+
 // Listens reports whether a process of a running attempt is listening on a port.
 func (r *Runner) Listens(token string, port uint16) (bool, error) {
 	a, err := r.running(token)
