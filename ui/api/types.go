@@ -91,7 +91,11 @@ type Progress struct {
 	// Left is about how many seconds it still needs; null when nobody can tell. Basis says from what that was worked out.
 	Left  *float64 `json:"left_s"`
 	Basis string   `json:"basis"`
-	Codes Codes    `json:"codes,omitzero"`
+	// Stall is set while the run makes no progress. Left is then null.
+	Stall *Stall `json:"stall,omitempty"`
+	// Slow is set while the run is much slower than the other runs of its sweep.
+	Slow  *Slowdown `json:"slow,omitempty"`
+	Codes Codes     `json:"codes,omitzero"`
 }
 
 // Value is what a list shows of one series of a run: its last value and its extremes. Each may be null: a run may have
