@@ -42,6 +42,8 @@ type Device struct {
 	Strays []Stray `json:"strays"`
 	// Astray are experiments on GPUs here that they were not given.
 	Astray []Astray `json:"astray,omitempty"`
+	// Usage is what each running attempt uses of the machine.
+	Usage []RunResources `json:"usage,omitempty"`
 	// Incoming lists the datasets and environments that the machine is receiving.
 	Incoming []Incoming `json:"incoming,omitempty"`
 	// Warnings are sentences on what a person should look at. Faults are those of them that keep work from it.

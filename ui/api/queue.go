@@ -26,6 +26,10 @@ type ActionBody struct {
 // Command come from the original experiment.
 type RerunRequest spec.Request
 
+// LikeRequest submits an interactive experiment with the code, environment, datasets and files of
+// an earlier one. Its options override those of the original. Command defaults to a shell.
+type LikeRequest spec.Request
+
 // SearchHelp describes the search syntax for the API description.
 const SearchHelp = `Words separated by spaces; an experiment must match all of them. Case does not matter. "two words" in quotes are one.
 A word alone is looked for in name, project, user, tags, notes, message, number and swept values.
@@ -173,7 +177,13 @@ type Explanation struct {
 	// time, or null if unknown.
 	Waited []string  `json:"waited"`
 	Left   *Estimate `json:"left"`
-	Codes  Codes     `json:"codes,omitzero"`
+	// Stall and Slow are as in Progress.
+	Stall *Stall    `json:"stall,omitempty"`
+	Slow  *Slowdown `json:"slow,omitempty"`
+	// HasStacks reports that the stacks route shows where the run stalled: it is stalled now, or
+	// its last attempt stalled and did not complete.
+	HasStacks bool  `json:"has_stacks,omitempty"`
+	Codes     Codes `json:"codes,omitzero"`
 }
 
 // PortAnswer reports whether a running experiment listens on a port.

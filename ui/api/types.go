@@ -127,6 +127,8 @@ type Detail struct {
 	Secrets []ReceivedSecret `json:"secrets"`
 	// WorkDir is CVLAB_RUN_DIR of all attempts. It is absent until one has started.
 	WorkDir string `json:"work_dir,omitempty"`
+	// Like is the experiment whose code, environment and files this shell started with, if any.
+	Like uint64 `json:"like,omitempty"`
 }
 
 // Spec is what an experiment asks for, in words people use.
@@ -201,7 +203,11 @@ type Attempt struct {
 	FrozenSince *time.Time `json:"frozen_since"`
 	// Parts are what each machine does of a gang, in the order of ranks; empty for an attempt on one machine.
 	Parts []Part `json:"parts"`
-	Codes Codes  `json:"codes,omitzero"`
+	// Resources is absent if nothing was measured. A gang has it in its parts.
+	Resources *Resources `json:"resources,omitempty"`
+	// Stalled reports that the attempt stalled at some time, and so may have saved stacks.
+	Stalled bool  `json:"stalled,omitempty"`
+	Codes   Codes `json:"codes,omitzero"`
 }
 
 // Part is what one machine does of an attempt that several run together.
@@ -216,6 +222,7 @@ type Part struct {
 	ExitCode  *int             `json:"exit_code"`
 	Class     fsm.Class        `json:"class"`
 	Sentence  string           `json:"sentence"`
+	Resources *Resources       `json:"resources,omitempty"`
 	Codes     Codes            `json:"codes,omitzero"`
 }
 
