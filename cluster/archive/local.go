@@ -38,7 +38,7 @@ func (lr *localReader) listHere(ctx context.Context, q question) (answer, error)
 	l := Listing{Omitted: t.omitted, Source: lr.topo.self, Files: make([]runs.File, 0, len(t.files))}
 	for _, f := range t.files {
 		file := fileOf(f.path, f.id)
-		file.Final = over
+		file.Size, file.Final = lr.files.visibleSize(run, f.path, f.id), over
 		l.Files = append(l.Files, file)
 	}
 	return answer{Listing: &l, Ended: over && !t.partly, Partly: t.partly}, nil
@@ -75,8 +75,8 @@ const versionOfCopy = "copy."
 
 func isCopy(version string) bool { return strings.HasPrefix(version, versionOfCopy) }
 
-// grown waits until a file of a local run has data at offset from, the run has finished, or maxWait
-// has passed.
+// grown waits until a file of a local run has data at offset from or was truncated before it, the
+// run has finished, or maxWait has passed.
 func (lr *localReader) grown(ctx context.Context, run runs.Ref, path string, from int64) error {
 	var f *runs.Reader
 	for deadline := time.Now().Add(maxWait); !lr.topo.over(run) && time.Now().Before(deadline); {
@@ -87,8 +87,9 @@ func (lr *localReader) grown(ctx context.Context, run runs.Ref, path string, fro
 			}
 		}
 		if f != nil {
+			gap := gapOf(f.Version)
 			info, err := f.Content.(section).file.Stat()
-			if err != nil || info.Size() > from {
+			if err != nil || info.Size()-gap.To+gap.Resume > from || gap.To > 0 && f.Size < from {
 				return err
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -365,9 +364,8 @@ func (s *sender) file(ctx context.Context, files *runFiles, run runs.Ref, own *r
 	if !ok {
 		return store.Entry{}, fmt.Errorf("read %s: %w", w.path, runs.ErrNotRegular)
 	}
-	plain := open.file
 	same := func() error {
-		info, err := plain.Stat()
+		info, err := open.file.Stat()
 		if err != nil || !w.id.Holds(StampOf(info)) {
 			return errors.Join(fmt.Errorf("read %s: %w", w.path, runs.ErrChanged), err)
 		}
@@ -378,12 +376,12 @@ func (s *sender) file(ctx context.Context, files *runFiles, run runs.Ref, own *r
 	}
 	e := store.Entry{Path: w.path, Mode: w.mode, Modified: f.Modified, Stamp: w.stamp}
 	if mine, ok := own.same(w); ok {
-		if err := s.again(ctx, mine.Content, plain); !errors.Is(err, store.ErrMissing) && !errors.Is(err, store.ErrDamaged) {
+		if err := s.again(ctx, mine.Content, open); !errors.Is(err, store.ErrMissing) && !errors.Is(err, store.ErrDamaged) {
 			e.Content = mine.Content
 			return e, err
 		}
 	}
-	if e.Content, err = s.stream(ctx, io.LimitReader(plain, w.id.size+1)); err != nil {
+	if e.Content, err = s.stream(ctx, open); err != nil {
 		return store.Entry{}, err
 	}
 	return e, same()

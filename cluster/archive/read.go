@@ -123,7 +123,9 @@ func (rd *reader) Follow(ctx context.Context, run runs.Ref, path string, part ru
 		p, err := rd.part(ctx, run, path, part, over)
 		chunk := runs.Chunk{Data: p.data, From: part.From, Next: part.From + int64(len(p.data)), Size: p.Size, Ended: over || p.Final}
 		chunk.Incomplete = over && !p.Final && isCopy(p.version)
-		if err != nil || len(p.data) > 0 || chunk.Ended || !part.Wait || !time.Now().Before(deadline) {
+		chunk.Gap = gapOf(p.version)
+		moved := chunk.Gap.To > 0 && chunk.Size < part.From
+		if err != nil || len(p.data) > 0 || chunk.Ended || moved || !part.Wait || !time.Now().Before(deadline) {
 			return chunk, err
 		}
 		if err := backoff.Sleep(ctx, lookForCopy); err != nil {
@@ -139,7 +141,7 @@ func (rd *reader) part(ctx context.Context, run runs.Ref, path string, part runs
 	}
 	p, err := piece{}, errAway
 	if rd.topo.asked(run) {
-		p, err = rd.readAt(ctx, run.Node, question{Ask: askRead, Run: run, Path: path, From: part.From, Most: part.Most, Wait: part.Wait})
+		p, err = rd.readAt(ctx, run.Node, question{Ask: askRead, Run: run, Path: path, From: part.From, Most: part.Most, Wait: part.Wait, Version: firstVersion})
 	}
 	if errors.Is(err, fs.ErrNotExist) && !over {
 		return p, nil // it has written nothing yet

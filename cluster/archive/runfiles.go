@@ -104,6 +104,9 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 				}
 				seen[file] = true
 			}
+			if place.records {
+				id.size = rf.visibleSize(run, path.Join(runs.Records, name), id)
+			}
 			sum.Add(uint64(id.size))
 			return nil
 		}}
@@ -192,6 +195,9 @@ func (rf *runFiles) openOwn(run runs.Ref, name string) (*runs.Reader, error) {
 		return nil, errors.Join(fmt.Errorf("open %s: %w: it is a directory", name, runs.ErrNotRegular), f.Close())
 	}
 	id := StampOf(info)
+	if name == runs.Output {
+		return outputReader(f, id), nil
+	}
 	return &runs.Reader{File: fileOf(name, id), Version: id.version(), Content: section{io.NewSectionReader(f, 0, id.size), f}}, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -108,6 +109,9 @@ type Chunk struct {
 	// Incomplete reports whether the end of the file may be missing, because it was read from a
 	// copy and the machine with the complete file is unreachable.
 	Incomplete bool
+	// Gap locates the dropped middle of an output. Offsets after it change whenever it grows. It is
+	// zero in a chunk that was read from a copy.
+	Gap outlog.Gap
 }
 
 // Errors for missing files wrap fs.ErrNotExist.

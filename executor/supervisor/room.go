@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"golang.org/x/sys/unix"
 )
 
 // outputRoom keeps room ahead of the end of a job's output, so that a disk that has filled up does not make the next print
-// fail and with it a training of days. When no more can be had, the middle of the output gives its own up: the beginning
-// and the newest part stay, and offsets stay what they were.
+// fail and with it a training of days. It also drops the middle of an output that is too large for
+// the disk, or for which no more space can be reserved; see package outlog.
 type outputRoom struct {
 	out  *os.File
 	path string
@@ -23,6 +24,7 @@ type outputRoom struct {
 	ahead    int64 // bytes to have beyond the end
 	reserved int64 // the file has the blocks up to here
 	hole     span  // given up
+	fast     bool  // the last look found that half of the reserve was used
 	full     bool
 	off      bool // the file system cannot
 }
@@ -33,7 +35,9 @@ type span struct{ from, to int64 }
 const (
 	// mostAhead is what is kept on a disk of at least 64 times that: more than a job prints between two looks.
 	mostAhead = 16 << 20
-	block     = 4096
+	block     = outlog.Block
+	// maxOutput bounds the work of those who read or replicate an output, however large the disk is.
+	maxOutput = 4 << 30
 
 	// What is kept is of use only when the disk is full. Nobody fills one faster than fillRate (bytes a second), so there is time until
 	// then: 50 ms with 1 GB free, and at most 10 s, for a user's own limit is not seen from here.
@@ -76,7 +80,22 @@ func (r *outputRoom) pause() time.Duration {
 	if err := unix.Fstatfs(int(r.out.Fd()), &fs); err != nil {
 		return mostLook
 	}
-	return fillTime(float64(fs.Bavail) * float64(fs.Bsize))
+	pause := fillTime(float64(fs.Bavail) * float64(fs.Bsize))
+	if r.fast {
+		return min(pause, fillTime(maxOutput))
+	}
+	return pause
+}
+
+// tooLarge reports whether an output of this size must be truncated. An endless output thus never
+// takes much more than a third of the space that it found.
+func (r *outputRoom) tooLarge(size int64) bool {
+	limit := int64(maxOutput)
+	var fs unix.Statfs_t
+	if err := unix.Fstatfs(int(r.out.Fd()), &fs); err == nil {
+		limit = min(limit, int64(fs.Bavail)*fs.Bsize/2)
+	}
+	return size-(r.hole.to-r.hole.from) > max(limit, 4*r.ahead)
 }
 
 func fillTime(free float64) time.Duration {
@@ -90,10 +109,18 @@ func (r *outputRoom) look() error {
 		return fmt.Errorf("inspect the output: %w", err)
 	}
 	size := info.Size()
-	if size+r.ahead/2 < r.reserved {
+	if size < r.hole.to { // the job has truncated the file, as "> /dev/stderr" does
+		r.hole, r.reserved = span{}, 0
+	}
+	if r.fast = r.reserved > 0 && size+r.ahead/2 >= r.reserved; !r.fast && r.reserved > 0 {
 		return nil
 	}
-	err = r.take(size)
+	if r.tooLarge(size) {
+		err = r.giveUpMiddle(size)
+	}
+	if err == nil {
+		err = r.take(size)
+	}
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		if !r.full {
 			r.full = true
@@ -126,27 +153,33 @@ func (r *outputRoom) take(size int64) error {
 
 // giveUpMiddle frees what lies between the first and the newest part, and says so in the output itself, at the place.
 func (r *outputRoom) giveUpMiddle(size int64) error {
-	from, to := r.ahead, (size-r.ahead)/block*block
-	if to-max(from+block, r.hole.to) < block {
+	from, to := outlog.Head(r.ahead), (size-r.ahead)/block*block
+	start := max(from+block, r.hole.to)
+	if to-start < block {
 		return nil
 	}
-	start := max(from+block, r.hole.to)
-	if err := unix.Fallocate(int(r.out.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, start, to-start); err != nil {
-		return fmt.Errorf("discard the middle of the output: %w", err)
-	}
-	r.hole = span{from, to}
 	// Not through the job's descriptor: what is written to that goes to the end.
 	f, err := OpenRegular(r.path, os.O_WRONLY)
 	if err != nil {
 		return fmt.Errorf("mark the discarded output: %w", err)
 	}
 	defer f.Close()
-	note := make([]byte, block)
-	copy(note, fmt.Sprintf("\n[cvlab: the disk was full; %d bytes of output were dropped here, up to offset %d]\n", to-from, to))
-	if _, err := f.WriteAt(note, from); err != nil {
-		return fmt.Errorf("mark the discarded output: %w", err)
+	// The note comes first, so that no reader takes the hole for output. A full copy-on-write file
+	// system accepts it only afterwards.
+	note := outlog.Note(from, to)
+	_, noteErr := f.WriteAt(note, from)
+	if err := unix.Fallocate(int(r.out.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, start, to-start); err != nil {
+		return fmt.Errorf("discard the middle of the output: %w", err)
 	}
-	r.log.Warn("the disk is full; discarded the middle of the output", "from", from, "to", to)
+	if r.hole == (span{}) { // an endless output would fill this log too
+		r.log.Warn("the output is too large for the disk; discarding its middle", "from", from, "to", to)
+	}
+	r.hole = span{from, to}
+	if noteErr != nil {
+		if _, err := f.WriteAt(note, from); err != nil {
+			return fmt.Errorf("mark the discarded output: %w", err)
+		}
+	}
 	return nil
 }
 

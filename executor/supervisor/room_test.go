@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 
 // smallDisk gives a file on a disk of 8 MiB, and fills what is left when asked to.
@@ -74,11 +75,11 @@ func TestOutputOnAFullDisk(t *testing.T) {
 		t.Fatalf("%d bytes of output, want %d", len(text), printed*97)
 	}
 	first, last := fmt.Appendf(nil, "line %06d", 1), fmt.Appendf(nil, "line %06d", printed)
-	note := []byte("[cvlab: the disk was full; ")
+	note := []byte("[cvlab: to save disk space, ")
 	if !bytes.HasPrefix(text, first) || !bytes.Contains(text[len(text)-200:], last) || bytes.Count(text, note) != 1 {
 		t.Errorf("begins %.20q, ends %q, %d notes", text, text[len(text)-97:], bytes.Count(text, note))
 	}
-	if r.hole.from != r.ahead || !bytes.Equal(text[r.hole.from+1:][:len(note)], note) {
+	if r.hole.from != outlog.Head(r.ahead) || !bytes.Equal(text[r.hole.from+1:][:len(note)], note) {
 		t.Errorf("the hole is %+v", r.hole)
 	}
 	// Everything else is as it was printed.
@@ -90,6 +91,38 @@ func TestOutputOnAFullDisk(t *testing.T) {
 		if want := fmt.Sprintf("line %06d %084d\n", n, 0); string(text[at:at+97]) != want {
 			t.Fatalf("at %d stands %q", at, text[at:at+97])
 		}
+	}
+}
+
+// An endless output leaves most of the disk to others, and keeps its start and its end.
+func TestEndlessOutputIsTruncatedEarly(t *testing.T) {
+	out, _ := smallDisk(t)
+	r := newOutputRoom(out, out.Name(), quiet())
+	const line, lines = "line %09d\n", 2_000_000 // 30 MB on a disk of 8 MiB
+	var text []byte
+	for n := 1; n <= lines; n++ {
+		if text = fmt.Appendf(text, line, n); n%5000 != 0 {
+			continue
+		}
+		_, err := out.Write(text)
+		var fs unix.Statfs_t
+		if err = errors.Join(err, r.look(), unix.Fstatfs(int(out.Fd()), &fs)); err != nil || fs.Bavail < fs.Blocks*6/10 {
+			t.Fatalf("after %d lines, %d of %d blocks are free: %v", n, fs.Bavail, fs.Blocks, err)
+		}
+		text = text[:0]
+	}
+	file, err := os.ReadFile(out.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := outlog.Open(bytes.NewReader(file), int64(len(file)))
+	text = make([]byte, v.Size)
+	if _, err := v.ReadAt(text, 0); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.HasPrefix(text, fmt.Appendf(nil, line, 1)) || !bytes.HasSuffix(text, fmt.Appendf(nil, line, lines)) ||
+		bytes.Count(text, []byte("were dropped here")) != 1 || bytes.IndexByte(text, 0) >= 0 || v.Size-v.Gap.Resume < r.ahead/2 {
+		t.Errorf("%d bytes with the gap %+v: %.30q to %q", len(text), v.Gap, text, text[len(text)-30:])
 	}
 }
 

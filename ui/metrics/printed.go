@@ -14,6 +14,8 @@ const outputFile = "output"
 const (
 	// maxPrinted is the number of output bytes scanned for metrics.
 	maxPrinted = 512 << 20
+	// printedStep is the number of bytes that one update scans of a running attempt's output.
+	printedStep = 8 << 20
 	// maxPrintedKeys is the maximum number of series taken from the output.
 	maxPrintedKeys = 50
 )

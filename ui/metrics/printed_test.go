@@ -1,8 +1,10 @@
 package metrics
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -64,5 +66,23 @@ func TestProgressOfAPercentBar(t *testing.T) {
 	tracker.Read([]byte("Epoch [1/4] ━━━━━━ 100%\n  train_loss: 2.305\nEpoch [2/4] ━━━╺━━ 50%"), false, 0)
 	if got, ok := tracker.Now(); !ok || got != (Progress{Epoch: 2, Epochs: 4, Fraction: 0.375}) {
 		t.Errorf("progress is %+v, %v", got, ok)
+	}
+}
+
+// An endless output delays neither the other runs' updates nor the report of its own end.
+func TestLongOutputIsReadInSteps(t *testing.T) {
+	p := newPlace(t)
+	filler := strings.Repeat(strings.Repeat("y", 4095)+"\n", printedStep/4096)
+	p.write(runs.Output, "epoch 1 loss=0.5\n"+filler+"epoch 2 loss=0.25\n"+filler+"epoch 3 loss=0.125")
+	late, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := p.run.look(t.Context(), outputFile, time.Now(), false); err != nil || p.brief() != "loss: 1=0.5\n" {
+		t.Errorf("while running: %s, %v", p.brief(), err)
+	}
+	if _, err := p.run.look(late, outputFile, time.Now(), true); err != nil || p.brief() != "loss: 1=0.5 2=0.25\n" {
+		t.Errorf("after the deadline: %s, %v", p.brief(), err)
+	}
+	if p.end(); p.brief() != "loss: 1=0.5 2=0.25 3=0.125\n" {
+		t.Errorf("finally: %s", p.brief())
 	}
 }

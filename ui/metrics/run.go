@@ -183,7 +183,8 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	defer f.Close()
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
-	same := old != nil && old.Size == f.Size && old.Mtime == f.Modified.UnixNano() && old.Identity == identity
+	same := old != nil && old.Size == f.Size && old.Mtime == f.Modified.UnixNano() && old.Identity == identity &&
+		(!printed || old.Offset == f.Size)
 	if same && (!complete || old.Complete) || printed && (old == nil && f.Size == 0 || old != nil && old.Offset >= maxPrinted) {
 		return false, nil
 	}
@@ -202,11 +203,12 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		}
 	}
 	began := time.Now()
-	size := f.Size
 	if printed {
-		size = min(size, maxPrinted)
+		err = s.readPrinted(ctx, f, complete, r.store)
+	} else {
+		err = s.read(f, f.Size, complete, r.store)
 	}
-	if err := s.read(f, size, complete, r.store); err != nil {
+	if err != nil {
 		return false, errors.Join(err, r.drop(s, anew))
 	}
 	s.Size, s.Mtime, s.Identity, s.Complete = f.Size, f.Modified.UnixNano(), identity, complete

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -203,6 +204,19 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	told := s.reader.Told()
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)
+}
+
+// readPrinted reads a run's output in steps, because it may be endless: one step while the attempt
+// runs, and afterwards as many as ctx allows. The next call continues from there.
+func (s *source) readPrinted(ctx context.Context, f *runs.Reader, complete bool, store func(*source) error) error {
+	end := min(f.Size, maxPrinted)
+	for {
+		to := min(end, s.Offset+printedStep)
+		err := s.read(f, to, complete && to == end, store)
+		if err != nil || s.Offset != to || to == end || !complete || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // leftOut says what of the file was not read because it goes beyond a limit.

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
@@ -154,11 +155,11 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 		return c, nil
 	}
 	// A secret may start before this part or end after it.
-	before, err := f.outputRange(ctx, run, max(0, c.From-reach), c.From)
+	before, err := f.outputRange(ctx, run, c.Gap, max(0, c.From-reach), c.From)
 	if err != nil {
 		return runs.Chunk{}, err
 	}
-	after, err := f.outputRange(ctx, run, c.Next, min(c.Size, c.Next+reach))
+	after, err := f.outputRange(ctx, run, c.Gap, c.Next, min(c.Size, c.Next+reach))
 	if err != nil {
 		return runs.Chunk{}, err
 	}
@@ -168,14 +169,14 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	return c, nil
 }
 
-// outputRange returns the unmasked output between two offsets.
-func (f Files) outputRange(ctx context.Context, run runs.Ref, from, to int64) (data []byte, err error) {
+// outputRange returns the unmasked output between two offsets, which refer to the given gap.
+func (f Files) outputRange(ctx context.Context, run runs.Ref, gap outlog.Gap, from, to int64) (data []byte, err error) {
 	for from < to {
 		c, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{From: from, Most: int(to - from)})
 		if err != nil {
 			return nil, err
 		}
-		if len(c.Data) == 0 {
+		if len(c.Data) == 0 || c.Gap.To > gap.To {
 			return nil, runs.ErrChanged
 		}
 		data, from = append(data, c.Data...), from+int64(len(c.Data))

@@ -33,6 +33,14 @@ export class Blocks {
     return this.newlines + (this.#open ? 1 : 0);
   }
 
+  /** Forgets everything, so that the output is counted again. */
+  clear(): void {
+    this.size = this.newlines = 0;
+    this.#open = false;
+    this.#before = [];
+    this.#loaded.clear();
+  }
+
   /** Takes counts of the server, from the beginning of a block on; they replace what was known from there. */
   count(from: number, next: number, counts: readonly number[]): void {
     const first = from / blockSize;

@@ -135,7 +135,11 @@ export class Source {
         if (!name || !data) continue;
         const news = JSON.parse(data) as { from: number; data: string; b64?: string };
         if (name !== "log") continue;
-        if (news.from !== this.blocks.size) throw new Error("");
+        if (news.from !== this.blocks.size) {
+          this.blocks.clear(); // the middle of the output was dropped
+          await reader.cancel();
+          return false;
+        }
         this.blocks.append(news.b64 ? Uint8Array.from(atob(news.b64), (c) => c.charCodeAt(0)) : new TextEncoder().encode(news.data));
         this.written.value = Date.now();
         this.changed.value++;

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -29,9 +30,10 @@ type liveLogs struct {
 	id  uint64
 	// only is set when one attempt was asked for; the stream then ends with it.
 	only    bool
-	rank    int   // of the machine whose output it is
-	attempt int   // being read; 0 before the first
-	from    int64 // next byte of it
+	rank    int         // of the machine whose output it is
+	attempt int         // being read; 0 before the first
+	from    int64       // next byte of it
+	gap     *outlog.Gap // to which from refers; nil before the first read
 	checked time.Time
 	waits   string // why it waits, as told last
 }
@@ -148,6 +150,9 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 			return l.note(message.New("api.output_rest_unavailable", "attempt", a.Number))
 		}
 		misses = 0
+		if l.relocate(c) {
+			continue
+		}
 		if len(c.Data) > 0 {
 			if err := l.tell(a.Number, c); err != nil {
 				return err
@@ -172,6 +177,22 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// relocate moves the reader if the output was truncated since its last read, and reports whether
+// it did. A reader whose position is lost continues at the note that marks the truncation.
+func (l *liveLogs) relocate(c runs.Chunk) bool {
+	from := l.from
+	switch {
+	case l.gap != nil && c.Gap.To <= l.gap.To: // a copy does not know its gap
+		return false
+	case l.gap != nil:
+		l.from = c.Gap.Moved(*l.gap, from)
+	case c.Gap.To > 0 && from > c.Size:
+		l.from = c.Gap.At
+	}
+	l.gap = &c.Gap
+	return l.from != from
 }
 
 // tell sends a piece of output. Text is not cut within a character, unless that is all there is.
@@ -240,7 +261,7 @@ func (l *liveLogs) awaitNext(ctx context.Context) (ended bool, err error) {
 
 func (l *liveLogs) begin(view fsm.View, e *fsm.Experiment) error {
 	first := l.attempt == 0
-	l.attempt, l.from = l.attempt+1, 0
+	l.attempt, l.from, l.gap = l.attempt+1, 0, nil
 	a := partOf(attemptOf(view, e, l.attempt), l.rank)
 	if first || a == nil {
 		return nil

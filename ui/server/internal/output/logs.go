@@ -142,8 +142,13 @@ func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt,
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.SetWriteDeadline(time.Now().Add(handler.WriteTime))
 	w.WriteHeader(http.StatusOK)
-	for from < size {
+	for gap := int64(-1); from < size; {
 		c, err := s.output(r.Context(), a, runs.Part{From: from, Most: int(min(logPiece, size-from))})
+		if gap < 0 {
+			gap = c.Gap.To
+		} else if c.Gap.To > gap && from > c.Gap.At {
+			err = runs.ErrChanged // the rest would not continue what was sent
+		}
 		if err != nil || len(c.Data) == 0 {
 			s.Log.WarnContext(r.Context(), "output transfer interrupted", "experiment", a.Experiment, "attempt", a.Number, "at", from, "error", err)
 			return nil // the connection is closed, since the promised length was not written
