@@ -146,7 +146,7 @@ func (c *Retry) apply(t *tx) Result {
 func (e *Experiment) sendBack() {
 	e.Status, e.Message, e.Class, e.ExitCode = Pending, message.Message{}, "", nil
 	e.Failures, e.Losses, e.Downed, e.NotBefore, e.AvoidNode, e.Excused, e.Lacks = 0, 0, nil, time.Time{}, "", false, nil
-	e.Faults = 0
+	e.Faults, e.Stalls, e.StallsInRow = 0, 0, 0
 	e.LeastMemory = 0 // the larger GPUs may be gone
 	e.StartedAt, e.EndedAt = time.Time{}, time.Time{}
 }

@@ -110,6 +110,9 @@ func (v View) FileUsers() map[uint64]uint64 {
 			for _, f := range spec.Files {
 				users[f.Experiment] = e.ID
 			}
+			if spec.Like != 0 {
+				users[spec.Like] = e.ID
+			}
 		}
 	}
 	return users

@@ -29,13 +29,15 @@ type Finish struct {
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
 	Refused bool `json:"refused,omitempty" since:"13"`
+	// Usage is what it used of the machine's cores, memory and disks; nil if nothing was measured.
+	Usage *ResourceUsage `json:"usage,omitempty" since:"16"`
 }
 
 // Kind implements Command.
 func (*Finish) Kind() string { return "finish" }
 
 func (c *Finish) apply(t *tx) Result {
-	if !c.Class.Valid() {
+	if !t.knows(c.Class) {
 		return refuse(Invalid, message.New("state.class_unknown", "class", c.Class))
 	}
 	a, refused := t.attemptOf(c.Token, c.Node)
@@ -60,6 +62,7 @@ func (c *Finish) apply(t *tx) Result {
 	if c.Load != nil {
 		a.noteLoad(c.Node, *c.Load)
 	}
+	a.noteUsage(c.Node, c.Usage)
 	t.closePart(a, c.Node, ending{at: t.endOf(a, c.Ran), class: c.Class, exit: c.ExitCode, message: c.Message, follows: c.Follows})
 	return ok()
 }
@@ -117,7 +120,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	e.ExitCode, e.Class = a.ExitCode, a.Class
 	node := a.Blamed().Node
 	if t.gotOn(e, a) {
-		e.Losses, e.Downed = 0, nil
+		e.Losses, e.Downed, e.StallsInRow = 0, nil, 0
 	}
 	if !e.Cancelling || a.Class == ClassCompleted {
 		e.Message = a.Message // else the reason of the cancel stays; the attempt keeps how it ended
@@ -136,8 +139,10 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.afterFault(e, a)
 	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
-	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec):
+	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec), t.restartsAfterStall(e, a):
 		e.Status = Pending
+	case a.Class == ClassNeighbor && e.Losses < maxLosses:
+		t.afterNeighbor(e, node)
 	case t.poisons(e, a):
 		e.Status, e.Message = Held, poisoned(t.view(), e)
 	case a.Class.Infrastructure() && e.Losses < maxLosses:

@@ -34,7 +34,7 @@ func (c *Import) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.import_node_not_member"))
 	case c.Origin == "" || len(c.Origin) > maxOrigin:
 		return refuse(Invalid, message.New("state.origin_length", "most", maxOrigin))
-	case !c.Class.Valid() || c.Class.Infrastructure():
+	case !t.knows(c.Class) || c.Class.Infrastructure():
 		return refuse(Invalid, message.New("state.import_class_invalid", "class", c.Class))
 	case len(c.Spec.Axes) > 0 || c.Spec.Search != nil:
 		return refuse(Invalid, message.New("state.import_is_sweep"))

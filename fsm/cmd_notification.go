@@ -53,6 +53,9 @@ type Happening struct {
 	// Back is set if an unreachable machine is reachable again.
 	Back bool      `json:"back,omitempty"`
 	At   time.Time `json:"at"`
+	// Quiet and LongestPause are as in ReportStall.
+	Quiet        Duration `json:"quiet,omitempty"`
+	LongestPause Duration `json:"longest_pause,omitempty"`
 }
 
 // Before it is sent, a notification collects events until quietFor after the last one, but for at

@@ -104,6 +104,9 @@ func (c *Submit) count() (int, message.Message) {
 			return 0, message.New("search.invalid")
 		}
 	}
+	if c.Spec.CPUs < 0 {
+		return 0, message.New("state.cpus_negative")
+	}
 	switch d := c.Spec.Device; d.Kind {
 	case DeviceCPU, DeviceAuto:
 	case DeviceGPU:

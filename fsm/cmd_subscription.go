@@ -21,13 +21,17 @@ const (
 	EventFailed Event = "failed"
 	// EventIdle is a run that holds a GPU and does not use it.
 	EventIdle Event = "idle"
+	// EventStalled is a run that has stopped making progress.
+	EventStalled Event = "stalled"
 	// EventLost is a machine that is unreachable.
 	EventLost Event = "lost"
 	EventEach Event = "each"
 )
 
 // Events returns the events that users can subscribe to, in documentation order.
-func Events() []Event { return []Event{EventEnded, EventFailed, EventIdle, EventLost, EventEach} }
+func Events() []Event {
+	return []Event{EventEnded, EventFailed, EventIdle, EventStalled, EventLost, EventEach}
+}
 
 // wanted reports whether a subscriber to the events in on is notified of e. A list without events
 // means all events.

@@ -185,6 +185,10 @@ func newCommand(kind string) Command {
 		return new(ReportLost)
 	case "idle":
 		return new(ReportIdle)
+	case "stall":
+		return new(ReportStall)
+	case "access":
+		return new(RecordAccess)
 	case "load":
 		return new(ReportLoad)
 	case "save-report":

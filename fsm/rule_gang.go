@@ -34,6 +34,8 @@ type Part struct {
 	// DiskBytes is how much its files take on its machine.
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`
 	DiskFinal bool   `json:"disk_final,omitempty"` // as Attempt.DiskFinal
+	// Usage is as in Attempt.
+	Usage *ResourceUsage `json:"usage,omitempty"`
 }
 
 // Open says whether the part holds its GPUs or CPU slot.
@@ -57,7 +59,7 @@ func (a *Attempt) Parts() []Part {
 	}
 	return []Part{{
 		Slot: Slot{Node: a.Node, GPUs: a.GPUs}, BootID: a.BootID, StartedAt: a.StartedAt, EndedAt: a.EndedAt,
-		ExitCode: a.ExitCode, Class: a.Class, Message: a.Message, Load: a.Load, DiskBytes: a.DiskBytes, DiskFinal: a.DiskFinal,
+		ExitCode: a.ExitCode, Class: a.Class, Message: a.Message, Load: a.Load, DiskBytes: a.DiskBytes, DiskFinal: a.DiskFinal, Usage: a.Usage,
 	}}
 }
 
@@ -118,7 +120,7 @@ func (a *Attempt) ByRank(rank int) *Attempt {
 	c, p := *a, &a.Gang[rank]
 	c.Gang, c.StoppedBy = nil, ""
 	c.Node, c.GPUs, c.BootID, c.EndedAt, c.ExitCode, c.Class, c.Message = p.Node, p.GPUs, p.BootID, p.EndedAt, p.ExitCode, p.Class, p.Message
-	c.Load = p.Load
+	c.Load, c.Usage = p.Load, p.Usage
 	if !p.Open() {
 		c.State = AttemptEnded
 	}
@@ -196,7 +198,8 @@ func (a *Attempt) blames(class Class, follows bool) bool {
 	case a.On(a.StoppedBy).Follows && !follows && class != ClassCancelled:
 		return true // it was heard later, and is what the first one followed from
 	}
-	return class.Infrastructure() && !a.On(a.StoppedBy).Class.Infrastructure()
+	// Likewise, other ranks may crash before the one that is stopped for a stall has exited.
+	return (class.Infrastructure() || class == ClassStalled) && !a.On(a.StoppedBy).Class.Infrastructure()
 }
 
 // endPart ends an open part of a gang and frees what it held.

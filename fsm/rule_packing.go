@@ -95,6 +95,7 @@ func (v View) hasGPUsOf(memory uint64, count int, s *Spec) bool {
 	named := v.FindNode(d.Node)
 	for n := range v.Nodes() {
 		allowed := !n.NoExec && !n.Draining && (d.Node == "" || n == named) && (n.Kit || !s.NeedsKit() || s.Code != "")
+		allowed = allowed && n.Capacity.Covers(s.Resources())
 		// Iterate in any order: all must match.
 		for key, want := range s.Where {
 			allowed = allowed && (key == WhereGPU || n.Labels[key] == want)

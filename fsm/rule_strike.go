@@ -55,7 +55,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 		return
 	}
 	// Its share was too small, which is not the machine's fault.
-	if a.Share > 0 && a.Class == ClassGPUOOM {
+	if a.Share > 0 && a.Class == ClassGPUOOM || spec.Memory > 0 && a.Class == ClassHostOOM {
 		return
 	}
 	if t.meta.version() < versionOfStrikes || len(a.Gang) > 0 || old == nil || old.Removed {

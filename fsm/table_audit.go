@@ -46,6 +46,9 @@ const (
 // audit notes what a person has done, and forgets the oldest line.
 func (t *tx) audit(e Entry, r Result, position int) {
 	sentence := t.deed(e.Command, r)
+	if c, is := e.Command.(*RecordAccess); is {
+		sentence = t.accessDeed(e, c)
+	}
 	if sentence.IsZero() {
 		return
 	}

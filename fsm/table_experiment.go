@@ -44,12 +44,19 @@ const (
 	ClassNodeLost       Class = "node lost"
 	ClassSupervisorLost Class = "supervisor lost"
 	ClassStartFailed    Class = "start failed"
+	// ClassDiskFull is a run that was stopped because its own writes filled a disk.
+	ClassDiskFull Class = "disk full"
+	// ClassNeighbor is a run that failed because another run exhausted memory, /dev/shm or a disk.
+	// It counts as the infrastructure's.
+	ClassNeighbor Class = "neighbor"
+	// ClassStalled is a run that was stopped to be restarted, because it made no progress.
+	ClassStalled Class = "stalled"
 )
 
 // Infrastructure says whether the class is no fault of the user's.
 func (c Class) Infrastructure() bool {
 	switch c {
-	case ClassGPUFault, ClassNodeLost, ClassPreempted, ClassSupervisorLost:
+	case ClassGPUFault, ClassNodeLost, ClassPreempted, ClassSupervisorLost, ClassNeighbor:
 		return true
 	}
 	return false
@@ -59,7 +66,7 @@ func (c Class) Infrastructure() bool {
 func Classes() []Class {
 	return []Class{
 		ClassCompleted, ClassUserError, ClassHostOOM, ClassGPUOOM, ClassGPUFault, ClassTimeLimit, ClassCancelled, ClassPreempted, ClassNodeLost,
-		ClassSupervisorLost, ClassStartFailed,
+		ClassSupervisorLost, ClassStartFailed, ClassDiskFull, ClassNeighbor, ClassStalled,
 	}
 }
 
@@ -108,6 +115,9 @@ type Experiment struct {
 	Losses   int `json:"losses,omitempty"`
 	// Faults counts the attempts that were requeued because their machine caused them to fail.
 	Faults int `json:"faults,omitempty"`
+	// Stalls counts the restarts after a stall, and StallsInRow those since the last checkpoint.
+	Stalls      int `json:"stalls,omitempty"`
+	StallsInRow int `json:"stalls_in_row,omitempty"`
 	// TimeLimit is nil unless the limit was changed after the submission. View.Spec applies it.
 	TimeLimit *ChangedLimit `json:"time_limit,omitempty"`
 	// Downed are the nodes, and the GPUs that failed under it, that were lost with one of its attempts on them, each once.
@@ -234,6 +244,10 @@ type Attempt struct {
 	FilesDeleted bool `json:"files_deleted,omitempty"`
 	// ReportedIdle says that its owner was told that it does not use its GPU.
 	ReportedIdle bool `json:"reported_idle,omitempty"`
+	// StallReported is how long it had run when its last stall was reported, or 0 if none was.
+	StallReported Duration `json:"stall_reported,omitempty"`
+	// Usage is nil until it has ended, and if nothing was measured. A gang has it in its parts.
+	Usage *ResourceUsage `json:"usage,omitempty"`
 	// Waited is how long its experiment had waited in the queue when it started.
 	Waited Millis `json:"waited,omitempty"`
 	// Load is what its machine has measured of its GPUs; of a gang: in its parts.

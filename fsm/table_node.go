@@ -44,6 +44,8 @@ type Node struct {
 	Certificates string `json:"certificates,omitempty" since:"5"`
 	// Platform decides which environments can run here.
 	Platform Platform `json:"platform,omitzero" since:"15"`
+	// Capacity is what it offers to all runs together. It is zero until the node has reported it.
+	Capacity Resources `json:"capacity,omitzero" since:"16"`
 
 	Draining bool      `json:"draining,omitempty"` // gets no new work
 	Removed  bool      `json:"removed,omitempty"`  // a tombstone: this key never comes back
@@ -81,6 +83,9 @@ func FitNode(n Node, version int) Node {
 	}
 	if version < VersionOfTrees {
 		n.Platform = Platform{}
+	}
+	if version < VersionOfResources {
+		n.Capacity = Resources{}
 	}
 	return n
 }

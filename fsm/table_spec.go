@@ -24,6 +24,10 @@ type Spec struct {
 	Epochs int `json:"epochs,omitempty"`
 
 	Device Device `json:"device"`
+	// CPUs and Memory are the cores and the bytes of host memory that it reserves on each of its
+	// machines, or 0 for none. Memory is also its limit.
+	CPUs   int    `json:"cpus,omitempty" since:"16"`
+	Memory uint64 `json:"memory,omitempty" since:"16"`
 	// Where are labels and GPU name ("gpu") a node must have.
 	Where map[string]string `json:"where,omitempty"`
 
@@ -51,6 +55,8 @@ type Spec struct {
 	Preemptible bool `json:"preemptible,omitempty" since:"7"`
 	// Resume is ResumeInPlace, ResumeClean, or "" for the default.
 	Resume string `json:"resume,omitempty" since:"13"`
+	// OnStall is StallRestart, or "" to only report a stall.
+	OnStall string `json:"on_stall,omitempty" since:"16"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
 	// CodeBytes is the space that a copy of the shipped code occupies, and CodeShared the part that
@@ -80,6 +86,8 @@ type Spec struct {
 	LocalData []string `json:"local_data,omitempty" since:"15"`
 	// Rerun is the experiment that this one repeats; 0 for none.
 	Rerun uint64 `json:"rerun,omitempty"`
+	// Like is the experiment with whose files an interactive run starts; 0 for none.
+	Like uint64 `json:"like,omitempty" since:"16"`
 
 	// Axes are the swept keys in document order; the last one turns fastest. Empty means one experiment.
 	Axes []Axis `json:"axes,omitempty"`

@@ -57,9 +57,12 @@ import (
 //	14 results include the metrics at the best step; a search can be extended
 //	15 datasets and environments are trees that machines copy from each other;
 //	   they and shipped code count as disk usage
+//	16 experiments reserve cores and memory, and attempts record their usage;
+//	   an attempt may end because of its disk use, a neighbor or a stall;
+//	   owners are notified of stalls; access to runs is audited
 const (
 	Oldest = 1
-	Newest = 15 + testVersions
+	Newest = 16 + testVersions
 )
 
 const (
@@ -231,6 +234,9 @@ func needsOf(v reflect.Value) int {
 func Fit(c Command, version int) (Command, error) {
 	if version >= Newest {
 		return c, nil
+	}
+	if finish, is := c.(*Finish); is {
+		c = finish.in(version)
 	}
 	if n := needs(c); n > version {
 		return nil, fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)

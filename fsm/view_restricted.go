@@ -125,7 +125,7 @@ func (v View) redactBatch(b *Batch) *Batch {
 		return b
 	}
 	return &Batch{ID: b.ID, Count: b.Count, Extensions: b.Extensions, User: b.User, Spec: Spec{
-		Project: v.Experiment(b.ID).Project, Priority: b.Spec.Priority, Device: b.Spec.Device,
+		Project: v.Experiment(b.ID).Project, Priority: b.Spec.Priority, Device: b.Spec.Device, CPUs: b.Spec.CPUs, Memory: b.Spec.Memory,
 		After: b.Spec.After, AfterAny: b.Spec.AfterAny, AfterFailure: b.Spec.AfterFailure,
 	}}
 }

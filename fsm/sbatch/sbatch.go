@@ -16,7 +16,10 @@ type Job struct {
 	TimeLimit time.Duration
 	Nodes     int
 
-	Tasks, TasksPerNode, TasksPerGPU, CPUsPerTask int
+	Tasks, TasksPerNode, TasksPerGPU, CPUsPerTask, CPUsPerGPU int
+
+	// Memory is per machine. At most one of the three is set; all are in bytes.
+	Memory, MemoryPerGPU, MemoryPerCPU uint64
 
 	// HasGPUs is set if any option requests GPUs, even zero.
 	HasGPUs                        bool
@@ -209,7 +212,10 @@ func unabbreviated(name string) string {
 	for _, o := range []struct {
 		name     string
 		shortest int
-	}{{"job-name", 3}, {"array", 2}, {"dependency", 3}, {"ntasks-per-node", 12}, {"cpus-per-task", 10}, {"gpus-per-node", 10}, {"gpus-per-task", 10}} {
+	}{
+		{"job-name", 3}, {"array", 2}, {"dependency", 3}, {"ntasks-per-node", 12}, {"cpus-per-task", 10}, {"cpus-per-gpu", 10},
+		{"mem-per-cpu", 9}, {"mem-per-gpu", 9}, {"gpus-per-node", 10}, {"gpus-per-task", 10},
+	} {
 		if len(name) >= o.shortest && strings.HasPrefix(o.name, name) {
 			return o.name
 		}

@@ -54,6 +54,14 @@ func (j *Job) set(name, value string) result {
 		return count(&j.TasksPerGPU)
 	case "cpus-per-task":
 		return count(&j.CPUsPerTask)
+	case "cpus-per-gpu":
+		return count(&j.CPUsPerGPU)
+	case "mem":
+		return j.setMemory(&j.Memory, value)
+	case "mem-per-gpu":
+		return j.setMemory(&j.MemoryPerGPU, value)
+	case "mem-per-cpu":
+		return j.setMemory(&j.MemoryPerCPU, value)
 	case "gres":
 		return j.setResources(value)
 	case "gpus":

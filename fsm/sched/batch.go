@@ -75,6 +75,8 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		k.home = e.AvoidNode
 	case rebooted && last.Class == fsm.ClassNodeLost: // the run may have crashed the machine
 		k.avoid = e.AvoidNode
+	case last != nil && last.Class == fsm.ClassNeighbor: // the cause has been stopped, so do not wait for another machine
+		k.avoid = e.AvoidNode
 	case e.AvoidNode != "":
 		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}

@@ -88,5 +88,8 @@ func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, se
 	if len(v.give) < n.gpus {
 		return "free", 0, message.New("plan.gpu_free_not_enough", "gpus", n.gpus)
 	}
+	if !v.short.IsZero() {
+		return "node", 0, message.New("plan.gpu_free_but_short", "status", n.shortage(v))
+	}
 	return "free", 0, message.New("plan.gpu_free")
 }

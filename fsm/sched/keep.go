@@ -12,7 +12,9 @@ import (
 type seat struct {
 	*machine
 	card *card // nil for a CPU slot
-	runs []*run
+	// resources is set if it stands for the experiment's cores and memory instead of a slot.
+	resources bool
+	runs      []*run
 	// free is when the runs are expected to finish, and limit is when their time limits expire.
 	// Runs that would be preempted for the experiment are ignored.
 	free, limit time.Duration
@@ -21,21 +23,24 @@ type seat struct {
 	guessed, taken bool
 }
 
+// seatOf returns the seat that an experiment gets when runs have ended.
+func (rs *reserver) seatOf(q *fsm.Queued, m *machine, c *card, runs []*run) seat {
+	s := seat{machine: m, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
+	for _, r := range runs {
+		if !rs.makesWay(r, q, m) {
+			s.free, s.limit = max(s.free, rs.s.timed(r).end), max(s.limit, rs.s.timed(r).limit)
+			s.guessed = s.guessed || r.basis == fsm.BasisNone
+		}
+	}
+	return s
+}
+
 // seatsOf appends a machine's seats, omitting those reserved for others.
 func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
 	if !v.fits() || n.barredBy(v.reservations) != nil {
 		return seats
 	}
-	add := func(c *card, runs []*run) {
-		s := seat{machine: v.machine, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
-		for _, r := range runs {
-			if !rs.makesWay(r, q, v.machine) {
-				s.free, s.limit = max(s.free, rs.s.timed(r).end), max(s.limit, rs.s.timed(r).limit)
-				s.guessed = s.guessed || r.basis == fsm.BasisNone
-			}
-		}
-		seats = append(seats, s)
-	}
+	add := func(c *card, runs []*run) { seats = append(seats, rs.seatOf(q, v.machine, c, runs)) }
 	if n.gpus == 0 {
 		if v.slots(n) > 0 {
 			add(nil, nil)
@@ -82,20 +87,23 @@ func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised
 	want := max(1, n.gpus)
 	var options []option
 	var seats []seat
+	sooner := func(a, b seat) int {
+		return cmp.Or(compareBool(a.limit > promised, b.limit > promised), cmp.Compare(a.free, b.free), cmp.Compare(len(a.runs), len(b.runs)))
+	}
 	for _, v := range verdicts {
 		if seats = rs.seatsOf(seats[:0], q, n, v); len(seats) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, func(a, b seat) int {
-			return cmp.Or(compareBool(a.limit > promised, b.limit > promised), cmp.Compare(a.free, b.free), cmp.Compare(len(a.runs), len(b.runs)))
-		})
+		slices.SortStableFunc(seats, sooner)
 		// The run that ends last may free more GPUs than are missing. In that case, leave that many
 		// of the earlier seats to others.
 		last := want - 1
 		for last+1 < len(seats) && seats[last].free > rs.s.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
 			last++
 		}
-		options = cheapest(options, n.nodes, option{seats[last+1-want : last+1], seats[last].free, want - v.has(n)})
+		if chosen := rs.withResources(q, n, seats[last+1-want:last+1], seats, func(seat) bool { return true }, sooner); chosen != nil {
+			options = cheapest(options, n.nodes, option{chosen, max(seats[last].free, chosen[len(chosen)-1].free), want - v.has(n)})
+		}
 	}
 	return seatsIn(options, n.nodes)
 }
@@ -157,7 +165,10 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 func (rs *reserver) put(c *claim, seats []seat) {
 	for _, s := range seats {
 		s.changes++
-		if s.card != nil {
+		if s.resources {
+			here := slices.DeleteFunc(slices.Clone(seats), func(o seat) bool { return o.machine != s.machine })
+			s.resourceClaims = append(s.resourceClaims, resourceClaim{c, runsOn(here)})
+		} else if s.card != nil {
 			s.card.claims = append(s.card.claims, c)
 		} else if !slices.ContainsFunc(s.slotClaims, func(o *claim) bool { return o.experiment == c.experiment }) {
 			s.slotClaims = append(s.slotClaims, c)
@@ -183,7 +194,9 @@ func (rs *reserver) clear(q *fsm.Queued, seats []seat) bool {
 
 // starves reports whether later experiments could indefinitely take, piece by piece, the slots that
 // a need waits for.
-func (rs *reserver) starves(n *need) bool { return n.large() || n.gpus > 0 && rs.s.packed }
+func (rs *reserver) starves(n *need) bool {
+	return n.large() || n.outsized || n.gpus > 0 && rs.s.packed
+}
 
 // keepFor reserves slots for the first pending experiment that would otherwise starve. Only one
 // experiment may do so, because ten large ones would block every small one.

@@ -99,6 +99,7 @@ func (s *survey) addPart(p *fsm.OpenPart, m *machine) {
 	if r.gpus += int64(len(p.GPUs)); m == nil {
 		return
 	}
+	m.reserveFor(r)
 	if len(p.GPUs) == 0 {
 		m.onCPU = append(m.onCPU, r)
 	}

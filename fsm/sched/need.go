@@ -31,6 +31,8 @@ type need struct {
 	sought bool
 	// noRoom is set once preemption was found not to help.
 	noRoom bool
+	// probed is set once outsized is known: that cores or memory keep it from slots that are free.
+	probed, outsized bool
 	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
 	offers []*offer
 }
@@ -40,6 +42,8 @@ type needKey struct {
 	nodes  int    // machines at once, at least 1
 	node   string // name or ID; "" is anywhere
 	memory uint64
+	// resources is what it reserves on each machine.
+	resources fsm.Resources
 	// share is as shareOf gives it, and leastMemory as in fsm.Experiment.
 	share, leastMemory uint64
 	// entries has its entry to each claim that was made before it.
@@ -62,6 +66,7 @@ type needKey struct {
 func (s *survey) keyOf(spec *fsm.Spec) needKey {
 	d := spec.Device
 	k := needKey{nodes: max(1, d.Nodes), node: d.Node, memory: d.Memory, whereText: whereText(spec.Where), kit: spec.NeedsKit() && spec.Code == ""}
+	k.resources = spec.Resources()
 	switch {
 	case d.Kind == fsm.DeviceGPU:
 		k.gpus = max(1, d.Count)
@@ -194,6 +199,8 @@ type verdict struct {
 	lacking shortage
 	asked   []*card // cards of the sort asked for
 	give    []*card // those of them that can be given now, best first
+	// short is the part of the need's cores and memory that it cannot give now.
+	short fsm.Resources
 	// judged is machine.changes at that time, and cpuSlots how many of those it could give.
 	judged, cpuSlots int
 }
@@ -208,7 +215,10 @@ func (v verdict) eligible() bool { return v.fits() || v.lacking == uncopied }
 func (v verdict) enough(n *need) bool { return v.fits() && v.enoughSlots(n) }
 
 // enoughSlots is like enough, but also applies to a machine that lacks the inputs.
-func (v verdict) enoughSlots(n *need) bool {
+func (v verdict) enoughSlots(n *need) bool { return v.short.IsZero() && v.hasSlots(n) }
+
+// hasSlots is like enoughSlots, but ignores cores and memory.
+func (v verdict) hasSlots(n *need) bool {
 	if n.gpus == 0 {
 		return v.slots(n) > 0
 	}
@@ -259,6 +269,7 @@ func (s *survey) judgeSlots(n *need, m *machine) verdict {
 	if v.unfit = n.unfit(m); !v.fits() {
 		return v
 	}
+	v.short = n.shortOn(m)
 	if n.gpus == 0 {
 		if v.cpuSlots = v.slots(n); m.CPUSlots == 0 {
 			v.unfit = message.New("plan.node_no_cpu_slots")

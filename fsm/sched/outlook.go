@@ -132,6 +132,7 @@ func (s *survey) advance(to time.Duration) {
 	s.runs = slices.DeleteFunc(s.runs, over)
 	for _, m := range s.machines {
 		m.onCPU, m.slotClaims, m.reservations = slices.DeleteFunc(m.onCPU, over), nil, nil
+		m.reserving, m.resourceClaims = slices.DeleteFunc(m.reserving, over), nil
 		for _, c := range m.cards {
 			held := len(c.runs) > 0
 			if c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil; held && len(c.runs) == 0 && c.tier != tierForeign {

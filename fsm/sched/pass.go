@@ -201,6 +201,7 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 		o.use(n, q.ID)
 		return
 	}
+	p.placer.noteShortage(n)
 	p.reserver.noteWaiter(q, n)
 	p.reserver.keepFor(q, n)
 	if n.large() {

@@ -140,7 +140,9 @@ func (n *need) offerOf(v verdict) offer {
 	if n.avoids() {
 		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid || n.home != "" && v.ID != n.home)
 	}
-	switch o.score = o.score.unless(!n.owns(v.machine)); n.gpus {
+	// A machine whose memory others have reserved is better only than a GPU with a foreign process.
+	foreign := n.gpus > 0 && v.give[n.gpus-1].tier == tierForeign
+	switch o.score = o.score.unless(!n.owns(v.machine)).unless(foreign).unless(n.crowded(v.machine)); n.gpus {
 	case 0:
 		o.score = o.score.thenMost(uint64(v.cpuSlots), 24).then(uint64(max(0, v.cpu)*(1<<30)), 32)
 	case 1:
@@ -274,6 +276,8 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 	for i, v := range on {
 		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil
 		v.changes++
+		entered = max(entered, n.entryToResources(v.machine))
+		v.reserveFor(r)
 		slots[i].GPUs = slices.Grow(slots[i].GPUs, n.gpus)
 		if n.gpus == 0 {
 			for _, c := range v.slotClaims {
@@ -307,6 +311,8 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 // nearest gives the machines in the order of how much they can give of what is asked of each; equals by name.
 func nearest(n *need, fit []verdict) []verdict {
 	fit = slices.Clone(fit)
-	slices.SortStableFunc(fit, func(a, b verdict) int { return cmp.Compare(b.has(n), a.has(n)) })
+	slices.SortStableFunc(fit, func(a, b verdict) int {
+		return cmp.Or(cmp.Compare(b.has(n), a.has(n)), compareBool(b.short.IsZero(), a.short.IsZero()))
+	})
 	return fit
 }

@@ -27,6 +27,10 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	want := max(1, n.gpus)
 	var options []option
 	var seats []seat
+	yielding := func(s seat) bool {
+		return !slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.yields(r, q) })
+	}
+	cheaper := func(a, b seat) int { return cmp.Compare(rs.loss(a), rs.loss(b)) }
 	for _, v := range rs.s.judgeAll(n) {
 		seats = slices.DeleteFunc(rs.seatsOf(seats[:0], q, n, v), func(s seat) bool {
 			if s.taken {
@@ -35,14 +39,15 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 			if s.card != nil && n.standing(s.card) == short {
 				return rs.s.now.Sub(rs.s.view.PreemptedAt()) > settleTime
 			}
-			return slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.yields(r, q) })
+			return !yielding(s)
 		})
 		if len(seats) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, func(a, b seat) int { return cmp.Compare(rs.loss(a), rs.loss(b)) })
-		chosen := fewestRuns(seats, want)
-		options = cheapest(options, n.nodes, option{chosen, rs.loss(chosen...), want - v.has(n)})
+		slices.SortStableFunc(seats, cheaper)
+		if chosen := rs.withResources(q, n, fewestRuns(seats, want), seats, yielding, cheaper); chosen != nil {
+			options = cheapest(options, n.nodes, option{chosen, rs.loss(chosen...), want - v.has(n)})
+		}
 	}
 	seats = seatsIn(options, n.nodes)
 	if n.noRoom = seats == nil; !n.noRoom {

@@ -55,7 +55,8 @@ type candidate struct {
 	*machine
 	berths  []berth
 	missing []input
-	// reserved is when neither a reservation nor a lost attempt keeps the need away any longer.
+	// reserved is when no reservation, lost attempt or lack of cores or memory keeps the need
+	// away any longer.
 	reserved time.Duration
 }
 
@@ -327,6 +328,7 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 		if v.avoided {
 			c.reserved = q.NotBefore.Add(f.limits.AvoidFor).Sub(f.began)
 		}
+		c.reserved = max(c.reserved, f.resourcesFree(n, v))
 		for _, r := range v.reservations {
 			if n.entry(r) == barred {
 				c.reserved = max(c.reserved, min(never, r.reservation.To.Sub(f.began)))
@@ -337,6 +339,30 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 		}
 	}
 	return list
+}
+
+// resourcesFree returns when a machine is expected to have the cores and memory for a need.
+func (f *prefetcher) resourcesFree(n *need, v verdict) time.Duration {
+	if v.short.IsZero() {
+		return 0
+	}
+	byEnd := slices.SortedStableFunc(slices.Values(v.reserving), func(a, b *run) int { return cmp.Compare(f.endOf(a), f.endOf(b)) })
+	if gone, enough := n.runsToEnd(v.machine, byEnd); enough {
+		return f.endOf(gone...)
+	}
+	return f.at + unknownWait
+}
+
+// endOf returns when the last of runs is expected to end.
+func (f *prefetcher) endOf(runs ...*run) time.Duration {
+	last := f.at
+	for _, r := range runs {
+		if f.timed(r).basis == fsm.BasisNone {
+			return f.at + unknownWait
+		}
+		last = max(last, min(r.end, f.at+unknownWait))
+	}
+	return last
 }
 
 func (f *prefetcher) berthsOn(q *fsm.Queued, n *need, v verdict) (berths []berth) {
@@ -362,22 +388,12 @@ func (f *prefetcher) lanesOf(m *machine) []lane {
 	if lanes, known := f.lanes[m]; known {
 		return lanes
 	}
-	end := func(runs ...*run) time.Duration {
-		last := f.at
-		for _, r := range runs {
-			if f.timed(r).basis == fsm.BasisNone {
-				return f.at + unknownWait
-			}
-			last = max(last, min(r.end, f.at+unknownWait))
-		}
-		return last
-	}
 	lanes := make([]lane, len(m.cards)+m.CPUSlots)
 	for i, c := range m.cards {
-		lanes[i].free = end(c.runs...)
+		lanes[i].free = f.endOf(c.runs...)
 	}
 	for i := range m.CPUSlots {
-		lanes[len(m.cards)+i].free = end(m.onCPU[min(i, len(m.onCPU)):min(i+1, len(m.onCPU))]...)
+		lanes[len(m.cards)+i].free = f.endOf(m.onCPU[min(i, len(m.onCPU)):min(i+1, len(m.onCPU))]...)
 	}
 	f.lanes[m] = lanes
 	return lanes

@@ -47,7 +47,7 @@ func (p *pass) honor(q *fsm.Queued) {
 // the highest priority that is waiting for GPUs.
 func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 	switch {
-	case n.gpus == 0 && !n.large() || rs.first.Queued != nil && (q.Priority < rs.first.Priority || q.ID > rs.oldest.ID) || !rs.s.possible(n):
+	case n.gpus == 0 && !n.large() && !n.outsized || rs.first.Queued != nil && (q.Priority < rs.first.Priority || q.ID > rs.oldest.ID) || !rs.s.possible(n):
 	case rs.first.Queued == nil:
 		rs.first, rs.oldest = waiter{q, n}, waiter{q, n}
 	default:

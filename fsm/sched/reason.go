@@ -194,6 +194,9 @@ func (n *need) nearness(fit []verdict) message.Message {
 		return n.gangNearness(near)
 	}
 	best := near[0]
+	if best.onlyShort(n) {
+		return message.New("plan.node_has", "node", best.Name, "status", n.shortage(best))
+	}
 	if t := n.tally(best); t.free > 0 && n.gpus > 1 {
 		return t.because(message.New("plan.most_free", "node", best.Name, "free", t.free, "total", t.total))
 	}
@@ -213,6 +216,9 @@ func (n *need) nearness(fit []verdict) message.Message {
 func (n *need) gangNearness(near []verdict) message.Message {
 	able := slices.IndexFunc(near, func(v verdict) bool { return !v.enough(n) })
 	next := near[able]
+	if next.onlyShort(n) {
+		return message.New("plan.gang_nodes_short", "ready", able, "nodes", len(near), "node", next.Name, "status", n.shortage(next))
+	}
 	t := n.tally(next)
 	if able == 0 {
 		return t.because(message.New("plan.gang_no_node_ready", "nodes", len(near), "node", next.Name, "free", t.free, "total", t.total))

@@ -11,6 +11,13 @@ func (n *need) request(s *survey) message.Message {
 	if n.leastMemory > 0 {
 		request = message.New("plan.larger_after_oom", "slots", request, "memory", bytes(n.leastMemory))
 	}
+	if !n.resources.IsZero() {
+		amount := amountOf(n.resources, n.resources, true)
+		if n.nodes > 1 {
+			amount = message.New("plan.per_node", "resources", amount)
+		}
+		request = message.New("plan.with_resources", "slots", request, "resources", amount)
+	}
 	if n.whereText != "" {
 		request = message.New("plan.where", "slots", request, "labels", n.whereText)
 	}

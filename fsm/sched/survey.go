@@ -71,6 +71,9 @@ type machine struct {
 	onCPU    []*run
 	// Each of slotClaims keeps one of its CPU slots, each of reservations all that it has.
 	slotClaims, reservations []*claim
+	// reserving lists its runs that have reserved cores or memory.
+	reserving      []*run
+	resourceClaims []resourceClaim
 	// changes counts what was taken or claimed of it, so that an older verdict can be told from a current one.
 	changes int
 	// room counts its cards that are free or shared.

@@ -9,6 +9,9 @@ import (
 
 // unfitNodes explains why the machines cannot satisfy the need, naming a few of them.
 func (n *need) unfitNodes(verdicts []verdict) message.Message {
+	if why := n.noneLargeEnough(verdicts); !why.IsZero() && n.nodeID == "" {
+		return why
+	}
 	type group struct {
 		state message.Message
 		nodes []string
@@ -83,7 +86,7 @@ func (n *need) unfit(m *machine) message.Message {
 			return message.New("plan.node_other_label", "label", key, "value", got)
 		}
 	}
-	return message.Message{}
+	return n.tooSmall(m)
 }
 
 // tooFew explains why a machine's GPUs are insufficient even after all the queue's work on them has

@@ -52,7 +52,8 @@ type past struct {
 	holders    map[string]int      // by the same key
 	free       map[*machine]int
 	reserved   map[*machine]int
-	uncopied   map[*machine]int // inputs that it lacks
+	uncopied   map[*machine]int           // inputs that it lacks
+	resources  map[*machine]fsm.Resources // reserved by other attempts
 	gpus       map[fsm.Subject]int64
 	siblings   int
 }
@@ -71,6 +72,7 @@ func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
 	h := &past{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
 		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, uncopied: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
+		resources: map[*machine]fsm.Resources{},
 	}
 	for _, m := range ex.s.machines {
 		if a.On(m.ID) == nil && !h.need.unfit(m).IsZero() {
@@ -152,6 +154,11 @@ func (h *past) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
 	for _, p := range a.Parts() {
 		h.gpus[fsm.Subject{User: e.User}] += int64(by * len(p.GPUs))
 		h.gpus[fsm.Subject{Project: e.Project}] += int64(by * len(p.GPUs))
+		if m, reserved := h.byID[p.Node], h.view.Batch(e.Batch).Spec.Resources(); by > 0 {
+			h.resources[m] = h.resources[m].Plus(reserved)
+		} else {
+			h.resources[m] = h.resources[m].Minus(reserved)
+		}
 		if len(p.GPUs) == 0 {
 			h.free[h.suitable[p.Node]] -= by
 		}
@@ -197,12 +204,14 @@ func (h *past) cause() message.Message {
 			return message.New("plan.was_at_limit", "who", a.Name(), "most", a.Most)
 		}
 	}
-	free, enough, unreserved, supplied := 0, 0, 0, 0
+	free, enough, unreserved, supplied, roomy := 0, 0, 0, 0, 0
 	for _, m := range h.machines {
 		if free += max(0, h.free[m]); h.free[m] >= max(1, h.need.gpus) {
 			if enough++; h.reserved[m] == 0 {
 				if unreserved++; h.uncopied[m] == 0 {
-					supplied++
+					if supplied++; m.Capacity.Minus(h.resources[m]).Covers(h.need.resources) {
+						roomy++
+					}
 				}
 			}
 		}
@@ -218,6 +227,8 @@ func (h *past) cause() message.Message {
 		return message.New("plan.was_reserved")
 	case supplied < h.need.nodes:
 		return message.New("plan.was_uncopied")
+	case roomy < h.need.nodes:
+		return message.New("plan.was_resources")
 	}
 	return message.New("plan.was_unavailable")
 }

@@ -139,6 +139,8 @@ func (n *need) summary(verdicts []verdict) message.Message {
 	switch {
 	case t.machines < n.nodes:
 		return message.Message{}
+	case n.nodes == 1 && slices.ContainsFunc(verdicts, func(v verdict) bool { return v.fits() && v.onlyShort(n) }):
+		return message.New("plan.summary_resources")
 	case t.held == t.total && t.total > 1:
 		return message.New("plan.summary_all_busy", "slots", n.amount(t.total))
 	case t.kept+t.reserved > 0:
@@ -155,7 +157,11 @@ func (n *need) line(v verdict) message.Message {
 		return v.unfit
 	}
 	t := n.tally(v)
-	return t.because(message.New("plan.node_free", "free", t.free, "slots", n.amount(t.total)))
+	slots := t.because(message.New("plan.node_free", "free", t.free, "slots", n.amount(t.total)))
+	if !v.short.IsZero() {
+		return message.New("plan.node_short", "slots", slots, "status", n.shortage(v))
+	}
+	return slots
 }
 
 // missing says which experiments' ends would give a need its slot.
@@ -177,6 +183,9 @@ func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Mes
 		return n.missingOfGang(fit)
 	}
 	best := nearest(n, fit)[0]
+	if best.onlyShort(n) {
+		return n.missingResources(best)
+	}
 	all, one := n.tally(fit...), n.tally(best)
 	blocking := distinct(append(all.heldBy, all.keptFor...))
 	more := max(1, n.gpus-one.free)
@@ -197,6 +206,11 @@ func (n *need) missingOfGang(fit []verdict) ([]uint64, message.Message) {
 	more := 0
 	for _, v := range nearest(n, fit)[:n.nodes] {
 		if v.enough(n) {
+			continue
+		}
+		if v.onlyShort(n) {
+			blocking, _ := n.missingResources(v)
+			slots, holders, more = append(slots, n.lacking(v)), append(holders, blocking...), more+len(blocking)
 			continue
 		}
 		t, lack := n.tally(v), max(1, n.gpus)-v.has(n)

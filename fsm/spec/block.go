@@ -22,6 +22,8 @@ type block struct {
 	device wish
 	gpus   *wish
 	whole  bool // sweep: false
+	// saidCPUs and saidMemory distinguish an explicit 0, which overrides #SBATCH lines.
+	saidCPUs, saidMemory bool
 	// search is nil for a grid.
 	search *searchBlock
 	// places tell where the values stand.

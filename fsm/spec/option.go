@@ -40,6 +40,8 @@ type Request struct {
 	Device    string            `json:"device,omitempty"` // "any" is the same as empty
 	GPUs      *int              `json:"gpus,omitempty"`
 	GPUMemory string            `json:"gpu_memory,omitempty"`
+	CPUs      *int              `json:"cpus,omitempty"`
+	Memory    string            `json:"memory,omitempty"`
 	Nodes     int               `json:"nodes,omitempty"`
 	Where     map[string]string `json:"where,omitempty"`
 	Set       []string          `json:"set,omitempty"`    // "key=value"
@@ -62,6 +64,7 @@ type Request struct {
 	Interactive   bool              `json:"interactive,omitempty"`
 	IdleLimit     Duration          `json:"idle_limit,omitempty"`
 	OnContactLoss string            `json:"on_contact_loss,omitempty"`
+	OnStall       string            `json:"on_stall,omitempty"`
 	Lease         string            `json:"lease,omitempty"`
 	Notify        []string          `json:"notify,omitempty"`
 	NotifyOn      []string          `json:"notify_on,omitempty"`
@@ -111,6 +114,8 @@ var options = sync.OnceValue(func() []Option {
 		stored("priority", func(s *fsm.Spec) *fsm.Priority { return &s.Priority }, readPriority, message.New("config.hint_priority")),
 		option("gpus", readGPUs, askedGPUs, message.New("config.hint_gpus", "max", MaxGPUs)),
 		option("gpu_memory", readMemory, askedMemory, message.New("config.hint_gpu_memory")),
+		option("cpus", readCPUs, func(s *fsm.Spec) any { return s.CPUs }, message.New("config.hint_cpus", "max", MaxCPUs)),
+		option("memory", readHostMemory, askedHostMemory, message.New("config.hint_memory")),
 		number("nodes", func(s *fsm.Spec) *int { return &s.Device.Nodes }, 1, fsm.MaxGang),
 		elsewhere(deviceKey, option("device", readDevice, nil, message.New("config.hint_device"))),
 		option("where", readWhere, func(s *fsm.Spec) any { return s.Where }, message.New("config.hint_where")),
@@ -136,6 +141,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("interactive", func(s *fsm.Spec) *bool { return &s.Interactive }, readBool, message.New("config.hint_sweep")),
 		option("idle_limit", readIdleLimit, askedIdleLimit, message.New("config.hint_time_limit")),
 		stored("on_contact_loss", func(s *fsm.Spec) *string { return &s.OnContactLoss }, oneOf("freeze", "kill", "keep"), message.New("config.hint_on_contact_loss")),
+		stored("on_stall", func(s *fsm.Spec) *string { return &s.OnStall }, readOnStall, message.New("config.hint_on_stall")),
 		stored("lease", func(s *fsm.Spec) *string { return &s.Lease }, readLease, message.New("config.hint_lease")),
 		stored("notify", func(s *fsm.Spec) *[]string { return &s.Notify }, readNotify, message.New("config.hint_notify")),
 		stored("notify_on", func(s *fsm.Spec) *[]fsm.Event { return &s.NotifyOn }, readNotifyOn, message.New("config.hint_notify_on")),

@@ -32,6 +32,9 @@ type Result struct {
 	Supplied []string
 	// Unknown holds the warnings about unknown names that keep every experiment from starting.
 	Unknown []Problem
+
+	// scripted is the part of the spec's reservation that comes from #SBATCH lines.
+	scripted fsm.Resources
 }
 
 // Make checks a request and makes a spec of it. A command may have settings in r.Set, which are the config of such a run: a list sweeps, and
@@ -104,12 +107,13 @@ func withSettings(text string, sets []string) (string, *value, error) {
 
 // maker puts a spec together.
 type maker struct {
-	request *Request
-	kit     *Inventory
-	root    *value
-	spec    fsm.Spec
-	lists   bool
-	tidying []Problem // warnings about characters that were reinterpreted
+	request  *Request
+	kit      *Inventory
+	root     *value
+	spec     fsm.Spec
+	lists    bool
+	tidying  []Problem     // warnings about characters that were reinterpreted
+	scripted fsm.Resources // as in Result
 	report
 }
 
@@ -135,7 +139,7 @@ func (m *maker) make() (*Result, error) {
 	}
 	m.slot(b, wish{})
 	m.ask()
-	m.completeScript(job)
+	m.completeScript(job, b)
 	m.complete(b.places)
 	if b.search != nil {
 		m.search(b)
@@ -160,7 +164,7 @@ func (m *maker) make() (*Result, error) {
 	if err := m.tryOut(); err != nil {
 		return nil, err
 	}
-	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal}
+	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal, scripted: m.scripted}
 	if m.spec.NeedsKit() {
 		made.Mistake = mistake(m.root)
 	}

@@ -99,7 +99,7 @@ func (m *maker) problemAt(n sbatch.Note, text message.Message) Problem {
 
 // completeScript names a script, and takes the options that the submission has not set from its
 // #SBATCH lines. job may be nil.
-func (m *maker) completeScript(job *sbatch.Job) {
+func (m *maker) completeScript(job *sbatch.Job, config *block) {
 	s, r := &m.spec, m.request
 	if s.Script != "" && s.Shell != "" {
 		m.add(Problem{Key: blockKey + ".command", Message: message.New("sbatch.script_with_shell"), Hint: message.New("sbatch.hint_script_with_shell")})
@@ -123,17 +123,23 @@ func (m *maker) completeScript(job *sbatch.Job) {
 	}
 	defaults := &block{spec: *s}
 	wanted := defaultsOf(job, s)
-	var found report
-	wanted.over(defaults, &found)
-	for _, p := range found.problems {
-		p.Key = "#SBATCH " + p.Key
-		m.add(p)
-	}
+	m.applyDirectives(&wanted, defaults)
 	if model := wanted.Where[fsm.WhereGPU]; model != "" {
 		m.warn(Problem{Message: message.New("sbatch.gpu_type", "type", job.GPUType, "model", model), Hint: message.New("sbatch.hint_gpu_type")})
 	}
 	*s = defaults.spec
 	m.slot(defaults, wishIn(s.Device))
+	m.reserveAsScript(job, config)
+}
+
+// applyDirectives sets options that come from #SBATCH lines in b, and reports their problems.
+func (m *maker) applyDirectives(wanted *Request, b *block) {
+	var found report
+	wanted.over(b, &found)
+	for _, p := range found.problems {
+		p.Key = "#SBATCH " + p.Key
+		m.add(p)
+	}
 }
 
 // defaultsOf returns the options of a job that s does not set.

@@ -33,7 +33,7 @@ type Content struct {
 
 // Event is a single event in a notification.
 type Event struct {
-	// Event is "ended", "failed", "idle", "lost", or "test".
+	// Event is "ended", "failed", "idle", "stalled", "lost", or "test".
 	Event string `json:"event"`
 	Title string `json:"title"`
 	Text  string `json:"text,omitempty"`
@@ -158,11 +158,27 @@ func (w writer) event(h fsm.Happening) Event {
 		}
 		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", x.Name, "gpus", gpus)
 		lines = append(lines, w.say("notify.idle_since", "gpus", gpus, "node", x.Machine))
+	case h.Event == fsm.EventStalled:
+		lines = append(lines, w.stall(&x, e, h)...)
 	default:
 		lines = append(lines, w.end(&x, e, a, h)...)
 	}
 	x.Text = strings.Join(lines, "\n")
 	return x
+}
+
+// stall describes a run that makes no progress.
+func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
+	x.Title = w.say("notify.title_stalled", "experiment", e.ID, "name", x.Name)
+	x.Reason = w.say("notify.stalled_for", "node", x.Machine, "duration", time.Duration(h.Quiet))
+	lines := []string{x.Reason}
+	if pause := time.Duration(h.LongestPause); pause >= time.Second {
+		lines = append(lines, w.say("notify.stalled_pause", "duration", pause))
+	}
+	if w.view.Spec(e).OnStall == fsm.StallRestart {
+		lines = append(lines, w.say("notify.stalled_restart"))
+	}
+	return append(lines, w.say("notify.stalled_stack", "experiment", e.ID))
 }
 
 // machine describes an event that concerns only a machine.

@@ -272,6 +272,7 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, 
 	if err != nil {
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
 	}
+	made.FitVersion(v.Version())
 	if len(made.Unknown) > 0 && !q.Hold && sameKitEverywhere(v, len(made.Filled) > 0) {
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
 	}

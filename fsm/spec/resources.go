@@ -1,0 +1,102 @@
+package spec
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sbatch"
+)
+
+const (
+	// MaxCPUs is the greatest number of cores that an experiment may reserve on one machine.
+	MaxCPUs = 4096
+	// A smaller reservation than minHostMemory is a mistake in the unit: no program starts in it.
+	minHostMemory = 4 << 20
+	maxHostMemory = 64 << 40
+)
+
+// readCPUs reads a number of cores. Zero removes a reservation.
+func readCPUs(b *block, v *value) (err error) {
+	b.spec.CPUs, err = v.whole(0, MaxCPUs)
+	b.saidCPUs = true
+	return err
+}
+
+// readHostMemory reads a size with a unit. Zero and "none" remove a reservation.
+func readHostMemory(b *block, v *value) error {
+	if !v.isScalar() {
+		return message.Err("config.not_size", "value", quoted(v))
+	}
+	b.spec.Memory, b.saidMemory = 0, true
+	text := strings.TrimSpace(v.text)
+	n, ok := sizeOf(text)
+	switch {
+	case ok && n == 0 || slices.Contains([]string{"0", "none"}, strings.ToLower(text)):
+		return nil
+	case plainNumber().MatchString(text):
+		return message.Err("config.size_without_unit", "value", text)
+	case !ok:
+		return message.Err("config.not_size", "value", quote(text))
+	case n < minHostMemory:
+		return message.Err("config.memory_too_small", "value", quote(text))
+	case n > maxHostMemory:
+		return message.Err("config.memory_too_large", "value", quote(text))
+	}
+	b.spec.Memory = uint64(n)
+	return nil
+}
+
+// askedHostMemory returns the reservation in the unit in which it was most likely written.
+func askedHostMemory(s *fsm.Spec) any {
+	if s.Memory%(1<<20) != 0 {
+		for i, unit := range []uint64{1e9, 1e6} {
+			if s.Memory%unit == 0 {
+				return strconv.FormatUint(s.Memory/unit, 10) + []string{"GB", "MB"}[i]
+			}
+		}
+	}
+	return sizeWords(s.Memory)
+}
+
+// readOnStall stores the default as "", which clusters of older state versions accept.
+func readOnStall(v *value) (string, error) {
+	word, err := oneOf(fsm.StallReport, fsm.StallRestart)(v)
+	if word == fsm.StallReport {
+		word = ""
+	}
+	return word, err
+}
+
+// reserveAsScript makes the reservations of a job script that the submission has not set. It must
+// be called once the number of machines and GPUs is final.
+func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
+	s, b := &m.spec, &block{spec: m.spec}
+	nodes, gpus := max(1, s.Device.Nodes), s.Device.Count
+	var r Request
+	cpus := s.CPUs
+	if !config.saidCPUs && m.request.CPUs == nil {
+		cpus = job.CPUsOnNode(nodes, gpus)
+		r.CPUs = &cpus
+	}
+	if !config.saidMemory && m.request.Memory == "" {
+		r.Memory = sizeWords(job.MemoryOnNode(nodes, gpus, cpus))
+	}
+	m.applyDirectives(&r, b)
+	m.scripted = b.spec.Resources().Minus(s.Resources())
+	*s = b.spec
+}
+
+// FitVersion drops the reservations of #SBATCH lines, with a warning, if a cluster's state version
+// cannot store them. Job scripts thus keep running during an upgrade.
+func (r *Result) FitVersion(version int) {
+	if version >= fsm.VersionOfResources || r.scripted.IsZero() {
+		return
+	}
+	r.Spec.CPUs -= r.scripted.CPUs
+	r.Spec.Memory -= r.scripted.Memory
+	r.scripted = fsm.Resources{}
+	r.Warnings = append(r.Warnings, Problem{Message: message.New("sbatch.not_reserved"), Hint: message.New("sbatch.hint_not_reserved")})
+}
