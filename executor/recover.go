@@ -76,6 +76,7 @@ func (r *Runner) Recover(ctx context.Context) ([]Found, error) {
 			found = append(found, r.recoverOne(ctx, name, dir))
 		}
 	}
+	r.pruneGroups()
 	return found, nil
 }
 

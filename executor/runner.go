@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
@@ -47,6 +48,8 @@ type Options struct {
 	BootID      string        // default: the kernel's
 	Linger      time.Duration // what a finished job's leftovers get between SIGTERM and SIGKILL; default 5 s
 	Confirm     time.Duration // how long Launch waits for a supervisor to say that the job runs; default 30 s
+	// Parent is the cgroup of all attempts. Without a name, they get no CPU weight or memory limit.
+	Parent cgroup.Parent
 }
 
 // Job is what to run.
@@ -74,6 +77,8 @@ type Job struct {
 	Mounts []Mount
 	// Container is set if Argv runs in a container.
 	Container *container.Plan
+	// Resources are its CPU weight and memory limit.
+	Resources cgroup.Limits
 }
 
 // Mount makes a file or directory appear at another path for one job.
@@ -209,6 +214,9 @@ func (r *Runner) Prepare(ctx context.Context, job Job) error {
 		return fmt.Errorf("prepare attempt %s: %w", job.Token, err)
 	}
 	err = supervisor.Create(a.dir, a.rec) // without the mutex: a slow disk must not keep anybody from stopping a job
+	if err == nil {
+		r.writePlan(job)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {

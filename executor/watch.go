@@ -141,11 +141,7 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 func (r *Runner) sweep(ctx context.Context, dir string, rec supervisor.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepTime)
 	defer cancel()
-	var group string
-	if life, err := supervisor.ReadLife(dir); err == nil && life.Nonce == rec.Nonce {
-		group = life.Cgroup
-	}
-	return supervisor.Sweep(ctx, rec.Nonce, group)
+	return supervisor.Sweep(ctx, dir, rec)
 }
 
 // keepDamaged keeps an exit record that cannot be believed for people to look at.

@@ -29,6 +29,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -212,9 +213,13 @@ func (n *Node) openMachine(ctx context.Context) error {
 const firstLook = 3 * time.Second
 
 func (n *Node) openExecutor(ctx context.Context) error {
+	if err := cgroup.Vacate(); err != nil {
+		n.o.Logger.Warn("prepare the node's cgroup for experiments", "error", err)
+	}
 	var err error
 	n.runner, err = executor.Open(executor.Options{
 		AttemptsDir: filepath.Join(n.o.DataDir, "attempts"), Supervisor: n.o.Supervisor, BootID: n.boot, Logger: n.o.Logger,
+		Parent: cgroup.Parent{Name: cgroup.ParentName(n.o.DataDir)},
 	})
 	if err != nil {
 		return err

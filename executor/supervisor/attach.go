@@ -78,16 +78,13 @@ func SignalSupervisor(l Life, sig unix.Signal) error {
 
 // Sweep kills whatever a lost supervisor left behind, and returns when a look at the whole machine finds nothing more.
 // The job's main process dies with its supervisor by itself; its descendants are found by their cgroup and by the mark in
-// their environment. It must be called only for records of this boot whose lock is free. The cgroup may be "".
-func Sweep(ctx context.Context, nonce, group string) error {
-	mark := markVar + "=" + Mark(nonce)
-	g := openCgroup(group, Mark(nonce))
+// their environment. It must be called only for records of this boot whose lock is free.
+func Sweep(ctx context.Context, dir string, rec Record) error {
+	mark := markVar + "=" + Mark(rec.Nonce)
+	g := openGroup(dir, rec)
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		found := 0
-		if g != nil {
-			found += len(g.procs())
-			g.kill()
-		}
+		found := len(g.Processes())
+		killGroup(g)
 		for _, s := range allProcs() {
 			if !hasEnv(s.PID, mark) {
 				continue
@@ -96,7 +93,7 @@ func Sweep(ctx context.Context, nonce, group string) error {
 			_ = signalProc(s.Proc, unix.SIGKILL) // gone already, or found again in the next look
 		}
 		if found == 0 {
-			g.remove()
+			_ = g.Remove() // no process is left, which is what the caller needs to know
 			return nil
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {

@@ -1,181 +1,137 @@
 package supervisor
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/container"
 )
 
-// cgroup is a control group (version 2) of the job alone. Its one use here is that the kernel can kill all of it at once,
-// also what forks faster than it can be listed. A nil *cgroup is valid and holds nothing.
-type cgroup struct {
-	path string
-	dir  *os.File
-	// shared says that the supervisor is in it, too: then it can be neither killed nor frozen as a whole.
-	shared bool
-}
+// These files are separate from attempt.json and pid.json, because a node that is rolled back
+// rejects records with unknown fields. They are not synced, since they matter for one boot only.
+const (
+	planFile   = "limits.json"  // a cgroup.Plan, written by the node before the launch
+	groupsFile = "cgroups.json" // cgroup.Paths, written by the supervisor before pid.json
+)
 
-// newCgroup makes a group below the caller's own. It fails where that is not allowed, which is common and no harm.
-func newCgroup(token, mark string) (*cgroup, error) {
-	base, err := ownCgroup()
-	if err != nil {
-		return nil, fmt.Errorf("create cgroup: %w", err)
-	}
-	path := filepath.Join(base, "cvlab-"+token+"-"+mark)
-	if err := os.Mkdir(path, 0o755); err != nil {
-		return nil, fmt.Errorf("create cgroup: %w", err)
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("create cgroup: %w", err), os.Remove(path))
-	}
-	return &cgroup{path: path, dir: dir}, nil
-}
+// GroupName returns the name of an attempt's cgroup.
+func GroupName(token, nonce string) string { return "cvlab-" + token + "-" + Mark(nonce) }
 
-// enter moves this process into the group, so that what it forks begins there, and gives what brings it back.
-func (c *cgroup) enter() (leave func() error, err error) {
-	move := func(group string) error {
-		return os.WriteFile(filepath.Join(group, "cgroup.procs"), []byte(strconv.Itoa(os.Getpid())), 0)
-	}
-	if err := move(c.path); err != nil {
-		return func() error { return nil }, err
-	}
-	c.shared = true
-	return func() error {
-		err := move(filepath.Dir(c.path))
-		c.shared = err != nil
+// WritePlan stores the limits for the supervisor of the prepared attempt in dir.
+func WritePlan(dir string, plan cgroup.Plan) error { return writeJSON(dir, planFile, plan) }
+
+func writeJSON(dir, name string, v any) error {
+	data, err := json.Marshal(v)
+	if err != nil {
 		return err
-	}, nil
+	}
+	return writeFile(filepath.Join(dir, name), data, false)
 }
 
-// openCgroup gives the group at path if it still is the one made with this mark, else nil.
-func openCgroup(path, mark string) *cgroup {
-	if path == "" || !strings.HasSuffix(path, "-"+mark) {
+// readJSON leaves v unchanged if the file does not exist.
+func readJSON(dir, name string, v any) error {
+	f, err := OpenRegular(filepath.Join(dir, name), os.O_RDONLY)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Join(path, "cgroup.procs")); err != nil {
-		return nil
-	}
-	return &cgroup{path: path}
-}
-
-func ownCgroup() (string, error) {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return "", err
+		return err
 	}
-	own, err := os.ReadFile("/proc/self/cgroup")
+	return errors.Join(json.NewDecoder(io.LimitReader(f, 1<<16)).Decode(v), f.Close())
+}
+
+// createGroup creates the job's cgroup as far as the machine allows. The job runs in any case.
+func (s *standing) createGroup() {
+	var plan cgroup.Plan
+	if err := readJSON(s.path, planFile, &plan); err != nil {
+		s.log.Warn("read the job's limits", "error", err)
+	}
+	var err error
+	if s.group, err = cgroup.Create(context.Background(), GroupName(s.rec.Token, s.rec.Nonce), plan); err != nil {
+		s.log.Info("the job's cgroup is missing or incomplete; the node polls /proc instead", "error", err)
+	}
+	if s.group != nil && plan.Parent.Name != "" {
+		if err := writeJSON(s.path, groupsFile, s.group.Paths()); err != nil {
+			s.log.Warn("record the job's cgroup", "error", err)
+		}
+	}
+}
+
+// openGroup returns the cgroup of the attempt in dir, or nil if it has none.
+func openGroup(dir string, rec Record) *cgroup.Group {
+	var paths cgroup.Paths
+	if err := readJSON(dir, groupsFile, &paths); err != nil || paths == nil {
+		life, _ := ReadLife(dir) // without it, there is no path
+		paths = cgroup.Paths{cgroup.Unified: life.Cgroup}
+	}
+	return cgroup.Open(GroupName(rec.Token, rec.Nonce), paths)
+}
+
+// killGroup sends SIGKILL to the processes in a group, one by one if the kernel has no better way.
+func killGroup(g *cgroup.Group) {
+	if g.Kill() {
+		return
+	}
+	var found []Proc
+	for _, pid := range g.Processes() {
+		if s, err := readStat(pid); err == nil {
+			found = append(found, s.Proc)
+		}
+	}
+	// The second listing proves that a PID was not reused before its start time was read.
+	members := g.Processes()
+	for _, p := range found {
+		if slices.Contains(members, p.PID) {
+			_ = signalProc(p, unix.SIGKILL) // already gone, or killed in the next round
+		}
+	}
+}
+
+// leavesGroup reports whether the job runs outside the attempt's cgroup. Docker and Podman put a
+// container into a group of their own.
+func leavesGroup(rec Record) bool {
+	return rec.Container != nil && rec.Container.Runtime.Kind != container.Apptainer
+}
+
+// NewMeter returns a meter for the running attempt in dir. It does not involve the supervisor, so
+// it works for supervisors of any version.
+func NewMeter(dir string, rec Record) (*cgroup.Meter, error) {
+	life, err := ReadLife(dir)
 	if err != nil {
-		return "", err
+		return nil, fmt.Errorf("measure attempt: %w", err)
 	}
-	return locateCgroup(string(mounts), string(own))
-}
-
-// locateCgroup finds the directory of the caller's own version 2 group from the texts of mountinfo and cgroup.
-func locateCgroup(mounts, own string) (string, error) {
-	var at string
-	for line := range strings.Lines(own) {
-		if p, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok {
-			at = p
+	root := life.Supervisor
+	alive := func() bool {
+		s, err := readStat(root.PID)
+		return err == nil && s.Proc == root && s.state != 'Z'
+	}
+	var group *cgroup.Group
+	if !leavesGroup(rec) {
+		group = openGroup(dir, rec)
+	}
+	docker := rec.Container != nil && rec.Container.Runtime.Kind == container.Docker
+	list := func() (pids []int) {
+		all := descendants(root.PID)
+		if docker {
+			all = append(all, markedElsewhere(all, Mark(rec.Nonce))...)
 		}
-	}
-	if at == "" {
-		return "", errors.New("no version 2 group in /proc/self/cgroup")
-	}
-	for line := range strings.Lines(mounts) {
-		before, after, _ := strings.Cut(line, " - ")
-		f := strings.Fields(before)
-		if kind, _, _ := strings.Cut(after, " "); kind != "cgroup2" || len(f) < 5 {
-			continue
+		if !alive() {
+			return nil
 		}
-		rel, ok := strings.CutPrefix(at, strings.TrimSuffix(f[3], "/"))
-		if ok && (rel == "" || rel[0] == '/') {
-			return filepath.Join(f[4], rel), nil
+		for _, s := range all {
+			pids = append(pids, s.PID)
 		}
+		return pids
 	}
-	return "", errors.New("no cgroup2 mount in /proc/self/mountinfo")
-}
-
-// name is the group's path, "" for none.
-func (c *cgroup) name() string {
-	if c == nil {
-		return ""
-	}
-	return c.path
-}
-
-// kill sends SIGKILL to everything in the group. Kernels before 5.14 cannot; then the caller's walk must do.
-func (c *cgroup) kill() {
-	if c == nil {
-		return
-	}
-	if !c.shared && os.WriteFile(filepath.Join(c.path, "cgroup.kill"), []byte("1"), 0) == nil {
-		return
-	}
-	for _, pid := range c.procs() {
-		if s, err := readStat(pid); err == nil && slices.Contains(c.procs(), pid) {
-			_ = signalProc(s.Proc, 9) // gone already, or killed in the next round
-		}
-	}
-}
-
-// procs lists the processes of the group and of groups the job made below it.
-func (c *cgroup) procs() []int {
-	if c == nil {
-		return nil
-	}
-	var pids []int
-	for _, dir := range c.dirs() {
-		data, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-		if err != nil {
-			continue
-		}
-		for w := range strings.FieldsSeq(string(data)) {
-			if pid, err := strconv.Atoi(w); err == nil && pid > 0 && pid != os.Getpid() {
-				pids = append(pids, pid)
-			}
-		}
-	}
-	return pids
-}
-
-func (c *cgroup) dirs() []string {
-	var dirs []string
-	_ = filepath.WalkDir(c.path, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() {
-			dirs = append(dirs, path)
-		}
-		return nil
-	})
-	return dirs
-}
-
-// remove gives the group back, deepest first. The kernel may need a moment after the last process.
-func (c *cgroup) remove() {
-	if c == nil {
-		return
-	}
-	if c.dir != nil {
-		c.dir.Close()
-	}
-	if unix.Rmdir(c.path) == nil { // most jobs make no groups of their own
-		return
-	}
-	for range 50 {
-		for _, dir := range slices.Backward(c.dirs()) {
-			_ = os.Remove(dir)
-		}
-		if _, err := os.Stat(c.path); err != nil {
-			return
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
+	return cgroup.NewMeter(group, cgroup.Tree{Reaper: root.PID, Alive: alive, List: list}), nil
 }

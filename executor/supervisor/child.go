@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 )
 
@@ -65,7 +66,7 @@ type birth struct {
 // is the kernel's word that nothing of the job lives.
 //
 // The job writes into out. When that is its terminal, it reads from there, too.
-func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, births chan<- birth, deaths chan<- death) {
+func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, births chan<- birth, deaths chan<- death) {
 	runtime.LockOSThread()
 	pid, err := start(rec, group, out, log)
 	if err != nil {
@@ -93,7 +94,7 @@ func reap(rec Record, group *cgroup, out *os.File, log *slog.Logger, births chan
 }
 
 // start forks the job: its own session, output straight to the file or to its terminal, in its group if there is one.
-func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, error) {
+func start(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger) (int, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return 0, &startError{codeNotExecutable, fmt.Errorf("open input: %w", err)}
@@ -133,26 +134,8 @@ func start(rec Record, group *cgroup, out *os.File, log *slog.Logger) (int, erro
 }
 
 // fork starts a process, in the group if there is one.
-func fork(path string, argv []string, attr *syscall.ProcAttr, group *cgroup, log *slog.Logger) (int, error) {
-	if group != nil {
-		attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = true, int(group.dir.Fd())
-		pid, err := syscall.ForkExec(path, argv, attr)
-		if err == nil {
-			return pid, nil
-		}
-		attr.Sys.UseCgroupFD = false // Linux before 5.7 cannot, or the program is at fault: without it we know
-		log.Info("could not start the job in its cgroup; trying a fallback", "error", err)
-		leave, err := group.enter()
-		if err != nil {
-			log.Info("the job has no cgroup; its processes will be found by scanning /proc", "error", err)
-		}
-		defer func() {
-			if err := leave(); err != nil {
-				log.Warn("the supervisor could not leave the job's cgroup, so the group will not be used", "error", err)
-			}
-		}()
-	}
-	pid, err := syscall.ForkExec(path, argv, attr)
+func fork(path string, argv []string, attr *syscall.ProcAttr, group *cgroup.Group, log *slog.Logger) (int, error) {
+	pid, err := group.Start(path, argv, attr, log)
 	if err != nil {
 		return 0, &startError{codeNotExecutable, fmt.Errorf("run %s: %w", path, err)}
 	}

@@ -302,7 +302,7 @@ func (j *job) kill() {
 		j.log.Info("killing", "reason", j.reason)
 	}
 	j.phase = killing
-	j.group.kill()
+	killGroup(j.group)
 	j.signal(unix.SIGKILL)
 	j.set(j.pause)
 	j.pause = min(2*j.pause, time.Second)

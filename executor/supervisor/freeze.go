@@ -1,14 +1,13 @@
 package supervisor
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/cgroup"
 )
 
 // freezeLimit is how long a job may take to stand still before it is killed instead.
@@ -20,7 +19,7 @@ const freezePause = 50 * time.Millisecond
 // freezer makes a job stand still: its cgroup where the kernel can freeze one, and SIGSTOP for whatever is not in it. It
 // goes in rounds, because a process may fork while the others are listed, and because one in the kernel stops late.
 type freezer struct {
-	group   *cgroup
+	group   *cgroup.Group
 	root    int           // the processes below it are the job
 	grouped bool          // the kernel froze the group
 	stopped map[Proc]bool // by us; what the job has stopped itself is not ours to continue
@@ -29,7 +28,7 @@ type freezer struct {
 	next    time.Duration // CLOCK_BOOTTIME of the next round
 }
 
-func newFreezer(group *cgroup, root int, now time.Duration) *freezer {
+func newFreezer(group *cgroup.Group, root int, now time.Duration) *freezer {
 	return &freezer{group: group, root: root, stopped: map[Proc]bool{}, limit: time.Now().Add(freezeLimit), next: now}
 }
 
@@ -39,10 +38,10 @@ func (f *freezer) round(now time.Duration) bool {
 	f.next = now + freezePause
 	grouped := map[int]bool{}
 	still := true
-	if f.group.freeze(true) {
+	if f.group.Freeze(true) {
 		f.grouped = true
-		still = f.group.frozen()
-		for _, pid := range f.group.procs() {
+		still = f.group.Frozen()
+		for _, pid := range f.group.Processes() {
 			grouped[pid] = true
 		}
 	}
@@ -65,7 +64,7 @@ func (f *freezer) round(now time.Duration) bool {
 // thaw lets everything go on that was stopped here.
 func (f *freezer) thaw() error {
 	var errs []error
-	if f.grouped && !f.group.freeze(false) {
+	if f.grouped && !f.group.Freeze(false) {
 		errs = append(errs, errors.New("the kernel did not thaw the cgroup"))
 	}
 	for p := range f.stopped {
@@ -74,22 +73,4 @@ func (f *freezer) thaw() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// freeze asks the kernel to freeze or thaw the group, and says whether it can.
-func (c *cgroup) freeze(on bool) bool {
-	if c == nil || c.shared {
-		return false
-	}
-	text := "0"
-	if on {
-		text = "1"
-	}
-	return os.WriteFile(filepath.Join(c.path, "cgroup.freeze"), []byte(text), 0) == nil
-}
-
-// frozen says whether nothing in the group executes.
-func (c *cgroup) frozen() bool {
-	data, err := os.ReadFile(filepath.Join(c.path, "cgroup.events"))
-	return err == nil && bytes.Contains(data, []byte("frozen 1"))
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -32,7 +33,7 @@ func (p phase) String() string {
 type job struct {
 	rec   Record
 	main  Proc
-	group *cgroup
+	group *cgroup.Group
 	log   *slog.Logger
 	out   io.Writer // the job's output, for what it has to be told; may be nil
 
@@ -66,7 +67,7 @@ type job struct {
 	warning  <-chan time.Time // a little before that
 }
 
-func newJob(rec Record, main Proc, group *cgroup, a *alarm, log *slog.Logger) *job {
+func newJob(rec Record, main Proc, group *cgroup.Group, a *alarm, log *slog.Logger) *job {
 	timer := time.NewTimer(time.Hour)
 	timer.Stop()
 	return &job{

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 )
 
@@ -73,7 +74,7 @@ func CheckMounts(ctx context.Context, argv []string, user *account.Account, list
 }
 
 // startStaged starts the program of rec through a stage. attr is for the program.
-func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup, log *slog.Logger) (int, error) {
+func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, log *slog.Logger) (int, error) {
 	ours, theirs, err := stageSocket()
 	if err != nil {
 		return 0, err

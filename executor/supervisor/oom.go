@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -11,8 +10,8 @@ import (
 
 // oomKills gives what is to be noted about processes that were killed because memory was full: those of the job, where its
 // cgroup counts them; else those of the whole machine, which count gives, if the job looks like one of them.
-func (s *standing) oomKills(e Exit, count func() int) (own, host int) {
-	if n := s.group.oomKills(); n >= 0 {
+func (s *standing) oomKills(e Exit, group func() (int, bool), count func() int) (own, host int) {
+	if n, ok := group(); ok && !leavesGroup(s.rec) {
 		return n, 0
 	}
 	killed := e.Signal == int(unix.SIGKILL) || e.Code == 128+int(unix.SIGKILL) // itself, or a child as its shell tells it
@@ -20,14 +19,6 @@ func (s *standing) oomKills(e Exit, count func() int) (own, host int) {
 		return 0, 0
 	}
 	return 0, max(0, count()-s.oomBefore)
-}
-
-// oomKills gives the group's own count, with groups below it; -1 where memory is not counted for it.
-func (c *cgroup) oomKills() int {
-	if c == nil {
-		return -1
-	}
-	return counter(filepath.Join(c.path, "memory.events"), "oom_kill")
 }
 
 // hostOOMKills gives the kernel's count since the boot, -1 if it has none (Linux before 4.13).

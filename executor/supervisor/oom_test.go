@@ -9,42 +9,29 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// group is a cgroup whose memory.events says something; "" for a kernel that does not count memory for it.
-func group(t *testing.T, events string) *cgroup {
-	t.Helper()
-	dir := t.TempDir()
-	if events != "" {
-		if err := os.WriteFile(filepath.Join(dir, "memory.events"), []byte(events), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return &cgroup{path: dir}
-}
-
 func TestOOMKills(t *testing.T) {
 	const now = 10 // what the machine has counted
 	killed, exited, childKilled := Exit{Reason: ReasonExited, Code: 137, Signal: 9}, Exit{Reason: ReasonExited, Code: 1}, Exit{Reason: ReasonExited, Code: 137}
 	for _, c := range []struct {
 		name      string
-		group     *cgroup
+		group     int // its cgroup's count; -1 without memory accounting
 		before    int // the machine's count when it began
 		exit      Exit
 		own, host int
 	}{
-		{"its cgroup counts", group(t, "low 0\nhigh 0\nmax 12\noom 2\noom_kill 2\noom_group_kill 0\n"), 7, killed, 2, 0},
-		{"its cgroup counts none, whatever the machine says", group(t, "oom 2\noom_kill 0\n"), 7, killed, 0, 0},
-		{"no count for its cgroup", group(t, ""), 7, killed, 0, 3},
-		{"a cgroup that says nonsense", group(t, "oom_kill many\n"), 9, killed, 0, 1},
-		{"no cgroup", nil, 9, killed, 0, 1},
-		{"a child was killed, and its shell says so", nil, 9, childKilled, 0, 1},
-		{"nobody was killed for memory", nil, now, killed, 0, 0},
-		{"it ended by itself", nil, 9, exited, 0, 0},
-		{"nobody counted when it began", nil, -1, killed, 0, 0},
-		{"somebody asked", nil, 9, Exit{Reason: ReasonStopped, Code: 137, Signal: 9}, 0, 0},
+		{"its cgroup counts", 2, 7, killed, 2, 0},
+		{"its cgroup counts none, whatever the machine says", 0, 7, killed, 0, 0},
+		{"no count for its cgroup", -1, 7, killed, 0, 3},
+		{"a child was killed, and its shell says so", -1, 9, childKilled, 0, 1},
+		{"nobody was killed for memory", -1, now, killed, 0, 0},
+		{"it ended by itself", -1, 9, exited, 0, 0},
+		{"nobody counted when it began", -1, -1, killed, 0, 0},
+		{"somebody asked", -1, 9, Exit{Reason: ReasonStopped, Code: 137, Signal: 9}, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := standing{group: c.group, oomBefore: c.before}
-			if own, host := s.oomKills(c.exit, func() int { return now }); own != c.own || host != c.host {
+			s := standing{oomBefore: c.before}
+			group := func() (int, bool) { return c.group, c.group >= 0 }
+			if own, host := s.oomKills(c.exit, group, func() int { return now }); own != c.own || host != c.host {
 				t.Errorf("noted %d of its own and %d of the machine, want %d and %d", own, host, c.own, c.host)
 			}
 		})

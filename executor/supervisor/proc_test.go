@@ -143,7 +143,7 @@ func TestSweepFindsByMark(t *testing.T) {
 	theirs := sleeper(t, markVar+"="+Mark(nonce))
 	stranger := sleeper(t, markVar+"="+Mark("another"))
 	until(t, func() bool { return hasEnv(theirs.Process.Pid, markVar+"="+Mark(nonce)) })
-	if err := Sweep(t.Context(), nonce, "/sys/fs/cgroup"); err != nil {
+	if err := Sweep(t.Context(), t.TempDir(), Record{Token: "1-1", Nonce: nonce}); err != nil {
 		t.Fatal(err)
 	}
 	if s, err := readStat(theirs.Process.Pid); err == nil && s.state != 'Z' {
@@ -151,31 +151,6 @@ func TestSweepFindsByMark(t *testing.T) {
 	}
 	if err := stranger.Process.Signal(syscall.Signal(0)); err != nil {
 		t.Errorf("the stranger: %v", err)
-	}
-}
-
-func TestLocateCgroup(t *testing.T) {
-	for name, c := range map[string]struct{ mounts, own, want string }{
-		"unified": {"1 0 0:1 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", "0::/system.slice/cvlab.service\n",
-			"/sys/fs/cgroup/system.slice/cvlab.service"},
-		"hybrid": {"1 0 0:1 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n2 0 0:2 / /sys/fs/cgroup/unified rw shared:9 - cgroup2 cgroup2 rw\n",
-			"4:cpu:/x\n0::/\n", "/sys/fs/cgroup/unified"},
-		"part of the tree": {"1 0 0:1 /docker/abc /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", "0::/docker/abc/sub\n", "/sys/fs/cgroup/sub"},
-		"another part":     {"1 0 0:1 /docker/abc /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", "0::/docker/abcdef\n", ""},
-		"only version 1":   {"1 0 0:1 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n", "4:cpu:/x\n", ""},
-		"nothing":          {"", "", ""},
-	} {
-		if got, err := locateCgroup(c.mounts, c.own); got != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%s: got %q, %v", name, got, err)
-		}
-	}
-}
-
-func TestOpenCgroupOnlyOurs(t *testing.T) {
-	for _, path := range []string{"", "/sys/fs/cgroup", "/", t.TempDir() + "/cvlab-1-1-mark"} {
-		if g := openCgroup(path, "mark"); g != nil {
-			t.Errorf("%q taken for a group of ours", path)
-		}
 	}
 }
 

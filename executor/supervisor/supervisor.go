@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -121,7 +122,7 @@ type standing struct {
 	dir   *os.File // locked
 	path  string
 	rec   Record
-	group *cgroup
+	group *cgroup.Group
 	exit  *os.File
 	life  *os.File
 	log   *slog.Logger
@@ -187,7 +188,9 @@ func (s *standing) load() error {
 }
 
 func (s *standing) close() {
-	s.group.remove()
+	if err := s.group.Remove(); err != nil {
+		s.log.Warn("the job's cgroup is left behind", "error", err)
+	}
 	for _, f := range []*os.File{s.exit, s.life, s.dir} { // the lock last: until then we are alive
 		f.Close()
 	}
@@ -288,10 +291,7 @@ func (s *standing) prepare() (*os.File, *server, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, nil, fmt.Errorf("become subreaper: %w", err)
 	}
-	var err error
-	if s.group, err = newCgroup(s.rec.Token, Mark(s.rec.Nonce)); err != nil {
-		s.log.Info("the job has no cgroup; its processes will be found by scanning /proc", "error", err)
-	}
+	s.createGroup()
 	if err := s.writeLife(Proc{}); err != nil {
 		return nil, nil, err
 	}
@@ -328,7 +328,7 @@ func (s *standing) writeLife(main Proc) error {
 	}
 	data, err := EncodeLife(Life{
 		Token: s.rec.Token, Nonce: s.rec.Nonce, Experiment: s.rec.Experiment, Attempt: s.rec.Attempt,
-		BootID: s.rec.BootID, Supervisor: own.Proc, Job: main, Cgroup: s.group.name(),
+		BootID: s.rec.BootID, Supervisor: own.Proc, Job: main, Cgroup: s.group.Paths()[cgroup.Unified],
 	})
 	if err != nil {
 		return err
@@ -373,7 +373,7 @@ func (s *standing) finish(ctx context.Context, e Exit, out *os.File) error {
 		e.UserTime, e.SystemTime = time.Duration(use.Utime.Nano()), time.Duration(use.Stime.Nano())
 		e.MaxRSS = use.Maxrss * 1024
 	}
-	e.OOMKills, e.HostOOMKills = s.oomKills(e, hostOOMKills)
+	e.OOMKills, e.HostOOMKills = s.oomKills(e, s.group.OOMKills, hostOOMKills)
 	if out != nil {
 		if info, err := out.Stat(); err == nil {
 			e.LogSize = info.Size()

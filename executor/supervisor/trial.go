@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -131,11 +131,11 @@ func try(log *slog.Logger) (string, error) {
 		return "", fmt.Errorf("create an in-memory file: %w", err)
 	}
 	nonce := rand.Text()
-	group, err := newCgroup("trial", Mark(nonce))
+	group, err := cgroup.Create(context.Background(), GroupName("trial", nonce), cgroup.Plan{})
 	if err != nil {
 		log.Info("no control group", "error", err)
 	}
-	defer group.remove()
+	defer func() { _ = group.Remove() }() // fails only if the processes could not be killed
 	rec := Record{Nonce: nonce, Dir: "/", Argv: append([]string{"/proc/self/exe"}, trialArguments(trialJob)...), Env: []string{"GOMAXPROCS=1"}}
 	births, deaths := make(chan birth, 1), make(chan death, 2)
 	var work sync.WaitGroup
@@ -152,15 +152,10 @@ func try(log *slog.Logger) (string, error) {
 	}
 	work.Wait()
 	means := "all at once, as a control group"
-	if group == nil || group.shared || !exists(filepath.Join(group.path, "cgroup.kill")) {
+	if !group.CanKill() {
 		means = "one by one"
 	}
 	return means, err
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // perform applies the operations used on jobs to the trial's processes.
