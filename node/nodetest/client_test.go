@@ -423,6 +423,14 @@ func (c calls) attachments(m *nodetest.Node, x *client.Client) {
 	defer func() { _ = stream.CloseNow() }()
 	_, data, err := stream.Read(ctx)
 	c.check("Port", data, err, strings.Contains(string(data), "greeting"))
+	result, err := x.Exec(ctx, id, api.ExecRequest{Command: []string{"cat"}, Stdin: "inside"})
+	c.check("Exec", result, err, result == api.ExecResult{Stdout: "inside"})
+	tunnel, err := x.SSH(ctx, id, 0)
+	c.check("SSH", nil, err, true)
+	defer func() { _ = tunnel.Close() }()
+	banner := make([]byte, 4)
+	_, err = io.ReadFull(tunnel, banner)
+	c.check("SSH", banner, err, string(banner) == "SSH-")
 }
 
 func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {

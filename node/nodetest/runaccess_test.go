@@ -341,6 +341,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	// A request that fails because of a mistake in this test proves nothing.
 	refused := []string{
 		"POST /api/queue/{id}/extend", "POST /api/queue/{id}/retry", "POST /api/queue/bulk", "GET /api/queue/{id}/terminal", "GET /api/queue/{id}/ports/{port}",
+		"GET /api/queue/{id}/ssh", "GET /api/queue/{id}/shell", "POST /api/queue/{id}/exec",
 		"GET /api/cluster/backup", "command", "set",
 	}
 	for _, table := range []map[string][]string{routesWithRunBytes(), optionsWithRunBytes(), {"POST /api/mcp": {""}}} {

@@ -56,6 +56,9 @@ func routesWithRunBytes() map[string][]string {
 		"POST /api/queue/bulk":             {`/api/queue/bulk {"action": "retry", "ids": [{id}]}`},
 		"GET /api/queue/{id}/terminal":     {"/api/queue/{id}/terminal"},
 		"GET /api/queue/{id}/ports/{port}": {"/api/queue/{id}/ports/8888"},
+		"GET /api/queue/{id}/ssh":          {"/api/queue/{id}/ssh"},
+		"GET /api/queue/{id}/shell":        {"/api/queue/{id}/shell"},
+		"POST /api/queue/{id}/exec":        {`/api/queue/{id}/exec {"command": ["env"]}`},
 		"GET /api/cluster/backup":          {"/api/cluster/backup"},
 		"POST /api/mcp":                    nil, // every tool that the server lists
 		"GET /api/events":                  nil, // followed while the runs execute

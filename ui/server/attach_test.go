@@ -8,7 +8,10 @@ import (
 )
 
 // attachmentsOf records the requested connections.
-type attachmentsOf struct{ led *[]string }
+type attachmentsOf struct {
+	Attachments
+	led *[]string
+}
 
 func (a attachmentsOf) Terminal(w http.ResponseWriter, _ *http.Request, node string, attempt fsm.Token, visitor string) error {
 	*a.led = append(*a.led, "terminal of "+attempt.String()+" on "+node+" for "+visitor)
@@ -27,7 +30,7 @@ func (a attachmentsOf) Port(w http.ResponseWriter, _ *http.Request, node string,
 func TestWhoIsLedToTerminals(t *testing.T) {
 	l := newLab(t)
 	var led []string
-	l.restart(func(o *Options) { o.Attachments = attachmentsOf{&led} })
+	l.restart(func(o *Options) { o.Attachments = attachmentsOf{led: &led} })
 	shell := l.submit("ana", fsm.Spec{Interactive: true, Command: []string{"sh"}})
 	token := l.start(shell)
 	batch := l.submit("ana", fsm.Spec{Command: []string{"true"}})

@@ -1,4 +1,4 @@
-// Package attach connects users to the terminals and ports of running experiments.
+// Package attach connects users to the terminals, ports and SSH sessions of running experiments.
 package attach
 
 import (
@@ -42,6 +42,7 @@ type Proxy struct {
 // attachable is the part of executor.Runner that attachments uses.
 type attachable interface {
 	Terminal(token string) (http.RoundTripper, error)
+	Session(ctx context.Context, token string) (net.Conn, error)
 	Listens(token string, port uint16) (bool, error)
 	DialPort(ctx context.Context, token string, port uint16) (net.Conn, error)
 	Use(ctx context.Context, token string) error
@@ -52,6 +53,7 @@ type attachable interface {
 const (
 	terminalPath = "/terminal"
 	portPath     = "/port"
+	sessionPath  = "/session"
 )
 
 // Terminal implements server.Attachments.
@@ -86,7 +88,7 @@ func (a *Proxy) lead(w http.ResponseWriter, r *http.Request, node, path string, 
 
 // paths returns the local handlers, by path.
 func (a *Proxy) paths() map[string]func(http.ResponseWriter, *http.Request) error {
-	return map[string]func(http.ResponseWriter, *http.Request) error{terminalPath: a.terminal, portPath: a.port}
+	return map[string]func(http.ResponseWriter, *http.Request) error{terminalPath: a.terminal, portPath: a.port, sessionPath: a.session}
 }
 
 // Mount registers the handlers for requests from other nodes.
