@@ -36,6 +36,8 @@ func completing(env *cli.Env, root *cobra.Command) {
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
 		case "cancel", "hold", "priority", "time-limit", "move", "wait":
 			c.ValidArgsFunction = completeExperiments(env, waiting)
+		case "exec":
+			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Running})
 		case "release":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Held})
 		case "drain", "resume", "remove":

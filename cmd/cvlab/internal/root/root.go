@@ -96,7 +96,7 @@ func New(env *cli.Env) *cobra.Command {
 func elsewhere() map[string][]string {
 	return map[string][]string{
 		"run":     {"submit", "sbatch", "srun", "add"},
-		"shell":   {"ssh", "salloc", "attach", "exec"},
+		"shell":   {"ssh", "salloc", "attach"},
 		"forward": {"tunnel", "port-forward"},
 		"queue":   {"ps", "squeue", "sacct", "jobs"},
 		"cancel":  {"stop", "kill", "scancel"},

@@ -11,5 +11,6 @@ import (
 func Commands(env *cli.Env) []*cobra.Command {
 	return []*cobra.Command{
 		runCommand(env), rerunCommand(env), shellCommand(env), forwardCommand(env),
+		execCommand(env), sshConfigCommand(env), sshProxyCommand(env),
 	}
 }
