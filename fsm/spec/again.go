@@ -41,6 +41,9 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 		}
 	}
 	m := maker{request: &r, spec: merged(old, &before.Spec, &made.Spec)}
+	if old.Like != 0 { // its config may hold the command of its original
+		m.spec.Command, m.spec.Shell = old.Command, ""
+	}
 	if m.spec.Launcher == usualLauncher(&m.spec) {
 		m.spec.Launcher = "" // it follows the number of GPUs
 	}

@@ -156,6 +156,8 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 	again, err := x.Rerun(ctx, id, api.RerunRequest{Set: []string{"lr=0.2"}, Where: map[string]string{"room": "none"}})
 	c.check("Rerun", again, err, len(again.Experiments) == 1 && again.Experiments[0].Status == fsm.Pending)
 	waiting := again.Experiments[0].ID
+	shell, err := x.Like(ctx, id, api.LikeRequest{Command: []string{"true"}})
+	c.check("Like", shell, err, len(shell.Experiments) == 1 && m.WaitStatus(shell.Experiments[0].ID, fsm.Completed).Like == id)
 	why, err := x.Why(ctx, waiting)
 	c.check("Why", why, err, why.Status == fsm.Pending)
 	diff, err := x.Diff(ctx, id, waiting)

@@ -213,7 +213,11 @@ const maxOrigins = 64
 func (g *grant) origins(name string) []origin {
 	all := []origin{{g.experiment, name}}
 	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {
-		for _, f := range g.view.Spec(all[i].experiment).Files {
+		s := g.view.Spec(all[i].experiment)
+		if source := g.view.Experiment(s.Like); source != nil {
+			all = append(all, origin{source, all[i].name})
+		}
+		for _, f := range s.Files {
 			for _, place := range placesOf(f.Name, all[i].name) {
 				rest, ok := strings.CutPrefix(all[i].name, place)
 				if !ok || rest != "" && rest[0] != '/' {

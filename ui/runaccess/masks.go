@@ -89,8 +89,12 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 				err = failed
 			}
 		}
+		sources := []uint64{s.Like}
 		for _, f := range s.Files {
-			if source := v.Experiment(f.Experiment); source != nil && source.User == e.User && !seen[source.Batch] {
+			sources = append(sources, f.Experiment)
+		}
+		for _, id := range sources {
+			if source := v.Experiment(id); source != nil && source.User == e.User && !seen[source.Batch] {
 				seen[source.Batch], queue = true, append(queue, source)
 			}
 		}

@@ -25,6 +25,12 @@ func (c *Client) Rerun(ctx context.Context, id uint64, r api.RerunRequest) (api.
 	return c.submit(ctx, call{path: api.QueuePath(id, "/rerun"), body: r, key: r.Key})
 }
 
+// Like submits an interactive experiment with the code, environment, datasets and files of an
+// earlier one. It is idempotent as Rerun is.
+func (c *Client) Like(ctx context.Context, id uint64, r api.LikeRequest) (api.Added, error) {
+	return c.submit(ctx, call{path: api.QueuePath(id, "/like"), body: r, key: r.Key, follow: r.Followed})
+}
+
 func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error) {
 	q.method, q.out, q.index = http.MethodPost, &added, &added.Index
 	if q.key == "" {

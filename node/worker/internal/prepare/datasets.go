@@ -104,7 +104,7 @@ func (p *Preparer) provideDatasets(ctx context.Context, o Request, res *Result) 
 			return notHere{message.Err("input.cannot_mount", "dataset", m.Source, "path", m.Target, "error", fs.ErrInvalid)}
 		}
 	}
-	res.datasetMounts, res.datasetNotes = v.mounts, v.notes
+	res.datasetMounts, res.notes = v.mounts, v.notes
 	return nil
 }
 
@@ -306,10 +306,10 @@ func (v *provision) rewrite(from, to string) (found bool, _ error) {
 	return found, nil
 }
 
-// announceDatasets makes a job begin its output with the ways in which its datasets deviate.
-func announceDatasets(_ context.Context, _ Request, res *Result) error {
+// announce makes a job begin its output with the notes of its preparation.
+func announce(_ context.Context, _ Request, res *Result) error {
 	var text strings.Builder
-	for _, note := range res.datasetNotes {
+	for _, note := range res.notes {
 		fmt.Fprintf(&text, "cvlab: %s\n", note)
 	}
 	if text.Len() > 0 {

@@ -91,6 +91,12 @@ func dropShared(dir string) error {
 		return err
 	}
 	defer root.Close()
+	removeShared(root)
+	return root.RemoveAll(runs.InheritedFile)
+}
+
+// removeShared removes the unchanged files that an attempt had only received.
+func removeShared(root *os.Root) {
 	for _, f := range readInherited(root) {
 		info, err := root.Lstat(f.Path)
 		if err != nil || !f.Shared || info.Mode().IsRegular() && !f.Unchanged(info.Size(), info.ModTime()) {
@@ -100,7 +106,6 @@ func dropShared(dir string) error {
 			name = path.Dir(name)
 		}
 	}
-	return root.RemoveAll(runs.InheritedFile)
 }
 
 // readInherited returns the list of inherited files in a directory, or nil if it is missing or the

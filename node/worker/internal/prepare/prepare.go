@@ -72,6 +72,8 @@ type Request struct {
 	person *account.Person // local account to run as; nil means the node's
 	place  placement
 	trees  map[string]*trees.Lease // the inputs that this machine has, by tree
+	// original is the experiment whose files a shell gets, or nil.
+	original *fsm.Experiment
 }
 
 // Result is a prepared job, with the details that its fsm.Start reports.
@@ -88,10 +90,11 @@ type Result struct {
 	Clean    message.Message
 
 	estate   estate
+	recalled recalled
 	unusable bool // no published checkpoint could be fetched
 
 	datasetMounts []executor.Mount
-	datasetNotes  []message.Message // for the beginning of the job's output
+	notes         []message.Message // for the beginning of the job's output
 }
 
 // Preparer prepares the attempts of one machine. It is safe for concurrent use.
@@ -157,6 +160,9 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	if res.Job, err = p.job(ctx, o, meeting); err != nil {
 		return res, err
 	}
+	if o.original, err = p.findOriginal(ctx, o); err != nil {
+		return res, err
+	}
 	if o.place, err = p.place(ctx, o, &res); err != nil {
 		return res, err
 	}
@@ -165,10 +171,10 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	}
 	for _, step := range []func(context.Context, Request, *Result) error{
 		// The node still owns the run directory, so these steps may write into it.
-		p.heir.gather, p.resumer.resume, p.code.bringCode, p.earlier.bringEarlier, p.heir.place, p.dirs.noteOrigin,
-		p.dirs.noteShipped, p.transferOwnership,
+		p.heir.gather, p.resumer.resume, p.recallCommand, p.code.bringCode, p.announceCommand, p.earlier.bringEarlier,
+		p.heir.place, p.bringOriginal, p.dirs.noteOrigin, p.dirs.noteShipped, p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
-		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, announceDatasets,
+		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, announce,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {
@@ -214,6 +220,7 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.code.stripCode(ctx, token)
 	p.heir.dropPrevious(ctx, token, dir)
 	p.earlier.dropEarlier(ctx, token, p.code.startOf)
+	p.dropOriginal(ctx, token, dir)
 	p.dropAccess(ctx, token, dir)
 }
 

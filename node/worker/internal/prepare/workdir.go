@@ -72,6 +72,9 @@ func (p *Preparer) place(ctx context.Context, o Request, res *Result) (placement
 		return here, nil
 	}
 	mount := executor.Mount{Source: here.real, Target: wanted, Foreign: foreignDir(wanted)}
+	if experiment := filepath.Dir(wanted); filepath.Dir(experiment) == p.dirs.realRuns() {
+		mount.Foreign = experiment // the rest of this node's data directory must stay visible
+	}
 	var err error
 	if !inContainer(&o.Spec) {
 		err = p.checkMount(ctx, o, mount)
@@ -82,6 +85,10 @@ func (p *Preparer) place(ctx context.Context, o Request, res *Result) (placement
 	if ctx.Err() != nil {
 		return here, context.Cause(ctx)
 	}
+	if o.original != nil {
+		res.notes = append(res.notes, message.New("like.other_path", "experiment", o.original.ID, "wanted", wanted, "why", message.Clip(err.Error(), 300)))
+		return here, nil
+	}
 	p.logger.InfoContext(ctx, "running at another path than the first attempt", "token", o.Attempt.Token.String(), "wanted", wanted, "error", err)
 	d := displacement{Wanted: wanted, Why: err.Error()}
 	res.Displaced = d.message(p.cfg.NodeName, local)
@@ -91,7 +98,11 @@ func (p *Preparer) place(ctx context.Context, o Request, res *Result) (placement
 func inContainer(s *fsm.Spec) bool { return s.Image != "" && !s.NeedsKit() }
 
 // recordedWorkDir returns the path of the experiment's first attempt, or "" if this is the first.
+// A shell gets the path of its original.
 func (p *Preparer) recordedWorkDir(o Request) string {
+	if o.original != nil {
+		return originalWorkDir(p.replica.View(), o.original)
+	}
 	if o.Experiment.WorkDir == "" && len(o.Attempt.Gang) > 0 {
 		// The order predates the Start of rank 0, for which the other ranks have waited.
 		if e := p.replica.View().Experiment(o.Attempt.Experiment); e != nil {

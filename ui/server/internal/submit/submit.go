@@ -289,56 +289,75 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	again := spec.Request(q)
-	if err := s.fillIn(r, &again); err != nil {
-		return err
-	}
 	if q.Config != "" || len(q.Command) > 0 {
 		return api.NewError(http.StatusBadRequest, message.New("api.rerun_has_config"), message.New("api.set_or_add"))
 	}
-	if err := again.Check(); err != nil {
-		return handler.SpecProblem(http.StatusUnprocessableEntity, err)
-	}
-	presenter := present.New(s.View(r))
-	e, err := handler.ExperimentOf(presenter.View, r)
+	again := spec.Request(q)
+	e, old, err := s.original(r, &again)
 	if err != nil {
 		return err
 	}
-	old := presenter.View.Spec(e)
-	if err := mayRepeat(r, e, old); err != nil {
-		return err
-	}
-	if q.Code == "" && presenter.View.CodeDeletedAt(old.Code) > 0 {
-		return api.NewError(http.StatusConflict, message.New("state.code_deleted", "experiment", e.ID))
-	}
+	presenter := present.New(s.View(r))
 	made, err := spec.Again(old, e.Ordinal, again)
 	if err != nil {
 		return rerunProblem(presenter.View.Batch(e.Batch), again, err)
-	}
-	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
-		return err
-	}
-	if err := s.earlier(r, &made.Spec, old.Files); err != nil {
-		return err
 	}
 	if strings.Contains(made.Spec.Name, "{{") && len(made.Spec.Axes) == 0 {
 		made.Spec.Name = presenter.Experiment(e).Name // with its original values
 	}
 	made.Spec.Rerun = e.ID
-	warnings := api.ProblemsOf(made.Warnings)
-	if q.Code != "" || e.User != handler.CallerOf(r).User {
-		digest, lacks, err := s.Code.ToRun(r, made.Spec.Code)
-		if err != nil {
-			return err
-		}
-		made.Spec.Code, warnings = digest, append(warnings, lacks...)
-	}
-	more, err := repeatInputs(presenter.View, handler.CallerOf(r).User, &made.Spec, old, again, e.User == handler.CallerOf(r).User)
+	warnings, err := s.inherit(r, e, made, again)
 	if err != nil {
 		return err
 	}
-	warnings = append(warnings, more...)
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
+}
+
+// original completes and checks the options q, and returns the experiment in the request's path with
+// its spec if the caller may repeat it.
+func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, *fsm.Spec, error) {
+	if err := s.fillIn(r, q); err != nil {
+		return nil, nil, err
+	}
+	if err := q.Check(); err != nil {
+		return nil, nil, handler.SpecProblem(http.StatusUnprocessableEntity, err)
+	}
+	v := s.View(r)
+	e, err := handler.ExperimentOf(v, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	old := v.Spec(e)
+	if err := mayRepeat(r, e, old); err != nil {
+		return nil, nil, err
+	}
+	if q.Code == "" && v.CodeDeletedAt(old.Code) > 0 {
+		return nil, nil, api.NewError(http.StatusConflict, message.New("state.code_deleted", "experiment", e.ID))
+	}
+	return e, old, nil
+}
+
+// inherit checks and resolves the secrets, files, code and inputs that made takes from e, and
+// returns all warnings.
+func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) ([]api.Problem, error) {
+	v, user := s.View(r), handler.CallerOf(r).User
+	old := v.Spec(e)
+	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
+		return nil, err
+	}
+	if err := s.earlier(r, &made.Spec, old.Files); err != nil {
+		return nil, err
+	}
+	warnings := api.ProblemsOf(made.Warnings)
+	if q.Code != "" || e.User != user {
+		digest, lacks, err := s.Code.ToRun(r, made.Spec.Code)
+		if err != nil {
+			return nil, err
+		}
+		made.Spec.Code, warnings = digest, append(warnings, lacks...)
+	}
+	more, err := repeatInputs(v, user, &made.Spec, old, q, e.User == user)
+	return append(warnings, more...), err
 }
 
 // mayRepeat rejects another user's rerun of an experiment with private environment variables.

@@ -29,7 +29,7 @@ import (
 )
 
 func shellCommand(env *cli.Env) *cobra.Command {
-	f := &submitFlags{}
+	f, like := &submitFlags{}, ""
 	c := &cobra.Command{
 		Use:   "shell [flags] [-- CMD ARG…] | shell ID",
 		Short: "Open an interactive shell on a GPU through the queue",
@@ -38,14 +38,18 @@ unless you specify a command.
 
 The session survives lost connections, laptop sleep and node restarts. Press Enter ~ . to
 detach, and run "cvlab shell ID" to reattach. The session closes when its program exits, at its
-time limit, or after 30 minutes of inactivity.`,
+time limit, or after 30 minutes of inactivity.
+
+With --like, the shell gets the code, config, environment, datasets and resources of an earlier
+experiment, and a copy of its files if it is yours. Other flags override its options.`,
 		Example: `  cvlab shell --gpus 1 --time-limit 2h   # a shell on one GPU
   cvlab shell --gpus 1 --code .          # with a copy of this directory
   cvlab shell --gpus 1 -- python         # any other program
+  cvlab shell --like 12                  # debug experiment 12 with its code, data and files
   cvlab shell 17                         # reattach to a running shell
   cvlab forward 17 8888                  # forward its port 8888, for example for Jupyter`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.ArgsLenAtDash() < 0 && len(args) == 1 {
+			if cmd.ArgsLenAtDash() < 0 && len(args) == 1 && like == "" {
 				id, err := cli.ParseID(args[0])
 				if err != nil {
 					return err
@@ -55,7 +59,7 @@ time limit, or after 30 minutes of inactivity.`,
 			if dash := cmd.ArgsLenAtDash(); dash > 0 || dash < 0 && len(args) > 0 {
 				return cli.UsageError(cmd, "Expected one experiment ID, or -- followed by a command")
 			}
-			return newShell(cmd.Context(), env, f, args)
+			return newShell(cmd.Context(), env, f, like, args)
 		},
 	}
 	flags := c.Flags()
@@ -64,6 +68,7 @@ time limit, or after 30 minutes of inactivity.`,
 	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
 	}
+	flags.StringVar(&like, "like", "", "start with the code, environment, datasets and files of the experiment with this `ID`")
 	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
@@ -71,7 +76,7 @@ time limit, or after 30 minutes of inactivity.`,
 	return c
 }
 
-func newShell(ctx context.Context, env *cli.Env, f *submitFlags, command []string) error {
+func newShell(ctx context.Context, env *cli.Env, f *submitFlags, like string, command []string) (err error) {
 	r := f.request
 	r.Interactive, r.Command, r.Code = true, command, "" // the code is shipped first
 	if err := r.Check(); err != nil {
@@ -84,7 +89,12 @@ func newShell(ctx context.Context, env *cli.Env, f *submitFlags, command []strin
 		r.Env["TERM"] = name
 	}
 	f.follow = true
-	added, _, err := place(ctx, env, f, api.AddRequest(r))
+	var added api.Added
+	if like != "" {
+		added, err = placeLike(ctx, env, f, like, api.LikeRequest(r))
+	} else {
+		added, _, err = place(ctx, env, f, api.AddRequest(r))
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,36 @@
+package submit
+
+import (
+	"context"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// placeLike submits a shell like an earlier experiment. Nothing is taken from the local directory
+// or environment, except for the code that --code names.
+func placeLike(ctx context.Context, env *cli.Env, f *submitFlags, like string, r api.LikeRequest) (api.Added, error) {
+	id, err := cli.ParseID(like)
+	if err != nil {
+		return api.Added{}, err
+	}
+	if len(f.with) > 0 || f.noSnapshot {
+		return api.Added{}, exitcode.Usagef("--like uses the code and environment of experiment %d; remove --with and --no-snapshot", id)
+	}
+	c, err := env.Connect()
+	if err != nil {
+		return api.Added{}, err
+	}
+	if dir := f.request.Code; dir != "" {
+		u, err := rerunUpload(ctx, c, id, dir)
+		if err != nil {
+			return api.Added{}, err
+		}
+		if r.Code, _, err = shipDir(ctx, env.IO, c, u); err != nil {
+			return api.Added{}, err
+		}
+	}
+	r.Followed = true
+	return cli.UnderKey(&r.Key, func() (api.Added, error) { return c.Like(ctx, id, r) })
+}
