@@ -83,6 +83,11 @@ type Experiment struct {
 	Codes Codes  `json:"codes,omitzero"`
 }
 
+// Stalled reports whether the experiment is running without making progress.
+func (e *Experiment) Stalled() bool {
+	return e.Status == fsm.Running && e.Progress != nil && e.Progress.Stall != nil
+}
+
 // Progress is how far a run is; Fraction is between 0 and 1.
 type Progress struct {
 	Epoch    int     `json:"epoch"`

@@ -122,8 +122,14 @@ func summary(e api.Experiment) string {
 		v := e.Metrics[name]
 		parts = append(parts, fmt.Sprintf("%s last %s (min %s, max %s)", clean(name), value(v.Last), value(v.Min), value(v.Max)))
 	}
-	if e.Progress != nil && e.Status == fsm.Running {
-		parts = append(parts, fmt.Sprintf("%.0f%% done", 100*e.Progress.Fraction))
+	switch p := e.Progress; {
+	case e.Stalled():
+		parts = append(parts, clean(p.Stall.Sentence), "remaining time unknown (read_stacks shows where it is stuck)")
+	case p != nil && e.Status == fsm.Running:
+		parts = append(parts, fmt.Sprintf("%.0f%% done", 100*p.Fraction))
+		if p.Slow != nil {
+			parts = append(parts, clean(p.Slow.Sentence))
+		}
 	}
 	if why := cmp.Or(e.Reason, e.ErrorLine, e.Message); why != "" {
 		parts = append(parts, phrase(why))
@@ -187,6 +193,10 @@ func (t tools) show(ctx context.Context, in oneInput) (string, error) {
 			span += ", ended " + when(*a.EndedAt)
 		}
 		l.line("attempt %d on %s, %d GPUs: %s; %s", a.Number, clean(a.Node), len(a.GPUs), span, clean(cmp.Or(a.Sentence, string(a.Class), string(a.State))))
+		l.resources("", a.Resources)
+		for _, p := range a.Parts {
+			l.resources(fmt.Sprintf("rank %d ", p.Rank), p.Resources)
+		}
 	}
 	if len(d.Checkpoints) > 0 {
 		l.line("latest checkpoint: %s, saved %s", phrase(d.Checkpoints[0].Path), when(d.Checkpoints[0].At))
@@ -210,6 +220,25 @@ func (t tools) show(ctx context.Context, in oneInput) (string, error) {
 	return l.String(), nil
 }
 
+// resources adds a line about an attempt's own usage, if it was measured.
+func (l *list) resources(prefix string, r *api.Resources) {
+	if r != nil {
+		l.line("  %sCPU: %s. Memory: %s. I/O: %s", prefix, r.CPUText(), r.MemoryText(), r.IOText())
+	}
+}
+
+func (t tools) stacks(ctx context.Context, in oneInput) (string, error) {
+	stacks, err := t.client.Stacks(ctx, in.ID, 0)
+	if err != nil {
+		return "", err
+	}
+	text := stacks.Text(time.Now().UTC())
+	if len(text) > maxText {
+		text = text[:maxText] + "\n(shortened)"
+	}
+	return quoted("stacks", text), nil
+}
+
 func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	w, err := t.client.Why(ctx, in.ID)
 	if err != nil {
@@ -220,6 +249,15 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	l.line("%s", clean(w.Headline(now)))
 	if w.Summary != "" {
 		l.line("%s", clean(w.Sentence))
+	}
+	if w.Stall != nil {
+		l.line("%s; remaining time unknown", clean(w.Stall.Sentence))
+	}
+	if w.Slow != nil {
+		l.line("%s", clean(w.Slow.Sentence))
+	}
+	if w.HasStacks {
+		l.line("read_stacks shows where it stalled")
 	}
 	if w.StartsBy != nil {
 		l.line("promised to start by %s", api.ClockText(*w.StartsBy, now))

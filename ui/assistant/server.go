@@ -55,6 +55,7 @@ func newServer(o Options) *mcp.Server {
 	read(s, "show_experiment", "Show an experiment's status, results, attempts and config, and for a failure its cause and last lines of output", t.show)
 	read(s, "explain_wait", "Explain why an experiment is pending, what would start it, and its estimated start time", t.why)
 	read(s, "read_output", "Read the last lines of an experiment's output, or the lines that contain some text", t.output)
+	read(s, "read_stacks", "Read the Python stacks of all ranks and loader workers of a running experiment, or those saved when it stalled", t.stacks)
 	read(s, "read_metrics", "Read an experiment's metric curves, with their last, minimum and maximum values", t.metrics)
 	read(s, "compare_experiments", "Compare the differing settings and the results of up to 20 experiments", t.compare)
 	read(s, "list_files", "List the files that an experiment has written", t.files)

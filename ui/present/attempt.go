@@ -106,7 +106,7 @@ func (s *Presenter) parts(a *fsm.Attempt) []api.Part {
 		one := s.attempt(a.ByRank(rank))
 		parts = append(parts, api.Part{
 			Rank: rank, Node: one.Node, NodeID: one.NodeID, GPUs: one.GPUs, State: one.State, StartedAt: one.StartedAt, EndedAt: one.EndedAt,
-			ExitCode: one.ExitCode, Class: one.Class, Sentence: one.Sentence, Codes: one.Codes,
+			ExitCode: one.ExitCode, Class: one.Class, Sentence: one.Sentence, Resources: one.Resources, Codes: one.Codes,
 		})
 	}
 	return parts
@@ -126,6 +126,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 		Number: a.Number, Token: a.Token, State: a.State, Node: s.NodeName(a.Node), NodeID: a.Node, GPUs: gpusOf(a),
 		AssignedAt: a.AssignedAt, StartedAt: api.TimeOrNull(a.StartedAt), EndedAt: api.TimeOrNull(a.EndedAt), ExitCode: a.ExitCode, Class: a.Class,
 		Resumed: s.resumed(a.Resumed), KitCode: a.KitCode, Parts: s.parts(a), Share: a.Share, Backfill: string(a.Backfill),
+		Resources: resourcesOf(a), Stalled: a.StallReported > 0 || a.Class == fsm.ClassStalled,
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Anew = x.Codes.Say("anew", a.Anew)
@@ -197,7 +198,8 @@ func ending(a *fsm.Attempt, nodes []string) message.Message {
 		fsm.ClassUserError: "api.failed", fsm.ClassHostOOM: "api.host_out_of_memory", fsm.ClassGPUOOM: "api.gpu_out_of_memory",
 		fsm.ClassGPUFault: "api.gpu_fault", fsm.ClassTimeLimit: "api.time_limit_reached", fsm.ClassCancelled: "api.cancelled",
 		fsm.ClassPreempted: "api.preempted", fsm.ClassNodeLost: "api.node_lost", fsm.ClassSupervisorLost: "api.supervisor_lost",
-		fsm.ClassStartFailed: "api.start_failed",
+		fsm.ClassStartFailed: "api.start_failed", fsm.ClassDiskFull: "api.filled_disk", fsm.ClassNeighbor: "api.harmed_by_neighbor",
+		fsm.ClassStalled: "api.stopped_stalled",
 	}[a.Class]
 	switch {
 	case code == "":

@@ -183,7 +183,7 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 // Detail returns an experiment with all its details.
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
-	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
+	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	if asked.Rerun > 0 {
 		d.RerunOf = &asked.Rerun
 	}

@@ -52,6 +52,7 @@ type lab struct {
 	outputOfB string // of rank 1, on gpu2
 	outputErr error
 	devices   []api.Device
+	stalled   uint64 // the experiment that makes no progress, if any
 	series    map[fsm.Token][]api.MetricSeries
 	files     map[fsm.Token]fstest.MapFS // run directories
 	uploads   map[string][]byte          // by SHA-256, including partial uploads

@@ -40,14 +40,12 @@ func TestSentences(t *testing.T) {
 		fsm.ClassTimeLimit: "Time limit exceeded (1h)", fsm.ClassCancelled: "cancelled",
 		fsm.ClassPreempted: "Machine gpu1 was drained by ana; checkpoint saved", fsm.ClassNodeLost: "Machine gpu1 went offline (no response for 5m31s)",
 		fsm.ClassSupervisorLost: "Supervisor exited without reporting a result", fsm.ClassStartFailed: `"python3" is not in the PATH /bin`,
+		fsm.ClassDiskFull: "it wrote 900 GiB", fsm.ClassNeighbor: "experiment 7 of ben filled the disk", fsm.ClassStalled: "no progress for 40m",
 	}
 	var text strings.Builder
 	fmt.Fprintln(&text, sh.Outcome(&fsm.Attempt{Node: nodeA, State: fsm.AttemptAssigned}))
 	fmt.Fprintln(&text, sh.Outcome(&fsm.Attempt{Node: nodeA, State: fsm.AttemptStarted}))
-	for _, c := range []fsm.Class{
-		fsm.ClassCompleted, fsm.ClassUserError, fsm.ClassHostOOM, fsm.ClassGPUOOM, fsm.ClassGPUFault, fsm.ClassTimeLimit,
-		fsm.ClassCancelled, fsm.ClassPreempted, fsm.ClassNodeLost, fsm.ClassSupervisorLost, fsm.ClassStartFailed,
-	} {
+	for _, c := range fsm.Classes() {
 		a := &fsm.Attempt{Node: nodeA, State: fsm.AttemptEnded, Class: c, Message: message.Plain(says[c]), StartedAt: began, EndedAt: began.Add(90 * time.Minute), ExitCode: &one}
 		fmt.Fprintln(&text, sh.Outcome(a))
 	}

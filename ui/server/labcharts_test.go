@@ -50,6 +50,9 @@ func (f chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 
 // Progress reports that experiment 1 is half done.
 func (f chartsOf) Progress(_ context.Context, ids []uint64) map[uint64]api.Progress {
+	if id := f.l.stalled; slices.Contains(ids, id) {
+		return map[uint64]api.Progress{id: {Stall: &api.Stall{Sentence: "no progress"}}}
+	}
 	if slices.Contains(ids, 1) {
 		return map[uint64]api.Progress{1: {Epoch: 5, Epochs: 10, Fraction: 0.5}}
 	}

@@ -109,6 +109,7 @@ class Run:
     tags = property(lambda self: list(self.data["tags"]))
     params = property(lambda self: dict(self.data["params"]), doc="The run's values for the keys that its sweep varies.")
     ended = property(lambda self: self.status in ENDED, doc="Whether the run has reached a final status.")
+    stalled = property(lambda self: bool((self.data.get("progress") or {}).get("stall")), doc="Whether the run has stopped making progress.")
     _path = property(lambda self: f"/api/queue/{self.id}")
 
     @property
@@ -118,8 +119,16 @@ class Run:
             self.refresh()
         return self._result or _result(self.data.get("result"))
 
+    @property
+    def resources(self) -> List[Dict[str, Any]]:
+        """The newest attempt's own CPU, memory and I/O with their peaks, one dict per machine."""
+        if "attempts" not in self.data:  # a list has none
+            self.refresh()
+        parts = [part for a in self.data["attempts"][-1:] for part in a["parts"] or [a]]
+        return [{"node": part["node"], **part["resources"]} for part in parts if part.get("resources")]
+
     def __repr__(self) -> str:
-        return f"<run {self.id} {self.name!r}: {self.status}{', ' + self.message if self.message else ''}>"
+        return f"<run {self.id} {self.name!r}: {'stalled' if self.stalled else self.status}{', ' + self.message if self.message else ''}>"
 
     def refresh(self) -> "Run":
         """Reloads the run."""
@@ -149,8 +158,47 @@ class Run:
         return self.lab._read("GET", self._path + "/logs", {"tail": tail}).decode("utf-8", "replace")
 
     def why(self) -> str:
-        """Explains in one sentence why the run is pending, or how it finished."""
-        return str(self.lab.request("GET", self._path + "/why")["sentence"])
+        """Explains in one sentence why the run is pending, that it is stalled, or how it finished."""
+        why = self.lab.request("GET", self._path + "/why")
+        return str((why.get("stall") or why)["sentence"])
+
+    def stacks(self, attempt: Optional[int] = None) -> Dict[str, Any]:
+        """Returns the Python stacks of the run's processes, or those saved when it stalled."""
+        return dict(self.lab.request("GET", self._path + "/stacks", {"attempt": attempt}))
+
+    def exec(self, command: Union[str, Sequence[str]], *, input: str = "", rank: int = 0, timeout: float = 30) -> subprocess.CompletedProcess[str]:
+        """Runs a command inside the running experiment, and returns its exit code and output.
+
+        A string is run by sh. Each output is cut at 1 MiB. Raises subprocess.TimeoutExpired after
+        timeout seconds (at most 600). The request is never repeated, since it may have had effects.
+        """
+        argv = ["sh", "-c", command] if isinstance(command, str) else list(command)
+        body = {"command": argv, "stdin": input, "rank": rank, "timeout": timeout}
+        self.refresh()  # selects a machine that responds
+        with self.lab._open("POST", self._path + "/exec", body=body, timeout=timeout + 30, once=True) as response:
+            done = json.load(response)
+        if done["timed_out"]:
+            raise subprocess.TimeoutExpired(argv, timeout, done["stdout"], done["stderr"])
+        if done.get("interrupted"):
+            raise ConnectionAbortedError(f"run {self.id} ended or the token was revoked while the command ran")
+        if done["truncated"]:
+            warnings.warn("the command's output was truncated; write it to a file and download that", stacklevel=2)
+        return subprocess.CompletedProcess(argv, done["exit_code"], done["stdout"], done["stderr"])
+
+    def like(self, **options: Any) -> "Run":
+        """Queues a shell with this run's code, environment, datasets and files, for use with exec().
+
+        Options are those of Lab.submit. Cancel the shell when you are done.
+        """
+        added = self.lab.request("POST", self._path + "/like", body=options)
+        for problem in added.get("warnings") or []:
+            warnings.warn("; ".join(filter(None, [problem["message"], problem.get("hint")])), stacklevel=2)
+        return Run(self.lab, added["experiments"][0])
+
+    def wait_started(self, timeout: Optional[float] = None) -> "Run":
+        """Waits until the run has started or finished. Raises TimeoutError after timeout seconds."""
+        self.data = self.lab._wait(self._path, {}, lambda now: now["status"] in ENDED or any(a["state"] == "started" for a in now["attempts"]), timeout)
+        return self
 
     def value(self, metric: str, which: str = "last") -> float:
         """Returns the last, min or max value of a metric, or nan if there is none."""
@@ -340,7 +388,8 @@ class Lab:
 
         values sets keys of the config, or replaces {key} in the command. code is a directory with
         files that the run needs; the cvlab binary uploads them. Any config option can be passed as
-        a keyword, such as gpus=1, name="baseline", project="vit", time_limit="12h", retries=2,
+        a keyword, such as gpus=1, cpus=8, memory="32G", on_stall="restart",
+        name="baseline", project="vit", time_limit="12h", retries=2,
         priority="high", env={"A": "1"}, datasets=["pets"] or after=[17]. With preemptible=True, the
         run may start on GPUs that are reserved for others, and is stopped and requeued when they
         are needed.
@@ -455,7 +504,7 @@ class Lab:
             raise RuntimeError(done.stderr.strip())
         return json.loads(done.stdout)
 
-    def _open(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None, headers: Optional[Mapping[str, str]] = None, timeout: float = 30) -> http.client.HTTPResponse:
+    def _open(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None, headers: Optional[Mapping[str, str]] = None, timeout: float = 30, once: bool = False) -> http.client.HTTPResponse:
         """Tries each server until one responds conclusively. An idempotency key makes writes safe to retry."""
         send = {"Authorization": "Bearer " + self._token, "User-Agent": "cvlab-client.py", **(headers or {})}
         data = None
@@ -487,6 +536,8 @@ class Lab:
                             return answer
                         raise Refused(answer.status, _problem(answer))
                     failure = Refused(503, _problem(answer))
+                if once:  # the request is not idempotent
+                    raise failure
                 self._now = (self._now + 1) % len(self._servers)
             if time.monotonic() > give_up:
                 raise failure

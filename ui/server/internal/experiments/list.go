@@ -61,6 +61,9 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 		last.FrozenSince = d.FrozenSince
 		last.Sentence = last.Codes.Say("sentence", present.Standing(last.Codes.Of("sentence", last.Sentence), d.Codes.Of("reason", d.Reason), d.FrozenSince != nil))
 	}
+	if n := len(d.Attempts); n > 0 {
+		s.Live.FillResources(r.Context(), &d.Attempts[n-1])
+	}
 	handler.SetEditTag(w, e)
 	return handler.Answer(w, http.StatusOK, d)
 }
@@ -97,9 +100,23 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 				x.Codes.Set(field, got.Codes[field])
 			}
 		}
+		s.explainStall(r.Context(), presenter.View, e, &x)
 	}
 	x.Hints, x.Waited = api.NonNil(x.Hints), api.NonNil(x.Waited)
 	return handler.Answer(w, http.StatusOK, x)
+}
+
+// explainStall adds to x whether a started experiment is stalled or slow, or ended in a stall.
+func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experiment, x *api.Explanation) {
+	if e.Status != fsm.Running {
+		a := v.Attempt(e.Token)
+		x.HasStacks = a != nil && a.Class != fsm.ClassCompleted && (a.StallReported > 0 || a.Class == fsm.ClassStalled)
+		return
+	}
+	p := s.Live.Progress(ctx, e.ID)[e.ID]
+	if x.Stall, x.Slow = p.Stall, p.Slow; p.Stall != nil {
+		x.Left, x.HasStacks = nil, true // earlier runs say nothing about when this one ends
+	}
 }
 
 func (s *Handlers) Checkpoints(w http.ResponseWriter, r *http.Request) error {

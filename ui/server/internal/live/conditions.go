@@ -25,7 +25,7 @@ func (s *Status) alerts(ctx context.Context) alerts {
 		for _, f := range d.Frozen {
 			x.frozen[f.Token] = f
 		}
-		if d.LastHeard != nil && (d.State == "stale" || d.State == "lost") {
+		if silent(d) {
 			x.silent[d.ID] = d.Name
 		}
 		for _, a := range d.Astray {
@@ -36,6 +36,11 @@ func (s *Status) alerts(ctx context.Context) alerts {
 		}
 	}
 	return x
+}
+
+// silent reports whether a machine has stopped reporting.
+func silent(d api.Device) bool {
+	return d.LastHeard != nil && (d.State == "stale" || d.State == "lost")
 }
 
 // of reports why an open attempt is frozen (and since when), is unreachable, or shares a GPU by

@@ -75,6 +75,11 @@ func (s *Status) progress(ctx context.Context, list []api.Experiment) {
 	}
 }
 
+// Progress returns the progress of running experiments, by ID.
+func (s *Status) Progress(ctx context.Context, ids ...uint64) map[uint64]api.Progress {
+	return s.charts.Progress(ctx, ids)
+}
+
 // followed is the number of pending experiments, in planner order, for which a stream pushes new
 // wait reasons. A list request returns the reasons for all.
 const followed = 200

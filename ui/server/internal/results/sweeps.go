@@ -2,6 +2,7 @@ package results
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -28,7 +30,7 @@ func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
 		if b := presenter.View.Batch(e.Batch); IsSweep(b) {
 			sweep := SweepOf(presenter, b, rankings(e.Project), s.Cluster.Now())
 			if q.Get("active") == "" || handler.Flag(r, "active") == (sweep.EndedAt == nil) {
-				out.Sweeps = append(out.Sweeps, sweep)
+				out.Sweeps = append(out.Sweeps, withStalls(r.Context(), s.Metrics.Charts, presenter.View, sweep))
 			}
 		}
 	}
@@ -43,7 +45,26 @@ func (s *Handlers) Sweep(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project), s.Cluster.Now()))
+	sweep := SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project), s.Cluster.Now())
+	return handler.Answer(w, http.StatusOK, withStalls(r.Context(), s.Metrics.Charts, presenter.View, sweep))
+}
+
+// withStalls returns a sweep without its remaining time if one of its runs is stalled.
+func withStalls(ctx context.Context, charts curves.Charts, v fsm.View, sweep api.Sweep) api.Sweep {
+	if sweep.Left == nil {
+		return sweep
+	}
+	var running []uint64
+	for e := range v.ByStatus(fsm.Running) {
+		if e.Batch == sweep.ID {
+			running = append(running, e.ID)
+		}
+	}
+	progress := charts.Progress(ctx, running)
+	if slices.ContainsFunc(running, func(id uint64) bool { return progress[id].Stall != nil }) {
+		sweep.Left = nil
+	}
+	return sweep
 }
 
 func IsSweep(b *fsm.Batch) bool { return b != nil && b.Count > 1 }

@@ -89,6 +89,11 @@ func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
 	spans := s.Machines.Timeline(r.Context())
 	devices, _ := s.Live.Devices(r.Context())
 	presenter := present.New(s.View(r))
+	var running []uint64
+	for e := range presenter.View.ByStatus(fsm.Running) {
+		running = append(running, e.ID)
+	}
+	progress := s.Live.Progress(r.Context(), running...)
 	out := api.Timeline{Now: s.NowOf(presenter.View), GPUs: []api.GPUTimeline{}, Reservations: s.reservations()}
 	for _, d := range devices {
 		for _, g := range d.GPUs {
@@ -99,6 +104,9 @@ func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
 			for _, span := range spans[g.UUID] {
 				if e := presenter.View.Experiment(span.Experiment); e != nil {
 					span.Name = presenter.Name(e)
+				}
+				if span.Running && span.Basis != "limit" && progress[span.Experiment].Stall != nil {
+					span.To, span.Basis = nil, ""
 				}
 				line.Spans = append(line.Spans, span)
 			}

@@ -39,10 +39,13 @@ func Name(e api.Experiment) string {
 	return e.Name + " [" + Params(e.Params) + "]"
 }
 
-// Status returns an experiment's status, or "cancelling" while it is being stopped.
+// Status returns an experiment's status, or "cancelling" or "stalled" for such a running one.
 func Status(e api.Experiment) string {
 	if e.Cancelling {
 		return "cancelling"
+	}
+	if e.Stalled() {
+		return "stalled"
 	}
 	return string(e.Status)
 }
@@ -63,6 +66,10 @@ func Note(e api.Experiment) string {
 	switch {
 	case e.Reason != "":
 		return e.Reason
+	case e.Stalled():
+		return e.Progress.Stall.Sentence
+	case e.Progress != nil && e.Status == fsm.Running && e.Progress.Slow != nil:
+		return Progress(*e.Progress) + "; " + e.Progress.Slow.Sentence
 	case e.Progress != nil && e.Status == fsm.Running:
 		return Progress(*e.Progress)
 	case e.Status == fsm.Failed && e.ExitCode != nil:

@@ -113,7 +113,14 @@ func (x overview) runningCells(line []api.Experiment, _ time.Time) []string {
 	if seconds != nil {
 		left = term.Duration(time.Duration(*seconds * float64(time.Second)))
 	}
-	return []string{progress, left, strings.TrimSpace(strings.Join([]string{display.Sparkline(x.Curves[e.ID]), x.best(e), e.Reason}, " "))}
+	note := e.Reason
+	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Stalled() }); i >= 0 {
+		left, note = "unknown", fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)
+		if x.sweep(e) == nil {
+			progress = "stalled"
+		}
+	}
+	return []string{progress, left, strings.TrimSpace(strings.Join([]string{display.Sparkline(x.Curves[e.ID]), x.best(e), note}, " "))}
 }
 
 func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {

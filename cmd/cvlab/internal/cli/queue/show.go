@@ -42,6 +42,9 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	if d.RerunOf != nil {
 		line("repeats", fmt.Sprintf("%d; compare with: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
 	}
+	if d.Like != 0 {
+		line("like", term.ID(d.Like))
+	}
 	line("options", display.Params(d.Spec.Options))
 	for _, f := range d.Spec.ChosenFiles {
 		line("file", display.ChosenFile(f))
@@ -65,6 +68,9 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 			used += ", " + display.Hours(*d.IdleGPUSeconds) + " idle"
 		}
 		line("used", used)
+	}
+	if n := len(d.Attempts); n > 0 {
+		printResources(line, d.Attempts[n-1])
 	}
 	if d.ExitCode != nil {
 		line("exit code", fmt.Sprint(*d.ExitCode))
@@ -103,6 +109,9 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	case fsm.Pending:
 		ios.Hint("See why it is pending: cvlab why %d", d.ID)
 	case fsm.Running:
+		if d.Stalled() {
+			ios.Hint("See where it is stuck: cvlab stack %d", d.ID)
+		}
 		ios.Hint("Follow its output: cvlab logs -f %d", d.ID)
 	default:
 		if d.StoppedEarly {
@@ -111,8 +120,33 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 		if d.FilesDeleted == nil {
 			ios.Hint("View its output: cvlab logs %d", d.ID)
 		}
+		if d.Status == fsm.Failed {
+			ios.Hint("Debug it in a shell: cvlab shell --like %d", d.ID)
+		}
 	}
 	return nil
+}
+
+// printResources prints an attempt's own usage, for a gang that of each rank.
+func printResources(line func(key, value string), a api.Attempt) {
+	parts := a.Parts
+	if len(parts) == 0 {
+		parts = []api.Part{{Resources: a.Resources}}
+	}
+	for _, kind := range []struct {
+		key  string
+		text func(*api.Resources) string
+	}{{"cpu", (*api.Resources).CPUText}, {"memory", (*api.Resources).MemoryText}, {"I/O", (*api.Resources).IOText}} {
+		for _, p := range parts {
+			switch {
+			case p.Resources == nil:
+			case len(parts) > 1:
+				line(kind.key, fmt.Sprintf("rank %d: %s", p.Rank, kind.text(p.Resources)))
+			default:
+				line(kind.key, kind.text(p.Resources))
+			}
+		}
+	}
 }
 
 // among says how many machines run an attempt together; "" for one.

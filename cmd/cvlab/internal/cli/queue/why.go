@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,14 +17,40 @@ import (
 )
 
 func whyCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, was delayed or failed", func(ctx context.Context, c *client.Client, id uint64) (api.Explanation, error) { return c.Why(ctx, id) }, printWhy)
+	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, was delayed, stalled or failed", askWhy, printWhy)
 }
 
-func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
-	now := time.Now()
+// explanation is an api.Explanation with the stacks of a run that stalled.
+type explanation struct {
+	api.Explanation
+	Stacks *api.Stacks `json:"stacks,omitempty"`
+	// StacksProblem explains why Stacks is missing.
+	StacksProblem string `json:"stacks_problem,omitempty"`
+}
+
+func askWhy(ctx context.Context, c *client.Client, id uint64) (x explanation, err error) {
+	if x.Explanation, err = c.Why(ctx, id); err != nil || !x.HasStacks {
+		return x, err
+	}
+	if stacks, err := c.Stacks(ctx, id, 0); err != nil {
+		x.StacksProblem = err.Error()
+	} else {
+		x.Stacks = &stacks
+	}
+	return x, nil
+}
+
+func printWhy(ios *term.IO, id uint64, why explanation) error {
+	now, x := time.Now(), why.Explanation
 	fmt.Fprintln(ios.Stdout, term.Plain(x.Headline(now)))
 	if x.Summary != "" {
 		fmt.Fprintln(ios.Stdout, term.Plain(x.Sentence))
+	}
+	if x.Stall != nil {
+		fmt.Fprintf(ios.Stdout, "%s\nRemaining time: unknown\n", term.Plain(x.Stall.Sentence))
+	}
+	if x.Slow != nil {
+		fmt.Fprintln(ios.Stdout, term.Plain(x.Slow.Sentence))
 	}
 	printPlaces(ios, x, now)
 	if x.Start != "" {
@@ -38,7 +65,10 @@ func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
 	if x.StartsBy != nil {
 		fmt.Fprintf(ios.Stdout, "Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
 	}
+	printStacks(ios, why, now)
 	switch {
+	case x.Stall != nil:
+		ios.Hint("Open a shell inside it: cvlab exec %d", id)
 	case x.Estimate != nil:
 		fmt.Fprintf(ios.Stdout, "Starts in about %s: %s\n", term.Duration(time.Duration(x.Estimate.Seconds*float64(time.Second))), term.Plain(x.Estimate.Basis))
 	case x.Line > 0:
@@ -47,8 +77,22 @@ func printWhy(ios *term.IO, id uint64, x api.Explanation) error {
 		fmt.Fprintln(ios.Stdout, "No start estimate")
 	case x.Status == fsm.Failed:
 		ios.Hint("View its output: cvlab logs %d", id)
+		ios.Hint("Debug it in a shell: cvlab shell --like %d", id)
 	}
 	return nil
+}
+
+func printStacks(ios *term.IO, x explanation, now time.Time) {
+	if x.StacksProblem != "" {
+		fmt.Fprintf(ios.Stdout, "No stacks: %s\n", term.Plain(x.StacksProblem))
+	}
+	if x.Stacks == nil {
+		return
+	}
+	fmt.Fprintln(ios.Stdout)
+	for line := range strings.Lines(x.Stacks.Text(now)) {
+		fmt.Fprintln(ios.Stdout, term.Plain(strings.TrimSuffix(line, "\n")))
+	}
 }
 
 // printPlaces prints whether each machine and each of its GPUs can run the experiment.
