@@ -24,6 +24,7 @@ func builds(root string) ([]api.BuildOptions, error) {
 	alias := map[string]string{
 		"preact": lib("preact.js"), "preact/hooks": lib("preact.js"), "preact/jsx-runtime": lib("preact.js"), "@preact/signals": lib("preact.js"),
 		"uplot": lib("uplot.js"), "uplot.css": lib("uplot.css"),
+		"@xterm/xterm": lib("xterm.js"), "@xterm/addon-fit": lib("xterm.js"),
 	}
 	for _, p := range []string{"autocomplete", "commands", "lang-yaml", "language", "lint", "search", "state", "view"} {
 		alias["@codemirror/"+p] = lib("codemirror.js")
@@ -51,6 +52,8 @@ func builds(root string) ([]api.BuildOptions, error) {
 	worker.EntryPointsAdvanced = []api.EntryPoint{{InputPath: "src/live/worker.ts", OutputPath: "worker"}}
 	pages := options
 	pages.EntryPointsAdvanced = []api.EntryPoint{{InputPath: "src/main.tsx", OutputPath: "app"}, {InputPath: "src/app.css", OutputPath: "app"}}
+	// The terminal links its styles when it loads.
+	pages.EntryPointsAdvanced = append(pages.EntryPointsAdvanced, api.EntryPoint{InputPath: "third_party/xterm.css", OutputPath: "xterm"})
 	pages.Splitting = true
 	return []api.BuildOptions{worker, pages}, nil
 }

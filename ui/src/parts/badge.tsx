@@ -1,17 +1,20 @@
-import type { Experiment } from "../api.gen";
+import type { Experiment, Stall } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number } from "../lib/format";
 import { Icon, type IconName } from "./icon";
 
 export type Status = Experiment["status"];
 
-/** A state as people see it: the cluster counts a frozen experiment as running, and a trial that was stopped early as cancelled. */
-export type Shown = Status | "frozen" | "stopped";
+/** A state as people see it: the cluster counts a frozen or stalled experiment as running, and a trial that was stopped early as cancelled. */
+export type Shown = Status | "frozen" | "stalled" | "stopped";
 
-export const shownStatus = (e: Experiment): Shown => (e.frozen_since ? "frozen" : e.stopped_early ? "stopped" : e.status);
+/** The stall of a running experiment, if it has stopped making progress. */
+export const stallOf = (e: Experiment): Stall | undefined => (e.status === "running" && e.progress?.stall) || undefined;
+
+export const shownStatus = (e: Experiment): Shown => (e.frozen_since ? "frozen" : stallOf(e) ? "stalled" : e.stopped_early ? "stopped" : e.status);
 
 const looks: Record<Shown, string> = {
-  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn", stopped: "muted",
+  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn", stalled: "warn", stopped: "muted",
 };
 
 /** The state of an experiment: a sign, a word and a colour say the same. */

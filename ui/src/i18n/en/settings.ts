@@ -52,6 +52,7 @@ export const settings = {
   "notify.ended": "experiment finished",
   "notify.failed": "experiment failed",
   "notify.idle": "GPUs idle",
+  "notify.stalled": "stalled",
   "notify.lost": "machine offline",
   "notify.each": "each experiment in a sweep",
   "notify.only": "Project (optional; applies to all its experiments)",

@@ -70,6 +70,7 @@ export const shell = {
   "status.failed": "Failed",
   "status.cancelled": "Cancelled",
   "status.held": "Held",
+  "status.stalled": "Stalled",
   "status.frozen": "Frozen",
   "health.unknown": "Connecting…",
   "health.online": "{n} {n|machine|machines} online",

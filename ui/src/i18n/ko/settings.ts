@@ -54,6 +54,7 @@ export const settings = {
   "notify.ended": "실험 종료",
   "notify.failed": "실험 실패",
   "notify.idle": "유휴 GPU",
+  "notify.stalled": "정체",
   "notify.lost": "머신 오프라인",
   "notify.each": "스윕의 실험마다",
   "notify.only": "한 프로젝트의 모든 실험에 적용(선택)",

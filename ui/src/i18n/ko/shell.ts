@@ -72,6 +72,7 @@ export const shell = {
   "status.failed": "실패",
   "status.cancelled": "취소됨",
   "status.held": "보류",
+  "status.stalled": "정체됨",
   "status.frozen": "멈춤",
   "health.unknown": "연결 중…",
   "health.online": "머신 {n}대 온라인",

@@ -6,6 +6,7 @@ import { get } from "../../lib/http";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
+import { Badge, stallOf } from "../../parts/badge";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
 import { free, model, named, open } from "../../parts/gpus";
@@ -46,7 +47,7 @@ function Holder({ device: d, gpu: g, left }: { device: Device; gpu: GPU; left: L
           {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
           {kept}
         </span>
-        <span class="far">{e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
+        <span class="far">{e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
         <span class="time muted">{seconds !== null && t("cluster.left", { time: duration(seconds, seconds < 3600 ? 1 : 2) })}</span>
       </>
     );

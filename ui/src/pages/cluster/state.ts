@@ -36,6 +36,8 @@ export function timeLeft(forecast: Timeline | null): Left {
   const ends = new Map((forecast?.gpus ?? []).flatMap((g) => (g.spans ?? []).flatMap((s) => (s.running && s.to ? [[s.experiment, Date.parse(s.to)] as const] : []))));
   return (id) => {
     const end = ends.get(id);
-    return experiments.value.get(id)?.progress?.left_s ?? (end === undefined ? null : Math.max(0, (end - now.value) / 1000));
+    const progress = experiments.value.get(id)?.progress;
+    if (progress?.stall) return null;
+    return progress?.left_s ?? (end === undefined ? null : Math.max(0, (end - now.value) / 1000));
   };
 }

@@ -23,6 +23,9 @@ export interface Draft {
   resume?: "in-place" | "clean";
   name?: string;
   retries?: string;
+  cpus?: string;
+  memory?: string;
+  onStall?: "report" | "restart";
   /** Datasets in addition to those of the config. */
   datasets?: string[];
   from?: Origin;
@@ -95,6 +98,7 @@ export function request(d: Draft, device: string): AddRequest {
     ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
     ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
     ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
+    ...(d.cpus && { cpus: Number(d.cpus) }), ...(d.memory?.trim() && { memory: d.memory.trim() }), ...(d.onStall && { on_stall: d.onStall }),
     ...(!!d.datasets?.length && { datasets: d.datasets }),
   };
 }

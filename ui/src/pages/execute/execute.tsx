@@ -78,7 +78,7 @@ function wordsOf(known: ConfigKeys | null): Words {
       ...(known?.options ?? []).map((o) => ({ key: o.key, info: [said(o, "meaning"), said(o, "values")].filter(Boolean).join(" · ") })),
       ...Object.keys(kit).map((key) => ({ key, info: "" })),
     ],
-    values: { ...kit, "cvlab.priority": priorities },
+    values: { ...kit, "cvlab.priority": priorities, "cvlab.on_stall": ["report", "restart"] },
   };
 }
 

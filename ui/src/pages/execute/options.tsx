@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { Spec } from "../../api.gen";
 import { priorities, reserved } from "../../actions/experiments";
 import { t } from "../../i18n/i18n";
+import { it } from "../../i18n/inside";
 import { setQuery } from "../../lib/router";
 import { MenuButton } from "../../parts/menu";
 import { DatasetPicker } from "./dataset-picker";
@@ -26,6 +27,12 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
           { text: t("execute.device.pick"), run: () => pick(true) },
         ]}>{device || !spec ? words(device) : deviceOf(spec)}</MenuButton>
       </label>
+      <label class={d.cpus ? "" : "rare"} title={it("cpus.what")}>{it("cpus")}
+        <input type="number" name="cpus" class="amount" min={0} value={d.cpus ?? ""} placeholder={`${planned.cpus ?? it("auto")}`} onInput={(e) => revise({ cpus: e.currentTarget.value })} />
+      </label>
+      <label class={d.memory ? "" : "rare"} title={it("memory.what")}>{t("memory")}
+        <input type="text" name="memory" class="amount" value={d.memory ?? ""} placeholder={`${planned.memory ?? it("auto")}`} onInput={(e) => revise({ memory: e.currentTarget.value })} />
+      </label>
       <DatasetPicker />
       <label>{t("queue.priority")}
         <select value={d.priority ?? priorities.find((p) => p === planned.priority) ?? "normal"} onChange={(e) => revise({ priority: priorities.find((p) => p === e.currentTarget.value)! })}>
@@ -43,6 +50,9 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
       <label class="rare">{t("execute.retries")}<input type="number" min={0} value={d.retries ?? ""} placeholder={`${spec?.retries ?? 0}`} onInput={(e) => revise({ retries: e.currentTarget.value })} /></label>
       <label class="rare" title={t("resume.clean.what")}>
         <input type="checkbox" name="resume" checked={(d.resume ?? planned.resume) === "clean"} onChange={(e) => revise({ resume: e.currentTarget.checked ? "clean" : "in-place" })} />{t("resume.clean")}
+      </label>
+      <label class="rare" title={it("restart.what")}>
+        <input type="checkbox" name="on_stall" checked={(d.onStall ?? planned.on_stall) === "restart"} onChange={(e) => revise({ onStall: e.currentTarget.checked ? "restart" : "report" })} />{it("restart")}
       </label>
       <label class={d.name ? "" : "rare"}>{t("execute.name")}<input type="text" maxLength={200} value={d.name ?? ""} placeholder={t("execute.name.hint")} onInput={(e) => revise({ name: e.currentTarget.value })} /></label>
       {picking && <DevicePicker device={device} take={place} close={() => pick(false)} />}

@@ -5,7 +5,7 @@ import { duration, latest, number, percent } from "../../lib/format";
 import { devices } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
-import { Badge, shownStatus, type Shown } from "../../parts/badge";
+import { Badge, shownStatus, stallOf, type Shown } from "../../parts/badge";
 import { about, clock } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
 import { Flag, Headline, mainMetric } from "../../parts/result";
@@ -64,14 +64,16 @@ export function Running({ group }: { group: Group }) {
   const e = group.find((x) => x.id === sweep?.best?.id) ?? group[0];
   const metric = mainMetric(e);
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
+  const stall = group.map(stallOf).find(Boolean);
+  const unknown = <span class="warn">{t("run.left.unknown")}</span>;
   if (e.sweep !== null) {
-    return <Line sign="running" href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={left(sweep?.left_s)} figure={figure}
+    return <Line sign={stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={stall ? unknown : left(sweep?.left_s)} figure={figure}
       below={sweep && <><StateBar counts={sweep.counts} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a href={`/queue?sweep=${e.sweep}`}>{countsText(sweep.counts, ["running", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
-  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={left(p?.left_s)} figure={figure}
-    below={<>{p && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
+  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={stall ? unknown : left(p?.left_s)} figure={figure}
+    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
 }
 
 /** A finished experiment or sweep, with its best value or its error line. */

@@ -2,7 +2,7 @@ import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { age, duration, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
-import { Badge, shownStatus } from "../../parts/badge";
+import { Badge, shownStatus, stallOf } from "../../parts/badge";
 import { places } from "../../parts/gpus";
 import { Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
@@ -20,12 +20,13 @@ export function Priority({ experiment: { priority, ended_at } }: { experiment: E
 
 /** An experiment's status. fresh marks a failure not yet seen in this browser. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
+  const p = e.status === "running" && !stallOf(e) ? e.progress : null;
   return (
     <span class="state">
-      <Badge status={shownStatus(e)} bare={(e.status === "running" && !e.frozen_since && !!e.progress || !!e.transfer) && e.priority !== "normal"} />
+      <Badge status={shownStatus(e)} bare={(!e.frozen_since && !!p || !!e.transfer) && e.priority !== "normal"} />
       {e.transfer && <><Bar share={e.transfer.fraction} high={2} /><span>{percent(e.transfer.fraction)}</span></>}
-      {e.status === "running" && e.progress && e.progress.epochs === 0 && e.progress.epoch > 0 && <span>{t("run.epochalone", { epoch: e.progress.epoch })}</span>}
-      {e.status === "running" && e.progress && (e.progress.epochs > 0 || e.progress.epoch === 0) && <><Bar share={e.progress.fraction} high={2} /><span>{percent(e.progress.fraction)}</span></>}
+      {p && p.epochs === 0 && p.epoch > 0 && <span>{t("run.epochalone", { epoch: p.epoch })}</span>}
+      {p && (p.epochs > 0 || p.epoch === 0) && <><Bar share={p.fraction} high={2} /><span>{percent(p.fraction)}</span></>}
       <Priority experiment={e} />
       {fresh && <span class="tag">{t("queue.new.row")}</span>}
     </span>
@@ -37,9 +38,10 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = mainMetric(e);
   const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
+  const trouble = stallOf(e) ?? e.progress?.slow;
   switch (e.status) {
     case "running":
-      return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;
+      return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;
     case "pending": case "held":
       return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2">{e.status === "pending" && <b>{startOf(e.id)}</b>}{briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}</span></button>;
     case "failed":

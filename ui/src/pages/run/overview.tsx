@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import type { Attempt, Detail } from "../../api.gen";
 import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
+import { it } from "../../i18n/inside";
 import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
 import { devices } from "../../live/live";
@@ -14,7 +15,9 @@ import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
 import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
+import { Resources } from "./resources";
 import { Results } from "./results";
+import { Stacks, stuck } from "./stacks";
 import { Waiting } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
@@ -29,6 +32,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
   return (
     <div class="overview" aria-busy={!ready}>
       {run.status === "pending" && <Waiting run={run} />}
+      {stuck(run) && <Stacks run={run} />}
       {run.attempt > 0 && <Glance run={run} goal={goal} known={known} ready={() => set(true)} />}
       <div class="details">
         {s.options.interactive === true && run.status === "running" && (
@@ -42,6 +46,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
           </section>
         )}
         <Results run={run} goal={goal} />
+        <Resources attempt={run.attempts?.findLast((a) => a.started_at)} />
         <Notes run={run} />
         <section class="part">
           <h2>{t("run.timeline")}</h2>
@@ -67,6 +72,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
             {environments.length > 0 && <Pair name={dt("environment")}><Inputs list={environments} /></Pair>}
           {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
           {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
+          {!!run.like && <Pair name={it("like.of")}><a href={`/runs/${run.like}`}>#{run.like}</a></Pair>}
           {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
             {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>
@@ -81,6 +87,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
         </section>
         {run.status !== "pending" && <Waiting run={run} />}
       </div>
+      {!stuck(run) && <Stacks run={run} />}
     </div>
   );
 }
@@ -105,11 +112,11 @@ function Pair({ name, children }: { name: ComponentChildren; children: Component
   return <><dt>{name}</dt><dd>{children}</dd></>;
 }
 
-const signs: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held" };
+const signs: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held", neighbor: "held", stalled: "stalled" };
 
 function signOf(a: Attempt): [IconName, string] {
   if (a.state !== "ended") return ["running", "busy"];
-  return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class === "preempted" ? "warn" : "bad"];
+  return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class in signs ? "warn" : "bad"];
 }
 
 /**
@@ -155,6 +162,7 @@ function Timeline({ run }: { run: Detail }) {
             <div>
               <p><b>{all.length > 1 ? t("run.attempt.n", { n: a.number }) : t("run.started")}</b> · {where(a.node, a.gpus, devices.value)}{a.share > 0 && ` · ${t("attempt.share", { memory: bytes(a.share) })}`}{a.backfill && <> · <a href="/help/scheduling">{t("attempt.backfill")}</a></>}{from && <> · <span class="from">{from}</span></>}</p>
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
+              {a.state === "ended" && (a !== all.at(-1) || !run.ended_at) && a.class !== "user error" && <p class="muted small"><Said of={a} field="sentence" how /></p>}
               {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}
               <p class="muted small">
                 {waited >= 1 && <>{t("run.waited", { time: duration(waited) })} · </>}

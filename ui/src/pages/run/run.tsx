@@ -5,6 +5,7 @@ import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
 import { said, t, type Text } from "../../i18n/i18n";
+import { it } from "../../i18n/inside";
 import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
@@ -17,7 +18,7 @@ import { useRead } from "../../live/read";
 import { LogView } from "../../log/view";
 import { Gallery } from "../../media/gallery";
 import { Act } from "../../parts/act";
-import { Badge } from "../../parts/badge";
+import { Badge, stallOf } from "../../parts/badge";
 import { copy } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
@@ -30,12 +31,13 @@ import { Config } from "./config";
 import { Files } from "./files";
 import { Overview } from "./overview";
 import { MainValues, withLiveValues } from "./results";
+import { debug, mayNotSubmit, Shell } from "./shell";
 import { System } from "./system";
 import { sweepAddress, where } from "./words";
 
-const tabs = ["overview", "log", "charts", "config", "files", "system", "media"] as const;
+const tabs = ["overview", "log", "charts", "config", "files", "system", "media", "shell"] as const;
 /** As they stand on the page; their keys are in the order above. */
-const tabsShown = ["overview", "log", "charts", "media", "config", "files", "system"] as const;
+const tabsShown = ["overview", "log", "charts", "media", "config", "files", "system", "shell"] as const;
 type Tab = (typeof tabs)[number];
 
 /** How often a run that goes on is asked how far it is, in milliseconds; changes of its state come by themselves. */
@@ -123,7 +125,7 @@ function Loaded({ stored }: { stored: Detail }) {
         <About run={run} goal={goal} />
         <nav class="tabs" aria-label={t("run.parts")}>
           {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
-          {tab !== "overview" && tab !== "config" && <><span class="space" /><Attempts run={run} now={attempt} /><Ranks run={run} attempt={attempt} now={rank} /></>}
+          {tab !== "overview" && tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}<Ranks run={run} attempt={attempt} now={rank} /></>}
         </nav>
         {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} />}
         {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} />}
@@ -132,8 +134,9 @@ function Loaded({ stored }: { stored: Detail }) {
           : <LogView key={`${attempt} ${rank}`} id={id} attempt={attempt} rank={rank} wrong={run.error_line} />)}
         {tab === "charts" && <div class="pane"><Charts runs={drawn} goal={goal} {...(chosen > 0 && { attempt })} /></div>}
         {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} />}
-        {tab === "system" && <System run={run} query={which} start={run.attempts?.find((a) => a.number === attempt)?.started_at ?? null} />}
+        {tab === "system" && <System run={run} query={which} attempt={run.attempts?.find((a) => a.number === attempt)} />}
         {tab === "config" && <Config run={run} />}
+        <Shell key={`shell ${id}`} run={run} rank={rank} mine={mayChange(run)} hidden={tab !== "shell"} />
       </div>
     </>
   );
@@ -181,12 +184,13 @@ function Ranks({ run, attempt, now: chosen }: { run: Detail; attempt: number; no
 function About({ run, goal }: { run: Detail; goal: string }) {
   const p = run.progress;
   const running = run.status === "running";
+  const stall = stallOf(run);
   const begun = run.started_at ? Date.parse(run.started_at) : 0;
   const ended = run.ended_at ? Date.parse(run.ended_at) : now.value;
   return (
     <section class="about" aria-label={t("run.about")}>
       <div class="glance">
-        <Badge status={run.frozen_since ? "frozen" : run.status} />
+        <Badge status={run.frozen_since ? "frozen" : stall ? "stalled" : run.status} />
         {run.cancelling && <span class="warn">{t("run.cancelling")}</span>}
         {run.node && <span><a href="/">{(run.nodes?.length ?? 0) > 1 ? run.nodes!.join(", ") : where(run.node, run.gpus, devices.value)}</a></span>}
         <span>{run.user}</span>
@@ -202,9 +206,12 @@ function About({ run, goal }: { run: Detail; goal: string }) {
           </span>
         )}
         {p && p.epochs === 0 && p.epoch > 0 && <span class="muted">{t("run.epochalone", { epoch: p.epoch })}</span>}
+        {stall && <span class="warn">{t("run.left.unknown")}</span>}
         <MainValues run={run} goal={goal} />
       </div>
       {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
+      {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href={`/runs/${run.id}`}>{it("stacks.see")}</a></span></p>}
+      {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
@@ -214,13 +221,17 @@ function About({ run, goal }: { run: Detail; goal: string }) {
 
 /** Why it failed: its last words, and the way to them. */
 function Failure({ run }: { run: Detail }) {
-  return <div class="failure"><Icon name="failed" size={14} /><p><b><Ended experiment={run} how /></b> <a href="?tab=log#error">{t("log.see")}</a></p></div>;
+  return <div class="failure"><Icon name="failed" size={14} /><p><b><Ended experiment={run} how /></b> <a href="?tab=log#error">{t("log.see")}</a> · <a href="?tab=shell">{it("like")}</a></p></div>;
+}
+
+/** Whether the user is the run's owner or an administrator. */
+function mayChange(run: Detail): boolean {
+  return !me.value || me.value.role === "admin" || (me.value.role === "member" && me.value.user === run.user);
 }
 
 function Actions({ run }: { run: Detail }) {
   const path = `/api/queue/${run.id}`;
-  const mine = !me.value || me.value.role === "admin" || (me.value.role === "member" && me.value.user === run.user);
-  const off = mine ? "" : t("run.notyours", { user: run.user });
+  const off = mayChange(run) ? "" : t("run.notyours", { user: run.user });
   const over = ["completed", "failed", "cancelled"].includes(run.status);
   const post = (what: string) => change<Changed>("POST", `${path}/${what}`, {});
   const cancel = async () => {
@@ -236,6 +247,7 @@ function Actions({ run }: { run: Detail }) {
       <MenuButton label={t("more")} items={() => [
         { text: t("run.link"), run: () => void copy(location.href).then((ok) => ok && toast(t("copied"))) },
         ...(run.status === "failed" || run.status === "cancelled" ? (["clean", "in-place"] as const).map((resume) => ({ text: t(`resume.retry.${resume}`), off, run: () => change<Changed>("POST", `${path}/retry`, { resume }) })) : []),
+        { text: it("like"), off: mayNotSubmit(), run: () => debug(run) },
         run.status === "pending" && { text: t("hold"), off, run: () => post("hold") },
         run.status === "held" && { text: t("release"), off, run: () => post("release") },
         !over && { text: `${t("queue.limit")}…`, off, run: () => changeTimeLimit([run]) },

@@ -1,6 +1,6 @@
 import type { ComponentProps } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import type { Detail, Device, History } from "../../api.gen";
+import type { Attempt, Detail, Device, History } from "../../api.gen";
 import type { Line } from "../../charts/data";
 import { LineChart } from "../../charts/line";
 import { Sign } from "../../charts/readout";
@@ -11,6 +11,7 @@ import { devices } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Resources } from "./resources";
 
 /** The poll interval for a running experiment, in milliseconds. */
 const pace = 10_000;
@@ -64,17 +65,21 @@ export function LegendChart(p: ComponentProps<typeof LineChart>) {
 }
 
 /** The usage of the machine and its GPUs during the run, on the run's own time axis. */
-export function System({ run, query, start }: { run: Detail; query: string; start: string | null }) {
+export function System({ run, query, attempt }: { run: Detail; query: string; attempt: Attempt | undefined }) {
+  const start = attempt?.started_at ?? null;
   const { answer: history, error } = useHistory(run, query);
   const [zoom, mark] = useState<View["zoom"]>(null);
   const machine = devices.value?.find((d) => d.name === history?.name);
   const charts = useMemo(() => (history ? systemCharts(history, start, machine) : []), [history, start, machine?.memory.total, t("memory")]);
   if (!history && !error) return <div class="pane" aria-busy="true" />;
-  if (charts.length === 0) return <Empty title={error ? <Refusal error={error} silent={t("log.away")} /> : t(run.status === "running" ? "run.sys.soon" : "run.sys.none")} />;
+  if (charts.length === 0) {
+    return <div class="pane"><Resources attempt={attempt} /><Empty title={error ? <Refusal error={error} silent={t("log.away")} /> : t(run.status === "running" ? "run.sys.soon" : "run.sys.none")} /></div>;
+  }
   const view: View = { axis: "relative", logX: false, logY: false, smoothing: 0, calm: false, zoom };
   return (
     <div class="pane charts">
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("log.away")} /></p>}
+      <Resources attempt={attempt} />
       <div class="grid">{charts.map((c) => <LegendChart key={c.id} view={view} onZoom={mark} high={150} {...c} />)}</div>
     </div>
   );

@@ -7,7 +7,7 @@ import { Said } from "../../parts/said";
 /** When a run is expected to start or finish, and why it has waited. */
 export function Waiting({ run }: { run: Detail }) {
   const pace = run.status === "pending" ? 5000 : run.status === "running" ? 15_000 : 0;
-  const x = useRead<Explanation>(`/api/queue/${run.id}/why`, pace, [run.status, run.attempt, run.started_at, run.reason]).answer;
+  const x = useRead<Explanation>(`/api/queue/${run.id}/why`, pace, [run.status, run.attempt, run.started_at, run.reason, !run.progress?.stall]).answer;
   if (!x || (x.status !== "pending" && !x.left && !x.waited?.length)) return null;
   return (
     <section class="part" id="run-waiting">

@@ -10,7 +10,7 @@ import { Act } from "../../parts/act";
 import { Dialog, ask } from "../../parts/dialog";
 import { toast, wrong } from "../../parts/toast";
 
-const events = ["ended", "failed", "idle", "lost"] as const;
+const events = ["ended", "failed", "idle", "stalled", "lost"] as const;
 const word = (event: string) => t(`notify.${event}` as Text);
 
 /** The destinations of notifications about finished runs, idle GPUs and offline machines. */
