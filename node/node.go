@@ -48,6 +48,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
+	"github.com/deveronica/cvlab/node/internal/shortage"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/systemd"
 	"github.com/deveronica/cvlab/node/internal/travel"
@@ -102,6 +103,7 @@ type Node struct {
 	travel   *travel.Service
 
 	kitInventory *kit.Inventory
+	shortages    *shortage.Log
 
 	unable message.Message // why it runs no experiments; zero if it does
 
@@ -117,7 +119,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	if o, err = o.withDefaults(hostname, runtime.NumCPU()); err != nil {
 		return nil, optionError{err}
 	}
-	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList()}
+	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList(), shortages: &shortage.Log{}}
 	for _, step := range []func(context.Context) error{
 		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.openArchive, n.openHandlers, n.shareData,
 	} {
@@ -327,7 +329,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Renewals:    renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
-		GPUFault: n.gpuFault,
+		GPUFault: n.gpuFault, Shortages: n.shortages,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
 			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive, Trees: n.travel,

@@ -182,6 +182,9 @@ func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why
 
 // attend waits for the end of a launched attempt, passing on what is asked of it, and reports it.
 func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
+	if w.o.Meter != nil {
+		w.o.Meter.Launched()
+	}
 	g, watch := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.stopper.obey(watch, token, t) })
 	g.Go(func() error {
@@ -216,11 +219,15 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
 		tail = w.reporter.outputTail(token)
 	}
-	how := w.refine(token, t, outcome.Classify(t.afterRequest(exit), tail, cancelled))
+	how := outcome.Classify(t.afterRequest(exit), tail, cancelled)
+	if w.o.Meter != nil {
+		how.Usage = w.o.Meter.Final(token, exit)
+	}
+	how = w.refine(token, t, w.orShortage(ctx, token, exit, tail, how))
 	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
 		how = how.OfInteractive()
 	} else if !cancelled && how.Class != fsm.ClassNodeLost && w.preparer.Requeued(t.about.experiment, t.about.number) {
-		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Message: message.New("sbatch.requeued")}
+		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
 	w.report(ctx, token, w.orRefusal(token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail))))
 }

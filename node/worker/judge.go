@@ -1,12 +1,14 @@
 package worker
 
 import (
+	"context"
 	"os"
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/shortage"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
@@ -48,6 +50,21 @@ func (w *Worker) refine(token fsm.Token, t *task, o outcome.Outcome) outcome.Out
 		}
 	}
 	return o
+}
+
+// orShortage attributes a failure to the shortage of memory or disk space that caused it, if any.
+func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exit, tail []byte, o outcome.Outcome) outcome.Outcome {
+	a, spec := w.replica.SpecOf(token)
+	if a == nil || spec.Interactive && o.Class == fsm.ClassUserError { // a shell's last exit code
+		return o
+	}
+	for _, kind := range o.Symptoms(x, tail) {
+		s, found := w.o.Shortages.Explain(ctx, kind, token, x.StartedAt, x.EndedAt)
+		if found && (kind != shortage.Memory || s.Culprit.Token == token || outcome.WithinShare(x, o.Usage)) {
+			return o.During(s, token)
+		}
+	}
+	return o.WithMemoryAdvice(x, o.Usage, spec.Memory)
 }
 
 // problemInOutput describes the first command of a script that failed, according to the output. It

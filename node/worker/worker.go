@@ -25,6 +25,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/shortage"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
@@ -53,6 +54,14 @@ type Records interface {
 	Occupied(token string) bool
 }
 
+// Meter measures what attempts use of this machine.
+type Meter interface {
+	// Launched announces that an attempt has started to run.
+	Launched()
+	// Final returns the usage of an attempt that has exited, or nil if it is unknown.
+	Final(token fsm.Token, x executor.Exit) *fsm.ResourceUsage
+}
+
 // Options are what New needs.
 type Options struct {
 	Cluster   replica.Cluster
@@ -79,6 +88,10 @@ type Options struct {
 	GPULoad func(token fsm.Token) *fsm.GPULoad
 	// GPUFault returns the fault of one of these GPUs, or zero if they work. It may be nil.
 	GPUFault func(uuids []string) message.Message
+	// Shortages explains failures that a lack of memory or disk space caused. It may be nil.
+	Shortages *shortage.Log
+	// Meter measures the attempts. It may be nil.
+	Meter Meter
 	// Boottime is the clock of leases; default: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	// At is told when an attempt reaches one of the Steps. Tests let the process die there; nil else.

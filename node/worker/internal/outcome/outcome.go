@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/shortage"
 )
 
 // Outcome is how an attempt ended, as it is reported.
@@ -31,6 +32,7 @@ type Outcome struct {
 	Fault   bool          // as fsm.Finish.Fault
 	Follows bool          // as fsm.Finish.Follows
 	Refused bool          // as fsm.Finish.Refused
+	Usage   *fsm.ResourceUsage
 }
 
 // gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.
@@ -41,6 +43,13 @@ var gpuOOM = sync.OnceValue(func() *regexp.Regexp {
 // Classify turns an exit and the end of the output into an outcome. cancelled says that a cancel was passed on before.
 func Classify(x executor.Exit, tail []byte, cancelled bool) Outcome {
 	o := Outcome{Code: &x.Code, Ran: x.EndedAt.Sub(x.StartedAt)}
+	if class, why, ok := shortage.ParseReason(message.Decode(x.Message)); ok { // a guard stopped it
+		o.Class, o.Message = class, why
+		if cancelled {
+			o.Class = fsm.ClassCancelled
+		}
+		return o
+	}
 	switch x.Reason {
 	case supervisor.ReasonStopped:
 		// Without a cancel it was the machine that stopped it, by going down in order.

@@ -1,0 +1,77 @@
+package shortage
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Reason returns the reason with which a guard stops an attempt, so that it ends with class and
+// why. The exit record keeps the reason, so the class survives a restart of the node.
+func Reason(class fsm.Class, why message.Message) message.Message {
+	return message.New("shortage.stopped", "class", string(class), "why", why)
+}
+
+// ParseReason returns the arguments of Reason. ok is false for any other message.
+func ParseReason(m message.Message) (class fsm.Class, why message.Message, ok bool) {
+	var reason struct {
+		Args struct {
+			Class fsm.Class       `json:"class"`
+			Why   message.Message `json:"why"`
+		} `json:"args"`
+	}
+	if m.Code() != Reason("", why).Code() || json.Unmarshal(m.AppendJSON(nil), &reason) != nil {
+		return "", why, false
+	}
+	return reason.Args.Class, reason.Args.Why, reason.Args.Class.Valid()
+}
+
+// Class returns the class with which the culprit ends.
+func (s Shortage) Class() fsm.Class {
+	if s.Kind == Disk {
+		return fsm.ClassDiskFull
+	}
+	return fsm.ClassHostOOM
+}
+
+// ForCulprit explains the shortage to the owner of the run that caused it.
+func (s Shortage) ForCulprit() message.Message {
+	switch s.Kind {
+	case Memory:
+		return message.New("shortage.own_memory", "used", Size(s.Bytes), "share", Size(s.Share))
+	case Shm:
+		return message.New("shortage.own_shm", "used", Size(s.Bytes), "share", Size(s.Share))
+	}
+	return message.New("shortage.own_disk", "used", Size(s.Bytes))
+}
+
+// ForVictim explains the shortage to the owner of a run that failed because of it.
+func (s Shortage) ForVictim() message.Message {
+	what := message.New("shortage.disk")
+	switch s.Kind {
+	case Memory:
+		what = message.New("shortage.memory")
+	case Shm:
+		what = message.New("shortage.shm")
+	}
+	if s.Culprit == (Culprit{}) {
+		return message.New("shortage.outside", "what", what)
+	}
+	return message.New("shortage.neighbor", "what", what, "experiment", s.Culprit.Experiment, "user", s.Culprit.User, "used", Size(s.Bytes))
+}
+
+// OverLimit explains the end of a run that needed more than the memory it had reserved.
+func OverLimit(limit uint64) message.Message {
+	return message.New("shortage.over_limit", "limit", Size(limit))
+}
+
+// Size formats a number of bytes for a message.
+func Size(bytes uint64) string {
+	if bytes < 1<<30 {
+		return fmt.Sprintf("%.0f MiB", float64(bytes)/(1<<20))
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(bytes)/(1<<30)), ".0") + " GiB"
+}
