@@ -94,6 +94,11 @@ func play(part string, args []string) {
 			fmt.Fprint(c, "hello")
 			c.Close()
 		}
+	case "consume": // STEP...
+		if err := playConsumer(args); err != nil {
+			fmt.Println(err)
+			os.Exit(1)
+		}
 	case "preparer": // DIR TOKEN: prepares a job, and hangs
 		r, err := Open(Options{AttemptsDir: args[0], Supervisor: []string{os.Args[0], "supervise"}, Logger: slog.New(slog.DiscardHandler)})
 		if err == nil {

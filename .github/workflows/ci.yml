@@ -28,4 +28,9 @@ jobs:
           fetch-depth: 0 # upgrade tests, apidiff and the linter use earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Let the tests use the container's cgroup controllers
+        run: |
+          cd /sys/fs/cgroup && mkdir cvlab-node
+          for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
+          echo '+cpu +memory' >cgroup.subtree_control
       - run: .ci/run

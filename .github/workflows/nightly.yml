@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [properties, fuzz, faults, fsync, frameworks, containers, travel]
+        step: [properties, fuzz, faults, fsync, frameworks, containers, cgroups, travel]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -28,6 +28,11 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Let the tests use the container's cgroup controllers
+        run: |
+          cd /sys/fs/cgroup && mkdir cvlab-node
+          for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
+          echo '+cpu +memory' >cgroup.subtree_control
       - if: matrix.step == 'frameworks' || matrix.step == 'containers' || matrix.step == 'travel'
         uses: mamba-org/setup-micromamba@v2
         with:

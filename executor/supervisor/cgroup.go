@@ -67,10 +67,16 @@ func (s *standing) createGroup() {
 	}
 }
 
+// ReadGroups returns the cgroup directories that the supervisor in dir has recorded, if any.
+func ReadGroups(dir string) (paths cgroup.Paths, err error) {
+	err = readJSON(dir, groupsFile, &paths)
+	return paths, err
+}
+
 // openGroup returns the cgroup of the attempt in dir, or nil if it has none.
 func openGroup(dir string, rec Record) *cgroup.Group {
-	var paths cgroup.Paths
-	if err := readJSON(dir, groupsFile, &paths); err != nil || paths == nil {
+	paths, err := ReadGroups(dir)
+	if err != nil || paths == nil {
 		life, _ := ReadLife(dir) // without it, there is no path
 		paths = cgroup.Paths{cgroup.Unified: life.Cgroup}
 	}

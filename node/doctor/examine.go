@@ -33,7 +33,7 @@ type Finding struct {
 // supervisor is the program with its first arguments that stands over experiments.
 // excluded is the setting exclude_gpus.
 func Examine(ctx context.Context, dataDir string, supervisor, excluded []string) []Finding {
-	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx, excluded), examineProcesses(ctx, supervisor)}
+	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx, excluded), examineProcesses(ctx, supervisor), examineResources(dataDir)}
 }
 
 // littleRoom is below what a node works with for long: its reserve, its log, and output of a few runs.

@@ -118,6 +118,8 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) error {
 		}
 		if f.user {
 			fmt.Fprintln(env.Stdout, "# loginctl enable-linger")
+		} else if i.Account != "root" {
+			fmt.Fprintln(env.Stdout, "# loginctl enable-linger", i.Account)
 		}
 		if f.join != "" {
 			fmt.Fprintf(env.Stdout, "# cvlab join %s\n", f.join)
@@ -326,6 +328,7 @@ func tellInstalled(ctx context.Context, ios *term.IO, i *installation, s service
 		s.linger(ctx)
 	} else if i.Account != "root" {
 		fmt.Fprintf(ios.Stdout, "All users' experiments on this machine run as %s\n", i.Account)
+		s.delegate(ctx, i.Account)
 	}
 	if c, err := local.Client(i.dir); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, 15*time.Second)

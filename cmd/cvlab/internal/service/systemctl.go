@@ -133,3 +133,14 @@ func (s service) linger(ctx context.Context) {
 	fmt.Fprintf(s.ios.Stderr, "warning: when %s logs out, this node stops and ALL of its experiments are killed\n"+
 		"         To prevent this, ask an administrator to run: sudo loginctl enable-linger %[1]s\n", name)
 }
+
+// delegate keeps an account's systemd instance running. A system service with User= may not create
+// scopes in the system instance, so its experiments get their cgroups from the account's.
+func (s service) delegate(ctx context.Context, account string) {
+	if err := s.execute(ctx, []string{"loginctl", "--no-ask-password", "enable-linger", account}); err != nil {
+		fmt.Fprintf(s.ios.Stderr, "warning: experiments will not have their own share of the CPU: %v\n"+
+			"         To fix this, run: sudo loginctl enable-linger %s\n", err, account)
+		return
+	}
+	fmt.Fprintf(s.ios.Stdout, "Enabled lingering for %s, so that systemd divides CPU and memory among its experiments\n", account)
+}
