@@ -30,9 +30,9 @@ func playConsumer(steps []string) error {
 		var err error
 		switch what {
 		case "private":
-			err = touch(n*mib, unix.MAP_PRIVATE)
+			err = allocate(n*mib, unix.MAP_PRIVATE)
 		case "shared":
-			err = touch(n*mib, unix.MAP_SHARED)
+			err = allocate(n*mib, unix.MAP_SHARED)
 		case "cache":
 			err = fillPageCache(n * mib)
 		case "write":
@@ -53,7 +53,7 @@ func playConsumer(steps []string) error {
 	return nil
 }
 
-func touch(size, flags int) error {
+func allocate(size, flags int) error {
 	pages, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, flags|unix.MAP_ANONYMOUS)
 	for i := 0; i < len(pages); i += os.Getpagesize() {
 		pages[i] = 1

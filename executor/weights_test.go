@@ -4,7 +4,6 @@ package executor
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 

@@ -128,6 +128,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":        {"cluster/internal/consensus", "cluster/raftlog", "cmd/bench"},
 	"github.com/hashicorp/raft-boltdb": {"cluster/raftlog", "cmd/bench"},
 	"github.com/hashicorp/memberlist":  {"cluster/membership"},
+	"github.com/opencontainers":        {"executor/cgroup"},
 	"github.com/tidwall/btree":         {"fsm"},
 	"github.com/ncruces/go-sqlite3":    {"ui/metrics/internal/mlflow"},
 	"github.com/gorilla/mux":           {"ui/server"},
