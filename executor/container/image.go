@@ -22,15 +22,10 @@ type imageFacts struct {
 
 // fetch makes the image available and reads its variables. Apptainer does both during the probe.
 func (l *launcher) fetch() error {
-	if kind := l.Runtime.Kind; kind.isApptainer() {
-		if !NeedsApptainer(l.Image) {
-			l.Image = "docker://" + l.Image
-		}
-		scratch := l.scratch(l.env)
-		if err := os.Mkdir(scratch, 0o700); err != nil {
+	if l.Runtime.Kind.isApptainer() {
+		if err := os.Mkdir(l.setUpApptainer(), 0o700); err != nil {
 			return fmt.Errorf("create a temporary directory: %w", err)
 		}
-		l.setenv(kind.variable("_TMPDIR"), scratch)
 		return nil
 	}
 	if l.inspect() == nil {
@@ -46,6 +41,16 @@ func (l *launcher) fetch() error {
 		return l.failure(output, err)
 	}
 	return l.inspect()
+}
+
+// setUpApptainer gives Apptainer the image's URL and a scratch directory, which it returns.
+func (l *launcher) setUpApptainer() (scratch string) {
+	if !NeedsApptainer(l.Image) {
+		l.Image = "docker://" + l.Image
+	}
+	scratch = l.scratch(l.env)
+	l.setenv(l.Runtime.Kind.variable("_TMPDIR"), scratch)
+	return scratch
 }
 
 // inspect reads the variables of a local image.

@@ -57,6 +57,8 @@ type Plan struct {
 	Search map[string]SearchPath `json:"search,omitempty"`
 	// Launcher is a copy of cvlab for an account that may not execute the supervisor's own file.
 	Launcher string `json:"launcher,omitempty"`
+	// Command is the path of the cvlab command in the container, or "" if it has none.
+	Command string `json:"command,omitempty"`
 }
 
 // Mount makes a host path visible in the container.

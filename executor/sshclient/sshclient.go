@@ -64,12 +64,7 @@ func Run(ctx context.Context, conn net.Conn, argv []string, stdin io.Reader, std
 	}
 	defer func() { _ = client.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = client.Close() })()
-	s, err := client.NewSession()
-	if err == nil {
-		s.Stdin, s.Stdout, s.Stderr = stdin, stdout, stderr
-		err = s.Run(Command(argv...))
-	}
-	code, err := ExitCode(err)
+	code, err := ExitCode(run(client, argv, stdin, stdout, stderr))
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -77,4 +72,27 @@ func Run(ctx context.Context, conn net.Conn, argv []string, stdin io.Reader, std
 		return -1, fmt.Errorf("run a command over SSH: %w", err)
 	}
 	return code, nil
+}
+
+func run(client *ssh.Client, argv []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	s, err := client.NewSession()
+	if err != nil {
+		return err
+	}
+	// With Session.Stdin, a command that exits without reading its input would be an error.
+	input, err := s.StdinPipe()
+	if err != nil {
+		return err
+	}
+	s.Stdout, s.Stderr = stdout, stderr
+	if err := s.Start(Command(argv...)); err != nil {
+		return err
+	}
+	go func() { // not awaited, because a read from stdin cannot be interrupted
+		if stdin != nil {
+			_, _ = io.Copy(input, stdin)
+		}
+		_ = input.Close()
+	}()
+	return s.Wait()
 }

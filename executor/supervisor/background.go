@@ -154,14 +154,14 @@ func idled(left []leftover) message.Message {
 	return message.New("job.left_idle", "processes", named)
 }
 
-// leftBehind inspects all descendants of this process.
-func leftBehind() []leftover {
+// leftBehind inspects the job's remaining processes.
+func (j *job) leftBehind() []leftover {
 	if !hasChildren() {
 		return nil
 	}
 	listening := listeners()
 	var all []leftover
-	for _, s := range descendants(os.Getpid()) {
+	for _, s := range j.own() {
 		all = append(all, leftover{
 			Proc: s.Proc, name: called(s), state: s.state, total: s.total, written: written(s.PID),
 			born: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),

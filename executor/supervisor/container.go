@@ -20,7 +20,7 @@ const launchWord = "--launch-container"
 // of its container.
 func launcherOf(rec Record) Record {
 	if plan := rec.Container; plan != nil {
-		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, "/proc/self/exe"), "supervise", launchWord}, rec.Argv)
+		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, ownProgram), "supervise", launchWord}, rec.Argv)
 		rec.Dir = mounts.Outside(rec.Mounts, rec.Dir) // it may exist only in the container
 		rec.Env = slices.Concat(rec.Env, []string{plan.Variable()})
 	}
@@ -38,10 +38,12 @@ func (j *job) contained() []stat {
 	if j.rec.Container.Runtime.Kind == container.Docker { // its processes descend from its daemon
 		all = append(all, markedElsewhere(all, Mark(j.rec.Nonce))...)
 	}
+	all, _ = j.split(all)
 	return withoutRuntime(os.Getpid(), all)
 }
 
-// markedElsewhere returns the processes other than own that carry a mark, with their descendants.
+// markedElsewhere returns the processes other than own that carry a mark, each followed by its
+// descendants.
 func markedElsewhere(own []stat, mark string) (found []stat) {
 	seen := map[int]bool{}
 	for _, s := range own {
@@ -51,7 +53,7 @@ func markedElsewhere(own []stat, mark string) (found []stat) {
 		if seen[s.PID] || !hasEnv(s.PID, markVar+"="+mark) {
 			continue
 		}
-		for _, p := range append(descendants(s.PID), s) {
+		for _, p := range append([]stat{s}, descendants(s.PID)...) {
 			if !seen[p.PID] {
 				seen[p.PID], found = true, append(found, p)
 			}
@@ -81,7 +83,7 @@ func (j *job) programs() []stat {
 	if j.rec.Container != nil {
 		return j.contained()
 	}
-	return descendants(os.Getpid())
+	return j.own()
 }
 
 // look returns the tree from which the recipients of a signal are chosen.
@@ -92,7 +94,7 @@ func (j *job) look() tree { return inspect(os.Getpid(), j.programs()) }
 func (j *job) terminate() {
 	programs := j.programs()
 	if len(programs) == 0 {
-		programs = descendants(os.Getpid())
+		programs = j.own()
 	}
 	for _, s := range programs {
 		j.tell(s.Proc, unix.SIGTERM)

@@ -37,7 +37,12 @@ const (
 	OpRevoke = "revoke" // kill at once; the attempt is settled afterwards
 	OpUse    = "use"    // somebody works with an interactive job in another way than by its terminal
 	OpFreeze = "freeze" // let nothing of the job execute any more; no renewal undoes it
+	// OpSession starts a session process. The response carries the connection as a file descriptor.
+	OpSession = "session"
 )
+
+// jobEnded is the error of a request that arrives too late for the job's loop.
+const jobEnded = "the job has just ended"
 
 // ErrRefused is returned when the supervisor answered and would not.
 var ErrRefused = errors.New("supervisor rejected the request")
@@ -69,6 +74,8 @@ type Answer struct {
 	FrozenNS int64 `json:"frozen_ns,omitempty"`
 	// Held is why somebody had it frozen for good; empty if only its lease did.
 	Held string `json:"held,omitempty"`
+
+	file *os.File // passed along with the line; the receiver closes it
 }
 
 // ask is a request on its way to the loop that owns the job, with the place for its answer.
@@ -110,6 +117,7 @@ func Ask(ctx context.Context, dir string, nonce string, req Request) (Answer, er
 	defer stop()
 	var a Answer
 	if err := converse(conn, req, &a); err != nil {
+		_ = a.file.Close() // nil if none was passed
 		return Answer{}, fmt.Errorf("request to supervisor: %w", err)
 	}
 	if !a.OK {
@@ -129,11 +137,32 @@ func converse(conn net.Conn, req Request, a *Answer) error {
 	if _, err := conn.Write(append(line, '\n')); err != nil {
 		return err
 	}
-	line, err = readLine(conn)
+	line, err = readLine(fileReceiver{conn.(*net.UnixConn), &a.file})
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(line, a) // not strict: a newer supervisor may say more
+}
+
+// fileReceiver reads from a socket, and stores a file descriptor that arrives with the data.
+type fileReceiver struct {
+	conn *net.UnixConn
+	file **os.File
+}
+
+// Read implements io.Reader.
+func (r fileReceiver) Read(p []byte) (int, error) {
+	control := make([]byte, unix.CmsgSpace(4))
+	n, size, _, _, err := r.conn.ReadMsgUnix(p, control)
+	if err != nil {
+		return 0, err
+	}
+	if messages, _ := unix.ParseSocketControlMessage(control[:size]); len(messages) > 0 {
+		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) > 0 {
+			*r.file = os.NewFile(uintptr(fds[0]), "session")
+		}
+	}
+	return n, nil
 }
 
 // dial reaches the socket through an open directory, because a socket's address holds 108 bytes and paths are longer.
@@ -219,9 +248,14 @@ func (s *server) serve(ctx context.Context, conn *net.UnixConn) {
 	_ = conn.SetDeadline(time.Now().Add(askTimeout))
 	a := s.answer(ctx, conn)
 	a.Version = Version
+	var rights []byte
+	if a.file != nil {
+		defer a.file.Close()
+		rights = unix.UnixRights(int(a.file.Fd()))
+	}
 	line, err := json.Marshal(a)
 	if err == nil {
-		_, err = conn.Write(append(line, '\n'))
+		_, _, err = conn.WriteMsgUnix(append(line, '\n'), rights, nil)
 	}
 	if err != nil {
 		s.log.Warn("respond on control socket", "error", err)
@@ -250,7 +284,7 @@ func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
 	case s.asks <- q:
 		return <-q.reply
 	case <-ctx.Done():
-		return Answer{Error: "the job has just ended"}
+		return Answer{Error: jobEnded}
 	}
 }
 

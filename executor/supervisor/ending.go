@@ -71,7 +71,7 @@ func (j *job) unfinished() bool {
 	if j.status == nil {
 		return true
 	}
-	return j.phase == draining && !j.rest.main.failed && j.rest.unfinished(leftBehind(), time.Now())
+	return j.phase == draining && !j.rest.main.failed && j.rest.unfinished(j.leftBehind(), time.Now())
 }
 
 // endInOrder first signals the processes that may save something. If there are none, it signals all
@@ -139,18 +139,22 @@ func (j *job) endAll() {
 }
 
 func (j *job) died(d death) {
-	if d.pid == j.main.PID {
+	switch {
+	case j.sessions.roots[d.pid]: // never affects the result
+		delete(j.sessions.roots, d.pid)
+	case d.pid == j.main.PID:
 		j.mainEnded(d)
-	} else {
+	default:
 		j.othersEnded(d)
 	}
+	j.endSessions()
 }
 
 // mainEnded handles the main process's exit, and decides what happens to the remaining processes.
 func (j *job) mainEnded(d death) {
 	j.status = &d.status
 	if j.term != nil {
-		j.term.mainEnded(d.status, hasChildren())
+		j.term.mainEnded(d.status, j.hasOwn())
 	}
 	defer func() { j.endedAt = time.Now() }() // inspecting the others takes a while
 	failed := d.status != 0 || j.reason != ""
@@ -159,7 +163,7 @@ func (j *job) mainEnded(d death) {
 	case j.phase == running:
 		now := time.Now()
 		main := mainRun{failed: failed, ended: Boottime(), lived: now.Sub(j.begun), used: d.used}
-		j.phase, j.rest = draining, newBackground(main, leftBehind(), now)
+		j.phase, j.rest = draining, newBackground(main, j.leftBehind(), now)
 		j.set(firstLook)
 	case j.phase == stopping && !j.saving():
 		j.hasten(j.rec.Limits.Linger)
@@ -195,7 +199,7 @@ func (j *job) othersEnded(d death) {
 
 // lookAtRest stops the processes that outlive the main process once none of them is working.
 func (j *job) lookAtRest() {
-	now, left := time.Now(), leftBehind()
+	now, left := time.Now(), j.leftBehind()
 	if j.ice != nil { // frozen processes cannot work
 		j.rest.worked = now
 		j.rest.remember(left, now)
@@ -286,6 +290,7 @@ func (j *job) awaitShutdown(ctx context.Context) {
 // next performs the step that is due.
 func (j *job) next() {
 	switch {
+	case j.phase == draining && !j.sessions.ending.IsZero(): // awaitDisconnect continues
 	case j.phase == draining:
 		j.lookAtRest()
 	case j.phase == stopping && len(j.first) > 0:

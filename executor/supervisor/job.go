@@ -37,29 +37,30 @@ type job struct {
 	log   *slog.Logger
 	out   io.Writer // the job's output, for what it has to be told; may be nil
 
-	phase   phase
-	reason  string
-	message string
-	begun   time.Time
-	status  *syscall.WaitStatus // of the main process, nil while it lives
-	endedAt time.Time           // when it ended
-	timer   *time.Timer         // next step of the phase
-	due     time.Time           // when the phase ends
-	request request             // the newest one for a checkpoint
-	rest    *background         // what goes on after the main process; nil while that lives
-	failure *syscall.WaitStatus // of work in the background
-	first   []Proc              // those who heard of the end first, while the others wait for them
-	heard   bool                // the supervisor was told to end, and that has been dealt with
-	refused map[Proc]bool       // those who could not be signalled, so that it is said once
-	pause   time.Duration       // between two rounds of killing
-	lease   Lease
-	ice     *freezer      // set while the job is frozen, or on its way there
-	still   bool          // everything of it stands still
-	since   time.Duration // CLOCK_BOOTTIME of the freeze
-	held    string        // why it is frozen for good; "" if it is not
-	alarm   *alarm        // for the next step of the lease, or of a freeze that is not complete
-	term    *terminal     // nil for a job in which nobody works
-	idle    idleness      // of an interactive job
+	phase    phase
+	reason   string
+	message  string
+	begun    time.Time
+	status   *syscall.WaitStatus // of the main process, nil while it lives
+	endedAt  time.Time           // when it ended
+	timer    *time.Timer         // next step of the phase
+	due      time.Time           // when the phase ends
+	request  request             // the newest one for a checkpoint
+	rest     *background         // what goes on after the main process; nil while that lives
+	failure  *syscall.WaitStatus // of work in the background
+	first    []Proc              // those who heard of the end first, while the others wait for them
+	heard    bool                // the supervisor was told to end, and that has been dealt with
+	refused  map[Proc]bool       // those who could not be signalled, so that it is said once
+	pause    time.Duration       // between two rounds of killing
+	lease    Lease
+	ice      *freezer      // set while the job is frozen, or on its way there
+	still    bool          // everything of it stands still
+	since    time.Duration // CLOCK_BOOTTIME of the freeze
+	held     string        // why it is frozen for good; "" if it is not
+	alarm    *alarm        // for the next step of the lease, or of a freeze that is not complete
+	term     *terminal     // nil for a job in which nobody works
+	idle     idleness      // of an interactive job
+	sessions sessions
 	// idleLook is when that is looked at next; nil for never.
 	idleLook <-chan time.Time
 	limit    LimitChange      // the current time limit
@@ -96,6 +97,8 @@ func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
 				return
 			}
 			j.died(d)
+		case <-j.sessions.poll:
+			j.awaitDisconnect()
 		case <-told:
 			if j.shutDown(deaths) {
 				return
@@ -133,6 +136,8 @@ func (j *job) do(r Request) Answer {
 		if j.term != nil {
 			j.term.use()
 		}
+	case OpSession:
+		a = j.opSession()
 	case OpRevoke: // the cluster has given it up, at once and for ever
 		j.fence(ReasonRevoked, message.Decode(r.Why))
 	case OpFreeze:

@@ -31,10 +31,16 @@ const (
 	stageFD   = 3 // a socket that carries the plan and the reports
 )
 
+// ownProgram is this process's executable, even after an upgrade has replaced the file.
+const ownProgram = "/proc/self/exe"
+
 // stagePlan is the input of a stage. Without Record.Argv, the stage exits after the mounts.
 type stagePlan struct {
 	Record Record
 	Parent int
+	// Session makes the stage a session process, which needs a namespace only if it has mounts. Such
+	// a stage sends no reports.
+	Session bool
 }
 
 // stageReport is the output of a stage: an empty report once the mounts exist, and one with an
@@ -83,7 +89,7 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, log *sl
 	rec.Env = attr.Env
 	attr.Dir, attr.Env = "/", environ(markVar+"="+Mark(rec.Nonce))
 	attr.Files, attr.Sys = append(slices.Clip(attr.Files), theirs.Fd()), inNamespace(*attr.Sys)
-	pid, err := fork("/proc/self/exe", append([]string{os.Args[0]}, trialArguments(stageWord)...), &attr, group, log)
+	pid, err := fork(ownProgram, append([]string{os.Args[0]}, trialArguments(stageWord)...), &attr, group, log)
 	theirs.Close()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNoNamespace, err)
@@ -147,6 +153,10 @@ func stage() int {
 	reports := json.NewEncoder(socket)
 	var plan stagePlan
 	err := json.NewDecoder(socket).Decode(&plan)
+	if err == nil && plan.Session {
+		fmt.Fprintln(os.Stderr, executeSession(plan.Record, plan.Parent))
+		return 1
+	}
 	if err == nil {
 		err = mounts.Apply(plan.Record.Mounts, plan.Record.Account)
 	}
@@ -163,8 +173,8 @@ func stage() int {
 	return 1
 }
 
-// execute replaces the stage with the program of rec.
-func execute(rec Record, parent int) error {
+// becomeJob gives the stage the job's privileges, and makes it die with its supervisor.
+func becomeJob(rec Record, parent int) error {
 	if os.Geteuid() != 0 {
 		if err := account.DropCapabilities(); err != nil {
 			return err
@@ -179,6 +189,14 @@ func execute(rec Record, parent int) error {
 	}
 	if os.Getppid() != parent {
 		return errors.New("the supervisor has exited")
+	}
+	return nil
+}
+
+// execute replaces the stage with the program of rec.
+func execute(rec Record, parent int) error {
+	if err := becomeJob(rec, parent); err != nil {
+		return err
 	}
 	path, err := locate(rec)
 	if err != nil {

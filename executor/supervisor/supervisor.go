@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/session"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -38,6 +39,9 @@ func Command(args []string, stderr io.Writer) int {
 	}
 	if args[0] == stageWord {
 		return stage()
+	}
+	if args[0] == session.Argument {
+		return session.Main()
 	}
 	if strings.HasPrefix(args[0], trialWord) {
 		return trialPart(args[0], stderr)
@@ -254,6 +258,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}
 	j.loop(ctx, ctl.questions(), deaths)
+	j.closeSessions()
 	term.end()
 	freeShared()
 	e := j.exit()

@@ -11,9 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/internal/pty"
 	conversation "github.com/deveronica/cvlab/executor/terminal"
 )
 
@@ -59,50 +58,22 @@ func openTerminal(out *os.File, dir string, a *account.Account, log *slog.Logger
 	if err != nil {
 		return nil, fmt.Errorf("open a terminal: %w", err)
 	}
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
+	master, slave, err := pty.Open()
 	if err != nil {
 		return nil, fmt.Errorf("open a terminal: %w", err)
 	}
-	t := &terminal{
-		master: master, out: out, path: filepath.Join(dir, LogFile), log: log, size: info.Size(),
-		changed: make(chan struct{}), viewers: map[*viewer]struct{}{}, used: time.Now(),
-	}
-	if err := t.openSlave(a); err != nil {
-		return nil, errors.Join(fmt.Errorf("open a terminal: %w", err), master.Close())
-	}
-	return t, nil
-}
-
-func (t *terminal) openSlave(a *account.Account) error {
-	var number int
-	err := withFD(t.master, func(fd int) (err error) {
-		if err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err == nil {
-			number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	t.slave, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		return err
-	}
-	err = t.resize(24, 80)
 	if a != nil {
-		err = errors.Join(err, t.slave.Chown(int(a.UID), int(a.GID)))
+		if err := slave.Chown(int(a.UID), int(a.GID)); err != nil {
+			return nil, errors.Join(fmt.Errorf("open a terminal: %w", err), master.Close(), slave.Close())
+		}
 	}
-	if err = errors.Join(err, t.slave.Chmod(0o600)); err != nil {
-		return errors.Join(err, t.slave.Close())
-	}
-	return nil
+	return &terminal{
+		master: master, slave: slave, out: out, path: filepath.Join(dir, LogFile), log: log, size: info.Size(),
+		changed: make(chan struct{}), viewers: map[*viewer]struct{}{}, used: time.Now(),
+	}, nil
 }
 
-func (t *terminal) resize(rows, columns uint16) error {
-	return withFD(t.master, func(fd int) error {
-		return unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: rows, Col: columns})
-	})
-}
+func (t *terminal) resize(rows, columns uint16) error { return pty.Resize(t.master, rows, columns) }
 
 // redraw makes a full-screen program repaint by briefly changing the terminal's size.
 func (t *terminal) redraw(rows, columns uint16) error {

@@ -44,7 +44,7 @@ func (p *portableProgram) provide(plan *container.Plan) error {
 	}
 	search := plan.Search["PATH"]
 	search.Before = append(search.Before, bin)
-	plan.Search["PATH"] = search
+	plan.Search["PATH"], plan.Command = search, filepath.Join(bin, "cvlab")
 	if info, err := os.Stat(ownProgram); err == nil && info.Mode()&0o001 == 0 {
 		plan.Launcher = filepath.Join(lib, "cvlab")
 	}

@@ -1,0 +1,102 @@
+package session
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	defaultPath = "/usr/local/bin:/usr/bin:/bin"
+	// activateTimeout limits the activation scripts of a conda environment.
+	activateTimeout = 30 * time.Second
+)
+
+var errNotInPath = errors.New("not found in the run's PATH")
+
+// environment is a list of NAME=value entries.
+type environment []string
+
+func (e environment) get(name string) string {
+	for _, entry := range slices.Backward(e) {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func (e environment) without(name string) environment {
+	return slices.DeleteFunc(slices.Clone(e), func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+}
+
+func (e environment) with(name, value string) environment {
+	return append(e.without(name), name+"="+value)
+}
+
+// commandEnvironment returns the environment of the client's commands. It lacks SSH_CLIENT, which
+// would make bash read ~/.bashrc for each command and so replace the run's Python environment.
+func commandEnvironment(ctx context.Context) environment {
+	env := environment(os.Environ()).without(KeyVariable).without("SSH_CLIENT").activated(ctx)
+	return env.with("SSH_CONNECTION", "127.0.0.1 0 127.0.0.1 22").with("SHELL", env.shell())
+}
+
+// activated applies the activation scripts of the run's conda environment. The job runs them as part
+// of its command, so their variables are not in the recorded environment. If they fail, the user
+// still gets in.
+func (e environment) activated(ctx context.Context) environment {
+	prefix := e.get("CONDA_PREFIX")
+	if scripts, _ := fs.Glob(os.DirFS(prefix), "etc/conda/activate.d/*.sh"); prefix == "" || len(scripts) == 0 {
+		return e
+	}
+	ctx, cancel := context.WithTimeout(ctx, activateTimeout)
+	defer cancel()
+	const script = `for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script"; done >/dev/null; exec /usr/bin/env -0`
+	cmd := exec.CommandContext(ctx, "bash", "-c", script)
+	cmd.Env, cmd.WaitDelay = e, time.Second
+	out, err := cmd.Output()
+	if out, complete := bytes.CutSuffix(out, []byte{0}); err == nil && complete {
+		return strings.Split(string(out), "\x00")
+	}
+	return e
+}
+
+// shell returns the account's shell. A service account has none, and an image may lack it.
+func (e environment) shell() string {
+	for _, name := range []string{e.get("SHELL"), "bash", "/bin/bash"} {
+		if base := filepath.Base(name); name == "" || base == "nologin" || base == "false" {
+			continue
+		}
+		if path, err := e.lookPath(name); err == nil {
+			return path
+		}
+	}
+	return "/bin/sh"
+}
+
+// lookPath finds a program as a shell with this environment would.
+func (e environment) lookPath(name string) (string, error) {
+	if strings.Contains(name, "/") {
+		return name, unix.Access(name, unix.X_OK)
+	}
+	search := e.get("PATH")
+	if search == "" {
+		search = defaultPath
+	}
+	for _, dir := range filepath.SplitList(search) {
+		path := filepath.Join(dir, name)
+		if info, err := os.Stat(path); err == nil && !info.IsDir() && unix.Access(path, unix.X_OK) == nil {
+			return path, nil
+		}
+	}
+	return "", errNotInPath
+}
