@@ -37,6 +37,12 @@ func (r *Runner) Tidy(ctx context.Context) error {
 	}
 }
 
+// Files that the node adds to an attempt's records, and that are removed with them.
+const (
+	StallFile  = "stall.json"  // the pauses in its progress
+	StacksFile = "stacks.json" // its stacks at its last stall
+)
+
 type settled struct {
 	dir string
 	at  time.Time // of its tombstone
@@ -82,7 +88,7 @@ func (r *Runner) tidy(now time.Time) (removed int, err error) {
 
 // dropRecords removes attempt.json last: while it is there, the rest is looked at again.
 func dropRecords(dir string) error {
-	for _, name := range []string{supervisor.SocketFile, supervisor.LifeFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile} {
+	for _, name := range []string{StallFile, StacksFile, supervisor.SocketFile, supervisor.LifeFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

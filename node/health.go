@@ -22,6 +22,7 @@ func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.No
 		b.Alerts = append(b.Alerts, status.AccountsAdvice(n.member.State().View())...)
 	}
 	b.Astray, b.Replica = n.onWrongGPU(), n.member.ReplicaCheck()
+	b.Stalls = n.stalls.Statuses()
 	if n.member.IsLeader() {
 		b.Missing = n.member.Unavailable()
 	}

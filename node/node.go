@@ -49,6 +49,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/internal/shortage"
+	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/systemd"
 	"github.com/deveronica/cvlab/node/internal/travel"
@@ -98,6 +99,7 @@ type Node struct {
 	memory   *health.GPUMemory
 	code     *codestore.Store
 	programs *upgrade.Programs
+	stalls   *stall.Watcher
 	notifier *notify.Notifier
 	attach   *attach.Proxy
 	travel   *travel.Service
@@ -278,8 +280,13 @@ func (n *Node) openHandlers(context.Context) error {
 	})
 	n.attach = &attach.Proxy{Self: n.member.ID(), Runner: n.runner, Peers: n.peers, GPUs: n.monitor.Reading, Logger: logger.With("component", "interactive")}
 	n.memory = &health.GPUMemory{State: n.member.State(), Monitor: n.monitor, Owners: n.owners, Kill: n.runner.Revoke, Logger: logger.With("component", "GPU memory")}
+	n.stalls = stall.New(stall.Options{
+		Self: n.member.ID(), View: n.member.State().View, Commit: n.member.Commit, Runner: n.runner, Peers: n.peers,
+		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.StallAfter, Logger: logger.With("component", "stalls"),
+	})
 	n.charts = &results.Charts{
-		Self: n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
+		Overdue: n.stalls.Overdue,
+		Self:    n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
 		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: roster{n.member}.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
 		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
@@ -293,7 +300,7 @@ func (n *Node) openHandlers(context.Context) error {
 		return err
 	}
 	n.api, err = server.New(server.Options{
-		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel,
+		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Imports: &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
 		Version: n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
@@ -349,7 +356,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -381,6 +388,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"credentials", keys.Run},
 			{"health reports", reports.Run},
 			{"metrics", n.charts.Run},
+			{"stalls", n.stalls.Run},
 			{"telemetry", n.charts.Telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
 			{"GPU memory", n.memory.Run},

@@ -79,6 +79,10 @@ type Options struct {
 	// TransferRate limits the bytes per second at which they are sent; 0 means no limit.
 	TransferRate int64
 
+	// StallAfter is the shortest time without progress after which a run counts as stalled; 0 means
+	// 10 minutes.
+	StallAfter time.Duration
+
 	// Lease are the times of leases; zero values mean the usual ones.
 	Lease LeaseTimes
 	// Clock is this machine's clock; default: the real one. Tests let one be wrong.

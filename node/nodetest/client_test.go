@@ -160,6 +160,8 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 	c.check("Like", shell, err, len(shell.Experiments) == 1 && m.WaitStatus(shell.Experiments[0].ID, fsm.Completed).Like == id)
 	why, err := x.Why(ctx, waiting)
 	c.check("Why", why, err, why.Status == fsm.Pending)
+	_, err = x.Stacks(ctx, waiting, 0)
+	c.refused("Stacks", err, "has no stacks")
 	diff, err := x.Diff(ctx, id, waiting)
 	c.check("Diff", diff, err, diff.B == waiting && len(diff.Config) > 0)
 	differences, err := x.Differences(ctx, []uint64{id, waiting})

@@ -137,6 +137,16 @@ func (f Files) Sum(ctx context.Context, run runs.Ref, name string, part runs.Par
 	return sum.Sum(nil), nil
 }
 
+// OutputMask returns the mask of a run's output, for text that is as private as the output but is
+// not in the store. It fails if the reader may not read the output.
+func (f Files) OutputMask(experiment uint64) (credential.Mask, error) {
+	g, err := f.grant(experiment)
+	if err != nil {
+		return credential.Mask{}, err
+	}
+	return g.output, g.check(runs.Output)
+}
+
 // Output returns a part of what a run has printed.
 func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.Chunk, error) {
 	if err := f.Check(run.Experiment, runs.Output); err != nil {

@@ -59,6 +59,8 @@ type Options struct {
 	// Trees reaches the machines' caches of datasets and environments. If it is nil, datasets can
 	// be listed but not added.
 	Trees Trees
+	// Stacks reads the Python stacks of attempts. It is nil if unsupported.
+	Stacks Stacks
 	// Notifier sends test notifications to an address. It is nil if unsupported.
 	Notifier Notifier
 	// Kit returns the inventory of the cvlab-kit that will read a config. Kit, or its result, is
@@ -110,6 +112,7 @@ type Server struct {
 	scheduling    *scheduling.Handlers
 	secrets       *secrets.Handlers
 	signin        *signin.Handlers
+	stacks        *output.Stacks
 	submit        *submit.Handlers
 	users         *signin.Users
 
@@ -175,6 +178,7 @@ func (s *Server) wire(o Options) {
 	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
+	s.stacks = output.NewStacks(base, gate, o.Stacks)
 	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit}
 	s.users = &signin.Users{Base: base, Joins: o.Joins}
 }
@@ -254,6 +258,8 @@ type (
 	Notifier = notifications.Notifier
 	// Programs distributes new binaries to machines.
 	Programs = machines.Programs
+	// Stacks reads the Python stacks of attempts.
+	Stacks = output.StackSource
 	// Trees reaches the machines' caches of datasets and environments.
 	Trees = datasets.Trees
 	// ScanOrder asks a machine to read a directory.

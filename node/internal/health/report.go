@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -56,6 +57,8 @@ type NodeAlerts struct {
 	Alerts   []message.Message `json:"v,omitempty"`
 	// Astray lists experiments that use GPUs not assigned to them.
 	Astray []WrongGPU `json:"a,omitempty"`
+	// Stalls lists the attempts that are stalled or wait for files.
+	Stalls []stall.Status `json:"stalls,omitempty"`
 	// Missing lists the members that this machine, as the leader, considers unavailable.
 	Missing []cluster.Unavailable `json:"u,omitempty"`
 	// Replica is the result of comparing the node's replica with the voters'. Older versions do not

@@ -41,6 +41,9 @@ type Charts struct {
 	Commit            func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger            *slog.Logger
 	Away              func(node string) bool // says whether a machine is known not to answer
+	// Overdue reports whether an attempt has been silent for too long to predict its end. It may be
+	// nil.
+	Overdue func(fsm.Token) bool
 
 	earlier earlierCurves
 
@@ -125,6 +128,9 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		}
 		if p := c.progressNow(ctx, v, a, o); p.Epoch > 0 || p.Fraction > 0 {
 			p.Left, p.Pace = o.pace.Left(time.Now(), p)
+			if c.Overdue != nil && c.Overdue(a.Token) {
+				p.Left, p.Pace = 0, 0
+			}
 			far[e.ID] = p
 		}
 	}

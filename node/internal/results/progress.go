@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/health"
 	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
@@ -122,13 +124,8 @@ func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Prog
 	for id, p := range c.Here() {
 		all[id] = health.ShowProgress(p)
 	}
-	wanted := map[uint64]api.Progress{}
-	for _, id := range ids {
-		if p, ok := all[id]; ok {
-			wanted[id] = p
-		}
-	}
-	return wanted
+	// Changes of these statuses are gossiped at once, so the leader is not needed.
+	return stall.Annotate(c.Member.State().View(), ids, all, health.HeardStalls(c.Member.Health()), time.Now())
 }
 
 func (c *Charts) serveProgress(w http.ResponseWriter, _ *http.Request) {

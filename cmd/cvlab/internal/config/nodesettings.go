@@ -26,6 +26,7 @@ type NodeFlags struct {
 	WithParent, AnyFilesystem                                  bool
 	ArchiveSize, MirrorRate                                    string
 	CacheSize, TransferRate                                    string
+	StallAfter                                                 string
 	TLSCert, TLSKey                                            string
 	MirrorCopies                                               int
 
@@ -74,6 +75,7 @@ func (f *NodeFlags) settings() []Setting {
 		{to: &f.MirrorRate, Key: "mirror_rate", Flag: "mirror-rate", join: true},
 		{to: &f.CacheSize, Key: "cache_size", Flag: "cache-size", join: true},
 		{to: &f.TransferRate, Key: "transfer_rate", Flag: "transfer-rate", join: true},
+		{to: &f.StallAfter, Key: "stall_after", Flag: "stall-after", join: true},
 		{to: &f.ServerOnly, Key: "server_only", Flag: "server-only", join: true},
 		{to: &f.ClientOnly, Key: "client_only", Flag: "client-only", join: true},
 		{to: &f.AnyFilesystem, Key: "any_filesystem", Flag: "any-filesystem", join: true},

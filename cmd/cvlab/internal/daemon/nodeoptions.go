@@ -81,6 +81,11 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
 		return o, exitcode.Usagef("Invalid --mirror-copies %d: expected 1 to 16, or 0 for the default", o.MirrorCopies)
 	}
+	if f.StallAfter != "" {
+		if err := (*spec.Duration)(&o.StallAfter).Set(f.StallAfter); err != nil || o.StallAfter < time.Second {
+			return o, exitcode.Usagef("Invalid --stall-after %q: expected a duration of at least 1s, such as 30m", f.StallAfter)
+		}
+	}
 	o.Machine = os.Getenv(testMachine)
 	if o.Disk, err = testDisk(os.Getenv("CVLAB_TEST_DISK")); err != nil {
 		return o, err

@@ -10,7 +10,7 @@ import (
 // Commands returns the commands that show and change the queue.
 func Commands(env *cli.Env) []*cobra.Command {
 	return append(actionCommands(env),
-		queueCommand(env), mineCommand(env), showCommand(env), whyCommand(env),
+		queueCommand(env), mineCommand(env), showCommand(env), whyCommand(env), stackCommand(env),
 		waitCommand(env), moveCommand(env), timeLimitCommand(env), deleteCommand(env))
 }
 

@@ -1,5 +1,5 @@
 """Startup hook for every cvlab run. It points editable installs at the shipped code (see
-cvlab_imports), and patches the modules in HOOKS.
+cvlab_imports), makes stacks readable (see cvlab_stacks), and patches the modules in HOOKS.
 
 Your own sitecustomize still loads: this module removes itself from the path and imports the next
 one. To disable it, run: env -u PYTHONPATH python ...
@@ -73,6 +73,10 @@ class Finder(object):
 
 if sys.version_info >= (3, 7):
     sys.meta_path.insert(0, Finder())
+    try:
+        load("cvlab_stacks").install()
+    except Exception:  # "cvlab stack" reports the missing handler
+        pass
 if sys.version_info >= (3, 6) and os.environ.get("CVLAB_CODE_ORIGIN") and os.environ.get("CVLAB_CODE_ROOT"):
     try:
         load("cvlab_imports").redirect(os.environ["CVLAB_CODE_ORIGIN"].split("\n"), os.environ["CVLAB_CODE_ROOT"])

@@ -1,0 +1,143 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// maxDump limits the bytes that are read of one process's stacks.
+const maxDump = 1 << 20
+
+var errNoHandler = errors.New("the process has no handler for stack dumps")
+
+// isDumpFile reports whether target, the link of a descriptor in /proc, is the file that
+// cvlab_stacks.py created for that descriptor.
+func isDumpFile(target, fd string) bool {
+	return target == "/memfd:cvlab-stack-"+fd+" (deleted)" ||
+		strings.HasPrefix(target, "/dev/shm/cvlab-stack-"+fd+".") && strings.HasSuffix(target, " (deleted)")
+}
+
+// dumpDescriptor returns the descriptor to which the process's handler writes, or "".
+func (p Process) dumpDescriptor() string {
+	entries, _ := os.ReadDir(p.path("fd")) // the process may have exited
+	for _, e := range entries {
+		if isDumpFile(p.link("fd/"+e.Name()), e.Name()) {
+			return e.Name()
+		}
+	}
+	return ""
+}
+
+// openDump opens the file to which the process's handler writes. The process controls its
+// descriptors, so the file is pinned before its name is checked, and opened as the run's account.
+func (p Process) openDump(as *account.Account) (f *os.File, err error) {
+	fd := p.dumpDescriptor()
+	if fd == "" {
+		return nil, errNoHandler
+	}
+	pinned, err := os.OpenFile(p.path("fd/"+fd), unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = pinned.Close() }()
+	path := "/proc/self/fd/" + strconv.Itoa(int(pinned.Fd()))
+	if target, err := os.Readlink(path); err != nil || !isDumpFile(target, fd) {
+		return nil, errNoHandler
+	}
+	if info, err := pinned.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, errNoHandler
+	}
+	if denied := as.Do(func() { f, err = os.OpenFile(path, os.O_RDWR|unix.O_NONBLOCK, 0) }); denied != nil {
+		return nil, denied
+	}
+	return f, err
+}
+
+// hasURG reports whether SIGURG is in a signal set of /proc/PID/status.
+func hasURG(status, set string) bool {
+	mask, err := strconv.ParseUint(Field(status, set), 16, 64)
+	return err == nil && mask&(1<<(unix.SIGURG-1)) != 0
+}
+
+// faulthandler makes the process dump the stack of its main thread, and waits until ctx is done
+// for the result. It returns errNoHandler, without sending a signal, if the process lacks the hook.
+func (p Process) faulthandler(ctx context.Context, as *account.Account) ([]api.StackThread, error) {
+	f, err := p.openDump(as)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	if status := p.Read("status"); !hasURG(status, "SigCgt") || hasURG(status, "SigBlk") {
+		return nil, errNoHandler
+	}
+	from, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	if from > 0 { // frees the memory of earlier dumps; a failure only wastes it
+		_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, from)
+	}
+	if err := unix.Tgkill(p.PID, p.PID, unix.SIGURG); err != nil {
+		return nil, fmt.Errorf("request a stack dump: %w", err)
+	}
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		// The signal is pending until the handler starts, and blocked until it returns.
+		info, err := f.Stat()
+		if err != nil {
+			return nil, err
+		}
+		status := p.Read("status")
+		if status == "" {
+			return nil, os.ErrProcessDone
+		}
+		if info.Size() > from && !hasURG(status, "SigPnd") && !hasURG(status, "SigBlk") {
+			text, err := io.ReadAll(io.LimitReader(f, maxDump))
+			return []api.StackThread{{Name: mainThread, Frames: parseDump(string(text))}}, err
+		}
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+var (
+	framePattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^  File "(.*)", line (\d+|\?\?\?) in (.*)$`) })
+	escapePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8})`) })
+)
+
+// parseDump returns the frames of the last stack in faulthandler's output. Earlier ones are late
+// responses to earlier requests.
+func parseDump(text string) []api.StackFrame {
+	text = text[max(0, strings.LastIndex(text, "Stack (most recent call first):")):]
+	frames := []api.StackFrame{}
+	for _, m := range framePattern().FindAllStringSubmatch(text, -1) {
+		line, _ := strconv.Atoi(m[2]) // 0 if unknown
+		frames = append(frames, api.StackFrame{File: unescape(m[1]), Line: line, Function: unescape(m[3])})
+	}
+	return frames
+}
+
+// unescape restores the characters outside ASCII, which faulthandler escapes.
+func unescape(s string) string {
+	return escapePattern().ReplaceAllStringFunc(s, func(escape string) string {
+		code, err := strconv.ParseInt(escape[2:], 16, 32)
+		if err != nil {
+			return escape
+		}
+		return string(rune(code))
+	})
+}

@@ -1,0 +1,110 @@
+package stall
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+const (
+	// slowFactor is how many times longer than its twins' an epoch of a slow run takes.
+	slowFactor = 3
+	// minTwins is the number of twins needed for a comparison.
+	minTwins = 2
+	// twinWindow is how many runs before and after a run in its sweep are its twins.
+	twinWindow = 16
+	// minSlowLeft is the remaining time, in seconds, below which slowness is not worth reporting.
+	minSlowLeft = 30
+)
+
+// Annotate returns the progress of the given experiments, with their stalls and slowdowns. all
+// holds the progress of all running experiments. Statuses of earlier attempts are ignored.
+func Annotate(v fsm.View, ids []uint64, all map[uint64]api.Progress, statuses []Status, now time.Time) map[uint64]api.Progress {
+	byToken := map[fsm.Token]Status{}
+	for _, s := range statuses {
+		byToken[s.Token] = s
+	}
+	wanted := map[uint64]api.Progress{}
+	for _, id := range ids {
+		p, known := all[id]
+		if e := v.Experiment(id); e != nil && e.Status == fsm.Running {
+			if s := byToken[e.Token]; s.Since != 0 {
+				p, known = api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction, Stall: s.stall(now)}, true
+			} else if own, ok := epochTime(p); ok && *p.Left >= minSlowLeft {
+				p.Slow = slowdown(own, twinEpochs(v, e, all), s.WaitsForFiles)
+			}
+		}
+		if known {
+			wanted[id] = p
+		}
+	}
+	return wanted
+}
+
+func (s Status) stall(now time.Time) *api.Stall {
+	x := &api.Stall{Since: time.Unix(s.Since, 0).UTC(), LongestPause: float64(s.Longest)}
+	// Event streams send every change of the sentence, so it changes once a minute.
+	quiet := max(now.Sub(x.Since), time.Second).Truncate(time.Second)
+	if quiet > time.Minute {
+		quiet = quiet.Truncate(time.Minute)
+	}
+	m := message.New("stall.stalled", "quiet", quiet, "longest", time.Duration(s.Longest)*time.Second)
+	if s.Longest == 0 {
+		m = message.New("stall.stalled_early", "quiet", quiet)
+	}
+	x.Sentence = x.Codes.Say("sentence", m)
+	return x
+}
+
+// epochTime returns the seconds per epoch that a remaining time implies. That is too imprecise in
+// the last epochs.
+func epochTime(p api.Progress) (float64, bool) {
+	left := (1 - p.Fraction) * float64(p.Epochs)
+	if p.Left == nil || left < 2 {
+		return 0, false
+	}
+	return *p.Left / left, true
+}
+
+// twinEpochs returns the seconds per epoch of the nearby runs of e's sweep that are running, or
+// have completed in one attempt.
+func twinEpochs(v fsm.View, e *fsm.Experiment, all map[uint64]api.Progress) (times []float64) {
+	b := v.Batch(e.Batch)
+	if b == nil {
+		return nil
+	}
+	for i := max(0, e.Ordinal-twinWindow); i < min(b.Count, e.Ordinal+twinWindow+1); i++ {
+		switch twin := v.Experiment(b.Member(i)); {
+		case twin == nil || twin.ID == e.ID:
+		case twin.Status == fsm.Running:
+			if seconds, ok := epochTime(all[twin.ID]); ok {
+				times = append(times, seconds)
+			}
+		case twin.Status == fsm.Completed && twin.Attempts == 1 && twin.Results != nil && twin.Results.Epoch > 0:
+			times = append(times, twin.EndedAt.Sub(twin.StartedAt).Seconds()/float64(twin.Results.Epoch))
+		}
+	}
+	return times
+}
+
+// slowdown compares a run's seconds per epoch with its twins'. It returns nil unless it is slow.
+func slowdown(own float64, twins []float64, waitsForFiles bool) *api.Slowdown {
+	if len(twins) < minTwins {
+		return nil
+	}
+	median := slices.Sorted(slices.Values(twins))[len(twins)/2]
+	if median <= 0 || own < slowFactor*median {
+		return nil
+	}
+	x := &api.Slowdown{Factor: math.Round(own / median), Twins: len(twins), WaitsForFiles: waitsForFiles}
+	m := message.New("stall.slow", "factor", int(x.Factor), "twins", x.Twins)
+	if waitsForFiles {
+		m = message.New("stall.slow_files", "factor", int(x.Factor), "twins", x.Twins)
+	}
+	x.Sentence = x.Codes.Say("sentence", m)
+	return x
+}

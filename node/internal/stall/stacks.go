@@ -1,0 +1,78 @@
+package stall
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/stack"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Capture reads the stacks of a running attempt on all of its machines. A machine that fails is
+// listed in the result's Problems.
+func (w *Watcher) Capture(ctx context.Context, a *fsm.Attempt) api.Stacks {
+	ctx, cancel := context.WithTimeout(ctx, captureTimeout+time.Second)
+	defer cancel()
+	out := api.Stacks{Experiment: a.Experiment, Attempt: a.Number, At: time.Now().UTC()}
+	nodes := running(a)
+	captures, errs := make([]capture, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() { captures[i], errs[i] = request(ctx, w, node, capturePath, a.Token, w.machine.capture) })
+	}
+	wg.Wait()
+
+	var groups []api.StackGroup
+	var problems []message.Message
+	for i, node := range nodes {
+		name := node
+		if n := w.o.View().Node(node); n != nil {
+			name = n.Name
+		}
+		switch err := errs[i]; {
+		case isOlderNode(err):
+			problems = append(problems, message.New("stall.older_node", "node", name))
+		case err != nil:
+			w.o.Logger.InfoContext(ctx, "could not read stacks", "token", a.Token.String(), "node", name, "error", err)
+			problems = append(problems, message.New("stall.node_failed", "node", name))
+		case len(captures[i].Groups) == 0:
+			problems = append(problems, message.New("stall.no_processes", "node", name))
+		case captures[i].Omitted > 0:
+			problems = append(problems, message.New("stall.omitted", "node", name, "count", captures[i].Omitted, "limit", stack.MaxProcesses))
+		}
+		for _, g := range captures[i].Groups {
+			for _, p := range g.Processes {
+				if p.Node = name; p.Rank == nil && len(a.Gang) > 0 {
+					p.Rank = new(a.Rank(node))
+				}
+				g.Processes = []api.StackProcess{p}
+				groups = append(groups, g)
+			}
+		}
+	}
+	out.Groups, out.Problems = stack.Merge(groups), out.Codes.SayAll("problems", problems)
+	return out
+}
+
+// Saved returns the stacks of an attempt's last stall, or nil if it has none.
+func (w *Watcher) Saved(ctx context.Context, a *fsm.Attempt) (newest *api.Stacks, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout/2)
+	defer cancel()
+	for _, p := range a.Parts() { // a higher rank takes over the watch when a lower one ends
+		saved, failed := request(ctx, w, p.Node, savedPath, a.Token, w.localSaved)
+		switch {
+		case failed != nil && !isOlderNode(failed):
+			err = errors.Join(err, failed)
+		case saved != nil:
+			newest = saved
+		}
+	}
+	if newest != nil {
+		return newest, nil
+	}
+	return nil, err
+}
