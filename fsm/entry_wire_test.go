@@ -103,6 +103,8 @@ func everyCommand() []fsm.Command {
 		&fsm.EndNotification{Number: 7, Problem: "503"},
 		&fsm.ReportLost{Node: node.ID, Back: true},
 		&fsm.ReportIdle{Token: token},
+		&fsm.ReportStall{Token: token, Quiet: fsm.Duration(10 * time.Minute), LongestPause: fsm.Duration(time.Minute)},
+		&fsm.RecordAccess{Experiment: 7, Rank: 1, Via: fsm.ViaSSH},
 		&fsm.ScoreTrial{Token: token, Node: node.ID, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{{Step: 2, Best: 0.5}}, Stop: message.Plain("behind")},
 		&fsm.ExtendSearch{Sweep: 7, Trials: 8, Priority: fsm.High},
 		&fsm.ReportLoad{Node: node.ID, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: fsm.GPULoad{Measured: 60_000, Idle: 1500}}}},
@@ -148,6 +150,16 @@ func grownCommands() map[string]fsm.Command {
 		"submit-script": &fsm.Submit{Spec: fsm.Spec{
 			Project: "p", Command: []string{"job.sh"}, Script: "srun train\n", Sbatch: true, Stdin: "yes\n", ActiveEnvironments: []string{"/opt/conda"},
 		}},
+		"submit-resources": &fsm.Submit{Spec: fsm.Spec{
+			Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, CPUs: 8, Memory: 32 << 30, OnStall: fsm.StallRestart, Like: 17,
+		}},
+		"update-capacity": &fsm.Update{Node: fsm.Node{
+			ID: "NODEIDNODEIDNODEIDNODEIDNO", Name: "gpu1", Capacity: fsm.Resources{CPUs: 64, Memory: 240 << 30},
+		}},
+		"finish-usage": &fsm.Finish{
+			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", Class: fsm.ClassNeighbor,
+			Usage: &fsm.ResourceUsage{CPUTime: 1, PeakMilliCPUs: 2, ShareMilliCPUs: 3, PeakMemory: 4, PeakShm: 5, ShareMemory: 6, ReadBytes: 7, WrittenBytes: 8},
+		},
 		"assign-point": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Point: fsm.Point{0.003, 1}},
 		"drain-now":    &fsm.Drain{Node: "NODEIDNODEIDNODEIDNODEIDNO", On: true, Now: true},
 		"start-restored": &fsm.Start{

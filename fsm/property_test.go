@@ -258,6 +258,10 @@ func (d draws) finish() fsm.Command {
 		fsm.ClassTimeLimit, fsm.ClassStartFailed, fsm.ClassSupervisorLost, fsm.ClassPreempted, "no class",
 	}).Draw(d.T, "class")
 	c := &fsm.Finish{Token: token, Node: node, Class: class, ExitCode: ptr(d.pick("exit", 3)), Ran: time.Duration(d.pick("ran", 50)) * time.Second}
+	if d.view.Version() >= fsm.VersionOfResources && d.pick("resources", 4) == 0 {
+		c.Class = rapid.SampledFrom([]fsm.Class{fsm.ClassNeighbor, fsm.ClassStalled, fsm.ClassDiskFull}).Draw(d.T, "new class")
+		c.Usage = &fsm.ResourceUsage{PeakMemory: uint64(d.pick("peak", 100))}
+	}
 	if d.view.Version() >= fsm.VersionOfUsage && d.pick("load", 2) == 0 {
 		c.Load = d.load()
 	}

@@ -130,6 +130,9 @@ func recordLogs(t *testing.T, version int) {
 	keep("raise to scheduling", raisedLog(t))
 	keep("group", groupLog(t))
 	keep("compressed", compressedLog(t))
+	for i, scenario := range resourceLogs() {
+		keep(fmt.Sprint("resources ", i), scenario(t).log)
+	}
 	for seed := range 10 {
 		keep(fmt.Sprint("trees ", seed), randomTreeLog(seed))
 	}

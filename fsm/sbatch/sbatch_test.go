@@ -14,6 +14,9 @@ func TestOptions(t *testing.T) {
 		`-J "my run" -N2 -n 8 # two machines`:   {Name: "my run", Nodes: 2, Tasks: 8},
 		`--job-name='실험 #1' --nodes 2-4`:        {Name: "실험 #1", Nodes: 2},
 		"--tasks-per-node=4\t-c 8":              {TasksPerNode: 4, CPUsPerTask: 8},
+		"--cpus-per-gpu 4 --mem=32gb":           {CPUsPerGPU: 4, Memory: 32 << 30},
+		"--mem=1T --mem-per-cpu=500":            {MemoryPerCPU: 500 << 20},
+		"--mem-per-gpu 16G":                     {MemoryPerGPU: 16 << 30},
 		"--gres=gpu":                            {HasGPUs: true, GPUsPerNode: 1},
 		"--gres gpu:a100:4":                     {HasGPUs: true, GPUsPerNode: 4, GPUType: "a100"},
 		"--gres=gpu:2080ti":                     {HasGPUs: true, GPUsPerNode: 1, GPUType: "2080ti"},
@@ -42,6 +45,7 @@ func TestInvalidOptionsNameTheirLine(t *testing.T) {
 	for _, line := range []string{
 		"--nodes=two", "-N 0", "--nodes", "--time=1h", "-t 1:2:3:4", "-t 400-0", "--gres=gpu:a100:x", "--gpus=$N", "--gpus=-1", "--array=5-1", "-a 0-9:0",
 		"-a 0-2000000000", "-a 1%x", "-d afterok:$ID", "-d aftercorr:1", "-d afterok:1?afterok:2", `-J "open`, "hetjob",
+		"--mem", "--mem=G", "--mem=$MEM", "--mem=8GG", "--mem-per-cpu=999999T", "--cpus-per-gpu=0",
 	} {
 		if errs := Parse("#!/bin/sh\n#SBATCH " + line).Errors; len(errs) != 1 || errs[0].Line != 2 || errs[0].Hint.IsZero() {
 			t.Errorf("%s: %v", line, errs)

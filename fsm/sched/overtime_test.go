@@ -136,12 +136,14 @@ func (l *busyLab) sameOnAnotherReplica() {
 
 // If only time-limited or stoppable work is backfilled, an experiment starts no later than
 // promised, whatever is submitted afterwards.
-func TestPromisesAreKept(t *testing.T) {
+func TestPromisesAreKept(t *testing.T) { checkPromises(t, drawLab, func(*busyLab, *fsm.Spec) {}) }
+
+func checkPromises(t *testing.T, draw func(*rapid.T) *busyLab, change func(*busyLab, *fsm.Spec)) {
 	made := 0
 	rapid.Check(t, func(t *rapid.T) {
-		l, promised := drawLab(t), map[uint64]time.Time{}
+		l, promised := draw(t), map[uint64]time.Time{}
 		for range 40 {
-			l.add(func(*fsm.Spec) {})
+			l.add(func(s *fsm.Spec) { change(l, s) })
 			l.pass(tick)
 			if p := l.state.View().Promise(); p != nil && promised[p.Experiment].IsZero() {
 				promised[p.Experiment] = sched.Why(l.input(), p.Experiment).StartsBy

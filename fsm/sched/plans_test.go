@@ -40,6 +40,8 @@ type scenarioNode struct {
 	Model    string            `json:"model"`
 	GiB      uint64            `json:"gib"`
 	CPUSlots int               `json:"cpu_slots"`
+	Cores    int               `json:"cores"`
+	HostGiB  uint64            `json:"host_gib"`
 	CPU      float64           `json:"cpu"`
 	Labels   map[string]string `json:"labels"`
 	NoExec   bool              `json:"no_exec"`
@@ -144,6 +146,7 @@ func (s scenario) join(t *testing.T, w *world, n scenarioNode) {
 	node := gpuNode(n.Name, n.GPUs, n.Model, n.GiB*gib)
 	node.ID, node.CPUSlots, node.Labels, node.NoExec = n.id(), n.CPUSlots, n.Labels, n.NoExec
 	node.Kit, node.Platform = !n.NoKit, n.Platform
+	node.Capacity = fsm.Resources{CPUs: n.Cores, Memory: n.HostGiB * gib}
 	w.join(node)
 	h := w.health[node.ID]
 	h.CPU, h.Travel = n.CPU, n.travel()

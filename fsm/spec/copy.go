@@ -57,5 +57,5 @@ func Copy(s *fsm.Spec) (string, error) {
 			sets = append(sets, blockKey+"."+p.Key+"="+string(p.Value))
 		}
 	}
-	return withSets(s.Config, sets, s.NeedsKit())
+	return withSets(s.Config, append(sets, waivedReservations(s)...), s.NeedsKit())
 }

@@ -100,3 +100,19 @@ func (r *Result) FitVersion(version int) {
 	r.scripted = fsm.Resources{}
 	r.Warnings = append(r.Warnings, Problem{Message: message.New("sbatch.not_reserved"), Hint: message.New("sbatch.hint_not_reserved")})
 }
+
+// waivedReservations returns the settings that keep a copy of a spec from making the reservations
+// of its #SBATCH lines, where the spec itself has none.
+func waivedReservations(s *fsm.Spec) (sets []string) {
+	if !s.Sbatch {
+		return nil
+	}
+	job, nodes := sbatch.Parse(s.Script), max(1, s.Device.Nodes)
+	if s.CPUs == 0 && job.CPUsOnNode(nodes, s.Device.Count) > 0 {
+		sets = append(sets, blockKey+".cpus=0")
+	}
+	if s.Memory == 0 && job.MemoryOnNode(nodes, s.Device.Count, s.CPUs) > 0 {
+		sets = append(sets, blockKey+".memory=0")
+	}
+	return sets
+}

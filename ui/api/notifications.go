@@ -31,8 +31,8 @@ type Subscription struct {
 type SubscriptionRequest struct {
 	URL     string `json:"url"`
 	Project string `json:"project,omitempty"`
-	// On lists the events: ended, failed, idle and lost (all by default), and "each" for every run
-	// of a sweep.
+	// On lists the events: ended, failed, idle, stalled and lost (all by default), and "each" for
+	// every run of a sweep.
 	On []fsm.Event `json:"on,omitempty"`
 	// Language is "en" or "ko". It defaults to the language of the request.
 	Language string `json:"language,omitempty"`

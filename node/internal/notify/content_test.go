@@ -138,6 +138,29 @@ func TestResultsInTheText(t *testing.T) {
 	}
 }
 
+func TestStallsInTheText(t *testing.T) {
+	r := told(t)
+	r.send()
+	id := r.do("ana", &fsm.Submit{Spec: fsm.Spec{Project: "cats", Name: "resnet", Device: fsm.Device{Kind: fsm.DeviceAuto}, OnStall: fsm.StallRestart}}).Experiments[0]
+	token := r.do("n1", &fsm.Assign{Experiment: id, Node: "n1", GPUs: []string{"GPU-1"}}).Token
+	r.do("n1", &fsm.Start{Token: token, Node: "n1", BootID: "boot"})
+	r.now = r.now.Add(time.Hour)
+	r.do("n1", &fsm.ReportStall{Token: token, Quiet: fsm.Duration(20 * time.Minute), LongestPause: fsm.Duration(4 * time.Minute)})
+	var c Content
+	for n := range r.state.View().Notifications() {
+		c = writer{view: r.state.View(), language: message.English}.compose(n)
+	}
+	want := `Experiment 5 has stalled: resnet
+Project cats, submitted by ana
+No output, metrics or file writes on gpu1 for 20m.
+Its longest earlier pause was 4m.
+Because of on_stall: restart, it is stopped and resumes from its last checkpoint, unless it has stalled too often.
+To see where it is stuck, run: cvlab stack 5`
+	if diff := cmp.Diff(want, c.Title+"\n"+c.Text); diff != "" || c.Events[0].Event != "stalled" {
+		t.Errorf("event %q (-want +got):\n%s", c.Events[0].Event, diff)
+	}
+}
+
 // A name cannot inject a header into an email.
 func TestLetterKeepsItsHeaders(t *testing.T) {
 	m, err := letter("cvlab@lab.example", []string{"ana@lab.example"}, Content{ID: "c1-1-7", Title: "x\r\nBcc: eve@evil.example", Text: "why", URL: "https://lab/runs/1"})

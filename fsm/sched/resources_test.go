@@ -1,0 +1,96 @@
+package sched_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
+)
+
+// drawReservingLab returns a lab in which runs reserve cores and memory, on GPUs and CPU slots.
+func drawReservingLab(t *rapid.T) *busyLab {
+	l := drawLab(t)
+	for i := range l.nodes {
+		n := gpuNode(fmt.Sprint("n", i), l.gpus, "RTX", 24*gib)
+		n.Capacity = fsm.Resources{CPUs: 8, Memory: 8 * gib}
+		l.do(&fsm.Update{Node: n})
+	}
+	return l
+}
+
+func (l *busyLab) reserveSome(s *fsm.Spec) {
+	s.CPUs, s.Memory = max(0, l.draw(-4, 8)), uint64(max(0, l.draw(-4, 8)))*gib
+	if l.draw(0, 4) == 4 {
+		s.Device = fsm.Device{Kind: fsm.DeviceCPU, Nodes: s.Device.Nodes}
+	}
+}
+
+// With all priorities, gangs and packing: no machine is overbooked, every wait is explained, and
+// everything eventually runs.
+func TestReservationsHoldOverTime(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l := drawReservingLab(t)
+		const count = 15
+		for step := 0; l.state.View().Counts()[fsm.Completed] < count; step++ {
+			if step < count {
+				l.add(func(s *fsm.Spec) {
+					s.Priority = fsm.Priority(l.draw(-1, 2))
+					l.reserveSome(s)
+				})
+			}
+			if step == count-1 {
+				l.sameOnAnotherReplica()
+			}
+			if l.pass(tick); step > 1000 {
+				t.Fatalf("not all have run: %v", l.state.View().Counts())
+			}
+			cores, memory := map[string]int{}, map[string]uint64{}
+			for p := range l.state.View().OpenParts() {
+				cores[p.Node] += p.Batch.Spec.CPUs
+				if memory[p.Node] += p.Batch.Spec.Memory; cores[p.Node] > 8 || memory[p.Node] > 8*gib {
+					t.Fatalf("reserved cores %v, memory %v", cores, memory)
+				}
+			}
+			if queue := l.state.View().Queue(); step < count && len(queue) > 0 {
+				if x := sched.Why(l.input(), queue[len(queue)-1].ID); x.Sentence.IsZero() || x.Start.IsZero() {
+					t.Fatalf("no explanation: %+v", x)
+				}
+			}
+		}
+	})
+}
+
+func TestPromisesAreKeptWithReservations(t *testing.T) {
+	checkPromises(t, drawReservingLab, (*busyLab).reserveSome)
+}
+
+// Small reservations arrive endlessly, ahead of one that needs a single slot but all the memory.
+func TestALargeReservationDoesNotStarve(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l := drawReservingLab(t)
+		single := func(s *fsm.Spec) {
+			s.Device.Count, s.Device.Nodes = 1, 1
+			l.reserveSome(s)
+			s.CPUs, s.Memory = 0, gib
+		}
+		var large uint64
+		for large == 0 || l.state.View().Experiment(large).Status == fsm.Pending {
+			for l.state.View().Counts()[fsm.Pending] <= l.nodes*l.gpus {
+				l.add(single)
+			}
+			if l.pass(3 * tick); large == 0 {
+				large = l.add(func(s *fsm.Spec) {
+					single(s)
+					s.Memory, s.TimeLimit = 8*gib, fsm.Duration(100*time.Hour)
+				})
+			}
+			if l.now.Sub(epoch) > 30*time.Hour {
+				t.Fatalf("it still waits: %s", sched.Reason(l.input(), large))
+			}
+		}
+	})
+}
