@@ -331,6 +331,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease),
 	})
 	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: roster{n.member}.members}
+	diskGuard := n.newDiskGuard()
 	w := worker.New(worker.Options{
 		Checkpoints: n.archive,
 		Renewals:    renew, Fences: n.runner, At: n.o.At,
@@ -395,6 +396,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
+			{"disk guard", diskGuard.Run},
 			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},

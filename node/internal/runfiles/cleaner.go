@@ -31,7 +31,8 @@ type Cleaner struct {
 
 	seen  uint64          // last log index processed
 	again map[uint64]bool // experiments to retry
-	grown time.Time       // when running attempts were last measured
+	grown time.Time       // when the sizes of all running attempts were last reported
+	next  time.Time       // when to measure running attempts again
 	swept time.Time       // when copies were last checked
 }
 
@@ -40,9 +41,12 @@ const (
 	// diskRetry is the delay before a blocked operation is retried, and the interval between checks
 	// for copies that arrived late.
 	diskRetry = time.Minute
-	// grownEvery is how often running attempts are measured, so that a run that takes weeks is
-	// counted before it ends.
-	grownEvery = 10 * time.Minute
+	// Running attempts are measured every measureEvery, or less often if that is slow, so that users
+	// can see whose files fill a disk. Growth of less than notableGrowth bytes is reported only
+	// every grownEvery, because each report is a log entry.
+	measureEvery  = 30 * time.Second
+	grownEvery    = 10 * time.Minute
+	notableGrowth = 256 << 20
 )
 
 // Run blocks until ctx is done.
@@ -53,7 +57,7 @@ func (d *Cleaner) Run(ctx context.Context) error {
 		if v := d.Member.State().View(); v.Version() >= fsm.VersionOfFiles {
 			d.look(ctx, v)
 		}
-		timer := time.NewTimer(diskRetry)
+		timer := time.NewTimer(measureEvery)
 		select {
 		case <-ctx.Done():
 		case <-changed:
@@ -92,17 +96,21 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 				deleted = true
 				d.delete(a, running)
 			case d.unmeasured(a):
-				d.measure(ctx, a, running, report)
+				d.measure(ctx, a, running, 0, report)
 			}
 		}
 	}
-	if time.Since(d.grown) > grownEvery {
-		d.grown = time.Now()
+	if began := time.Now(); began.After(d.next) {
+		least := uint64(notableGrowth)
+		if began.Sub(d.grown) > grownEvery {
+			d.grown, least = began, 0
+		}
 		for a := range v.Open(d.Member.ID()) {
 			if a.State == fsm.AttemptStarted {
-				d.measure(ctx, a, nil, report)
+				d.measure(ctx, a, nil, least, report)
 			}
 		}
+		d.next = began.Add(min(max(measureEvery, 200*time.Since(began)), grownEvery))
 	}
 	d.tell(ctx, report)
 	if deleted || time.Since(d.swept) > diskRetry {
@@ -147,7 +155,8 @@ func (d *Cleaner) unmeasured(a *fsm.Attempt) bool {
 	return p != nil && !p.Open() && !p.DiskFinal
 }
 
-func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string, report *fsm.ReportSizes) {
+// measure adds an attempt's size to the report, unless it has grown by less than least bytes.
+func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string, least uint64, report *fsm.ReportSizes) {
 	if slices.Contains(running, a.Token.String()) {
 		d.again[a.Experiment] = true
 		return
@@ -160,7 +169,10 @@ func (d *Cleaner) measure(ctx context.Context, a *fsm.Attempt, running []string,
 		}
 		return
 	}
-	if report.Runs = append(report.Runs, fsm.RunSize{Token: a.Token, Bytes: size}); len(report.Runs) == fsm.MaxRunSizes {
+	if least == 0 || size >= a.On(d.Member.ID()).DiskBytes+least {
+		report.Runs = append(report.Runs, fsm.RunSize{Token: a.Token, Bytes: size})
+	}
+	if len(report.Runs) == fsm.MaxRunSizes {
 		d.tell(ctx, report)
 	}
 	// Throttle: an upgrade leaves years of runs to measure.

@@ -45,7 +45,7 @@ func (s Shortage) ForCulprit() message.Message {
 	case Shm:
 		return message.New("shortage.own_shm", "used", Size(s.Bytes), "share", Size(s.Share))
 	}
-	return message.New("shortage.own_disk", "used", Size(s.Bytes))
+	return message.New("shortage.own_disk", "used", s.used())
 }
 
 // ForVictim explains the shortage to the owner of a run that failed because of it.
@@ -60,7 +60,15 @@ func (s Shortage) ForVictim() message.Message {
 	if s.Culprit == (Culprit{}) {
 		return message.New("shortage.outside", "what", what)
 	}
-	return message.New("shortage.neighbor", "what", what, "experiment", s.Culprit.Experiment, "user", s.Culprit.User, "used", Size(s.Bytes))
+	return message.New("shortage.neighbor", "what", what, "experiment", s.Culprit.Experiment, "user", s.Culprit.User, "used", s.used())
+}
+
+// used returns what the culprit used, as a message argument.
+func (s Shortage) used() any {
+	if s.Files > 0 {
+		return message.New("shortage.files", "count", s.Files)
+	}
+	return Size(s.Bytes)
 }
 
 // OverLimit explains the end of a run that needed more than the memory it had reserved.

@@ -49,6 +49,8 @@ type Shortage struct {
 	Culprit Culprit
 	// Bytes is how much the culprit used, and Share how much it was entitled to, if known.
 	Bytes, Share uint64
+	// Files is set instead of Bytes if a disk ran out of inodes.
+	Files uint64
 }
 
 const (
@@ -81,7 +83,7 @@ func (l *Log) record(s Shortage, now time.Time) {
 	defer l.mu.Unlock()
 	for i := range l.spans {
 		if old := &l.spans[i]; old.Kind == s.Kind && old.Culprit == s.Culprit && now.Sub(old.last) < aftermath {
-			old.Bytes, old.Share, old.last = max(old.Bytes, s.Bytes), s.Share, now
+			old.Bytes, old.Files, old.Share, old.last = max(old.Bytes, s.Bytes), max(old.Files, s.Files), s.Share, now
 			return
 		}
 	}
