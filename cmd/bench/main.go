@@ -13,6 +13,7 @@
 //	go run ./cmd/bench mirror       copying a checkpoint to another node, compared with rsync
 //	go run ./cmd/bench travel       copying datasets and environments, compared with rsync and conda-pack
 //	go run ./cmd/bench follow       log streaming latency; a job that prints 100 MB/s
+//	go run ./cmd/bench neighbors    a training beside 32 busy processes; the cost of monitoring
 //	go run ./cmd/bench scale        100,000 finished and 10,000 pending experiments
 //	go run ./cmd/bench search       accuracy and GPU time of a search, compared with a grid
 //	go run ./cmd/bench all          the short forms of the main benchmarks
@@ -46,6 +47,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	if len(args) > 0 && args[0] == "pour" {
 		return pour(args[1:], stdout, stderr)
+	}
+	if len(args) > 0 && args[0] == "train" {
+		return train(args[1:], stdout, stderr)
 	}
 	if len(args) > 0 && args[0] == "witness" {
 		return history.Witness(args[1:], stdout, stderr)

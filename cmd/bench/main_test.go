@@ -49,6 +49,8 @@ func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {
 		{"jobs --jobs 10001", "--jobs 10001"},
 		{"nodes --nodes 3,1", "--nodes 1"},
 		{"memory --rounds 0", "--rounds 0"},
+		{"neighbors --rounds 0", "--rounds 0"},
+		{"neighbors --gpus 1", "--gpus 1"},
 		{"idle --length 0s", "--length 0s"},
 		{"idle --gpus 0", "--gpus 0"},
 		{"scale --pending 10001", "--pending 10001"},

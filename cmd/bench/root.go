@@ -31,14 +31,14 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		Short: "Benchmark cvlab with real node processes on this machine",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return lab.Usagef("unknown benchmark %q: choose from dispatch, refill, failover, submit, jobs, nodes, memory, idle, load, mirror, travel, follow, scale, search, faults, sim or all", args[0])
+				return lab.Usagef("unknown benchmark %q: choose from dispatch, refill, failover, submit, jobs, nodes, memory, idle, load, mirror, travel, follow, neighbors, scale, search, faults, sim or all", args[0])
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	b.AddFlags(root)
-	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.jobsCommand(), b.nodesCommand(), b.memoryCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.travelCommand(), b.followCommand(), b.scaleCommand(), b.searchCommand(), faults.Command(b.Harness, "faults"), b.simCommand(), b.allCommand())
+	root.AddCommand(b.dispatchCommand(), b.refillCommand(), b.failoverCommand(), b.submitCommand(), b.jobsCommand(), b.nodesCommand(), b.memoryCommand(), b.idleCommand(), b.loadCommand(), b.mirrorCommand(), b.travelCommand(), b.followCommand(), b.neighborsCommand(), b.scaleCommand(), b.searchCommand(), faults.Command(b.Harness, "faults"), b.simCommand(), b.allCommand())
 	return root
 }
 
