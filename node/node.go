@@ -46,6 +46,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/localtoken"
 	"github.com/deveronica/cvlab/node/internal/notify"
 	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/node/internal/resources"
 	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/internal/shortage"
@@ -105,6 +106,7 @@ type Node struct {
 	travel   *travel.Service
 
 	kitInventory *kit.Inventory
+	capacity     fsm.Resources // what it offers to runs
 	shortages    *shortage.Log
 
 	unable message.Message // why it runs no experiments; zero if it does
@@ -217,13 +219,21 @@ func (n *Node) openMachine(ctx context.Context) error {
 const firstLook = 3 * time.Second
 
 func (n *Node) openExecutor(ctx context.Context) error {
+	n.capacity = resources.Capacity(uint64(n.o.RunMemory))
+	if n.capacity.Memory < uint64(n.o.RunMemory) {
+		n.o.Logger.Warn("--run-memory exceeds this machine's memory; offering all of it to runs", "bytes", n.capacity.Memory)
+	}
+	parent := cgroup.Parent{Name: cgroup.ParentName(n.o.DataDir), Memory: int64(n.capacity.Memory)}
+	if n.o.NoCgroups {
+		parent = cgroup.Parent{}
+	}
 	if err := cgroup.Vacate(); err != nil {
 		n.o.Logger.Warn("prepare the node's cgroup for experiments", "error", err)
 	}
 	var err error
 	n.runner, err = executor.Open(executor.Options{
 		AttemptsDir: filepath.Join(n.o.DataDir, "attempts"), Supervisor: n.o.Supervisor, BootID: n.boot, Logger: n.o.Logger,
-		Parent: cgroup.Parent{Name: cgroup.ParentName(n.o.DataDir)},
+		Parent: parent,
 	})
 	if err != nil {
 		return err
@@ -332,20 +342,24 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: roster{n.member}.members}
 	diskGuard := n.newDiskGuard()
+	guard := resources.NewGuard(resources.Options{
+		Self: n.member.ID(), Capacity: n.capacity, View: n.member.State().View, Runner: n.runner, Shortages: n.shortages, ShmDir: n.o.ShmDir,
+		Logger: n.o.Logger.With("component", "resources"),
+	})
 	w := worker.New(worker.Options{
 		Checkpoints: n.archive,
 		Renewals:    renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
-		GPUFault: n.gpuFault, Shortages: n.shortages,
+		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
 			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive, Trees: n.travel,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
-			CheckMounts: n.runner.CheckMounts,
-			ServerURL:   n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
+			CheckMounts: n.runner.CheckMounts, Share: guard.Share,
+			ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
 			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},
 	})
@@ -365,7 +379,7 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
-	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Travel: n.travel, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
@@ -393,6 +407,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"telemetry", n.charts.Telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
 			{"GPU memory", n.memory.Run},
+			{"resources", guard.Run},
 			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
@@ -443,7 +458,7 @@ func (n *Node) self() fsm.Node {
 	self := fsm.Node{
 		Name: n.o.Name, HTTP: n.http.Addr().String(), NoExec: n.o.NoExec || !n.unable.IsZero(), NoUI: n.o.NoUI, GPUs: inventory(r),
 		CPUSlots: n.o.CPUSlots, Labels: n.o.Labels, BootID: n.boot, Version: n.o.Version, Marks: n.marks, SealKey: n.sealed.PublicKey().Bytes(),
-		Certificates: n.certs.Trust(),
+		Certificates: n.certs.Trust(), Capacity: n.capacity,
 	}
 	n.memberMu.Lock()
 	member := n.member

@@ -48,6 +48,9 @@ type Options struct {
 	Environments map[string]string
 	// CPUSlots is how many experiments without a GPU run here at once; default: a quarter of the cores, at least 1.
 	CPUSlots int
+	// RunMemory is the memory for all runs together, in bytes; default: the machine's, minus a
+	// reserve for the system.
+	RunMemory int64
 	// ExcludeGPUs are the indexes and UUIDs of GPUs that get no work.
 	ExcludeGPUs []string
 	// SimulatedGPUs makes that many pretended GPUs instead of looking for real ones; SimulatedFile describes them.
@@ -96,6 +99,11 @@ type Options struct {
 
 	// NotifyAllow says to which addresses notifications may go; default: as package notify says. Tests have servers of their own on loopback.
 	NotifyAllow func(netip.Addr) bool
+
+	// NoCgroups makes the node poll as if cgroups were unavailable, and ShmDir replaces /dev/shm.
+	// Both are for tests.
+	NoCgroups bool
+	ShmDir    string
 
 	// Machine stands in for the marks of this machine in tests.
 	Machine string

@@ -183,7 +183,7 @@ func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why
 // attend waits for the end of a launched attempt, passing on what is asked of it, and reports it.
 func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 	if w.o.Meter != nil {
-		w.o.Meter.Launched()
+		w.o.Meter.Watch(token, t.about.created)
 	}
 	g, watch := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.stopper.obey(watch, token, t) })

@@ -56,8 +56,8 @@ type Records interface {
 
 // Meter measures what attempts use of this machine.
 type Meter interface {
-	// Launched announces that an attempt has started to run.
-	Launched()
+	// Watch starts to measure an attempt whose job is running. created is when it was assigned.
+	Watch(token fsm.Token, created time.Time)
 	// Final returns the usage of an attempt that has exited, or nil if it is unknown.
 	Final(token fsm.Token, x executor.Exit) *fsm.ResourceUsage
 }

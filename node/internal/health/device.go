@@ -41,6 +41,9 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 	if d.State == "active" {
 		d.Incoming = b.Travel.incoming()
 	}
+	if d.State != "lost" {
+		d.Usage = b.usage(v)
+	}
 	b.show(&d, v, h.Heard, heard)
 	return d
 }

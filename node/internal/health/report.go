@@ -44,6 +44,8 @@ type Report struct {
 	Begins []startReport `json:"b,omitzero"`
 	// Travel is the status of datasets and environments.
 	Travel travelReport `json:"t,omitzero"`
+	// Usage is what the running attempts use. On a busy machine the report then exceeds a packet.
+	Usage []usageReport `json:"usage,omitempty"`
 	NodeAlerts
 }
 

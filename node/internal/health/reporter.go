@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/resources"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -23,7 +24,8 @@ type Reporter struct {
 	Progress func() map[uint64]metrics.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts
-	Travel   Traveler // may be nil
+	Travel   Traveler                 // may be nil
+	Usage    func() []resources.Usage // may be nil
 	Logger   *slog.Logger
 }
 
@@ -62,6 +64,9 @@ func (b *Reporter) Run(ctx context.Context) error {
 		}
 		if b.Shared != nil {
 			word.besideShares(reading, b.Shared)
+		}
+		if b.Usage != nil {
+			word.Usage = usageReports(b.Usage())
 		}
 		word.tell(b.Progress())
 		word.begin(b.Starting())

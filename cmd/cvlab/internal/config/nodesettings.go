@@ -25,7 +25,7 @@ type NodeFlags struct {
 	ServerOnly, ClientOnly, PlainHTTP, Verbose                 bool
 	WithParent, AnyFilesystem                                  bool
 	ArchiveSize, MirrorRate                                    string
-	CacheSize, TransferRate                                    string
+	CacheSize, TransferRate, RunMemory                         string
 	StallAfter                                                 string
 	TLSCert, TLSKey                                            string
 	MirrorCopies                                               int
@@ -66,6 +66,7 @@ func (f *NodeFlags) settings() []Setting {
 		{to: &f.TLSKey, Key: "tls_key", Flag: "tls-key", path: true, join: true},
 		{to: &f.Labels, Key: "labels", Flag: "label", join: true},
 		{to: &f.CPUSlots, Key: "cpu_slots", Flag: "cpu-slots", join: true},
+		{to: &f.RunMemory, Key: "run_memory", Flag: "run-memory", join: true},
 		{to: &f.ExcludeGPUs, Key: "exclude_gpus", Flag: "exclude-gpu", join: true},
 		{to: &f.Environments, Key: "environments", Flag: "environment", path: true, join: true},
 		{to: &f.KitDir, Key: "kit.dir", Flag: "kit-dir", path: true, join: true},

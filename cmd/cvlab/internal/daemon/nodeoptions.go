@@ -78,6 +78,12 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.TransferRate, err = sizeFlag("transfer-rate", f.TransferRate); err != nil {
 		return o, err
 	}
+	if o.RunMemory, err = sizeFlag("run-memory", f.RunMemory); err != nil {
+		return o, err
+	}
+	if o.RunMemory > 0 && o.RunMemory < 64<<20 { // most likely the unit is missing
+		return o, exitcode.Usagef("Invalid --run-memory %s: expected at least 64MiB, with a unit, such as 200GiB", f.RunMemory)
+	}
 	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
 		return o, exitcode.Usagef("Invalid --mirror-copies %d: expected 1 to 16, or 0 for the default", o.MirrorCopies)
 	}

@@ -53,12 +53,13 @@ func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (exe
 		return executor.Job{}, err
 	}
 	p.python.guideDownloads(ctx, env)
+	limits := p.applyShare(env, o)
 	return executor.Job{
 		Token: o.Attempt.Token.String(), Experiment: o.Attempt.Experiment, Attempt: o.Attempt.Number,
 		BootID: p.bootID, Argv: argv, Env: asList(env), Dir: dir,
 		Grace: stopGrace, TimeLimit: time.Duration(o.Spec.TimeLimit),
 		Lease: time.Duration(o.Attempt.Lease), ContactLoss: o.Spec.OnContactLoss,
-		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person),
+		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person), Resources: limits,
 	}, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/resources"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -55,6 +56,8 @@ type Config struct {
 	Earlier Earlier
 	// Restorer fetches the files of earlier attempts. If nil, no attempt resumes in place.
 	Restorer Restorer
+	// Share returns an attempt's share of this machine. If nil, jobs get no weight and no limit.
+	Share func(a *fsm.Attempt, s *fsm.Spec) resources.Share
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
 }
