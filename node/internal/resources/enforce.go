@@ -16,6 +16,9 @@ type shmState struct {
 	unclaimed  int64     // the part of used that no running attempt is charged
 	scanned    int64     // used at the last scan for the attempts' files
 	nextScan   time.Time // limits the cost of scans
+	// cause is the latest shortage with a culprit, whose files may outlast it. It is zero once there
+	// is room again.
+	cause shortage.Shortage
 }
 
 func (s *shmState) pool() pool { return poolOf(s.size, s.used) }
@@ -85,6 +88,9 @@ func (g *Guard) enforce(v fsm.View, running []*attempt) (stops []stop, headroom 
 		s, culprit, mustStop := g.blame(v, kind, headroom, running)
 		if culprit != nil { // otherwise the runs merely use their shares; investigate has the last word
 			g.o.Shortages.Record(s)
+			if kind == shortage.Shm {
+				g.shm.cause = s
+			}
 		}
 		if mustStop {
 			add(culprit, s.ForCulprit())
@@ -177,6 +183,9 @@ func (g *Guard) investigate(ctx context.Context) {
 	}
 	if p := g.shm.pool(); g.shm.size > 0 && p.headroom() < shm {
 		s, culprit, _ := g.blame(v, shortage.Shm, 0, suspects)
+		if culprit == nil && g.shm.cause.Kind != 0 {
+			s = g.shm.cause
+		}
 		// Without a culprit, the cause is files outside the runs, if there are enough of those.
 		if culprit != nil || p.headroom() < 0 && g.shm.unclaimed-shm > p.margin {
 			g.o.Shortages.Record(s)

@@ -182,6 +182,9 @@ func (g *Guard) poll(ctx context.Context, force bool) time.Duration {
 func (g *Guard) pollLocked(now time.Time, force bool) (time.Duration, []stop) {
 	running := g.track(now)
 	g.shm.size, g.shm.used = shmSpace(g.o.ShmDir)
+	if g.shm.pool().headroom() >= 0 {
+		g.shm.cause = shortage.Shortage{}
+	}
 	if len(running) == 0 {
 		g.shm.unclaimed, g.due = g.shm.used, time.Time{}
 		g.live.Store(&[]Usage{})
