@@ -276,8 +276,7 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 	for i, v := range on {
 		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil
 		v.changes++
-		entered = max(entered, n.entryToResources(v.machine))
-		v.reserveFor(r)
+		entered = max(entered, n.takeResources(v.machine, r))
 		slots[i].GPUs = slices.Grow(slots[i].GPUs, n.gpus)
 		if n.gpus == 0 {
 			for _, c := range v.slotClaims {

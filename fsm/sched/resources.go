@@ -78,18 +78,19 @@ func (n *need) shortOn(m *machine) fsm.Resources {
 	return n.resources.Minus(m.available(m.claimedAgainst(n.isBarred)))
 }
 
-// entryToResources returns the need's least certain entry among the claims whose cores or memory it
-// would use.
-func (n *need) entryToResources(m *machine) entry {
+// takeResources books a new run's reservation on a machine. It returns the need's least certain
+// entry among the claims whose cores or memory the run borrows; those claims then await its end.
+func (n *need) takeResources(m *machine, r *run) entry {
 	worst := unrestricted
-	if len(m.resourceClaims) == 0 || m.available(m.claimedAgainst(func(*claim) bool { return true })).Covers(n.resources) {
-		return worst
-	}
-	for _, c := range m.resourceClaims {
-		if !n.isBarred(c.claim) {
-			worst = max(worst, n.entry(c.claim))
+	if len(m.resourceClaims) > 0 && !m.available(m.claimedAgainst(func(*claim) bool { return true })).Covers(n.resources) {
+		for i := range m.resourceClaims {
+			c := &m.resourceClaims[i]
+			if e := n.entry(c.claim); e > unrestricted && e != barred {
+				worst, c.awaited = max(worst, e), append(c.awaited, r)
+			}
 		}
 	}
+	m.reserveFor(r)
 	return worst
 }
 
@@ -241,19 +242,6 @@ func (n *need) shortage(v verdict) message.Message {
 	}
 	left := message.New("plan.resources_left", "resources", amountOf(n.resources.Minus(v.short), v.short, false))
 	return message.New("plan.with_uses", "status", left, "uses", uses)
-}
-
-// missingResources returns the experiments whose end would give a need its cores and memory on a
-// machine, and a message that says so.
-func (n *need) missingResources(v verdict) ([]uint64, message.Message) {
-	running, waiting := n.holdersOf(v)
-	holders := distinct(append(running, waiting...))
-	return holders, whenEnded(n.lacking(v), holders, len(holders))
-}
-
-// lacking describes the cores and memory that a machine is short of.
-func (n *need) lacking(v verdict) message.Message {
-	return message.New("plan.on_node", "slots", message.New("plan.more_resources", "resources", amountOf(v.short, v.short, true)), "node", v.Name)
 }
 
 // amountOf describes those fields of r that are set in which. Requests are rounded up and offers

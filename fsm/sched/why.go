@@ -139,7 +139,8 @@ func (n *need) summary(verdicts []verdict) message.Message {
 	switch {
 	case t.machines < n.nodes:
 		return message.Message{}
-	case n.nodes == 1 && slices.ContainsFunc(verdicts, func(v verdict) bool { return v.fits() && v.onlyShort(n) }):
+	case len(slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() || !v.hasSlots(n) })) >= n.nodes &&
+		slices.ContainsFunc(verdicts, func(v verdict) bool { return v.fits() && v.onlyShort(n) }):
 		return message.New("plan.summary_resources")
 	case t.held == t.total && t.total > 1:
 		return message.New("plan.summary_all_busy", "slots", n.amount(t.total))
@@ -180,11 +181,11 @@ func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Mes
 	case first >= 0:
 		return nil, message.New("plan.reservation_ends", "reservation", n.barredBy(fit[first].reservations).reservation.Name())
 	case n.nodes > 1:
-		return n.missingOfGang(fit)
+		return n.missingOn(nearest(n, fit)[:n.nodes])
 	}
 	best := nearest(n, fit)[0]
-	if best.onlyShort(n) {
-		return n.missingResources(best)
+	if !best.short.IsZero() {
+		return n.missingOn([]verdict{best})
 	}
 	all, one := n.tally(fit...), n.tally(best)
 	blocking := distinct(append(all.heldBy, all.keptFor...))
@@ -199,24 +200,26 @@ func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Mes
 	return blocking, whenEnded(slots, distinct(append(one.last, one.keptFor...)), more)
 }
 
-// missingOfGang says it of the machines that are nearest to giving a gang what it needs of each.
-func (n *need) missingOfGang(fit []verdict) ([]uint64, message.Message) {
+// missingOn returns the slots, cores and memory that a need lacks on each of some machines, and the
+// experiments that hold them.
+func (n *need) missingOn(verdicts []verdict) ([]uint64, message.Message) {
 	var slots []message.Message
 	var holders []uint64
 	more := 0
-	for _, v := range nearest(n, fit)[:n.nodes] {
-		if v.enough(n) {
-			continue
+	for _, v := range verdicts {
+		if !v.hasSlots(n) {
+			t, lack := n.tally(v), max(1, n.gpus)-v.has(n)
+			slots = append(slots, message.New("plan.on_node", "slots", n.additional(lack), "node", v.Name))
+			holders = append(holders, append(t.last, t.keptFor...)...)
+			more += lack
 		}
-		if v.onlyShort(n) {
-			blocking, _ := n.missingResources(v)
-			slots, holders, more = append(slots, n.lacking(v)), append(holders, blocking...), more+len(blocking)
-			continue
+		if !v.short.IsZero() {
+			running, waiting := n.holdersOf(v)
+			lack := message.New("plan.more_resources", "resources", amountOf(v.short, v.short, true))
+			slots = append(slots, message.New("plan.on_node", "slots", lack, "node", v.Name))
+			holders = slices.Concat(holders, running, waiting)
+			more += len(running) + len(waiting)
 		}
-		t, lack := n.tally(v), max(1, n.gpus)-v.has(n)
-		slots = append(slots, message.New("plan.on_node", "slots", n.additional(lack), "node", v.Name))
-		holders = append(holders, append(t.last, t.keptFor...)...)
-		more += lack
 	}
 	holders = distinct(holders)
 	return holders, whenEnded(few(slots), holders, more)
