@@ -58,16 +58,12 @@ func (m *machine) claimedAgainst(binds func(*claim) bool) (all claimed) {
 
 func (n *need) isBarred(c *claim) bool { return n.entry(c) == barred }
 
-// leftAfter returns what the machine has left once some more runs have ended and the experiments
-// with claims have started.
-func (m *machine) leftAfter(c claimed, gone []*run) fsm.Resources {
-	return m.Capacity.Minus(c.amount.Plus(m.reservedWithout(slices.Concat(c.awaited, gone))))
-}
-
-// available returns what a run could reserve now without delaying the experiments with claims.
-func (m *machine) available(c claimed) fsm.Resources {
-	now, later := m.Capacity.Minus(m.reservedWithout(nil)), m.leftAfter(c, nil)
-	return fsm.Resources{CPUs: min(now.CPUs, later.CPUs), Memory: min(now.Memory, later.Memory)}
+// available returns what a run could reserve once some runs are gone, without delaying the
+// experiments with claims.
+func (m *machine) available(c claimed, gone ...*run) fsm.Resources {
+	first := m.Capacity.Minus(m.reservedWithout(gone))
+	later := m.Capacity.Minus(c.amount.Plus(m.reservedWithout(slices.Concat(c.awaited, gone))))
+	return fsm.Resources{CPUs: min(first.CPUs, later.CPUs), Memory: min(first.Memory, later.Memory)}
 }
 
 // shortOn returns the cores and memory that the need lacks on a machine now.
@@ -124,7 +120,7 @@ func (v verdict) onlyShort(n *need) bool { return !v.short.IsZero() && v.hasSlot
 // preferring earlier candidates. It reports false if all of them are not enough.
 func (n *need) runsToEnd(m *machine, candidates []*run) ([]*run, bool) {
 	c := m.claimedAgainst(n.isBarred)
-	enough := func(gone []*run) bool { return m.leftAfter(c, gone).Covers(n.resources) }
+	enough := func(gone []*run) bool { return m.available(c, gone...).Covers(n.resources) }
 	if !enough(candidates) {
 		return nil, false
 	}

@@ -64,6 +64,26 @@ func TestReservationsHoldOverTime(t *testing.T) {
 	})
 }
 
+// Two urgent experiments need the memory of the same run. It is preempted once, and both say so.
+func TestUrgentExperimentsShareAVictim(t *testing.T) {
+	w, n := newWorld(t), gpuNode("gpu1", 3, "RTX", 24*gib)
+	n.Capacity.Memory = 8 * gib
+	w.join(n)
+	low, urgent := gpus(1), gpus(1)
+	low.Priority, low.Memory, urgent.Priority, urgent.Memory = fsm.Low, 8*gib, fsm.Urgent, 4*gib
+	w.submit(low, 1)
+	w.settle()
+	ids := w.submit(urgent, 2)
+	if p := w.plan(); len(p.Preemptions) != 1 || len(p.Assignments) > 0 {
+		t.Errorf("plan: %+v", p)
+	}
+	for _, id := range ids {
+		if reason := sched.Reason(w.input(), id); reason.Code() != "plan.preempts" {
+			t.Errorf("experiment %d: %s", id, reason)
+		}
+	}
+}
+
 func TestPromisesAreKeptWithReservations(t *testing.T) {
 	checkPromises(t, drawReservingLab, (*busyLab).reserveSome)
 }
