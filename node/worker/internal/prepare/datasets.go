@@ -104,7 +104,7 @@ func (p *Preparer) provideDatasets(ctx context.Context, o Request, res *Result) 
 			return notHere{message.Err("input.cannot_mount", "dataset", m.Source, "path", m.Target, "error", fs.ErrInvalid)}
 		}
 	}
-	res.datasetMounts, res.notes = v.mounts, v.notes
+	res.datasetMounts, res.notes = v.mounts, append(res.notes, v.notes...)
 	return nil
 }
 
