@@ -22,6 +22,8 @@ const standInRuntime = `#!/bin/bash
 case "$*" in
 image*) echo null; exit ;;
 rm*) rm -f "$0.exists"; exit ;;
+exec*) [ -e "$0.exists" ] || { echo "no such container" >&2; exit 125; }
+	CONTAINER=${@: -4:1} "${@: -3}"; exit ;;
 *cvlab-probe*) printf '%s\0' cvlab-probe "$PATH" '' bash; exit ;;
 esac
 case "${0##*/}" in

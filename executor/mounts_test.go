@@ -102,4 +102,10 @@ func TestOrdinaryUsersGetMounts(t *testing.T) {
 			t.Errorf("%s has %v outside the namespace", data, left)
 		}
 	}
+	b = newBench(t)
+	const work = "/cvlab-test-data/work"
+	b.startHost("", func(j *Job) { j.Dir, j.Mounts = work, []Mount{{Source: run, Target: work}} })
+	if got := output(t, b.connect(), `pwd -P; grep -hE 'Cap(Inh|Prm|Eff|Amb)' /proc/$$/status /proc/$PPID/status | cut -f2 | uniq`); got != work+"\n0000000000000000\n" {
+		t.Errorf("a session has %q", got)
+	}
 }

@@ -198,6 +198,9 @@ echo "$PYTHONPATH $LD_LIBRARY_PATH $XDG_DATA_HOME"; echo "$MODE" | tr a-z A-Z; e
 	const counting = `trap 'echo got-usr1' USR1; trap 'echo got-term' TERM; echo ready; while :; do sleep 0.1; done`
 	stubborn := c.run(c.ana, counting, "--time-limit", "30s")
 	c.await("logs", stubborn, "ready")
+	if out := c.ana.must("exec", word(stubborn), "--", "cat", "/srv/own/data"); !strings.Contains(out, "own") {
+		t.Errorf("a command in the container printed %q", out)
+	}
 	c.expectEnd(c.run(c.ana, "true"), fsm.Completed)
 	misspelled := c.run(c.ana, "true", "--image", c.image+"x")
 	if c.expectEnd(misspelled, fsm.Failed); c.lab.get(c.machine, misspelled).Class != fsm.ClassUserError {
