@@ -107,7 +107,10 @@ func (l *sharedLab) attempts(id uint64) []*fsm.Attempt { return slices.Collect(l
 // firstEnded waits until an experiment's first attempt has ended.
 func (l *sharedLab) firstEnded(id uint64) *fsm.Attempt {
 	l.t.Helper()
-	until(l.t, "the end of the first attempt", func(context.Context) bool { return !l.attempts(id)[0].Open() })
+	until(l.t, "the end of the first attempt", func(context.Context) bool {
+		attempts := l.attempts(id)
+		return len(attempts) > 0 && !attempts[0].Open()
+	})
 	return l.attempts(id)[0]
 }
 
