@@ -40,7 +40,7 @@ func defaultThreads(env map[string]string, s *fsm.Spec, cpus float64, gpus int) 
 	}
 	threads := max(1, int(cpus+0.01)) // a share of 3 may have been computed as 2.999…
 	env[ompThreads] = strconv.Itoa(threads)
-	if strings.Contains(command, ompThreads) { // the others would override the command's value
+	if strings.Contains(command, ompThreads+"=") { // the others would override the command's value
 		return
 	}
 	// NumExpr rejects more than 64 threads.
