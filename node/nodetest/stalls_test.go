@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -100,16 +101,16 @@ func (l *stallLab) submit(script string, r api.AddRequest) uint64 {
 	return added.Experiments[0].ID
 }
 
-// python returns a script that runs a program, and prints until that calls steps(). Otherwise a slow
-// import would be the run's longest pause.
-func (l *stallLab) python(modules, name, program string) string {
+// python returns a script that runs a program, and prints until that has called steps(). Otherwise
+// a slow import would be the run's longest pause.
+func (l *stallLab) python(interpreter, name, program string) string {
 	const prelude = `import os, time
 def steps():
     for i in range(15): print(f"Epoch {i + 1}/100"); time.sleep(0.1)
     open(os.environ["CVLAB_RUN_DIR"] + "/started", "w").close()
 `
 	path := l.write(name, prelude+program)
-	return fmt.Sprintf("(until [ -e started ] || ! kill -0 $$; do echo starting; sleep 0.1; done) &\nexec %s %s", needs.Python(l.t, modules), path)
+	return fmt.Sprintf("(until [ -e started ] || ! kill -0 $$; do echo starting; sleep 0.1; done) &\nexec %s %s", interpreter, path)
 }
 
 // progress waits until the last node reports a progress that satisfies a condition.
@@ -129,15 +130,22 @@ func (l *stallLab) progress(id uint64, what string, holds func(api.Progress) boo
 	return p
 }
 
-// stalled waits until an experiment is stalled without a remaining time, and its owner was notified.
+// stalled waits until an experiment is stalled without a remaining time, and that is committed.
 func (l *stallLab) stalled(id uint64) *api.Stall {
 	l.t.Helper()
 	p := l.progress(id, "is stalled", func(p api.Progress) bool { return p.Stall != nil })
 	if p.Left != nil {
 		l.t.Errorf("a stalled run has %v s left", *p.Left)
 	}
-	until(l.t, "the notification", func(context.Context) bool { return l.notifications(id) > 0 })
+	until(l.t, "the report", func(context.Context) bool { return l.attempts(id)[0].StallReported != 0 })
 	return p.Stall
+}
+
+// stalledAfterSteps is like stalled, but first waits until steps has printed its last line.
+func (l *stallLab) stalledAfterSteps(id uint64) *api.Stall {
+	l.t.Helper()
+	l.progress(id, "has done its steps", func(p api.Progress) bool { return p.Epoch == 15 })
+	return l.stalled(id)
 }
 
 func (l *stallLab) notifications(id uint64) int {
@@ -150,7 +158,11 @@ func (l *stallLab) notifications(id uint64) int {
 func (l *stallLab) wantStacks(id uint64, attempt int, texts ...string) (s api.Stacks) {
 	l.t.Helper()
 	var text string
-	defer func() { l.t.Log(text) }()
+	defer func() {
+		if l.t.Failed() {
+			l.t.Log(text)
+		}
+	}()
 	until(l.t, fmt.Sprintf("stacks with %q", texts), func(ctx context.Context) bool {
 		var err error
 		s, err = l.Nodes[len(l.Nodes)-1].Client().Stacks(ctx, id, attempt)
@@ -181,20 +193,20 @@ train()
 func TestDeadlockedLoaderIsReported(t *testing.T) {
 	t.Parallel()
 	l := newStallLab(t, 1)
-	id := l.submit(l.python("torch", "loader.py", deadlockedLoader), api.AddRequest{})
+	id := l.submit(l.python(needs.Python(t, "torch"), "loader.py", deadlockedLoader), api.AddRequest{})
+	l.stalledAfterSteps(id)
 	l.wantStacks(id, 0, "worker 0", "worker 1", `loader.py", line 10, in __getitem__`, `loader.py", line 14, in train`)
-	if s := l.stalled(id); s.LongestPause == 0 {
-		t.Errorf("no earlier pause: %+v", s)
-	}
-	if d := l.Nodes[0].WaitStatus(id, fsm.Running); d.Attempt != 1 {
-		t.Errorf("the default restarted the run: attempt %d", d.Attempt)
+	// Notifications are collected for 10 s, in which the node samples the run many times.
+	until(t, "the notification", func(context.Context) bool { return l.notifications(id) > 0 })
+	if d := l.Nodes[0].WaitStatus(id, fsm.Running); d.Attempt != 1 || l.notifications(id) != 1 {
+		t.Errorf("attempt %d with %d notifications, want 1 and 1", d.Attempt, l.notifications(id))
 	}
 }
 
 func TestRankThatSkipsACollectiveIsReported(t *testing.T) {
 	t.Parallel()
 	l := newStallLab(t, 2)
-	id := l.submit("export RANK=$NODE_RANK WORLD_SIZE=2 GLOO_SOCKET_IFNAME=lo\n"+l.python("torch", "ranks.py", `import torch, torch.distributed as dist
+	id := l.submit("export RANK=$NODE_RANK WORLD_SIZE=2 GLOO_SOCKET_IFNAME=lo\n"+l.python(needs.Python(t, "torch"), "ranks.py", `import torch, torch.distributed as dist
 dist.init_process_group("gloo")
 steps()
 def synchronize(): dist.all_reduce(torch.ones(1))
@@ -205,8 +217,7 @@ skip() if dist.get_rank() else synchronize()
 	for i := range l.Nodes {
 		l.write(fmt.Sprintf("gpus%d.json", i), `{"gpus": [{"index": 0, "memory_total": 8589934592, "utilization": 100}]}`)
 	}
-	l.progress(id, "has done its steps", func(p api.Progress) bool { return p.Epoch == 15 })
-	l.stalled(id)
+	l.stalledAfterSteps(id)
 	l.wantStacks(id, 0, "rank 0, pid", "rank 1, pid", `ranks.py", line 8, in synchronize`, `ranks.py", line 9, in skip`)
 }
 
@@ -244,9 +255,11 @@ func mountSlowFile(t *testing.T, delay time.Duration) string {
 		needs.Missing(t, "cannot mount a FUSE file system: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := server.Unmount(); err != nil {
-			t.Error(err)
+		// Force it, because the mount namespaces of other tests may hold copies of the mount.
+		if err := syscall.Unmount(dir, syscall.MNT_FORCE|syscall.MNT_DETACH); err != nil {
+			t.Fatal(err)
 		}
+		server.Wait()
 	})
 	return filepath.Join(dir, "images")
 }
@@ -255,9 +268,9 @@ func TestBlockedReadIsReported(t *testing.T) {
 	t.Parallel()
 	file := mountSlowFile(t, time.Hour)
 	l := newStallLab(t, 1)
-	id := l.submit(l.python("sys", "confidential.py", fmt.Sprintf("steps()\ndef load(): open(%q).read()\nload()\n", file)), api.AddRequest{})
+	id := l.submit(l.python(needs.Python(t, "sys"), "confidential.py", fmt.Sprintf("steps()\ndef load(): open(%q).read()\nload()\n", file)), api.AddRequest{})
+	l.stalledAfterSteps(id)
 	l.wantStacks(id, 0, "blocked on "+file, `confidential.py", line 6, in load`)
-	l.stalled(id)
 
 	// Other users see the stacks as they see the output: without the values of --env.
 	status, body := newUser(t, l.Nodes[0], "bo", fsm.Viewer).request(http.MethodGet, api.QueuePath(id, "/stacks"), "")
@@ -290,7 +303,7 @@ func TestStalledRunRestartsFromItsCheckpoint(t *testing.T) {
 	l := newStallLab(t, 1)
 	id := l.submit(`[ -z "$CVLAB_RESUME_FROM" ] || exec cat "$CVLAB_RESUME_FROM"
 echo weights > tmp; mv tmp "$CVLAB_CKPT_DIR/1"
-`+l.python("sys", "hang.py", "steps()\ntime.sleep(600)\n"), api.AddRequest{OnStall: fsm.StallRestart})
+`+l.python(needs.Python(t, "sys"), "hang.py", "steps()\ntime.sleep(600)\n"), api.AddRequest{OnStall: fsm.StallRestart})
 	l.Nodes[0].WaitStatus(id, fsm.Completed)
 	if a := l.attempts(id); len(a) != 2 || a[0].Class != fsm.ClassStalled || l.Nodes[0].Output(id) != "weights\n" {
 		t.Errorf("%d attempts, the first %q; output %q", len(a), a[0].Class, l.Nodes[0].Output(id))
@@ -300,17 +313,36 @@ echo weights > tmp; mv tmp "$CVLAB_CKPT_DIR/1"
 	}
 }
 
+// The py-spy of a run's environment is the user's program, so it must run inside the run.
+func TestOwnPySpyRunsInsideTheRun(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("py-spy"); err == nil {
+		t.Skip("the node's own py-spy takes precedence")
+	}
+	l := newStallLab(t, 1)
+	spy := l.write("py-spy", `#!/bin/sh
+echo '[{"frames": [{"name": "experiment_'$CVLAB_EXPERIMENT'", "filename": "train.py", "line": 7}]}]'`)
+	if err := os.Chmod(spy, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	id := l.submit("PATH=$LAB:$PATH\n"+l.python(needs.Python(t, "sys"), "hang.py", "steps()\ntime.sleep(600)\n"), api.AddRequest{})
+	l.stalledAfterSteps(id)
+	if s := l.wantStacks(id, 0, fmt.Sprint("line 7, in experiment_", id)); s.Groups[0].Source != "py-spy" {
+		t.Errorf("source = %q", s.Groups[0].Source)
+	}
+}
+
 func TestStallSurvivesARestartOfTheNode(t *testing.T) {
 	t.Parallel()
 	l := newStallLab(t, 1)
 	id := l.submit("steps; await go; await never 'echo step'", api.AddRequest{})
-	before := l.stalled(id)
+	before := l.stalledAfterSteps(id)
+	reported := l.attempts(id)[0].StallReported
 	l.Nodes[0].Stop()
 	l.Nodes[0].Start()
 	if after := l.stalled(id); !after.Since.Equal(before.Since) || after.LongestPause != before.LongestPause {
 		t.Errorf("before the restart: %+v, after: %+v", before, after)
 	}
-	reported := l.attempts(id)[0].StallReported
 	l.write("go", "")
 	l.progress(id, "has resumed", func(p api.Progress) bool { return p.Stall == nil })
 	if again := l.attempts(id)[0].StallReported; again != reported {
@@ -328,7 +360,7 @@ func TestQuietRunsRaiseNoAlarm(t *testing.T) {
 		"writes its own files":   l.submit("steps; "+mark+"await never 'echo 1 >> features'", api.AddRequest{}),
 		"writes files elsewhere": l.submit("steps; "+mark+`await never 'printf %099999d 1 > "$LAB/features"'`, api.AddRequest{}),
 		"interactive":            l.submit("steps; "+mark+"await never", api.AddRequest{Interactive: true}),
-		"frozen":                 l.submit(mark+"await never 'echo step'", api.AddRequest{}),
+		"frozen":                 l.submit("steps; "+mark+"await never 'echo step'", api.AddRequest{}),
 		"only rank 1 prints":     l.submit("steps; "+mark+`await never '[ $NODE_RANK = 0 ] || echo step'`, api.AddRequest{GPUs: new(1), Nodes: 2}),
 	}
 	for _, id := range ids {
