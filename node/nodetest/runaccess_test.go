@@ -311,6 +311,14 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	if run.Status != fsm.Failed || run.ErrorLine != "Error: *** was refused" || shell.Class != fsm.ClassTimeLimit {
 		t.Fatalf("the run is %s with %q, the shell ended as %s", run.Status, run.ErrorLine, shell.Class)
 	}
+	// Both look as if they had stalled, with a secret in every text of their stacks.
+	stacks := fmt.Sprintf(`{"groups": [{"processes": [{"command": %[1]q, "file": %[1]q}],
+		"threads": [{"name": %[1]q, "frames": [{"file": %[1]q, "function": %[1]q}]}]}]}`, storedSecret)
+	for _, d := range []api.Detail{run, shell} {
+		if err := os.WriteFile(filepath.Join(m.DataDir(), "attempts", d.Attempts[0].Token.String(), "stacks.json"), []byte(stacks), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	text := fmt.Sprintf("```table\nruns: %d-%d\n```\n```chart\nruns: %[1]d-%[2]d\n```\n```pictures\nruns: %[1]d\n```\n", run.ID, shell.ID)
 	report, err := bob.SaveReport(ctx, 0, api.ReportRequest{Title: new("Runs"), Text: &text})
 	if err != nil {
@@ -319,7 +327,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 
 	served := map[string]int{}
 	for id, files := range map[uint64][]string{
-		run.ID:   {".cvlab/out.log", ".cvlab/attempt.json", "config.yaml", "env.txt", "conf/.env", "deploy.pem", "metrics.csv", "checkpoints/args.pt"},
+		run.ID:   {".cvlab/out.log", ".cvlab/attempt.json", ".cvlab/stacks.json", "config.yaml", "env.txt", "conf/.env", "deploy.pem", "metrics.csv", "checkpoints/args.pt"},
 		shell.ID: {".cvlab/out.log"},
 	} {
 		p := visitor{bob, strings.NewReplacer("{id}", fmt.Sprint(id), "{other}", fmt.Sprint(other.ID), "{code}", code, "{report}", fmt.Sprint(report.ID),
