@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+)
 
 func TestShellLikeFromATerminal(t *testing.T) {
 	t.Parallel()
@@ -15,4 +19,19 @@ cvlab shell --like 999 || true; cvlab shell --like $id 5 || true`,
 		want:  "exit 7\nweights\nsubmitted two words\nedited code\n",
 		notes: []string{"999", "-- followed by a command"},
 	}})
+}
+
+func TestShellLikeFromPython(t *testing.T) {
+	t.Parallel()
+	python := needs.Python(t, "json")
+	newLab(t, 1, "--cpu-slots", "2").machines[0].runCases(t, []terminalCase{{
+		name: "like and exec",
+		script: `cvlab example client > cvlab_client.py; $PYTHON -c 'from cvlab_client import Lab
+run = Lab().submit(["sh", "-c", "echo weights > best.pt; exit 3"], device="cpu").wait()
+shell = run.like().wait_started()
+done = shell.exec("cat best.pt -; exit 4", input="typed")
+print(done.returncode, done.stdout.split(), shell.stalled, all(r["node"] == "m1" for r in run.resources))
+print(shell.cancel().wait().status)'`,
+		want: "4 ['weights', 'typed'] False True\ncancelled\n",
+	}}, "PYTHON="+python)
 }

@@ -1,11 +1,16 @@
 package browser
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -91,8 +96,19 @@ func (x *tab) typeLine(line string) {
 	x.t.Helper()
 	x.read("Connected", ".shell .tools")
 	x.until(`document.activeElement.matches(".xterm textarea")`)
-	x.write(line)
-	x.press("Enter")
+	// write sends each character even if the page has handled its key, so a terminal gets it twice.
+	x.do(func(ctx context.Context) error {
+		if _, err := chromedp.Call(ctx, input.InsertText, input.InsertTextParams{Text: line}); err != nil {
+			return err
+		}
+		enter := input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "Enter", Code: "Enter", Text: "\r", WindowsVirtualKeyCode: 13}
+		if _, err := chromedp.Call(ctx, input.DispatchKeyEvent, enter); err != nil {
+			return err
+		}
+		enter.Type, enter.Text = input.DispatchKeyEventTypeKeyUp, ""
+		_, err := chromedp.Call(ctx, input.DispatchKeyEvent, enter)
+		return err
+	})
 }
 
 // A user debugs a crash in the browser: a real node runs the shells.
@@ -132,8 +148,10 @@ func TestShellInTheBrowser(t *testing.T) {
 	x.typeLine("exit 5")
 	x.read("exited with code 5", ".shell .tools")
 	x.click(".shell button", "Open shell")
-	x.typeLine(`echo "again $((1+1))"`)
-	x.read("again 2", ".xterm-rows")
+	x.typeLine(`read -r word; echo "read $word"`)
+	x.press("g", "q") // not the page's shortcut
+	x.typeLine("")
+	x.read("read gq", ".xterm-rows")
 
 	x.allow("409")
 	if _, err := m.Client().Cancel(t.Context(), 2, ""); err != nil {
@@ -155,4 +173,26 @@ func TestOthersCannotOpenAShell(t *testing.T) {
 	x.read("cvlab ssh-config", ".shell")
 	x.pictures("shell-closed")
 	x.accessible()
+}
+
+func TestStacksOfARealRun(t *testing.T) {
+	l := newLab(t)
+	python := needs.Python(t, "json")
+	m := nodetest.Start(t, 1).Nodes[0]
+	m.Run("'" + python + `' -uc 'import time
+def load_batch():
+    print("loading"); time.sleep(600)
+load_batch()'`)
+	x := openNode(l, m, "/runs/1")
+	x.read("loading", ".output")
+	x.click(".stacks button", "Capture now")
+	x.read("line 3, in load_batch", ".stacks")
+	x.read("on m1", ".stacks")
+	x.read("CPU cores", ".resources")
+	x.until(`(document.querySelector(".stacks").scrollIntoView(), true)`)
+	x.pictures("stacks")
+	if _, err := m.Client().Cancel(t.Context(), 1, ""); err != nil {
+		t.Fatal(err)
+	}
+	m.WaitStatus(1, fsm.Cancelled)
 }

@@ -26,11 +26,11 @@ const maxBacklog = 8 << 20;
 const theme = { background: "#0e1113", foreground: "#e6eaed", cursor: "#e6eaed", selectionBackground: "#2a437a" };
 
 /**
- * Creates an element for xterm.js, which does not support a content security policy: it adds style
- * elements, and sets the style attribute of colored text.
+ * Replaces document.createElement while a terminal exists. xterm.js does not support a content
+ * security policy: it adds style elements, and sets the style attribute of colored text.
  */
-function createElement(tag: string): HTMLElement {
-  const element = Document.prototype.createElement.call(document, tag);
+function createElement(tag: string, options?: ElementCreationOptions): HTMLElement {
+  const element = Document.prototype.createElement.call(document, tag, options);
   if (tag === "style") element.nonce = document.querySelector<HTMLMetaElement>('meta[name="csp-nonce"]')!.content;
   if (tag === "span") {
     element.setAttribute = (name: string, value: string): void => {
@@ -40,13 +40,6 @@ function createElement(tag: string): HTMLElement {
   }
   return element;
 }
-
-const documentOverride = new Proxy(document, {
-  get(target: Document, key: string | symbol): unknown {
-    const value: unknown = key === "createElement" ? createElement : Reflect.get(target, key);
-    return typeof value === "function" ? value.bind(target) : value;
-  },
-});
 
 let styles: Promise<unknown> | undefined;
 
@@ -67,18 +60,14 @@ export function loadStyles(): Promise<unknown> {
 export function connect(parent: HTMLElement, o: Options): Emulator {
   Terminal.strings.promptLabel = o.label;
   const terminal = new Terminal({
-    documentOverride, theme, fontSize: 13, scrollback: 10_000, minimumContrastRatio: 4.5,
+    theme, fontSize: 13, scrollback: 10_000, minimumContrastRatio: 4.5,
     fontFamily: getComputedStyle(parent).getPropertyValue("--mono"),
   });
   const fit = new FitAddon();
   terminal.loadAddon(fit);
-  // The scrollbar's style element ignores documentOverride.
+  // The documentOverride option would be cleaner, but the rows and the scrollbar ignore it.
   Object.defineProperty(document, "createElement", { value: createElement, configurable: true });
-  try {
-    terminal.open(parent);
-  } finally {
-    Reflect.deleteProperty(document, "createElement");
-  }
+  terminal.open(parent);
   fit.fit();
   const resizes = new ResizeObserver(() => parent.clientHeight > 0 && fit.fit());
   resizes.observe(parent);
@@ -125,6 +114,7 @@ export function connect(parent: HTMLElement, o: Options): Emulator {
       socket.close();
       resizes.disconnect();
       terminal.dispose();
+      Reflect.deleteProperty(document, "createElement");
     },
   };
 }
