@@ -157,7 +157,7 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 	case api.AddRequest:
 		return []string{`{"command": ["true"]}`, `{"command": ["true"], "code": "code1"}`, `{"command": ["true"], "after": [2]}`,
 			`{"command": ["true"], "files": {"x": "2/*"}}`, `{"command": ["true"], "files": {"x": "sweep:2:best"}}`}
-	case api.RerunRequest:
+	case api.RerunRequest, api.LikeRequest:
 		return []string{`{}`, `{"project": "cats"}`, `{"files": {"x": "2/*.pt"}}`}
 	case api.ExtendRequest:
 		return []string{`{"trials": 1}`}
