@@ -96,7 +96,7 @@ export function Shell({ run, rank, mine, hidden }: { run: Detail; rank: number; 
           {started && <Command text={`ssh ${run.id}${shown ? `-rank${shown}` : ""}.cvlab`} />}
         </div>
       )}
-      {session ? <div key="screen" class="screen" ref={screen} /> : !hidden && (
+      {session ? <div key="screen" class="screen" lang="en" ref={screen} /> : !hidden && (
         <Empty title={it("title")}>
           <p class="muted">{it("what")}</p>
           <p class="muted">{it("ssh")}</p>
