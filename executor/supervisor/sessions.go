@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/internal/mounts"
-	"github.com/deveronica/cvlab/executor/session"
+	"github.com/deveronica/cvlab/executor/internal/session"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/internal/session"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/executor/session"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
