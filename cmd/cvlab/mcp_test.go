@@ -138,7 +138,7 @@ func TestAssistantOverHTTP(t *testing.T) {
 	member := m.assistant(m.token("ana", "member"), "?write=1")
 	member.refuses("cancel_experiments", map[string]any{"ids": []uint64{id}}, "belongs to root")
 	reader := m.assistant(m.token("ben", "member"), "")
-	if tools, err := reader.ListTools(t.Context(), nil); err != nil || len(tools.Tools) != 10 {
+	if tools, err := reader.ListTools(t.Context(), nil); err != nil || len(tools.Tools) != 11 {
 		t.Errorf("without write=1 there are %d tools: %v", len(tools.Tools), err)
 	} else {
 		for _, tool := range tools.Tools {

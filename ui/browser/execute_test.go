@@ -37,6 +37,8 @@ func TestExecute(t *testing.T) {
 		x.see(".cm-lint-marker-error")
 		x.read("Invalid config", ".plan")
 		x.read("Line", ".plan")
+		// The plan may still be that of an unfinished text.
+		x.until(`document.querySelector(".submit .main").title.includes("Invalid config")`)
 		before := l.count()
 		x.press("Ctrl+Enter")
 		x.read("Invalid config", ".toasts")

@@ -91,11 +91,17 @@ func TestStalledRunIsMarked(t *testing.T) {
 	x.picture("stalled-cluster")
 }
 
-// typeLine enters a command in the page's terminal.
-func (x *tab) typeLine(line string) {
+// awaitTerminal waits until the page's terminal is connected and has the focus.
+func (x *tab) awaitTerminal() {
 	x.t.Helper()
 	x.read("Connected", ".shell .tools")
 	x.until(`document.activeElement.matches(".xterm textarea")`)
+}
+
+// typeLine enters a command in the page's terminal.
+func (x *tab) typeLine(line string) {
+	x.t.Helper()
+	x.awaitTerminal()
 	// write sends each character even if the page has handled its key, so a terminal gets it twice.
 	x.do(func(ctx context.Context) error {
 		if _, err := chromedp.Call(ctx, input.InsertText, input.InsertTextParams{Text: line}); err != nil {
@@ -148,10 +154,10 @@ func TestShellInTheBrowser(t *testing.T) {
 	x.typeLine("exit 5")
 	x.read("exited with code 5", ".shell .tools")
 	x.click(".shell button", "Open shell")
-	x.typeLine(`read -r word; echo "read $word"`)
+	x.awaitTerminal()
 	x.press("g", "q") // not the page's shortcut
-	x.typeLine("")
-	x.read("read gq", ".xterm-rows")
+	x.typeLine(`=7; echo "got $gq"`)
+	x.read("got 7", ".xterm-rows")
 
 	x.allow("409")
 	if _, err := m.Client().Cancel(t.Context(), 2, ""); err != nil {
