@@ -162,7 +162,7 @@ func (r *Runner) Forget(ctx context.Context, token string) error {
 		return nil
 	}
 	if err == nil {
-		err = r.bury(a, supervisor.SocketFile, supervisor.TerminalFile, supervisor.LifeFile)
+		err = r.bury(a, supervisor.SocketFile, supervisor.TerminalFile, supervisor.LifeFile, supervisor.PlanFile, supervisor.GroupsFile)
 	}
 	if err != nil {
 		return fmt.Errorf("forget attempt %s: %w", token, err)
@@ -184,7 +184,7 @@ func (r *Runner) Discard(ctx context.Context, token string) error {
 	if err != nil {
 		return fmt.Errorf("discard attempt %s: %w", token, err)
 	}
-	if err := r.bury(a, supervisor.RecordFile, supervisor.ExitFile, supervisor.LifeFile, supervisor.OwnLogFile); err != nil {
+	if err := r.bury(a, supervisor.RecordFile, supervisor.ExitFile, supervisor.LifeFile, supervisor.OwnLogFile, supervisor.PlanFile); err != nil {
 		r.mu.Lock()
 		a.state = Prepared
 		r.mu.Unlock()

@@ -225,8 +225,11 @@ func TestGroupsAreRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.wait("1-2")
+	if err := b.Forget(t.Context(), "1-2"); err != nil {
+		t.Fatal(err)
+	}
 	for key := range first {
-		gone := []string{first[key], second[key]}
+		gone := []string{first[key], second[key], filepath.Join(b.dir("1-2"), supervisor.GroupsFile)}
 		if parent := filepath.Dir(first[key]); filepath.Base(parent) == b.opts.Parent.Name {
 			gone = append(gone, parent)
 		}

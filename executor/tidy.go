@@ -88,7 +88,10 @@ func (r *Runner) tidy(now time.Time) (removed int, err error) {
 
 // dropRecords removes attempt.json last: while it is there, the rest is looked at again.
 func dropRecords(dir string) error {
-	for _, name := range []string{StallFile, StacksFile, supervisor.SocketFile, supervisor.LifeFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile} {
+	for _, name := range []string{
+		supervisor.SocketFile, supervisor.LifeFile, supervisor.PlanFile, supervisor.GroupsFile,
+		StallFile, StacksFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile,
+	} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

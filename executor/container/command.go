@@ -71,7 +71,7 @@ func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
 
 // engineCommand returns the command line of Podman or Docker.
 func (l *launcher) engineCommand(mounts []Mount, command []string) []string {
-	argv := slices.Concat([]string{l.Runtime.Program}, l.engineOptions(), []string{"--workdir", l.Dir})
+	argv := slices.Concat([]string{l.Runtime.Program}, l.engineOptions(), l.limitOptions(), []string{"--workdir", l.Dir})
 	for _, m := range mounts {
 		argv = append(argv, "--volume", m.String())
 	}
@@ -110,6 +110,22 @@ func (l *launcher) engineOptions() []string {
 		}
 	case len(l.GPUs) > 0:
 		args = append(args, "--gpus", `"device=`+strings.Join(l.GPUs, ",")+`"`)
+	}
+	return args
+}
+
+// limitOptions returns the arguments for the job's CPU weight and memory limit. Docker ignores
+// those that the machine cannot enforce. Podman would fail, so it gets none.
+func (p *Plan) limitOptions() (args []string) {
+	if p.Runtime.Kind != Docker {
+		return nil
+	}
+	if p.CPUShares > 0 {
+		args = append(args, "--cpu-shares", strconv.FormatUint(p.CPUShares, 10))
+	}
+	if p.Memory > 0 {
+		limit := strconv.FormatInt(max(p.Memory, 6<<20), 10) // Docker rejects less
+		args = append(args, "--memory", limit, "--memory-swap", limit)
 	}
 	return args
 }

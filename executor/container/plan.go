@@ -59,6 +59,10 @@ type Plan struct {
 	Launcher string `json:"launcher,omitempty"`
 	// Command is the path of the cvlab command in the container, or "" if it has none.
 	Command string `json:"command,omitempty"`
+	// CPUShares and Memory are the CPU weight and the memory limit in bytes, or 0. The supervisor
+	// sets them, so they are not in the attempt's record.
+	CPUShares uint64 `json:"cpu_shares,omitempty"`
+	Memory    int64  `json:"memory,omitempty"`
 }
 
 // Mount makes a host path visible in the container.

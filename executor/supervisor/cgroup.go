@@ -20,15 +20,15 @@ import (
 // These files are separate from attempt.json and pid.json, because a node that is rolled back
 // rejects records with unknown fields. They are not synced, since they matter for one boot only.
 const (
-	planFile   = "limits.json"  // a cgroup.Plan, written by the node before the launch
-	groupsFile = "cgroups.json" // cgroup.Paths, written by the supervisor before pid.json
+	PlanFile   = "limits.json"  // a cgroup.Plan, written by the node before the launch
+	GroupsFile = "cgroups.json" // cgroup.Paths, written by the supervisor before pid.json
 )
 
 // GroupName returns the name of an attempt's cgroup.
 func GroupName(token, nonce string) string { return "cvlab-" + token + "-" + Mark(nonce) }
 
 // WritePlan stores the limits for the supervisor of the prepared attempt in dir.
-func WritePlan(dir string, plan cgroup.Plan) error { return writeJSON(dir, planFile, plan) }
+func WritePlan(dir string, plan cgroup.Plan) error { return writeJSON(dir, PlanFile, plan) }
 
 func writeJSON(dir, name string, v any) error {
 	data, err := json.Marshal(v)
@@ -53,15 +53,18 @@ func readJSON(dir, name string, v any) error {
 // createGroup creates the job's cgroup as far as the machine allows. The job runs in any case.
 func (s *standing) createGroup() {
 	var plan cgroup.Plan
-	if err := readJSON(s.path, planFile, &plan); err != nil {
+	if err := readJSON(s.path, PlanFile, &plan); err != nil {
 		s.log.Warn("read the job's limits", "error", err)
+	}
+	if c := s.rec.Container; c != nil && plan.Limits != (cgroup.Limits{}) {
+		c.CPUShares, c.Memory = plan.Limits.Shares(), plan.Limits.Memory
 	}
 	var err error
 	if s.group, err = cgroup.Create(context.Background(), GroupName(s.rec.Token, s.rec.Nonce), plan); err != nil {
 		s.log.Info("the job's cgroup is missing or incomplete; the node polls /proc instead", "error", err)
 	}
 	if s.group != nil && plan.Parent.Name != "" {
-		if err := writeJSON(s.path, groupsFile, s.group.Paths()); err != nil {
+		if err := writeJSON(s.path, GroupsFile, s.group.Paths()); err != nil {
 			s.log.Warn("record the job's cgroup", "error", err)
 		}
 	}
@@ -69,7 +72,7 @@ func (s *standing) createGroup() {
 
 // ReadGroups returns the cgroup directories that the supervisor in dir has recorded, if any.
 func ReadGroups(dir string) (paths cgroup.Paths, err error) {
-	err = readJSON(dir, groupsFile, &paths)
+	err = readJSON(dir, GroupsFile, &paths)
 	return paths, err
 }
 

@@ -7,6 +7,8 @@
 //
 //	attempt.json    what to run; written and synced before anything starts, never changed
 //	pid.json        who stands over it; pre-allocated, filled in place before the job's first instruction
+//	limits.json     its CPU weight and memory limit
+//	cgroups.json    the directories of its cgroup
 //	exit.json       how it ended; pre-allocated, so that a full disk cannot eat an exit code
 //	out.log         the job's stdout and stderr: the file itself, no pipe and nobody who copies
 //	ctl.sock        a unix socket for stop, signal, status: one line of JSON each way
