@@ -3,6 +3,7 @@ package cgroup
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -57,7 +58,9 @@ func NewMeter(group *Group, tree Tree) *Meter { return &Meter{group: group, tree
 // Memory misses tmpfs files that no process maps.
 func (m *Meter) Accounted() bool {
 	_, dir := m.group.memoryDir()
-	return dir != ""
+	// A group directly below the root can have accounting, although nobody has set its limit.
+	above := filepath.Dir(dir)
+	return isParent(above) || filepath.Base(above) == filepath.Base(dir)+".scope"
 }
 
 // Processes returns the attempt's processes, without its supervisor.
