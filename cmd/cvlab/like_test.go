@@ -28,7 +28,7 @@ func TestShellLikeFromPython(t *testing.T) {
 		name: "like and exec",
 		script: `cvlab example client > cvlab_client.py; $PYTHON -c 'from cvlab_client import Lab
 run = Lab().submit(["sh", "-c", "echo weights > best.pt; exit 3"], device="cpu").wait()
-shell = run.like().wait_started()
+shell = run.like(command=["cat"]).wait_started()
 done = shell.exec("cat best.pt -; exit 4", input="typed")
 print(done.returncode, done.stdout.split(), shell.stalled, all(r["node"] == "m1" for r in run.resources))
 print(shell.cancel().wait().status)'`,

@@ -69,9 +69,9 @@ func TestExecute(t *testing.T) {
 		if device != "gpu-2:3" {
 			t.Errorf("the free GPU is gpu-2:3, chosen is %q", device)
 		}
-		x.click(".submit input[type=number]")
+		x.click(".submit input[type=number]:not(.amount)")
 		x.write("3")
-		x.click(".submit input[type=text]")
+		x.click(".submit input[type=text]:not(.amount)")
 		x.write("once")
 		x.click("[name=preemptible]")
 		eval[bool](x, `((s) => { s.value = "urgent"; return s.dispatchEvent(new Event("change", { bubbles: true })) })(document.querySelector(".submit select"))`)

@@ -121,8 +121,12 @@ func (x *tab) typeLine(line string) {
 func TestShellInTheBrowser(t *testing.T) {
 	l := newLab(t)
 	m := nodetest.Start(t, 1).Nodes[0]
-	id := m.Run(`echo "weights of $CVLAB_EXPERIMENT" > best.pt; exit 3`)
-	m.WaitStatus(id, fsm.Failed)
+	// An empty home keeps this machine's shell startup files out of the test.
+	crash := api.AddRequest{Command: []string{"sh", "-c", `echo "weights of $CVLAB_EXPERIMENT" > best.pt; exit 3`}, Env: map[string]string{"HOME": t.TempDir()}}
+	if _, err := m.Client().Add(t.Context(), crash); err != nil {
+		t.Fatal(err)
+	}
+	m.WaitStatus(1, fsm.Failed)
 	x := openNode(l, m, "/runs/1")
 	x.click(".failure a", "Debug in a shell")
 	x.read("cvlab shell --like 1", ".shell")
@@ -159,7 +163,7 @@ func TestShellInTheBrowser(t *testing.T) {
 	x.typeLine(`=7; echo "got $gq"`)
 	x.read("got 7", ".xterm-rows")
 
-	x.allow("409")
+	x.allow("409", "423") // the page asks why the connection has closed
 	if _, err := m.Client().Cancel(t.Context(), 2, ""); err != nil {
 		t.Fatal(err)
 	}
