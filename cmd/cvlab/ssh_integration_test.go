@@ -10,7 +10,7 @@ import (
 
 // Keepalives on an otherwise silent connection do not hold a GPU. The test takes a minute, which is
 // the shortest idle limit.
-func TestSilentSSHConnectionIsIdle(t *testing.T) {
+func TestRealSilentSSHConnectionIsIdle(t *testing.T) {
 	needOpenSSH(t)
 	t.Parallel()
 	l := newLab(t, 1, "--sim-gpus", "1", "--cpu-slots", "1")

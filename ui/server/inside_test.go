@@ -43,7 +43,7 @@ func sessionLab(t *testing.T) (*lab, fsm.Token) {
 
 func (l *lab) accesses() (users []string) {
 	for a := range l.state.View().Audit(0) {
-		if a.What == "access" {
+		if a.Kind == "access" {
 			users = append(users, a.By)
 		}
 	}
@@ -113,7 +113,7 @@ func TestSessionsEndWithTheRightOrTheRun(t *testing.T) {
 	for name, end := range map[string]func(*lab, fsm.Token){
 		"user removed":     func(l *lab, _ fsm.Token) { l.apply(&fsm.SetRole{User: "ana"}) },
 		"user made viewer": func(l *lab, _ fsm.Token) { l.apply(&fsm.SetRole{User: "ana", Role: fsm.Viewer}) },
-		"run ended":        func(l *lab, attempt fsm.Token) { l.finish(attempt, fsm.ClassOK, 0) },
+		"run ended":        func(l *lab, attempt fsm.Token) { l.finish(attempt, fsm.ClassCompleted, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/deveronica/cvlab/executor/sshclient"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -19,6 +21,9 @@ import (
 
 // maxCommand limits the size of a command in bytes, so that it fits in one SSH packet.
 const maxCommand = 128 << 10
+
+// cannotExecute is the exit code when the server cannot get inside the run, as in a shell.
+const cannotExecute = 126
 
 // Exec runs a command inside the run and responds with its output.
 func (s *Handlers) Exec(w http.ResponseWriter, r *http.Request) error {
@@ -60,6 +65,9 @@ func execute(ctx context.Context, conn net.Conn, q api.ExecRequest, timeout time
 	defer cancel()
 	var stdout, stderr head
 	code, err := sshclient.Run(ctx, conn, q.Command, strings.NewReader(q.Stdin), &stdout, &stderr)
+	if rejection, ok := errors.AsType[*ssh.OpenChannelError](err); ok {
+		return api.ExecResult{ExitCode: cannotExecute, Stderr: rejection.Message + "\n"}
+	}
 	timedOut := errors.Is(err, context.DeadlineExceeded)
 	return api.ExecResult{
 		ExitCode: code, Stdout: string(stdout.data), Stderr: string(stderr.data), Truncated: stdout.truncated || stderr.truncated,

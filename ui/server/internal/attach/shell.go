@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -61,6 +62,12 @@ func runShell(ctx context.Context, ws *websocket.Conn, conn net.Conn, rows, colu
 		return err
 	}
 	shell, err := client.NewSession()
+	if rejection, ok := errors.AsType[*ssh.OpenChannelError](err); ok {
+		if err := terminal.Send(ctx, ws, websocket.MessageBinary, []byte(rejection.Message+"\r\n")); err != nil {
+			return err
+		}
+		return sendExit(ctx, ws, cannotExecute)
+	}
 	if err != nil {
 		return fmt.Errorf("open an SSH session: %w", err)
 	}
@@ -89,10 +96,15 @@ func runShell(ctx context.Context, ws *websocket.Conn, conn net.Conn, rows, colu
 		}
 	})
 	code, err := sshclient.ExitCode(shell.Wait())
-	if err == nil {
-		err = terminal.Say(ctx, ws, terminal.Notice{Exit: &terminal.Exit{Code: code}})
-	}
 	if err != nil {
+		return err
+	}
+	return sendExit(ctx, ws, code)
+}
+
+// sendExit sends an exit code and closes ws.
+func sendExit(ctx context.Context, ws *websocket.Conn, code int) error {
+	if err := terminal.Say(ctx, ws, terminal.Notice{Exit: &terminal.Exit{Code: code}}); err != nil {
 		return err
 	}
 	return ws.Close(websocket.StatusNormalClosure, "")

@@ -77,9 +77,12 @@ func execInside(ctx context.Context, env *cli.Env, id uint64, rank int, argv []s
 		return err
 	}
 	code, err := runSession(ctx, env.IO, conn, argv, tty)
+	rejection, rejected := errors.AsType[*ssh.OpenChannelError](err)
 	switch {
 	case errors.Is(err, errLeft):
 		return nil
+	case rejected:
+		return fmt.Errorf("cannot enter experiment %d: %s", id, rejection.Message)
 	case err != nil:
 		return cmp.Or(whyClosed(ctx, c, id), error(&exitcode.Error{
 			Code: exitcode.Unknown, Err: fmt.Errorf("lost the connection to experiment %d: %w\nSee whether it is still running: cvlab show %d", id, err, id),
