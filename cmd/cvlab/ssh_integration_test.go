@@ -20,7 +20,7 @@ func TestRealSilentSSHConnectionIsIdle(t *testing.T) {
 	silent := ana.start("", "ssh", "-N", "-o", "ServerAliveInterval 1", "-o", "ServerAliveCountMax 100", "dev.cvlab")
 	l.eventually(110*time.Second, "the run to end", func() bool { return l.get(m, 1).Status.Ended() })
 	silent.want(255, "")
-	if d := l.get(m, 1); !strings.Contains(d.Message+d.Attempts[0].Sentence, "idle") {
+	if d := l.get(m, 1); !strings.Contains(d.Message+d.Attempts[0].Sentence, "Idle limit") {
 		t.Errorf("the run ended with %q, %q", d.Message, d.Attempts[0].Sentence)
 	}
 }
