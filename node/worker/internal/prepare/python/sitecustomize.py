@@ -27,7 +27,7 @@ HOOKS = {
 def load(name):
     # type: (str) -> object
     """Loads a module of this directory without registering it."""
-    from importlib.machinery import SourceFileLoader
+    from _frozen_importlib_external import SourceFileLoader  # unlike importlib, already loaded
 
     module = type(sys)(name)
     module.__file__ = os.path.join(here, name + ".py")
@@ -73,10 +73,13 @@ class Finder(object):
 
 if sys.version_info >= (3, 7):
     sys.meta_path.insert(0, Finder())
+    had_faulthandler = "faulthandler" in sys.modules
     try:
         load("cvlab_stacks").install()
     except Exception:  # "cvlab stack" reports the missing handler
         pass
+    if not had_faulthandler:  # programs start with the same modules as without cvlab
+        sys.modules.pop("faulthandler", None)
 if sys.version_info >= (3, 6) and os.environ.get("CVLAB_CODE_ORIGIN") and os.environ.get("CVLAB_CODE_ROOT"):
     try:
         load("cvlab_imports").redirect(os.environ["CVLAB_CODE_ORIGIN"].split("\n"), os.environ["CVLAB_CODE_ROOT"])
