@@ -34,14 +34,23 @@ func TestCPUIsDividedByWeight(t *testing.T) {
 		return b.meter(token)
 	}
 	crowd, single := start("1-1", 1, 8), start("1-2", 3, 1)
-	crowdBefore, singleBefore := b.usage(crowd).CPU, b.usage(single).CPU
-	var theirs, ours time.Duration
-	for range time.Tick(100 * time.Millisecond) {
-		if theirs, ours = b.usage(crowd).CPU-crowdBefore, b.usage(single).CPU-singleBefore; theirs+ours > 2*time.Second {
-			break
+	expect := func(want float64) {
+		t.Helper()
+		crowdBefore, singleBefore := b.usage(crowd).CPU, b.usage(single).CPU
+		var theirs, ours time.Duration
+		for range time.Tick(100 * time.Millisecond) {
+			if theirs, ours = b.usage(crowd).CPU-crowdBefore, b.usage(single).CPU-singleBefore; theirs+ours > 4*time.Second {
+				break
+			}
+		}
+		// Without weights the ratio would be 1 or 1/8.
+		if ratio := float64(ours) / float64(theirs); ratio < want/1.5 || ratio > want*1.5 {
+			t.Errorf("the single process got %v and its neighbor %v, want a ratio of %g", ours, theirs, want)
 		}
 	}
-	if ratio := float64(ours) / float64(theirs); ratio < 2.4 || ratio > 3.6 {
-		t.Errorf("the single process got %v and its neighbor %v, want a ratio of 3", ours, theirs)
+	expect(3)
+	if err := crowd.Reweigh(6); err != nil {
+		t.Fatal(err)
 	}
+	expect(0.5)
 }

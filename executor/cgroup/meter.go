@@ -59,8 +59,7 @@ func NewMeter(group *Group, tree Tree) *Meter { return &Meter{group: group, tree
 func (m *Meter) Accounted() bool {
 	_, dir := m.group.memoryDir()
 	// A group directly below the root can have accounting, although nobody has set its limit.
-	above := filepath.Dir(dir)
-	return isParent(above) || filepath.Base(above) == filepath.Base(dir)+".scope"
+	return isParent(filepath.Dir(dir)) || inScope(dir)
 }
 
 // Processes returns the attempt's processes, without its supervisor.

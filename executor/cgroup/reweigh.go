@@ -2,6 +2,7 @@ package cgroup
 
 import (
 	"errors"
+	"path/filepath"
 
 	"github.com/opencontainers/cgroups"
 )
@@ -10,6 +11,9 @@ import (
 // has no group with the CPU controller.
 func (m *Meter) Reweigh(cpus float64) error {
 	l := Limits{CPUs: cpus}
+	if dir := m.group.dir(Unified); inScope(dir) {
+		return reweighScope(filepath.Base(filepath.Dir(dir)), l)
+	}
 	r := &cgroups.Resources{CpuShares: l.Shares(), CpuWeight: l.weight()}
 	var errs []error
 	for key, file := range map[string]string{"cpu": "cpu.shares", Unified: "cpu.weight"} {

@@ -15,8 +15,11 @@ import (
 	"github.com/opencontainers/cgroups"
 )
 
-// scopeTimeout bounds the wait for systemd. The node waits three times as long for a launch.
-const scopeTimeout = 10 * time.Second
+// Timeouts of requests to systemd.
+const (
+	scopeTimeout   = 10 * time.Second // the node waits three times as long for a launch
+	reweighTimeout = 2 * time.Second  // the caller also guards memory
+)
 
 // createInScope moves this process into a new delegated scope in the parent's slice, and creates
 // the group beside it. The scope has the CPU weight, because scopes are what compete in the slice.
@@ -24,9 +27,9 @@ const scopeTimeout = 10 * time.Second
 func (g *Group) createInScope(ctx context.Context, socket, name string, plan Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, scopeTimeout)
 	defer cancel()
-	conn, err := systemd.NewConnection(func() (*dbus.Conn, error) { return dial(ctx, socket) })
+	conn, err := connect(ctx, socket)
 	if err != nil {
-		return fmt.Errorf("connect to systemd: %w", err)
+		return err
 	}
 	defer conn.Close()
 	unit, slice := name+".scope", plan.Parent.Name+".slice"
@@ -79,6 +82,31 @@ func startScope(ctx context.Context, conn *systemd.Conn, unit, slice string, lim
 		}
 		return dir, nil
 	}
+}
+
+// inScope reports whether dir is a group that createInScope has created.
+func inScope(dir string) bool {
+	return filepath.Base(filepath.Dir(dir)) == filepath.Base(dir)+".scope"
+}
+
+// reweighScope changes the CPU weight of a scope. Only systemd may write a scope's own settings.
+func reweighScope(unit string, limits Limits) error {
+	ctx, cancel := context.WithTimeout(context.Background(), reweighTimeout)
+	defer cancel()
+	conn, err := connect(ctx, Detect(os.Getpid()).manager)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return conn.SetUnitPropertiesContext(ctx, unit, true, property("CPUWeight", limits.weight()))
+}
+
+func connect(ctx context.Context, socket string) (*systemd.Conn, error) {
+	conn, err := systemd.NewConnection(func() (*dbus.Conn, error) { return dial(ctx, socket) })
+	if err != nil {
+		return nil, fmt.Errorf("connect to systemd: %w", err)
+	}
+	return conn, nil
 }
 
 func property(name string, value any) systemd.Property {
