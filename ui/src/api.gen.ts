@@ -31,6 +31,7 @@ export interface AddRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
@@ -49,11 +50,13 @@ export interface AddRequest {
   lease?: string;
   local_data?: Array<string> | null;
   max_parallel?: number;
+  memory?: string;
   name?: string;
   nodes?: number;
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_stall?: string;
   preemptible?: boolean;
   priority?: string;
   project?: string;
@@ -105,7 +108,7 @@ export interface Attempt {
   anew?: string;
   assigned_at: string;
   backfill: string;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
   clean?: string;
   codes?: Codes;
   displaced?: string;
@@ -119,10 +122,12 @@ export interface Attempt {
   number: number;
   origin?: string;
   parts: Array<Part> | null;
+  resources?: Resources | null;
   restored?: Restored | null;
   resumed: CheckpointRef | null;
   sentence: string;
   share: number;
+  stalled?: boolean;
   started_at: string | null;
   state: string;
   token: string;
@@ -257,6 +262,7 @@ export interface CloneRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
@@ -276,11 +282,13 @@ export interface CloneRequest {
   lease?: string;
   local_data?: Array<string> | null;
   max_parallel?: number;
+  memory?: string;
   name?: string;
   nodes?: number;
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_stall?: string;
   preemptible?: boolean;
   priority?: string;
   project?: string;
@@ -508,7 +516,7 @@ export interface Detail {
   attempts: Array<Attempt> | null;
   cancelling: boolean;
   checkpoints: Array<Checkpoint> | null;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
   codes?: Codes;
   config: string;
   created_at: string;
@@ -526,6 +534,7 @@ export interface Detail {
   id: number;
   idle_gpu_seconds: number | null | null;
   index: number;
+  like?: number;
   message: string;
   metrics: Record<string, Value>;
   name: string;
@@ -581,6 +590,7 @@ export interface Device {
   state: string;
   strays: Array<Stray> | null;
   unsaved?: Array<Unsaved> | null;
+  usage?: Array<RunResources> | null;
   version: string;
   warnings: Array<string> | null;
 }
@@ -665,7 +675,7 @@ export interface EffectLevel {
 
 export interface EndedEvent {
   attempt: number;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
   codes?: Codes;
   ended_at: string;
   exit_code: number | null;
@@ -711,10 +721,26 @@ export interface Estimate {
   seconds: number;
 }
 
+export interface ExecRequest {
+  command: Array<string> | null;
+  rank?: number;
+  stdin?: string;
+  timeout?: number;
+}
+
+export interface ExecResult {
+  exit_code: number;
+  interrupted: boolean;
+  stderr: string;
+  stdout: string;
+  timed_out: boolean;
+  truncated: boolean;
+}
+
 export interface Experiment {
   attempt: number;
   cancelling: boolean;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
   codes?: Codes;
   created_at: string;
   disk_bytes: number;
@@ -772,12 +798,15 @@ export interface Explanation {
   codes?: Codes;
   estimate: Estimate | null;
   gpus: Array<GPUReason> | null;
+  has_stacks?: boolean;
   hints: Array<string> | null;
   id: number;
   left: Estimate | null;
   line: number;
   nodes: Array<NodeReason> | null;
   sentence: string;
+  slow?: Slowdown | null;
+  stall?: Stall | null;
   start: string;
   starts_by: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -960,6 +989,12 @@ export interface Input {
   version?: number;
 }
 
+export interface Inside {
+  experiment: number;
+  node: string;
+  rank: number;
+}
+
 export interface JoinRequest {
   peer: string;
   token: string;
@@ -988,6 +1023,54 @@ export interface Latest {
   name: string;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   value: number | null;
+}
+
+export interface LikeRequest {
+  active_environments?: Array<string> | null;
+  after?: Array<number> | null;
+  after_any?: Array<number> | null;
+  after_failure?: Array<number> | null;
+  code?: string;
+  command?: Array<string> | null;
+  config?: string;
+  cpus?: number | null;
+  datasets?: Array<string> | null;
+  device?: string;
+  env?: Record<string, string>;
+  environment?: string;
+  environment_snapshots?: Array<string> | null;
+  files?: Record<string, string>;
+  gpu_memory?: string;
+  gpus?: number | null;
+  hold?: boolean;
+  hydra_sweep?: boolean;
+  idle_limit?: number | string;
+  image?: string;
+  interactive?: boolean;
+  key?: string;
+  launcher?: string;
+  lease?: string;
+  local_data?: Array<string> | null;
+  max_parallel?: number;
+  memory?: string;
+  name?: string;
+  nodes?: number;
+  notify?: Array<string> | null;
+  notify_on?: Array<string> | null;
+  on_contact_loss?: string;
+  on_stall?: string;
+  preemptible?: boolean;
+  priority?: string;
+  project?: string;
+  resume?: string;
+  retries?: number | null;
+  sbatch?: boolean;
+  script?: string;
+  search?: Array<string> | null;
+  set?: Array<string> | null;
+  stdin?: string;
+  time_limit?: number | string;
+  where?: Record<string, string>;
 }
 
 export interface Limit {
@@ -1239,7 +1322,7 @@ export interface PRCurve {
 }
 
 export interface Part {
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
   codes?: Codes;
   ended_at: string | null;
   exit_code: number | null;
@@ -1247,6 +1330,7 @@ export interface Part {
   node: string;
   node_id: string;
   rank: number;
+  resources?: Resources | null;
   sentence: string;
   started_at: string | null;
   state: string;
@@ -1341,6 +1425,8 @@ export interface Progress {
   epochs: number;
   fraction: number;
   left_s: number | null;
+  slow?: Slowdown | null;
+  stall?: Stall | null;
 }
 
 export interface Project {
@@ -1608,6 +1694,7 @@ export interface RerunRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
   env?: Record<string, string>;
@@ -1626,11 +1713,13 @@ export interface RerunRequest {
   lease?: string;
   local_data?: Array<string> | null;
   max_parallel?: number;
+  memory?: string;
   name?: string;
   nodes?: number;
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_stall?: string;
   preemptible?: boolean;
   priority?: string;
   project?: string;
@@ -1683,6 +1772,20 @@ export interface Reserved {
   preempts: Array<number> | null;
   to: string;
   warnings: Array<Problem> | null;
+}
+
+export interface Resources {
+  cpu_seconds: number;
+  cpu_share: number;
+  cpus: number | null;
+  mean_cpus: number;
+  memory: number | null;
+  memory_share: number;
+  peak_cpus: number;
+  peak_memory: number;
+  peak_shm: number;
+  read_bytes: number;
+  written_bytes: number;
 }
 
 export interface Restored {
@@ -1768,6 +1871,21 @@ export interface RunFiles {
   note: string;
   passed: number;
   source: string;
+}
+
+export interface RunResources {
+  cpu_seconds: number;
+  cpu_share: number;
+  cpus: number | null;
+  mean_cpus: number;
+  memory: number | null;
+  memory_share: number;
+  peak_cpus: number;
+  peak_memory: number;
+  peak_shm: number;
+  read_bytes: number;
+  token: string;
+  written_bytes: number;
 }
 
 export interface Sandbox {
@@ -1934,6 +2052,14 @@ export interface Shares {
   projects: Array<Share> | null;
 }
 
+export interface Slowdown {
+  codes?: Codes;
+  factor: number;
+  sentence: string;
+  twins: number;
+  waits_for_files: boolean;
+}
+
 export interface SnapshotRequest {
   node?: string;
   path: string;
@@ -1981,6 +2107,52 @@ export interface Spec {
   shell: string;
   time_limit_s: number;
   where: Record<string, string>;
+}
+
+export interface StackFrame {
+  file: string;
+  function: string;
+  line: number;
+}
+
+export interface StackGroup {
+  codes?: Codes;
+  problem?: string;
+  processes: Array<StackProcess> | null;
+  source: string;
+  threads: Array<StackThread> | null;
+}
+
+export interface StackProcess {
+  command: string;
+  file?: string;
+  node: string;
+  pid: number;
+  rank: number | null;
+  state: string;
+  worker: number | null;
+}
+
+export interface StackThread {
+  frames: Array<StackFrame> | null;
+  name: string;
+}
+
+export interface Stacks {
+  at: string;
+  attempt: number;
+  codes?: Codes;
+  experiment: number;
+  groups: Array<StackGroup> | null;
+  problems: Array<string> | null;
+  saved: boolean;
+}
+
+export interface Stall {
+  codes?: Codes;
+  longest_pause_s: number;
+  sentence: string;
+  since: string;
 }
 
 export interface StateVersion {
