@@ -44,6 +44,8 @@ func TestEachChangeOfANodeIsAnnounced(t *testing.T) {
 			v.Set(reflect.ValueOf(map[string]string{"zone": "b"}))
 		case fsm.Platform:
 			v.Set(reflect.ValueOf(fsm.Platform{CUDA: "12.4"}))
+		case fsm.Resources:
+			v.Set(reflect.ValueOf(fsm.Resources{CPUs: 8}))
 		case message.Message:
 			v.Set(reflect.ValueOf(message.Plain("no torch")))
 		default:
