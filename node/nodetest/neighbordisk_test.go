@@ -146,15 +146,17 @@ echo the end`, api.AddRequest{})
 func TestNeighborWithManyProcessesOrFiles(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{
-		"32 busy processes": `for i in $(seq 32); do while kill -0 $TEST; do :; done & done`,
-		"1,000 processes":   `for i in $(seq 1000); do sleep 300 & done`,
+		"32 busy processes": `for i in $(seq 32); do while kill -0 $TEST; do :; done & all="$all $!"; done`,
+		"1,000 processes":   `for i in $(seq 1000); do sleep 300 & all="$all $!"; done`,
 		"20,000 files":      `seq 20000 | xargs touch`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, _ := newSmallDiskLab(t, 100_000)
 			innocent := l.startSaver()
-			// The busy processes must not outlive a test binary that crashes.
-			neighbor := l.start("bob", fmt.Sprintf("%sTEST=%d\n%s\nawait end", diskTools, os.Getpid(), script), api.AddRequest{})
+			// The busy processes must not outlive a test binary that crashes. The job ends its
+			// children, because a run lasts as long as they do.
+			const end = `await end; [ -z "$all" ] || kill -KILL $all; wait`
+			neighbor := l.start("bob", fmt.Sprintf("%sall= TEST=%d\n%s\n%s", diskTools, os.Getpid(), script, end), api.AddRequest{})
 			saves := strings.Count(l.Output(innocent), "saved")
 			until(t, "three more saves", func(context.Context) bool { return strings.Count(l.Output(innocent), "saved") >= saves+3 })
 			l.complete(innocent)
