@@ -26,7 +26,7 @@ func FuzzAddBody(f *testing.F) {
 			if err := handler.DecodeJSON(body, &standard); err != nil || !reflect.DeepEqual(q, standard) {
 				t.Errorf("%q is read as %+v, by encoding/json as %+v, %v", body, q, standard, err)
 			}
-			_, err = parseAdd(fsm.View{}, q, nil)
+			_, err = parseAdd(fsm.New().View(), q, nil)
 		}
 		e, ours := errors.AsType[*api.Error](err)
 		if err != nil && (!ours || e.Status < 400 || e.Status >= 500 || e.Detail == "") {
