@@ -43,7 +43,7 @@ func (l *launcher) fetch() error {
 	return l.inspect()
 }
 
-// setUpApptainer gives Apptainer the image's URL and a scratch directory, which it returns.
+// setUpApptainer passes the image URL and a scratch directory to Apptainer, and returns the latter.
 func (l *launcher) setUpApptainer() (scratch string) {
 	if !NeedsApptainer(l.Image) {
 		l.Image = "docker://" + l.Image

@@ -173,7 +173,7 @@ func stage() int {
 	return 1
 }
 
-// becomeJob gives the stage the job's privileges, and makes it die with its supervisor.
+// becomeJob switches the stage to the job's privileges, and makes it die with its supervisor.
 func becomeJob(rec Record, parent int) error {
 	if os.Geteuid() != 0 {
 		if err := account.DropCapabilities(); err != nil {
