@@ -90,6 +90,12 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	t.Parallel()
 	l, _ := newSmallDiskLab(t, 4000)
 	needs.Program(t, "fallocate", "util-linux")
+
+	// With enough space, the error is the run's own problem. This case comes first, because a node
+	// rejects submissions until it has measured its disk again after a shortage.
+	own := l.submit("ana", `LC_ALL=C head -c 1 /dev/zero > /dev/full`, api.AddRequest{})
+	wantEnd(t, l.firstEnded(own), fsm.ClassUserError, "No space left on device")
+
 	victim := l.start("ana", diskTools+`await save; LC_ALL=C fallocate -l 24M model.pt && await end`, api.AddRequest{})
 	careless := l.submit("bob", diskTools+`fallocate -l $(( $(kib) - 6144 ))K cache; await end`, api.AddRequest{})
 	wantEnd(t, l.firstEnded(careless), fsm.ClassDiskFull, "this run wrote")
@@ -103,10 +109,6 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	if e := l.View().Experiment(victim); e.Failures != 0 {
 		t.Errorf("the victim has spent %d retries", e.Failures)
 	}
-
-	// With enough space, the same words are the run's own problem.
-	own := l.submit("ana", `LC_ALL=C head -c 1 /dev/zero > /dev/full`, api.AddRequest{})
-	wantEnd(t, l.firstEnded(own), fsm.ClassUserError, "No space left on device")
 }
 
 func TestEndlessOutputIsTruncated(t *testing.T) {
