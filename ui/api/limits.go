@@ -21,8 +21,10 @@ type Limit struct {
 	// Urgent reports whether the user may use the urgent priority and move their experiments ahead
 	// of other users'. It is always false for a project.
 	Urgent bool `json:"urgent"`
-	// Set names the limits that were set for this user or project: gpus, waiting, disk or urgent.
-	// The others use the default for everyone.
+	// High reports whether the user may use the high priority. It is always false for a project.
+	High bool `json:"high"`
+	// Set names the limits that were set for this user or project: gpus, waiting, disk, urgent or
+	// high. The others use the default for everyone.
 	Set []string `json:"set"`
 }
 
@@ -52,6 +54,7 @@ type LimitPatch struct {
 	Waiting *int64 `json:"waiting,omitempty"`
 	Disk    *int64 `json:"disk,omitempty"` // bytes
 	Urgent  *bool  `json:"urgent,omitempty"`
-	// Unset names the limits to reset to the default for everyone: gpus, waiting, disk, urgent.
+	High    *bool  `json:"high,omitempty"`
+	// Unset names the limits to reset to the default for everyone, as in Limit.Set.
 	Unset []string `json:"unset,omitempty"`
 }

@@ -69,6 +69,8 @@ type Me struct {
 	Experiment uint64 `json:"experiment,omitempty"`
 	// Urgent says whether they may use the priority urgent, and move experiments past those of others.
 	Urgent bool `json:"urgent"`
+	// High reports whether they may use the high priority.
+	High bool `json:"high"`
 }
 
 // TokenInfo is a token without its secret.

@@ -90,6 +90,8 @@ type Patch struct {
 	// TimeLimit replaces the time limit, also of a running attempt. It is seconds or a string such as
 	// 12h, and 0 removes the limit.
 	TimeLimit *Duration `json:"time_limit,omitempty"`
+	// Resumable replaces the resumable option of an unfinished experiment: yes, no or auto.
+	Resumable *Choice `json:"resumable,omitempty"`
 }
 
 // BulkRequest applies one action to many experiments: those listed in IDs, or else those that match
@@ -164,8 +166,8 @@ type Explanation struct {
 	// Summary is the cause in a few words, such as "all 16 GPUs busy". It is empty if Sentence is
 	// already short.
 	Summary string `json:"summary"`
-	// Line is the experiment's 1-based position among those that wait for the same resource. It is
-	// 0 if it waits for something other than slots or a limit.
+	// Line is the same as Experiment.Position. It is 0 if the experiment waits for something other
+	// than slots or a limit.
 	Line int `json:"line"`
 	// StartsBy is the promised latest start time, or null.
 	StartsBy *time.Time `json:"starts_by"`
@@ -177,6 +179,10 @@ type Explanation struct {
 	// time, or null if unknown.
 	Waited []string  `json:"waited"`
 	Left   *Estimate `json:"left"`
+	// Paused, Pausing and Requeued are as in Experiment.
+	Paused   *Pause `json:"paused,omitempty"`
+	Pausing  *Pause `json:"pausing,omitempty"`
+	Requeued string `json:"requeued,omitempty"`
 	// Stall and Slow are as in Progress.
 	Stall *Stall    `json:"stall,omitempty"`
 	Slow  *Slowdown `json:"slow,omitempty"`
@@ -200,7 +206,10 @@ type Estimate struct {
 	At       time.Time  `json:"at"`
 	Earliest *time.Time `json:"earliest"`
 	Latest   *time.Time `json:"latest"`
-	Codes    Codes      `json:"codes,omitzero"`
+	// Overrun reports that a run has outlasted its forecast: the run itself for an end, or one that
+	// must end first for a start. At is then only a guess, and should not be shown.
+	Overrun bool  `json:"overrun"`
+	Codes   Codes `json:"codes,omitzero"`
 }
 
 // GPUReason is the reason why one GPU does not accept an experiment. Code classifies it: free,

@@ -6,6 +6,12 @@ type Scheduling struct {
 	Order string `json:"order"`
 	// Packing lets small experiments share a GPU.
 	Packing bool `json:"packing"`
+	// TimeSlicing lets a waiting experiment borrow the GPUs of a resumable run that has held them
+	// for at least MinSlice seconds. TimeSlicingAvailable is false until the cluster has been
+	// upgraded to state version 17, which both settings and Limit.High require.
+	TimeSlicing          bool    `json:"time_slicing"`
+	MinSlice             float64 `json:"min_slice_s"`
+	TimeSlicingAvailable bool    `json:"time_slicing_available"`
 	// Available is false until the cluster has been upgraded to state version 7. Until then, the
 	// settings cannot be changed and no reservations can be made.
 	Available bool `json:"available"`
@@ -13,8 +19,11 @@ type Scheduling struct {
 
 // SchedulingPatch changes the settings that are present in it.
 type SchedulingPatch struct {
-	Order   string `json:"order,omitempty"`
-	Packing *bool  `json:"packing,omitempty"`
+	Order       string `json:"order,omitempty"`
+	Packing     *bool  `json:"packing,omitempty"`
+	TimeSlicing *bool  `json:"time_slicing,omitempty"`
+	// MinSlice is seconds or a string such as 30m.
+	MinSlice *Duration `json:"min_slice,omitempty"`
 }
 
 // Shares holds the recent usage of users and projects, lowest first.
@@ -24,6 +33,14 @@ type Shares struct {
 	HalfLife float64 `json:"half_life_s"`
 	People   []Share `json:"people"`
 	Projects []Share `json:"projects"`
+	// Rates lists the factors by which GPU time is multiplied before it is added to these figures.
+	Rates Rates `json:"rates"`
+}
+
+// Rates holds the charge for one second of GPU time. An ordinary run is charged 1.
+type Rates struct {
+	Resumable float64 `json:"resumable"`
+	High      float64 `json:"high"`
 }
 
 // Share is the recent usage of one user or project.

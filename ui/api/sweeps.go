@@ -37,11 +37,14 @@ type Sweep struct {
 	// other metrics. It is null if no metric name implies a goal.
 	Ranking *Ranking   `json:"ranking"`
 	Best    *SweepBest `json:"best"`
-	// Left is the estimated number of seconds remaining if the sweep keeps its current number of
-	// slots. It is null if none of its experiments is running or no estimate is possible.
-	Left      *float64   `json:"left_s"`
-	CreatedAt time.Time  `json:"created_at"`
-	EndedAt   *time.Time `json:"ended_at"`
+	// Paused is the number of paused experiments. Counts includes them as pending.
+	Paused int `json:"paused"`
+	// ExpectedEnd is when the last experiment ends, or null if unknown. Left is the same in seconds
+	// from now; it is also null after an overrun.
+	ExpectedEnd *Estimate  `json:"expected_end"`
+	Left        *float64   `json:"left_s"`
+	CreatedAt   time.Time  `json:"created_at"`
+	EndedAt     *time.Time `json:"ended_at"`
 }
 
 // SweepBest is the best experiment of a sweep so far.

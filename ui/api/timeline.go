@@ -36,4 +36,26 @@ type Span struct {
 	// project or limit.
 	To    *time.Time `json:"to"`
 	Basis string     `json:"basis"`
+	// Overrun reports that a running experiment has outlasted its forecast. To is then null.
+	Overrun bool `json:"overrun"`
+	// Paused reports that a paused experiment continues in this span. Pauses reports that the span
+	// ends with a pause instead of the end of the experiment.
+	Paused bool `json:"paused"`
+	Pauses bool `json:"pauses"`
+}
+
+// Availability shows when a new experiment could get each number of GPUs on one machine, if
+// nothing else is submitted.
+type Availability struct {
+	Now time.Time `json:"now"`
+	// Free is sorted by GPUs. It omits a number whose time is unknown or the same as that of a
+	// larger one.
+	Free []FreeGPUs `json:"free"`
+}
+
+// FreeGPUs is the time from which a number of GPUs is available.
+type FreeGPUs struct {
+	GPUs int `json:"gpus"`
+	// From is null if they are available now.
+	From *Estimate `json:"from"`
 }

@@ -25,6 +25,17 @@ type Experiment struct {
 	Reason string `json:"reason"`
 	// Transfer is set while its datasets or its environment are being copied to a machine for it.
 	Transfer *Transfer `json:"transfer,omitempty"`
+	// ExpectedStart is when a pending experiment starts or a paused one continues. ExpectedEnd is
+	// when a running one ends. Each is null if unknown, as for a stalled run or an offline machine.
+	ExpectedStart *Estimate `json:"expected_start"`
+	ExpectedEnd   *Estimate `json:"expected_end"`
+	// Paused is set while time-slicing has paused the experiment. Its Status is then pending.
+	// Pausing is set while a running experiment is to be paused after its next checkpoint.
+	Paused  *Pause `json:"paused"`
+	Pausing *Pause `json:"pausing"`
+	// Requeued explains why a pending experiment that is not paused is in the queue again, such as
+	// "Requeued: gpu-2 went offline". It is empty otherwise.
+	Requeued string `json:"requeued"`
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.
 	Sweep  *uint64 `json:"sweep"`
 	Params Params  `json:"params"`
@@ -132,6 +143,8 @@ type Detail struct {
 	Secrets []ReceivedSecret `json:"secrets"`
 	// WorkDir is CVLAB_RUN_DIR of all attempts. It is absent until one has started.
 	WorkDir string `json:"work_dir,omitempty"`
+	// Resumable reports whether time-slicing may pause it, and why.
+	Resumable Resumable `json:"resumable"`
 	// Like is the experiment whose code, environment and files this shell started with, if any.
 	Like uint64 `json:"like,omitempty"`
 }
@@ -192,6 +205,9 @@ type Attempt struct {
 	Backfill string `json:"backfill"`
 	// Resumed is the checkpoint it went on from, null if it began anew.
 	Resumed *CheckpointRef `json:"resumed"`
+	// Verdict is resumed if its progress continued from earlier attempts, and started_over if it did
+	// not. It is omitted if that was not observed.
+	Verdict string `json:"verdict,omitempty"`
 	// Anew says why it began from the start although earlier attempts had run; "" if that is not known, or if it did not.
 	Anew string `json:"anew,omitempty"`
 	// Restored describes the files of earlier attempts with which it started, if any. Clean explains
@@ -351,6 +367,9 @@ type Fits struct {
 	On  []FitOn `json:"on"`
 	// Waiting is what the rest waits for, in one sentence; empty when all would start.
 	Waiting string `json:"waiting"`
+	// ExpectedStart is when the first experiment would start if none starts at once. It is null if
+	// that is unknown, or if Now is not 0.
+	ExpectedStart *Estimate `json:"expected_start"`
 	// Backfilled says that some would start on GPUs that are kept for others.
 	Backfilled bool  `json:"backfilled"`
 	Codes      Codes `json:"codes,omitzero"`
