@@ -170,6 +170,8 @@ type Annotate struct {
 	// extends a running attempt even into time that was promised to others.
 	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
 	Overrule  bool      `json:"overrule,omitempty" since:"13"`
+	// Resumable changes their resumable option, unless it is empty.
+	Resumable ResumableChoice `json:"resumable,omitempty" since:"17"`
 }
 
 // maxPlace is how far from 0 a place may be that somebody names: numbers in JSON are exact up to here, and there is room beyond.
@@ -202,6 +204,11 @@ func (c *Annotate) apply(t *tx) Result {
 	return t.each(c.Experiments, func(e *Experiment) message.Message {
 		if c.TimeLimit != nil {
 			if why := t.setTimeLimit(e, *c.TimeLimit, c.Overrule); !why.IsZero() {
+				return why
+			}
+		}
+		if c.Resumable != "" {
+			if why := t.setResumable(e, c.Resumable); !why.IsZero() {
 				return why
 			}
 		}

@@ -27,6 +27,9 @@ type Checkpoint struct {
 	At     time.Time `json:"at"`
 	// Written is when its last byte was written, by the clock of its node; zero if nobody said.
 	Written time.Time `json:"written,omitzero"`
+	// Kept marks the checkpoint of a pause until a later attempt has passed it. Neither its record
+	// nor its files may be dropped for newer checkpoints.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // VersionOfContents is from when on all machines can read a manifest that has the archive's digests of its files.

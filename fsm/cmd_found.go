@@ -33,6 +33,7 @@ func (c *Found) apply(t *tx) Result {
 	if c.Version >= VersionOfLimits {
 		t.meta.FoundedAs = c.Version
 	}
+	t.meta.Scheduling.TimeSlicing = c.Version >= VersionOfSlicing
 	t.mark()
 	n := c.Node
 	n.Removed, n.JoinedAt, n.Strikes = false, t.now, nil

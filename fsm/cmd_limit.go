@@ -36,10 +36,12 @@ type Limit struct {
 	// Urgent specifies whether a user who is not an administrator may set the priority urgent and
 	// move experiments past those of other users.
 	Urgent *bool `json:"urgent,omitempty"`
+	// High specifies whether a user who is not an administrator may set the priority high.
+	High *bool `json:"high,omitempty" since:"17"`
 }
 
 func (l *Limit) empty() bool {
-	return l.GPUs == nil && l.Waiting == nil && l.Disk == nil && l.Urgent == nil
+	return l.GPUs == nil && l.Waiting == nil && l.Disk == nil && l.Urgent == nil && l.High == nil
 }
 
 // Names of a limit's fields, as used in SetLimit.Unset.
@@ -48,10 +50,13 @@ const (
 	LimitWaiting = "waiting"
 	LimitDisk    = "disk"
 	LimitUrgent  = "urgent"
+	LimitHigh    = "high"
 )
 
 // LimitFields lists the fields of a limit.
-func LimitFields() []string { return []string{LimitGPUs, LimitWaiting, LimitDisk, LimitUrgent} }
+func LimitFields() []string {
+	return []string{LimitGPUs, LimitWaiting, LimitDisk, LimitUrgent, LimitHigh}
+}
 
 // SetLimit changes a subject's limit. Fields that are neither set nor listed in Unset are left
 // unchanged. A limit with no fields set is removed.
@@ -72,6 +77,9 @@ func (c *SetLimit) apply(t *tx) Result {
 	if c.Limit.Project != "" && c.Limit.Urgent != nil {
 		return refuse(Invalid, message.New("state.limit_urgent_project"))
 	}
+	if c.Limit.Project != "" && c.Limit.High != nil {
+		return refuse(Invalid, message.New("state.limit_high_project"))
+	}
 	l, old := Limit{Subject: c.Limit.Subject}, t.limits.get(c.Limit.Subject)
 	if old != nil {
 		l = *old
@@ -88,6 +96,7 @@ func (c *SetLimit) apply(t *tx) Result {
 	if c.Limit.Urgent != nil {
 		l.Urgent = c.Limit.Urgent
 	}
+	l.High = cmp.Or(c.Limit.High, l.High)
 	for _, name := range c.Unset {
 		switch name {
 		case LimitGPUs:
@@ -98,6 +107,8 @@ func (c *SetLimit) apply(t *tx) Result {
 			l.Disk = nil
 		case LimitUrgent:
 			l.Urgent = nil
+		case LimitHigh:
+			l.High = nil
 		default:
 			return refuse(Invalid, message.New("state.limit_unknown", "limit", name))
 		}
@@ -130,6 +141,8 @@ type Limits struct {
 	// Urgent is the permission described at Limit.Urgent. Administrators have it regardless, and a
 	// project never has it.
 	Urgent bool
+	// High is the permission described at Limit.High. Users have it by default.
+	High bool
 }
 
 // LimitsOf returns the effective limits of a user or project. For the zero Subject it returns those
@@ -139,6 +152,7 @@ func (v View) LimitsOf(s Subject) Limits {
 	if s.Project == "" {
 		// Older clusters allow it for all users by default.
 		in.Urgent = v.meta.FoundedAs < VersionOfLimits
+		in.High = true
 		in.heed(v.limits.get(Subject{}))
 	}
 	if s != (Subject{}) {
@@ -161,6 +175,9 @@ func (in *Limits) heed(l *Limit) {
 	}
 	if l.Urgent != nil {
 		in.Urgent = *l.Urgent
+	}
+	if l.High != nil {
+		in.High = *l.High
 	}
 }
 

@@ -18,9 +18,18 @@ const (
 	BackfillStoppable Backfill = "stoppable" // it is preempted when the slots are needed
 )
 
+// Standing returns the priority that protects an experiment from preemption and pauses. Raising the
+// priority of a running experiment does not protect the attempt that it has.
+func (e *Experiment) Standing() Priority {
+	if e.AssignedAs != nil {
+		return min(e.Priority, *e.AssignedAs)
+	}
+	return e.Priority
+}
+
 // Stoppable reports whether an experiment may be preempted wherever it runs.
 func (v View) Stoppable(e *Experiment, s *Spec) bool {
-	return (s.Preemptible || e.Priority == Low) && !v.Protected(e, s)
+	return (s.Preemptible || e.Standing() == Low) && !v.Protected(e, s)
 }
 
 // Protected reports whether an experiment is never preempted, because it predates preemption
@@ -32,10 +41,10 @@ func (v View) Protected(e *Experiment, s *Spec) bool {
 // YieldsTo reports whether a running experiment that got its slots with the given backfill may be
 // preempted for a pending one with priority waiting.
 func (v View) YieldsTo(e *Experiment, s *Spec, backfill Backfill, waiting Priority) bool {
-	if backfill == BackfillStoppable && e.Priority <= waiting {
+	if backfill == BackfillStoppable && e.Standing() <= waiting {
 		return true
 	}
-	return waiting == Urgent && e.Priority < Urgent && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
+	return waiting == Urgent && e.Standing() < Urgent && (v.Stoppable(e, s) || backfill != "" && !v.Protected(e, s))
 }
 
 // Evicts reports whether a reservation preempts an attempt when it is due. An attempt that predates
@@ -76,7 +85,7 @@ func (c *Preempt) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.attempt_ended", "attempt", a.Token))
 	}
 	switch waiting, r := v.Experiment(c.Experiment), v.Reservation(c.Reservation); {
-	case waiting != nil && waiting.Status == Pending && v.YieldsTo(e, v.Spec(e), a.Backfill, waiting.Priority):
+	case waiting != nil && waiting.Status == Pending && (v.YieldsTo(e, v.Spec(e), a.Backfill, waiting.Priority) || v.Reclaimable(a, t.now)):
 		t.preemptAttempt(a, a.Node, message.New("state.preempted_for", "experiment", waiting.ID, "user", waiting.User))
 	case r != nil && v.Evicts(r, a):
 		t.preemptAttempt(a, a.Node, message.New("state.preempted_by_reservation", "reservation", r.Name()))
@@ -84,6 +93,14 @@ func (c *Preempt) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.not_preemptible", "experiment", e.ID))
 	}
 	return ok()
+}
+
+// stoppedAs returns the class of an attempt that is stopped because of Preempting.
+func (a *Attempt) stoppedAs() Class {
+	if a.Pause.Committed() {
+		return ClassPaused
+	}
+	return ClassPreempted
 }
 
 // preemptAttempt withdraws an attempt that has not started, or requests a started one to stop. A
@@ -98,6 +115,5 @@ func (t *tx) preemptAttempt(old *Attempt, node string, why message.Message) {
 		t.closeAttempt(a, ClassPreempted, why)
 		return
 	}
-	t.putAttempt(a)
-	t.putExperiment(t.experiment(a.Experiment)) // notify the experiment's watchers
+	t.putOpenAttempt(a)
 }

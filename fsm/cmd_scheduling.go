@@ -30,6 +30,9 @@ type Scheduling struct {
 	Order QueueOrder `json:"order,omitempty"`
 	// Packing lets small experiments share a GPU.
 	Packing bool `json:"packing,omitempty"`
+	// TimeSlicing lets the planner pause resumable experiments that have run for MinSlice.
+	TimeSlicing bool     `json:"time_slicing,omitempty"`
+	MinSlice    Duration `json:"min_slice,omitempty"`
 }
 
 // schedulingState is the part of meta that the planner needs.
@@ -38,6 +41,8 @@ type schedulingState struct {
 	// Protected is the number of experiments submitted before VersionOfScheduling. Their owners did
 	// not know about preemption, so they are never preempted.
 	Protected uint64 `json:"protected,omitempty"`
+	// Unsliced is the number of experiments submitted before VersionOfSlicing. They are never paused.
+	Unsliced uint64 `json:"unsliced,omitempty"`
 	// PreemptedAt is when a preempted attempt last ended.
 	PreemptedAt time.Time `json:"preempted_at,omitzero"`
 	Promise     *Promise  `json:"promise,omitempty"`
@@ -50,10 +55,11 @@ type schedulingState struct {
 // Scheduling returns the effective settings.
 func (v View) Scheduling() Scheduling {
 	if v.Version() < VersionOfScheduling {
-		return Scheduling{Order: OrderSubmitted}
+		return Scheduling{Order: OrderSubmitted, MinSlice: Duration(DefaultMinSlice)}
 	}
 	s := v.meta.Scheduling
 	s.Order = cmp.Or(s.Order, OrderFair)
+	s.MinSlice = cmp.Or(s.MinSlice, Duration(DefaultMinSlice))
 	return s
 }
 
@@ -61,6 +67,9 @@ func (v View) Scheduling() Scheduling {
 type SetScheduling struct {
 	Order   QueueOrder `json:"order,omitempty"`
 	Packing *bool      `json:"packing,omitempty"`
+	// TimeSlicing and MinSlice are as in Scheduling.
+	TimeSlicing *bool     `json:"time_slicing,omitempty" since:"17"`
+	MinSlice    *Duration `json:"min_slice,omitempty" since:"17"`
 }
 
 // Kind implements Command.
@@ -81,6 +90,15 @@ func (c *SetScheduling) apply(t *tx) Result {
 	}
 	if c.Packing != nil {
 		s.Packing = *c.Packing
+	}
+	if c.MinSlice != nil {
+		if d := time.Duration(*c.MinSlice); d < ShortestSlice || d > LongestSlice {
+			return refuse(Invalid, message.New("state.min_slice_out_of_range"))
+		}
+		s.MinSlice = *c.MinSlice
+	}
+	if c.TimeSlicing != nil {
+		s.TimeSlicing = *c.TimeSlicing
 	}
 	return ok()
 }

@@ -147,6 +147,16 @@ func newCommand(kind string) Command {
 		return new(Promise)
 	case "preempt":
 		return new(Preempt)
+	case "request-pause":
+		return new(RequestPause)
+	case "withdraw-pause":
+		return new(WithdrawPause)
+	case "confirm-pause":
+		return new(ConfirmPause)
+	case "report-resume":
+		return new(ReportResume)
+	case "forget-resume":
+		return new(ForgetResume)
 	case "reserve":
 		return new(Reserve)
 	case "unreserve":

@@ -92,7 +92,7 @@ func (e *Experiment) Stop(a *Attempt) (why message.Message, as Class) {
 	case e.Cancelling:
 		return e.Message, ClassCancelled
 	case !a.Preempting.IsZero():
-		return a.Preempting, ClassPreempted
+		return a.Preempting, a.stoppedAs()
 	case a.StoppedBy != "":
 		return a.broken(), ClassCancelled
 	}
@@ -152,7 +152,7 @@ func (a *Attempt) outcome() ending {
 	case !slices.ContainsFunc(a.Gang, failed):
 		p = &a.Gang[0]
 	case !a.Preempting.IsZero():
-		return ending{class: ClassPreempted, message: a.Preempting}
+		return ending{class: a.stoppedAs(), message: a.Preempting}
 	}
 	return ending{class: p.Class, exit: p.ExitCode, message: p.Message}
 }

@@ -73,6 +73,8 @@ func newRecord(table string) any {
 		return new(Tree)
 	case tableDatasets:
 		return new(Dataset)
+	case tablePrograms:
+		return new(ResumeRecord)
 	case tableDeletedCode:
 		return new(deletedCode)
 	}

@@ -36,6 +36,7 @@ const (
 	tableTrees         = "trees"
 	tableDatasets      = "datasets"
 	tableDeletedCode   = "deleted_code"
+	tablePrograms      = "programs"
 )
 
 // tables are the whole state at one moment. A copy costs nothing, and what is changed in it is not seen here. Every record is a pointer to
@@ -67,6 +68,7 @@ type tables struct {
 	trees         sorted[string, *Tree]
 	datasets      sorted[DatasetName, *Dataset]
 	deletedCode   sorted[string, *deletedCode]
+	programs      sorted[ProgramName, *ResumeRecord]
 
 	// These follow from the log of late and are in no snapshot.
 	changes  sorted[uint64, *change]
@@ -114,6 +116,7 @@ func newTables() *tables {
 		holdings: newSorted[holding, *Tree](holding.compare), versions: newSorted[versionKey, *Dataset](versionKey.compare),
 		treeUses: newSorted[string, treeUse](text), travelers: newSorted[uint64, treeUse](number),
 		deletedCode: newSorted[string, *deletedCode](text), codeUses: newSorted[string, treeUse](text), codeBatches: newSorted[uint64, treeUse](number),
+		programs:      newSorted[ProgramName, *ResumeRecord](ProgramName.compare),
 		limits:        newSorted[Subject, *Limit](Subject.compare),
 		subscriptions: newSorted[string, *Subscription](text), notifications: newSorted[uint64, *Notification](number), collecting: newSorted[string, *Notification](text),
 	}
@@ -257,6 +260,8 @@ func (f *tables) put(e *edit, record any) {
 		f.putDataset(e, r)
 	case *deletedCode:
 		f.deletedCode.set(e, r.Digest, r)
+	case *ResumeRecord:
+		f.programs.set(e, r.ProgramName, r)
 	case *Subscription:
 		f.subscriptions.set(e, r.ID, r)
 	case *Notification:
@@ -361,6 +366,8 @@ func (f *tables) drop(e *edit, record any) {
 		f.dropDataset(e, r.DatasetName)
 	case *deletedCode:
 		f.deletedCode.remove(e, r.Digest)
+	case *ResumeRecord:
+		f.programs.remove(e, r.ProgramName)
 	case *Subscription:
 		f.subscriptions.remove(e, r.ID)
 	case *Notification:
@@ -386,7 +393,8 @@ func (f *tables) each(yield func(table string, record any) bool) {
 		rows(tableUsage, f.usage, yield) &&
 		rows(tableShares, f.shares, yield) && rows(tableHistories, f.histories, yield) && rows(tableReservations, f.reservations, yield) &&
 		rows(tableReports, f.reports, yield) && rows(tableSavedViews, f.savedViews, yield) &&
-		rows(tableTrees, f.trees, yield) && rows(tableDatasets, f.datasets, yield) && rows(tableDeletedCode, f.deletedCode, yield)
+		rows(tableTrees, f.trees, yield) && rows(tableDatasets, f.datasets, yield) && rows(tableDeletedCode, f.deletedCode, yield) &&
+		rows(tablePrograms, f.programs, yield)
 }
 
 func rows[K, V any](table string, m sorted[K, V], yield func(string, any) bool) bool {

@@ -51,12 +51,14 @@ const (
 	ClassNeighbor Class = "neighbor"
 	// ClassStalled is a run that was stopped to be restarted, because it made no progress.
 	ClassStalled Class = "stalled"
+	// ClassPaused is a run that was stopped after a checkpoint to lend its slots to another one.
+	ClassPaused Class = "paused"
 )
 
 // Infrastructure says whether the class is no fault of the user's.
 func (c Class) Infrastructure() bool {
 	switch c {
-	case ClassGPUFault, ClassNodeLost, ClassPreempted, ClassSupervisorLost, ClassNeighbor:
+	case ClassGPUFault, ClassNodeLost, ClassPreempted, ClassSupervisorLost, ClassNeighbor, ClassPaused:
 		return true
 	}
 	return false
@@ -66,7 +68,7 @@ func (c Class) Infrastructure() bool {
 func Classes() []Class {
 	return []Class{
 		ClassCompleted, ClassUserError, ClassHostOOM, ClassGPUOOM, ClassGPUFault, ClassTimeLimit, ClassCancelled, ClassPreempted, ClassNodeLost,
-		ClassSupervisorLost, ClassStartFailed, ClassDiskFull, ClassNeighbor, ClassStalled,
+		ClassSupervisorLost, ClassStartFailed, ClassDiskFull, ClassNeighbor, ClassStalled, ClassPaused,
 	}
 }
 
@@ -127,6 +129,22 @@ type Experiment struct {
 	AvoidNode string    `json:"avoid_node,omitempty"`
 	// Resume overrides Spec.Resume after a retry that set it.
 	Resume string `json:"resume,omitempty"`
+	// Resumable overrides Spec.Resumable after an edit.
+	Resumable ResumableChoice `json:"resumable,omitempty"`
+	// StaysResumable is set while it has an open attempt that it got by being resumable.
+	StaysResumable bool `json:"stays_resumable,omitempty"`
+	// AssignedAs is the priority with which it got its open attempt, or nil if it has none.
+	AssignedAs *Priority `json:"assigned_as,omitempty"`
+	// Paused is set from a pause until the next attempt starts or the experiment ends.
+	Paused *Paused `json:"paused,omitempty"`
+	// Pauses counts the attempts that ended as ClassPaused.
+	Pauses int `json:"pauses,omitempty"`
+	// Served is the run time of its ended attempts, from VersionOfSlicing on.
+	Served Duration `json:"served,omitempty"`
+	// Spent is the part of its time limit that paused attempts have used. See LimitLeft.
+	Spent Duration `json:"spent,omitempty"`
+	// Discount is the GPU time that fair share has not charged because it is resumable.
+	Discount Millis `json:"discount,omitempty"`
 	// Lacks are the machines that lacked something it needs, each once.
 	Lacks []Lack `json:"lacks,omitempty"`
 	// Excused says that it was put back once because its machine was broken.
@@ -225,6 +243,18 @@ type Attempt struct {
 	KitCode string `json:"kit_code,omitempty"`
 	// Preempting is why its node is to stop it, nothing if it is not: the experiment goes on elsewhere.
 	Preempting message.Message `json:"preempting,omitzero"`
+	// Pause is nil unless it has been asked to pause. PauseWithdrawnAt is when a request was last
+	// withdrawn.
+	Pause            *PauseRequest `json:"pause,omitempty"`
+	PauseWithdrawnAt time.Time     `json:"pause_withdrawn_at,omitzero"`
+	// Served and Spent are those of its experiment when it was assigned.
+	Served Duration `json:"served,omitempty"`
+	Spent  Duration `json:"spent,omitempty"`
+	// Verdict and Evidence are as in ReportResume.
+	Verdict  Verdict         `json:"verdict,omitempty"`
+	Evidence message.Message `json:"evidence,omitzero"`
+	// Borrowed is as in Assign.
+	Borrowed bool `json:"borrowed,omitempty"`
 	// Backfill says why it was let onto slots that were kept for another experiment.
 	Backfill Backfill `json:"backfill,omitempty"`
 	// Share is how many bytes of its GPU's memory it may use while it has neighbours there; 0 when the GPU is its own.

@@ -65,7 +65,7 @@ type OpenPart struct {
 	Batch      *Batch
 	Experiment uint64
 	// Ordinary is set if the attempt has started on a single machine, in an unshared and unreserved
-	// slot, and is not being preempted.
+	// slot, and is neither borrowed, asked to pause nor being preempted.
 	Ordinary bool
 
 	// Throttled is set if the batch has max_parallel.
@@ -84,7 +84,7 @@ func (p *OpenPart) Within(n *Node) bool { return len(n.GPUs) > 0 && p.inventory 
 
 func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: toNano(a.StartedAt)}
-	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero()
+	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero() && a.Pause == nil && !a.Borrowed
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
 		if p.Batch = f.batches.get(e.Batch).For(e); p.Batch != nil {
 			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0

@@ -8,6 +8,13 @@ import (
 // HalfLife is the half-life of GPU time for fair share.
 const HalfLife = 7 * 24 * time.Hour
 
+// The rates at which fair share charges GPU time, in percent. They multiply, and belong to
+// VersionOfSlicing.
+const (
+	ResumableRate = 75  // an attempt that could have been paused
+	HighRate      = 200 // an attempt that was assigned with the priority high or urgent
+)
+
 // Fractions are integer multiples of 2⁻³¹, because floating-point results differ between
 // processors.
 const (

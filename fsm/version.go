@@ -60,9 +60,12 @@ import (
 //	16 experiments reserve cores and memory, and attempts record their usage;
 //	   an attempt may end because of its disk use, a neighbor or a stall;
 //	   owners are notified of stalls; access to runs is audited
+//	17 resumable experiments are paused for others, and the state records which programs resume;
+//	   fair share charges them less, and the priority high more; high can be restricted;
+//	   an attempt keeps the preemptibility with which it was assigned
 const (
 	Oldest = 1
-	Newest = 16 + testVersions
+	Newest = 17 + testVersions
 )
 
 const (
@@ -153,6 +156,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.meta.FixedLimits = t.position()
 		case VersionOfRows:
 			t.beginRanking()
+		case VersionOfSlicing:
+			t.meta.Unsliced = t.meta.Experiments
 		}
 		t.meta.Version = next
 	}
