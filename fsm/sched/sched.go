@@ -105,14 +105,15 @@ type Assignment struct {
 	GPUs       []string `json:"gpus,omitempty"` // UUIDs; none means a CPU slot
 	// Others are the slots of the further ranks of a gang; Node and GPUs are rank 0's.
 	Others []fsm.Slot `json:"others,omitempty"`
-	// Backfill and Share are as in fsm.Attempt.
+	// Backfill, Share and Borrowed are as in fsm.Attempt.
 	Backfill fsm.Backfill `json:"backfill,omitempty"`
 	Share    uint64       `json:"share,omitempty"`
+	Borrowed bool         `json:"borrowed,omitempty"`
 }
 
 // Command gives the assignment as a change of the state.
 func (a Assignment) Command(lease fsm.Duration) *fsm.Assign {
-	return &fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others, Backfill: a.Backfill, Share: a.Share, Lease: lease}
+	return &fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs, Others: a.Others, Backfill: a.Backfill, Share: a.Share, Borrowed: a.Borrowed, Lease: lease}
 }
 
 // Cancel ends an experiment that can never start, because one it should start after did not complete.
@@ -150,6 +151,10 @@ type Plan struct {
 	Withdrawals []Withdrawal  `json:"withdrawals,omitempty"`
 	Excuses     []Excuse      `json:"excuses,omitempty"`
 	Preemptions []fsm.Preempt `json:"preemptions,omitempty"`
+	// Pauses are the pause requests to make or to pass to another experiment, and Unpauses those
+	// that are no longer needed.
+	Pauses   []fsm.RequestPause  `json:"pauses,omitempty"`
+	Unpauses []fsm.WithdrawPause `json:"unpauses,omitempty"`
 	// Wanted are the copies to start for pending experiments, and Unwanted those to call off.
 	Wanted   []Copy `json:"wanted,omitempty"`
 	Unwanted []Copy `json:"unwanted,omitempty"`
@@ -161,7 +166,7 @@ type Plan struct {
 
 // Empty says that there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Wanted)+len(p.Unwanted) == 0 && p.Promise == nil
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted) == 0 && p.Promise == nil
 }
 
 // wake makes sure that the next plan is made no later than at, unless that is not after now.

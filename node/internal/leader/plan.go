@@ -151,6 +151,12 @@ func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, hel
 	for _, c := range p.Preemptions {
 		list = append(list, &c)
 	}
+	for _, c := range p.Pauses {
+		list = append(list, &c)
+	}
+	for _, c := range p.Unpauses {
+		list = append(list, &c)
+	}
 	for _, c := range p.Wanted {
 		list = append(list, &fsm.WantTree{Tree: c.Tree, Nodes: []string{c.Node}})
 	}
