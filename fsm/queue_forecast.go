@@ -37,13 +37,23 @@ func (b Basis) enough() int {
 type Forecast struct {
 	Low, Expected, High time.Duration
 	Basis               Basis
+	// Overrun is set if the run has taken far longer than its forecast allowed.
+	Overrun bool `json:",omitempty"`
+	// rough is set if the earlier runs say little about this one.
+	rough bool
 }
+
+// Reliable reports whether a forecast is good enough to be shown: it is based on progress, a sweep,
+// a program whose runs take similar times or a time limit, and has not been overrun.
+func (f Forecast) Reliable() bool { return f.Basis != BasisNone && !f.rough && !f.Overrun }
 
 const (
 	// unknownRun is the run time assumed when nothing is known.
 	unknownRun = time.Hour
 	// longestRun bounds forecasts, so that their sums cannot overflow.
 	longestRun = 365 * 24 * time.Hour
+	// overrunGrace is the least time by which a run must exceed its forecast to have overrun it.
+	overrunGrace = 15 * time.Second
 )
 
 // Forecaster computes forecasts from one view. It uses integer arithmetic, so that every machine
@@ -62,6 +72,10 @@ type Forecaster struct {
 	// batch.
 	lastBatch *Batch
 	last      *runTimes
+	// silent caches siblings.silent by batch ID.
+	silent map[uint64][]time.Duration
+	// observed holds the measurements passed to Observe.
+	observed map[Token]course
 }
 
 // single holds all inputs to the forecast of a first attempt outside a sweep.
@@ -80,7 +94,10 @@ type runTimes struct {
 
 // Forecaster returns a Forecaster for this view.
 func (v View) Forecaster() *Forecaster {
-	return &Forecaster{view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]Forecast{}}
+	return &Forecaster{
+		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]Forecast{},
+		silent: map[uint64][]time.Duration{},
+	}
 }
 
 // nearest returns the closest family of a batch that has enough runs, or nil if there is none.
@@ -112,18 +129,28 @@ func (f *Forecaster) timesOf(b *Batch, basis Basis) *runTimes {
 	}
 	times, known := f.families[key]
 	if !known {
-		times = sortedTimes(f.view.histories.get(key), basis)
+		var samples []sample
+		if h := f.view.histories.get(key); h != nil {
+			samples = h.Samples
+		}
+		if basis == BasisSweep && len(samples) < maxSamples {
+			running := f.siblingsOf(b)
+			if samples = slices.Concat(samples, running.paced); len(running.silent) > 0 {
+				f.silent[b.ID] = running.silent
+			}
+		}
+		times = sortedTimes(samples, basis)
 		f.families[key] = times
 	}
 	return times
 }
 
-func sortedTimes(h *history, basis Basis) *runTimes {
-	if h == nil || len(h.Samples) < basis.enough() {
+func sortedTimes(samples []sample, basis Basis) *runTimes {
+	if len(samples) < basis.enough() {
 		return nil
 	}
-	times := &runTimes{basis: basis, ran: make([]Millis, 0, len(h.Samples)), ofLimit: make([]Millis, 0, len(h.Samples))}
-	for _, s := range h.Samples {
+	times := &runTimes{basis: basis, ran: make([]Millis, 0, len(samples)), ofLimit: make([]Millis, 0, len(samples))}
+	for _, s := range samples {
 		times.ran = append(times.ran, s.Ran)
 		if s.Limit > 0 {
 			times.ofLimit = append(times.ofLimit, min(s.Ran, s.Limit)*million/s.Limit)
@@ -139,13 +166,20 @@ func sortedTimes(h *history, basis Basis) *runTimes {
 
 // Waiting forecasts the run time of an experiment's next attempt.
 func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
-	var before time.Duration
-	if e.Attempts > 0 {
-		if saved := f.view.Checkpoints(e.ID); len(saved) > 0 {
-			before = f.view.worked(f.view.Attempt(saved[0].Token))
-		}
+	from := f.view.resumesFrom(e)
+	if c, known := f.courseAfter(from); known {
+		return c.left(0).within(b.Spec.TimeLimit, 0)
 	}
-	return f.nearest(b).left(b.Spec.TimeLimit, before).within(b.Spec.TimeLimit, 0)
+	times := f.nearest(b)
+	forecast := times.left(b.Spec.TimeLimit, f.view.workUpTo(from))
+	if silent := f.silent[b.ID]; from.attempt == nil && len(silent) > 0 {
+		samples := 0
+		if forecast.Basis == BasisSweep {
+			samples = len(times.ran)
+		}
+		forecast = forecast.outlasted(silent, samples)
+	}
+	return forecast.within(b.Spec.TimeLimit, 0)
 }
 
 // queued is like Waiting, but usually avoids reading the experiment or its batch.
@@ -169,10 +203,10 @@ func (f *Forecaster) queued(q *queueEntry) Forecast {
 // Running forecasts the remaining run time of an open attempt.
 func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
 	ran := a.Age(now)
-	if left, known := a.Pace.left(ran); known {
-		return left.within(b.Spec.TimeLimit, ran)
+	if c, known := f.courseOf(a); known {
+		return c.left(ran).within(b.Spec.TimeLimit, ran)
 	}
-	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workedBefore(a)).within(b.Spec.TimeLimit, ran)
+	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workUpTo(f.view.resumedFrom(a))).within(b.Spec.TimeLimit, ran)
 }
 
 // Age returns how long an open attempt has been running.
@@ -199,38 +233,38 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	}
 	passed, _ := slices.BinarySearch(samples, Millis(worked/unit))
 	left := func(s Millis) time.Duration { return max(0, time.Duration(s)*unit-worked) }
+	all, rough := Millis(len(samples)), times.rough(samples, unit)
 	if passed == len(samples) {
 		// The run is overdue. The longer it is overdue, the longer it is expected to take.
-		over := max(worked/10, worked-time.Duration(samples[passed-1])*unit)
-		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis}
+		longest := time.Duration(samples[passed-1]) * unit
+		over := max(worked/10, worked-longest)
+		overrun := !rough && worked-longest > longest/time.Duration(all)+max(longest/4, overrunGrace)
+		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis, Overrun: overrun, rough: rough}
 	}
-	all := Millis(len(samples))
 	samples = samples[passed:]
 	n := len(samples)
 	outside := max(0, (n+1)/10-1)
 	// A few samples understate the spread, so widen it: a single sample yields half to twice its
 	// time.
 	return Forecast{
-		Low: left(samples[outside] * all / (all + 1)), Expected: left(samples[n/2]), High: left(samples[n-1-outside] * (all + 1) / all), Basis: times.basis,
+		Low: left(samples[outside] * all / (all + 1)), Expected: left(samples[n/2]), High: left(samples[n-1-outside] * (all + 1) / all),
+		Basis: times.basis, rough: rough,
 	}
 }
 
-// left extrapolates from the speed so far. The spread is 10% of the remaining time near the end,
-// and up to 50% when little progress has been observed.
-func (p *Pace) left(ran time.Duration) (Forecast, bool) {
-	if p == nil || p.Newest.Done <= p.First.Done {
-		return Forecast{}, false
+// rough reports whether a family's sorted samples say little about its next run. The runs of a user
+// or project have nothing in common, and one program may serve for both tests and trainings.
+func (times *runTimes) rough(samples []Millis, unit time.Duration) bool {
+	if times.basis != BasisProgram {
+		return times.basis != BasisSweep
 	}
-	seen, rest := Millis(p.Newest.Done-p.First.Done), Millis(million-p.Newest.Done)
-	needs := min(toMillis(longestRun), (p.Newest.After-p.First.After)*rest/seen)
-	spread := (needs * min(50, 10+2*rest/seen) / 100).duration()
-	left := (p.Newest.After + needs).duration() - ran
-	if left <= 0 { // overdue, as in runTimes.left
-		over := max(-left, spread, time.Second)
-		return Forecast{Expected: over, High: 10 * over, Basis: BasisProgress}, true
-	}
-	return Forecast{Low: max(0, left-spread), Expected: left, High: left + spread, Basis: BasisProgress}, true
+	outside := max(0, (len(samples)+1)/10-1)
+	low, high := time.Duration(samples[outside])*unit, time.Duration(samples[len(samples)-1-outside])*unit
+	return high > max(time.Minute, consistent*low)
 }
+
+// consistent is the greatest ratio between the long and the short runs of a predictable program.
+const consistent = 8
 
 // within caps a forecast at the time limit, which is also the forecast when nothing else is known.
 func (f Forecast) within(timeLimit Duration, ran time.Duration) Forecast {

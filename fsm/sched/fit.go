@@ -15,6 +15,8 @@ type Fit struct {
 	Waiting message.Message `json:"waiting"`
 	// Backfilled says that some would start on slots that are kept for others.
 	Backfilled bool `json:"backfilled,omitempty"`
+	// Start is when the first of those that wait would start. It is zero if all would start now.
+	Start Estimate `json:"start,omitzero"`
 }
 
 // FitOn is a node that would take some of them.
@@ -31,9 +33,13 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 	for i := range ids {
 		ids[i] = stored.ID + uint64(i)
 	}
-	p := watching(in, in.View.QueueWith(stored), ids...)
+	queue := in.View.QueueWith(stored)
+	p := watching(in, queue, ids...)
 	ex, b := p.explainer(), p.demand.batchOf(stored)
 	f := Fit{On: []FitOn{}}
+	if i := slices.IndexFunc(ids, func(id uint64) bool { return p.outcomes[id].cause != starts }); i >= 0 {
+		f.Start, _ = newEstimator(in).start(queue, ids[i])
+	}
 	switch {
 	case b.lost != 0:
 		f.Waiting = message.New("plan.none_ever_starts", "reason", p.lostParent(b))

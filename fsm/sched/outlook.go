@@ -11,61 +11,54 @@ import (
 // for a queue of about a thousand in a lab.
 const outlookSteps = 600_000
 
-// Estimate predicts when a pending experiment starts if nothing more is submitted, assuming that
-// all runs take the low, expected or high value of their forecasts. Latest is zero if it is
-// unbounded.
-type Estimate struct {
-	Earliest, Expected, Latest time.Time
+// scenario selects the end of their ranges at which all runs of a look-ahead finish.
+type scenario int
+
+const (
+	expected scenario = iota
+	early
+	late
+)
+
+// future determines how long runs take in a look-ahead. The planner's decisions in it still follow
+// the state's forecasts, as they will in reality. The zero value is that of an ordinary plan.
+type future struct {
+	scenario
+	estimator *estimator
+	// rest holds the remaining run times of the experiments that the look-ahead has requeued.
+	rest map[uint64]time.Duration
 }
 
-// whatIsKnown wraps a function that picks a run time from a forecast. A run without any basis is
-// treated as never ending, so that no time shown to users rests on a guess.
-func whatIsKnown(of func(fsm.Forecast) time.Duration) func(fsm.Forecast) time.Duration {
-	return func(f fsm.Forecast) time.Duration {
-		if f.Basis == fsm.BasisNone {
-			return never
-		}
-		return of(f)
+// of returns a run time from a forecast. A run of unknown length never ends, so that no expected or
+// latest time rests on a guess. It may however end at any moment.
+func (s scenario) of(f fsm.Forecast) time.Duration {
+	switch {
+	case s == early:
+		return f.Low
+	case f.Basis == fsm.BasisNone:
+		return never
+	case s == late:
+		return f.High
 	}
+	return f.Expected
 }
 
-// estimate returns nil if the start depends on runs of unknown length, or if the experiment is too
-// far down the queue.
-func estimate(in Input, queue []*fsm.Queued, id uint64) *Estimate {
-	// Experiments far behind it barely affect its start.
-	queue = queue[:min(len(queue), 100+slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == id }))]
-	start := func(runTime func(fsm.Forecast) time.Duration) (at time.Time) {
-		s := newSurvey(in)
-		s.lookAhead(queue, runTime, func(p *pass) bool {
-			if slices.ContainsFunc(p.plan.Assignments, func(a Assignment) bool { return a.Experiment == id }) {
-				at = s.now
-			}
-			return at.IsZero()
-		})
-		return at
+// takes returns the remaining run time of a run for which the planner has the forecast f.
+func (fu *future) takes(r *run, f fsm.Forecast) time.Duration {
+	if fu.estimator == nil {
+		return f.Expected
 	}
-	e := &Estimate{Expected: start(whatIsKnown(expected))}
-	if e.Expected.IsZero() {
-		return nil
+	if rest, requeued := fu.rest[r.experiment]; requeued {
+		return rest
 	}
-	e.Earliest = start(func(f fsm.Forecast) time.Duration { return f.Low })
-	e.Latest = start(whatIsKnown(func(f fsm.Forecast) time.Duration { return f.High }))
-	// Shorter runs can close a gap, and longer ones can open one.
-	if e.Earliest.IsZero() || e.Earliest.After(e.Expected) {
-		e.Earliest = e.Expected
-	}
-	if !e.Latest.IsZero() && e.Latest.Before(e.Expected) {
-		e.Latest = e.Expected
-	}
-	return e
+	return fu.of(fu.estimator.runTime(r, f).Forecast)
 }
 
 // lookAhead repeatedly plans and advances the time to the next end of a run or a copy, as long as
 // more returns true. It simulates with the planner itself, so the result accounts for limits,
-// dependencies, reservations and backfill.
-func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.Duration, more func(*pass) bool) {
+// dependencies, reservations and backfill. It reports whether it ran out of steps.
+func (s *survey) lookAhead(queue []*fsm.Queued, more func(*pass) bool) (cut bool) {
 	queue, s.ended = slices.Clone(queue), map[uint64]bool{}
-	s.actual = runTime
 	for steps := 0; steps < outlookSteps; steps += 10 + len(queue) + s.cards {
 		p := s.newPass()
 		p.walk(queue)
@@ -95,11 +88,12 @@ func (s *survey) lookAhead(queue []*fsm.Queued, runTime func(fsm.Forecast) time.
 			}
 		}
 		if !more(p) || next >= never {
-			return
+			return false
 		}
 		queue = s.requeue(queue, next)
 		s.advance(next)
 	}
+	return true
 }
 
 // requeue puts the preempted runs that have exited by the given time at the end of their priority.
@@ -108,7 +102,14 @@ func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 		if !r.stopping || r.leaves > by {
 			continue
 		}
-		e := *s.view.Experiment(r.experiment)
+		if s.future.rest[r.experiment] = never; r.finishes < never {
+			s.future.rest[r.experiment] = max(0, r.finishes-by)
+		}
+		stored := s.view.Experiment(r.experiment)
+		if stored == nil { // the submission of a preview
+			continue
+		}
+		e := *stored
 		e.Class, e.QueuedAt = fsm.ClassPreempted, s.began.Add(by)
 		at := len(queue)
 		for at > 0 && queue[at-1].Priority < e.Priority {

@@ -81,8 +81,8 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 		ofNeed[o.need] = s
 	}
 	reason := s.reason
-	if o.ahead > 0 && !s.never {
-		reason = message.New("plan.queued_behind", "ahead", o.ahead, "reason", s.reason)
+	if ahead := ex.s.view.Position(id) - 1; o.ahead > 0 && !s.never {
+		reason = message.New("plan.queued_behind", "ahead", ahead, "reason", s.reason)
 	}
 	return ex.withCopies(id, o.need, s, reason)
 }

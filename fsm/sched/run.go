@@ -33,8 +33,9 @@ type run struct {
 	start      time.Duration
 	end, limit time.Duration // by forecast and by time limit
 	basis      fsm.Basis
-	// leaves is when the run actually ends in a look-ahead.
-	leaves time.Duration
+	// In a look-ahead, finishes is when the run's work is done, and leaves is when it frees its
+	// slots, which is earlier if it is stopped.
+	finishes, leaves time.Duration
 }
 
 // timed returns r with its times filled in.
@@ -49,7 +50,8 @@ func (s *survey) timed(r *run) *run {
 // setEnd fills in a run's times from a forecast that was computed at time made.
 func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
-	r.end, r.leaves = made+f.Expected, min(never, made+s.actual(f))
+	r.end, r.finishes = made+f.Expected, min(never, made+s.future.takes(r, f))
+	r.leaves = r.finishes
 	if limit := time.Duration(r.batch.Spec.TimeLimit); limit > 0 {
 		r.limit = min(never, r.start+min(never, limit))
 	}
@@ -62,10 +64,8 @@ func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 func (s *survey) stop(r *run) {
 	s.timed(r).stopping = true
 	f := fsm.Forecast{Expected: StopTime / 3, High: StopTime, Basis: fsm.BasisLimit}
-	r.end, r.limit, r.leaves, r.basis = s.at, s.at, min(r.leaves, s.at+s.actual(f)), f.Basis
+	r.end, r.limit, r.leaves, r.basis = s.at, s.at, min(r.leaves, s.at+s.future.of(f)), f.Basis
 }
-
-func expected(f fsm.Forecast) time.Duration { return f.Expected }
 
 func experimentsOf(runs []*run) (ids []uint64) {
 	for _, r := range runs {

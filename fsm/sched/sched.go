@@ -55,6 +55,19 @@ type Health struct {
 	Unable message.Message
 	// Travel is the status of its datasets and environments.
 	Travel Travel
+	// Runs holds what it has measured of its running experiments, by ID. Only estimates use it.
+	Runs map[uint64]RunHealth
+	// Stalled lists its attempts that have stalled, with or without an entry in Runs.
+	Stalled []fsm.Token
+}
+
+// RunHealth is a machine's latest measurement of a running experiment.
+type RunHealth struct {
+	// Speed is zero until it has been measured. Epochs is the number of epochs that it is based on.
+	Speed  fsm.Speed
+	Epochs int
+	// Silent is set if the run has made no progress for too long to predict its end.
+	Silent bool
 }
 
 // Limits are the planner's few settings; a zero field means its default.

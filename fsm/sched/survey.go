@@ -132,8 +132,8 @@ type survey struct {
 	forecasts *fsm.Forecaster
 	promise   *fsm.Promise
 	overdueAt time.Time
-	// In a look ahead, actual says how long runs really take, and ended has the experiments that have completed.
-	actual func(fsm.Forecast) time.Duration
+	// In a look ahead, future says how long runs really take, and ended has the experiments that have completed.
+	future future
 	ended  map[uint64]bool
 	depot
 }
@@ -145,7 +145,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	v := in.View
 	s := &survey{
 		view: v, now: in.Now, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
-		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), actual: expected, gangs: map[*fsm.Attempt]*run{},
+		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), gangs: map[*fsm.Attempt]*run{},
 	}
 	if t := v.Time(); t.After(s.now) {
 		s.now = t

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"math/bits"
 	"slices"
 	"time"
 
@@ -28,8 +29,11 @@ func (s *survey) keptBy(c *claim) *Kept {
 	return k
 }
 
-// KeptGPUs returns, by UUID, the GPUs that an experiment of unknown length at the end of the queue
-// would not get, including those that are still held.
+// Imminent is how long before its start a reservation is shown on its GPUs.
+const Imminent = 2 * time.Hour
+
+// KeptGPUs returns, by UUID, the GPUs that are reserved for a pending experiment or an imminent
+// reservation, including those that are still held.
 func KeptGPUs(in Input) map[string]Kept {
 	p := newSurvey(in).newPass()
 	p.walk(in.View.Queue())
@@ -38,7 +42,7 @@ func KeptGPUs(in Input) map[string]Kept {
 		for _, c := range m.cards {
 			var first *claim
 			for _, o := range slices.Concat(m.reservations, c.claims) {
-				if (o.reservation == nil || o.forecastBy <= unknownClearance) && (first == nil || o.start < first.start) {
+				if (o.reservation == nil || o.start <= Imminent) && (first == nil || o.start < first.start) {
 					first = o
 				}
 			}
@@ -59,6 +63,10 @@ type Span struct {
 	// To is zero if the run time is unknown. Otherwise Basis specifies the source of the forecast.
 	From, To time.Time
 	Basis    fsm.Basis
+	// End is when the experiment finishes, which is after To if it is stopped in between.
+	End Estimate
+	// Paused is set if a paused experiment continues here.
+	Paused bool
 }
 
 // timelineDepth is the number of experiments on a GPU's timeline after the running ones.
@@ -66,36 +74,76 @@ const timelineDepth = 4
 
 // Timeline returns, by UUID, the running and the expected experiments of each GPU. Reservations are
 // read from the state instead.
-func Timeline(in Input) map[string][]Span {
-	s := newSurvey(in)
-	on, planned := map[*card][]*run{}, map[*card]int{}
-	queue := in.View.Queue()
-	s.lookAhead(queue[:min(len(queue), 100+timelineDepth*s.cards)], whatIsKnown(expected), func(*pass) (more bool) {
-		for _, m := range s.machines {
-			for _, c := range m.cards {
-				for _, r := range c.runs {
-					if planned[c] < timelineDepth && !slices.Contains(on[c], r) {
-						if on[c] = append(on[c], r); r.attempt == nil {
-							planned[c]++
-						}
+func Timeline(in Input) map[string][]Span { return Predict(in).GPUs }
+
+// timeline records which runs use each GPU during a look-ahead.
+type timeline struct {
+	on      map[*card][]*run
+	planned map[*card]int
+}
+
+func (t *timeline) note(p *pass) {
+	for _, m := range p.machines {
+		for _, c := range m.cards {
+			for _, r := range c.runs {
+				if t.planned[c] < timelineDepth && !slices.Contains(t.on[c], r) {
+					if t.on[c] = append(t.on[c], r); r.attempt == nil {
+						t.planned[c]++
 					}
 				}
-				more = more || planned[c] < timelineDepth
-			}
-		}
-		return more
-	})
-	lines := map[string][]Span{}
-	for _, m := range s.machines {
-		for _, c := range m.cards {
-			for _, r := range on[c] {
-				span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: s.began.Add(r.start), Basis: r.basis}
-				if r.leaves < never {
-					span.To = s.began.Add(r.leaves)
-				}
-				lines[c.UUID] = append(lines[c.UUID], span)
 			}
 		}
 	}
+}
+
+// spans returns the timeline by UUID. end returns the estimated end of an experiment.
+func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Span {
+	lines := map[string][]Span{}
+	for c, runs := range t.on {
+		for _, r := range runs {
+			span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: es.now.Add(r.start), End: end(r)}
+			if r.leaves < never {
+				span.To, span.Basis = es.now.Add(r.leaves), es.runTime(r, fsm.Forecast{}).Basis
+			}
+			if r.stopping && r.leaves < r.finishes {
+				span.Basis = r.basis
+			}
+			lines[c.UUID] = append(lines[c.UUID], span)
+		}
+	}
 	return lines
+}
+
+// Availability is the time from which a machine has a number of GPUs that no running or pending
+// experiment needs. At is zero if it has them now.
+type Availability struct {
+	GPUs int
+	At   time.Time
+}
+
+// noteFree appends the GPUs that a pass leaves for a new run of unknown length, if they suffice for
+// a larger one than before. Runs usually ask for a power of two.
+func (p *pass) noteFree(free []Availability) []Availability {
+	if p.placer.freeCards == 0 {
+		return free
+	}
+	b := &fsm.Batch{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}}
+	n := p.demand.needOf(p.demand.batchOf(b), &fsm.Queued{Experiment: &fsm.Experiment{}, Submission: b})
+	most, before := 0, 0
+	for _, m := range p.machines {
+		if v := p.judge(n, m); v.fits() {
+			most = max(most, v.has(n))
+		}
+	}
+	if len(free) > 0 {
+		before = free[len(free)-1].GPUs
+	}
+	if bits.Len(uint(most)) <= bits.Len(uint(before)) {
+		return free
+	}
+	a := Availability{GPUs: most}
+	if p.at > 0 {
+		a.At = p.now
+	}
+	return append(free, a)
 }

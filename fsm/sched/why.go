@@ -28,24 +28,22 @@ type Explanation struct {
 	Blocking []uint64 `json:"blocking,omitempty"`
 	// Start says what would start it now; zero when nothing has to happen.
 	Start message.Message `json:"start,omitzero"`
-	// Lack is how many slots must become free for it, on one machine or within a limit, Ahead how many in front of it wait for the same;
-	// both only when slots or a limit are what it waits for.
-	Lack  int `json:"-"`
-	Ahead int `json:"-"`
 	// Summary is the cause in a few words, such as "all 16 GPUs busy"; zero when Sentence is short already.
 	Summary message.Message `json:"summary,omitzero"`
-	// Line is its place, from 1, among those that wait for the same sort of slot or within the same limit; 0 when it waits for something else.
+	// Line is its 1-based position in the queue, or 0 if it waits for neither slots nor a limit.
 	Line int `json:"line,omitempty"`
-	// Estimate is nil when nobody can tell. StartsBy is a promised latest start, zero for none.
+	// Estimate is the start of a pending experiment, and nil for others. StartsBy is a promised
+	// latest start, zero for none.
 	Estimate *Estimate `json:"estimate,omitempty"`
 	StartsBy time.Time `json:"starts_by,omitzero"`
 	// Hints are changes of the submission with which it would start now.
 	Hints []message.Message `json:"hints,omitempty"`
 	// Copying is set while it waits for a copy of its inputs.
 	Copying *Copying `json:"copying,omitempty"`
-	// Waited says why one that has started waited as long as it did, and Left how much longer it runs; nil when that is not known.
+	// Waited says why one that has started waited as long as it did.
 	Waited []message.Message `json:"waited,omitempty"`
-	Left   *fsm.Forecast     `json:"left,omitempty"`
+	// End is the end of a running experiment, and nil for others.
+	End *Estimate `json:"end,omitempty"`
 }
 
 // Why explains at length what Reason says in a sentence.
@@ -63,23 +61,38 @@ func Why(in Input, id uint64) Explanation {
 	case e.Status == fsm.Held:
 		x.Start = message.New("plan.release")
 	case e.Status == fsm.Pending:
-		ex.explain(e, o, &x)
-		x.Estimate, x.StartsBy = estimate(in, queue, id), p.reserver.startsBy(id)
+		start, planned := newEstimator(in).start(queue, id)
+		if len(planned) == 0 {
+			planned = p.claimedBy(id)
+		}
+		ex.explain(e, o, planned, &x)
+		x.Estimate, x.StartsBy = &start, p.reserver.startsBy(id)
 		if o.cause == noSlot && len(p.reserver.victims[id]) == 0 {
 			x.Hints = append(ex.hints(in, queue, o), x.Hints...)
 		}
 	default:
 		x.Waited = ex.waited(e)
-		if a := in.View.Attempt(e.Token); e.Status == fsm.Running {
-			if left := p.forecasts.Running(a, in.View.Batch(e.Batch).For(e), p.now); left.Basis != fsm.BasisNone {
-				x.Left = &left
-			}
+		if e.Status == fsm.Running {
+			x.End = new(newEstimator(in).end(queue, e))
 		}
 	}
 	return x
 }
 
-func (ex *explainer) explain(e *fsm.Experiment, o outcome, x *Explanation) {
+// claimedBy returns the IDs of the machines on which GPUs are reserved for a pending experiment.
+func (s *survey) claimedBy(id uint64) (nodes []string) {
+	own := func(c *claim) bool { return c.experiment != nil && c.experiment.ID == id }
+	for _, m := range s.machines {
+		if slices.ContainsFunc(m.cards, func(c *card) bool { return slices.ContainsFunc(c.claims, own) }) {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	return nodes
+}
+
+// explain fills in x for a pending experiment. planned lists the IDs of the machines on which it is
+// expected to start, if they are known.
+func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *Explanation) {
 	n := o.need
 	if n == nil {
 		n = ex.demand.needOf(o.batch, o.queued)
@@ -111,24 +124,16 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, x *Explanation) {
 	case enoughSiblings:
 		x.Blocking, x.Start = distinct(o.running), message.New("plan.one_ends", "experiments", numbered(o.running))
 	case atLimit:
-		x.Blocking, x.Start, x.Lack = ex.missingAllowance(o.over, n)
-		x.Ahead, x.Line = o.ahead, o.ahead+1
+		x.Blocking, x.Start, _ = ex.missingAllowance(o.over, n)
+		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
 		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e.User, verdicts)
 		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
 			return
 		}
-		x.Blocking, x.Start = ex.missing(n, verdicts)
+		x.Blocking, x.Start = ex.missing(n, verdicts, planned)
 		if x.Summary = n.summary(verdicts); !x.Summary.IsZero() {
-			x.Line = o.ahead + 1
-		}
-		if x.Ahead = o.ahead; n.nodes == 1 && len(x.Blocking) > 0 {
-			x.Lack = max(1, n.gpus)
-			for _, v := range verdicts {
-				if v.fits() {
-					x.Lack = min(x.Lack, max(1, n.gpus-v.has(n)))
-				}
-			}
+			x.Line = ex.s.view.Position(e.ID)
 		}
 	}
 }
@@ -165,8 +170,9 @@ func (n *need) line(v verdict) message.Message {
 	return slots
 }
 
-// missing says which experiments' ends would give a need its slot.
-func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Message) {
+// missing says which experiments' ends would give a need its slot, on the planned machines if there
+// are any.
+func (ex *explainer) missing(n *need, verdicts []verdict, planned []string) ([]uint64, message.Message) {
 	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
 	isReserved := func(v verdict) bool { return n.barredBy(v.reservations) != nil }
 	first := slices.IndexFunc(fit, isReserved)
@@ -180,10 +186,15 @@ func (ex *explainer) missing(n *need, verdicts []verdict) ([]uint64, message.Mes
 		return nil, message.New("plan.add_nodes", "nodes", n.nodes-len(fit))
 	case first >= 0:
 		return nil, message.New("plan.reservation_ends", "reservation", n.barredBy(fit[first].reservations).reservation.Name())
-	case n.nodes > 1:
-		return n.missingOn(nearest(n, fit)[:n.nodes])
 	}
-	best := nearest(n, fit)[0]
+	near := nearest(n, fit)
+	slices.SortStableFunc(near, func(a, b verdict) int {
+		return compareBool(slices.Contains(planned, b.ID), slices.Contains(planned, a.ID))
+	})
+	if n.nodes > 1 {
+		return n.missingOn(near[:n.nodes])
+	}
+	best := near[0]
 	if !best.short.IsZero() {
 		return n.missingOn([]verdict{best})
 	}

@@ -20,12 +20,7 @@ func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation)
 	if w.Copying != nil {
 		x.Transfer = new(transfer(*w.Copying))
 	}
-	if w.Estimate != nil {
-		x.Estimate = estimate(*w.Estimate, in.Now, message.New("api.basis_plan"))
-	}
-	if f := w.Left; f != nil {
-		x.Left = estimate(sched.Estimate{Earliest: in.Now.Add(f.Low), Expected: in.Now.Add(f.Expected), Latest: in.Now.Add(f.High)}, in.Now, basis(f.Basis))
-	}
+	x.Estimate, x.Left = estimate(w.Estimate, in.Now), estimate(w.End, in.Now)
 	for _, c := range w.Cards {
 		r := api.GPUReason{Node: c.Node, Name: c.Name, GPU: c.GPU, Index: c.Index, Model: c.Model, Code: c.Code}
 		r.Sentence = r.Codes.Say("sentence", c.Sentence)
@@ -45,9 +40,12 @@ func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation)
 	return x, w
 }
 
-func estimate(e sched.Estimate, now time.Time, basis message.Message) *api.Estimate {
+func estimate(e *sched.Estimate, now time.Time) *api.Estimate {
+	if e == nil || !e.Known() {
+		return nil
+	}
 	x := &api.Estimate{Seconds: max(0, e.Expected.Sub(now).Seconds()), At: e.Expected, Earliest: api.TimeOrNull(e.Earliest), Latest: api.TimeOrNull(e.Latest)}
-	x.Basis = x.Codes.Say("basis", basis)
+	x.Basis = x.Codes.Say("basis", e.Basis)
 	return x
 }
 
@@ -67,22 +65,6 @@ func transfer(c sched.Copying) api.Transfer {
 	t := api.Transfer{Nodes: c.Nodes, TransferProgress: api.NewTransferProgress(c.Done, c.Total, c.Rate)}
 	t.What, t.Left = t.Codes.Say("what", c.What), new(c.Left.Seconds())
 	return t
-}
-
-func basis(b fsm.Basis) message.Message {
-	switch b {
-	case fsm.BasisSweep:
-		return message.New("api.basis_sweep")
-	case fsm.BasisProgram:
-		return message.New("api.basis_program")
-	case fsm.BasisPerson:
-		return message.New("api.basis_person")
-	case fsm.BasisProject:
-		return message.New("api.basis_project")
-	case fsm.BasisLimit:
-		return message.New("api.basis_limit")
-	}
-	return message.New("plan.basis_pace")
 }
 
 func kept(k sched.Kept) *api.Kept {

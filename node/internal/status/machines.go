@@ -129,13 +129,7 @@ func (m *Machines) Why(ctx context.Context, id uint64) (api.Explanation, error) 
 }
 
 func (m *Machines) localWhy(id uint64) api.Explanation {
-	in := m.input()
-	x, w := present.Explanation(in, id)
-	if x.Estimate == nil { // health reports tell of progress before the state does
-		if x.Estimate = estimate(w, health.HeardProgress(m.Member.Health())); x.Estimate != nil {
-			x.Estimate.At = in.Now.Add(time.Duration(x.Estimate.Seconds * float64(time.Second)))
-		}
-	}
+	x, _ := present.Explanation(m.input(), id)
 	return x
 }
 

@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -55,42 +52,4 @@ func (m *Machines) preview(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	peer.Respond(w, m.localPreview(q.User, &q.Spec, q.Count))
-}
-
-// estimate says about when a waiting experiment starts, from how long those still need that hold what it waits for; nil when
-// that says nothing. Each of those ahead of it is taken to get one of the places that become free first.
-func estimate(x sched.Explanation, far map[uint64]api.Progress) *api.Estimate {
-	if x.Lack != 1 {
-		return nil
-	}
-	type end struct {
-		id   uint64
-		left float64
-		by   message.Message
-	}
-	var ends []end
-	for _, id := range x.Blocking {
-		if p, known := far[id]; known && p.Left != nil {
-			ends = append(ends, end{id, *p.Left, basisOf(p)})
-		}
-	}
-	if x.Ahead >= len(ends) {
-		return nil
-	}
-	slices.SortFunc(ends, func(a, b end) int { return int(a.left - b.left) })
-	e := ends[x.Ahead]
-	basis := message.New("plan.estimate", "experiment", e.id, "left", time.Duration(e.left)*time.Second, "basis", e.by)
-	if x.Ahead > 0 {
-		basis = message.New("plan.estimate_behind", "estimate", basis, "ahead", x.Ahead)
-	}
-	out := api.Estimate{Seconds: e.left}
-	out.Basis = out.Codes.Say("basis", basis)
-	return &out
-}
-
-func basisOf(p api.Progress) message.Message {
-	if m, coded := p.Codes["basis"]; coded {
-		return m
-	}
-	return message.Plain(p.Basis)
 }

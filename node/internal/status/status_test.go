@@ -13,13 +13,11 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/node/internal/health"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/internal/peer/peertest"
 	"github.com/deveronica/cvlab/node/worker"
-	"github.com/deveronica/cvlab/ui/api"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -139,29 +137,4 @@ func TestQuestionsGoToTheLeader(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestEstimate(t *testing.T) {
-	left := func(s float64) api.Progress { return api.Progress{Left: &s, Basis: "median of 5 earlier epochs"} }
-	far := map[uint64]api.Progress{1: left(600), 2: left(90), 3: {}}
-	for _, c := range []struct {
-		name string
-		x    sched.Explanation
-		want string
-	}{
-		{"the first that ends", sched.Explanation{Lack: 1, Blocking: []uint64{1, 2, 3}}, "experiment 2 finishes in about 1m30s (median of 5 earlier epochs)"},
-		{"one is ahead", sched.Explanation{Lack: 1, Ahead: 1, Blocking: []uint64{1, 2, 3}}, "experiment 1 finishes in about 10m0s (median of 5 earlier epochs); slots that free up sooner go to the 1 ahead in line"},
-		{"more are ahead than can be told", sched.Explanation{Lack: 1, Ahead: 2, Blocking: []uint64{1, 2, 3}}, ""},
-		{"several at once", sched.Explanation{Lack: 2, Blocking: []uint64{1, 2}}, ""},
-		{"nobody tells", sched.Explanation{Lack: 1, Blocking: []uint64{3}}, ""},
-		{"waits for something else", sched.Explanation{}, ""},
-	} {
-		got := ""
-		if e := estimate(c.x, far); e != nil {
-			got = e.Basis
-		}
-		if !strings.EqualFold(got, c.want) {
-			t.Errorf("%s: %q, want %q", c.name, got, c.want)
-		}
-	}
 }

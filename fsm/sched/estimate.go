@@ -1,0 +1,361 @@
+package sched
+
+import (
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Estimate is a predicted time. Every time that users see of a start or an end is one. None of its
+// times is before Input.Now.
+type Estimate struct {
+	// Expected is zero if the time is unknown, and so are the others. Latest is also zero if there
+	// is no bound.
+	Earliest, Expected, Latest time.Time
+	// Basis describes what the estimate is based on, or why the time is unknown.
+	Basis message.Message `json:",omitzero"`
+	// Overrun is set if the time is unknown because a run takes far longer than expected.
+	Overrun bool `json:",omitempty"`
+}
+
+// Known reports whether there is an expected time.
+func (e Estimate) Known() bool { return !e.Expected.IsZero() }
+
+// Outlook holds all estimates of a cluster. A missing entry means that the time is unknown.
+type Outlook struct {
+	// Starts holds when each pending experiment starts or continues, and Ends when each running one
+	// finishes.
+	Starts, Ends map[uint64]Estimate
+	// Sweeps holds when each sweep finishes, by batch ID. Held experiments do not count.
+	Sweeps map[uint64]Estimate
+	// Free lists when increasing numbers of GPUs become available.
+	Free []Availability
+	// GPUs holds the running and the expected experiments of each GPU, by UUID.
+	GPUs map[string][]Span
+}
+
+// outlookQueue is the number of pending experiments that Predict plays, beyond those that fill the
+// timeline.
+const outlookQueue = 900
+
+// Predict returns all estimates for the price of one. They equal those of Why.
+func Predict(in Input) Outlook {
+	es, whole := newEstimator(in), in.View.Queue()
+	o := Outlook{Starts: map[uint64]Estimate{}, Ends: map[uint64]Estimate{}, Sweeps: map[uint64]Estimate{}}
+	queue := whole[:min(len(whole), outlookQueue+timelineDepth*es.present.cards)]
+	line := timeline{on: map[*card][]*run{}, planned: map[*card]int{}}
+	var all plays
+	all[expected] = es.play(expected, queue, func(p *pass, _ *play) bool {
+		line.note(p)
+		o.Free = p.noteFree(o.Free)
+		return true
+	})
+	for _, s := range []scenario{early, late} {
+		all[s] = es.play(s, queue, func(*pass, *play) bool { return true })
+	}
+	sweeps := map[uint64][]uint64{}
+	for _, r := range es.present.runs {
+		if o.Ends[r.experiment] = es.endIn(&all, r); r.batch.Count > 1 {
+			sweeps[r.batch.ID] = append(sweeps[r.batch.ID], r.experiment)
+		}
+	}
+	for i, q := range whole {
+		if i < len(queue) {
+			o.Starts[q.ID] = es.startIn(&all, q.ID)
+		}
+		if q.Submission.Count > 1 {
+			sweeps[q.Batch] = append(sweeps[q.Batch], q.ID)
+		}
+	}
+	for id, members := range sweeps {
+		o.Sweeps[id] = es.sweepEnd(&all, members, o)
+	}
+	o.GPUs = line.spans(es, func(r *run) Estimate { return es.endIn(&all, r) })
+	return o
+}
+
+// estimator computes the times that are shown to users. Unlike the planner, it uses the machines'
+// latest measurements and makes no use of guesses.
+type estimator struct {
+	in  Input
+	now time.Time
+	// present is the cluster before any plan.
+	present   *survey
+	forecasts *fsm.Forecaster
+	runTimes  map[uint64]runTime // by experiment
+}
+
+// runTime is the remaining run time of an experiment. Its Basis is BasisNone if that is unknown.
+type runTime struct {
+	fsm.Forecast
+	// basis is as in Estimate.
+	basis message.Message
+	// trouble is set if something is wrong with the run, which users need to know more than the
+	// time at which its limit would end it.
+	trouble bool
+}
+
+// offlineAfter is how long a machine may be silent before the ends of its runs are unknown.
+const offlineAfter = 10 * time.Second
+
+func newEstimator(in Input) *estimator {
+	s := newSurvey(in)
+	es := &estimator{in: in, now: s.now, present: s, forecasts: in.View.Forecaster(), runTimes: map[uint64]runTime{}}
+	for _, r := range s.runs {
+		if r.attempt.State == fsm.AttemptStarted {
+			es.forecasts.Observe(r.attempt, in.Health[r.attempt.Node].Runs[r.experiment].Speed, s.now)
+		}
+	}
+	return es
+}
+
+// runTime returns the remaining run time of a run. f is used if its experiment is not in the state.
+func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
+	t, known := es.runTimes[r.experiment]
+	if known {
+		return t
+	}
+	limit := time.Duration(r.batch.Spec.TimeLimit)
+	if e := es.in.View.Experiment(r.experiment); r.attempt != nil {
+		f = es.forecasts.Running(r.attempt, r.batch, es.now)
+		limit -= r.attempt.Age(es.now)
+	} else if e != nil {
+		f = es.forecasts.Waiting(e, r.batch)
+	}
+	t = runTime{Forecast: f, basis: basisOf(f.Basis)}
+	if r.attempt != nil {
+		es.inspect(r, &t)
+	}
+	if t.trouble || !f.Reliable() {
+		t.Basis, t.Low = fsm.BasisNone, min(f.Low, f.Expected/10)
+		if r.batch.Spec.TimeLimit > 0 {
+			t.Basis, t.Expected, t.High = fsm.BasisLimit, max(0, limit), max(0, limit)
+		}
+		if !t.trouble {
+			t.basis = basisOf(t.Basis)
+		}
+	}
+	es.runTimes[r.experiment] = t
+	return t
+}
+
+// inspect adds to t what the machines of an open attempt report.
+func (es *estimator) inspect(r *run, t *runTime) {
+	for _, part := range r.attempt.Parts() {
+		h, heard := es.in.Health[part.Node]
+		switch measured := h.Runs[r.experiment]; {
+		case !part.Open():
+		case !heard || h.Heard > max(offlineAfter, es.present.limits.MaxHeard):
+			t.basis = message.New("plan.unknown_offline", "experiment", r.experiment, "node", es.present.nameOf(part.Node))
+			t.trouble, t.Overrun = true, false
+			return
+		case measured.Silent || slices.Contains(h.Stalled, r.attempt.Token):
+			t.basis = message.New("plan.unknown_stalled", "experiment", r.experiment)
+			t.trouble, t.Overrun = true, false
+			return
+		case measured.Epochs > 0 && t.Basis == fsm.BasisProgress:
+			t.basis = message.New("plan.basis_epochs", "epochs", measured.Epochs)
+		}
+	}
+	if t.Overrun {
+		t.basis, t.trouble = message.New("plan.unknown_overrun", "experiment", r.experiment), true
+	}
+}
+
+func basisOf(b fsm.Basis) message.Message {
+	switch b {
+	case fsm.BasisProgress:
+		return message.New("plan.basis_pace")
+	case fsm.BasisSweep:
+		return message.New("api.basis_sweep")
+	case fsm.BasisProgram:
+		return message.New("api.basis_program")
+	case fsm.BasisLimit:
+		return message.New("api.basis_limit")
+	}
+	return message.New("plan.unknown_length")
+}
+
+// play records a look-ahead. Its times are relative to the present.
+type play struct {
+	// first holds the first run of each pending experiment that has started, and on its machines.
+	first map[uint64]*run
+	on    map[uint64][]string
+	// last holds the latest run of each experiment.
+	last map[uint64]*run
+	// cut is set if the look-ahead ran out of steps.
+	cut bool
+}
+
+// plays holds a play for each scenario.
+type plays [3]*play
+
+// play looks ahead in a scenario, as long as more returns true.
+func (es *estimator) play(in scenario, queue []*fsm.Queued, more func(*pass, *play) bool) *play {
+	s := newSurvey(es.in)
+	s.future = future{scenario: in, estimator: es, rest: map[uint64]time.Duration{}}
+	pl := &play{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}}
+	for _, r := range s.runs {
+		pl.last[r.experiment] = s.timed(r)
+	}
+	pl.cut = s.lookAhead(queue, func(p *pass) bool {
+		started := s.runs[len(s.runs)-len(p.plan.Assignments):]
+		for i, a := range p.plan.Assignments {
+			if pl.last[a.Experiment] == nil {
+				pl.first[a.Experiment], pl.on[a.Experiment] = started[i], []string{a.Node}
+				for _, other := range a.Others {
+					pl.on[a.Experiment] = append(pl.on[a.Experiment], other.Node)
+				}
+			}
+			pl.last[a.Experiment] = started[i]
+		}
+		return more(p, pl)
+	})
+	return pl
+}
+
+// starts returns when a pending experiment starts, or never.
+func (pl *play) starts(id uint64) time.Duration {
+	if r := pl.first[id]; r != nil {
+		return r.start
+	}
+	return never
+}
+
+// ends returns when an experiment finishes, or never.
+func (pl *play) ends(id uint64) time.Duration {
+	if r := pl.last[id]; r != nil && r.leaves >= r.finishes {
+		return r.finishes
+	}
+	return never
+}
+
+// start returns the start of a pending experiment, and the IDs of the machines that it is expected
+// to get.
+func (es *estimator) start(queue []*fsm.Queued, id uint64) (Estimate, []string) {
+	// Experiments far behind it barely affect its start.
+	queue = queue[:min(len(queue), 100+slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == id }))]
+	var all plays
+	for s := range all {
+		all[s] = &play{}
+		if scenario(s) != late || all[expected].first[id] != nil {
+			all[s] = es.play(scenario(s), queue, func(_ *pass, pl *play) bool { return pl.first[id] == nil })
+		}
+	}
+	return es.startIn(&all, id), all[expected].on[id]
+}
+
+// end returns the end of a running experiment.
+func (es *estimator) end(queue []*fsm.Queued, e *fsm.Experiment) Estimate {
+	i := slices.IndexFunc(es.present.runs, func(r *run) bool { return r.experiment == e.ID })
+	if i < 0 {
+		return Estimate{}
+	}
+	queue = queue[:min(len(queue), outlookQueue+timelineDepth*es.present.cards)]
+	var all plays
+	for s := range all {
+		all[s] = es.play(scenario(s), queue, func(p *pass, pl *play) bool { return !p.ended[e.ID] && pl.last[e.ID].finishes < never })
+	}
+	return es.endIn(&all, es.present.runs[i])
+}
+
+// between returns the estimate for the times of an event in each scenario.
+func (es *estimator) between(at func(scenario) time.Duration, basis message.Message) Estimate {
+	// Shorter runs can close a gap, and longer ones can open one.
+	mid := at(expected)
+	e := Estimate{Earliest: es.now.Add(min(mid, at(early))), Expected: es.now.Add(mid), Basis: basis}
+	if latest := max(mid, at(late)); latest < never {
+		e.Latest = es.now.Add(latest)
+	}
+	return e
+}
+
+func (es *estimator) startIn(all *plays, id uint64) Estimate {
+	if all[expected].starts(id) >= never {
+		return es.unknownStart(all, id)
+	}
+	var names []string
+	for _, node := range all[expected].on[id] {
+		names = append(names, es.present.nameOf(node))
+	}
+	return es.between(func(s scenario) time.Duration { return all[s].starts(id) }, message.New("plan.basis_plan", "nodes", few(names)))
+}
+
+// unknownStart explains why an experiment does not start in the expected scenario.
+func (es *estimator) unknownStart(all *plays, id uint64) Estimate {
+	on := all[early].on[id]
+	switch {
+	case all[expected].cut:
+		return Estimate{Basis: message.New("plan.unknown_far")}
+	case len(on) == 0:
+		return Estimate{Basis: message.New("plan.unknown_blocked")}
+	}
+	for _, node := range slices.Concat(es.present.promisedTo(id), on) {
+		m := es.present.byID[node]
+		for _, r := range es.present.runs {
+			if t := es.runTime(r, fsm.Forecast{}); t.trouble && t.Basis == fsm.BasisNone && m != nil && m.hosts(r) {
+				return Estimate{Basis: t.basis, Overrun: t.Overrun}
+			}
+		}
+	}
+	return Estimate{Basis: message.New("plan.unknown_others")}
+}
+
+// promisedTo returns the IDs of the machines that are promised to an experiment.
+func (s *survey) promisedTo(id uint64) []string {
+	if s.promise == nil || s.promise.Experiment != id {
+		return nil
+	}
+	return s.promise.Nodes
+}
+
+// endIn returns the end of a run's experiment, including the time for which it is stopped.
+func (es *estimator) endIn(all *plays, r *run) Estimate {
+	switch t := es.runTime(r, fsm.Forecast{}); {
+	case t.trouble || t.Basis == fsm.BasisNone:
+		return Estimate{Basis: t.basis, Overrun: t.Overrun}
+	case all[expected].ends(r.experiment) >= never:
+		return Estimate{Basis: message.New("plan.unknown_others")}
+	default:
+		return es.between(func(s scenario) time.Duration { return all[s].ends(r.experiment) }, t.basis)
+	}
+}
+
+// sweepEnd returns when the last of a sweep's running and pending experiments finishes.
+func (es *estimator) sweepEnd(all *plays, members []uint64, o Outlook) Estimate {
+	basis := message.New("api.basis_plan")
+	for _, id := range members {
+		t, played := es.runTimes[id]
+		switch start, pending := o.Starts[id]; {
+		case played && (t.trouble || t.Basis == fsm.BasisNone):
+			return Estimate{Basis: t.basis, Overrun: t.Overrun}
+		case pending && !start.Known() && !all[expected].cut:
+			return start
+		case t.Basis == fsm.BasisLimit:
+			basis = t.basis
+		}
+	}
+	at := func(s scenario) time.Duration {
+		last, ended := time.Duration(0), 0
+		for _, id := range members {
+			_, running := o.Ends[id]
+			_, pending := o.Starts[id]
+			if end := all[s].ends(id); end < never {
+				last, ended = max(last, end), ended+1
+			} else if running || pending && !all[s].cut {
+				return never
+			}
+		}
+		// Experiments beyond the look-ahead follow at the same rate.
+		if ended == 0 || last/time.Duration(ended) >= never/time.Duration(len(members)) {
+			return never
+		}
+		return last + last/time.Duration(ended)*time.Duration(len(members)-ended)
+	}
+	if at(expected) >= never {
+		return Estimate{Basis: message.New("plan.unknown_others")}
+	}
+	return es.between(at, basis)
+}
