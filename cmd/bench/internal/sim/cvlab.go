@@ -15,7 +15,7 @@ import (
 )
 
 // Options specifies cvlab's configuration and the information that jobs provide. The zero value is
-// a new cluster whose jobs specify only their time limit.
+// a new cluster whose jobs provide what the trace says.
 type Options struct {
 	Order   fsm.QueueOrder
 	Planner sched.Limits
@@ -25,76 +25,70 @@ type Options struct {
 	// NoHistory assigns each job its own user and project, so that the planner learns nothing from
 	// earlier jobs.
 	NoHistory bool
-	// Progress makes each job report its progress once, after reportAfter.
+	// Progress makes every job report its progress.
 	Progress bool
 	// Preemptible submits all jobs as preemptible. A preempted job holds its GPUs for another
-	// checkpointTime and later resumes where it stopped.
+	// saveTime and later resumes where it stopped.
 	Preemptible bool
-	// Estimated is called with the start estimate of "cvlab why" for each single run that has to
-	// wait, right after its submission.
-	Estimated func(job int, earliest, latest time.Duration)
+	// Estimates is the fraction of jobs whose start "cvlab why" estimates right after their
+	// submission. They are chosen at random, whatever their wait will be.
+	Estimates float64
 }
 
-const (
-	reportAfter    = 5 * time.Minute
-	checkpointTime = time.Minute
-)
+// replanEvery is the longest time between two plans while jobs wait. A real leader plans every
+// minute, which would make the simulation several times slower.
+const replanEvery = 10 * time.Minute
 
 // cluster simulates the leader's loop and the workers. The planner sees only the state, which
 // contains no run time until that run has finished.
 type cluster struct {
 	Options
-	trace  Trace
-	lab    Lab
-	state  *fsm.State
-	health map[string]sched.Health
-	now    time.Duration
-	jobs   []int           // indexed by experiment ID, from 1
-	left   []time.Duration // per job: time left when its next attempt starts
-	ends   []time.Duration
-	active []*attempt
-	random *rand.Rand
-	err    error
+	trace   Trace
+	lab     Lab
+	state   *fsm.State
+	health  map[string]sched.Health
+	now     time.Duration
+	wake    time.Duration   // when the leader plans again if nothing happens
+	jobs    []int           // indexed by experiment ID, from 1
+	left    []time.Duration // per job: work left when its next attempt starts
+	active  []*attempt
+	limits  *rand.Rand
+	samples *rand.Rand
+	outcome Outcome
+	err     error
 }
 
-type attempt struct {
-	*fsm.Attempt
-	job         int
-	end, report time.Duration
-	class       fsm.Class
-}
-
-// Cvlab returns the finish time of each job under cvlab.
-func Cvlab(ctx context.Context, t Trace, lab Lab, o Options) ([]time.Duration, error) {
+// Cvlab plays a trace under cvlab.
+func Cvlab(ctx context.Context, t Trace, lab Lab, o Options) (Outcome, error) {
 	c := &cluster{
-		Options: o, trace: t, lab: lab, state: fsm.New(), health: map[string]sched.Health{}, random: rand.New(rand.NewPCG(1, 1)),
-		jobs: []int{-1}, left: make([]time.Duration, len(t)), ends: make([]time.Duration, len(t)),
+		Options: o, trace: t, lab: lab, state: fsm.New(), health: map[string]sched.Health{}, wake: never,
+		limits: rand.New(rand.NewPCG(1, 1)), samples: rand.New(rand.NewPCG(1, 2)), jobs: []int{-1}, left: make([]time.Duration, len(t)),
+		outcome: Outcome{Starts: make([]time.Duration, len(t)), Ends: make([]time.Duration, len(t))},
 	}
 	c.found()
 	for coming := t.submissions(); len(coming)+len(c.active) > 0 && c.err == nil; c.err = cmp.Or(c.err, ctx.Err()) {
-		c.now = never
+		c.now = c.wake
 		if len(coming) > 0 {
-			c.now = t[coming[0][0]].Submit
+			c.now = min(c.now, t[coming[0][0]].Submit)
 		}
 		for _, a := range c.active {
-			c.now = min(c.now, a.end, a.report)
+			c.now = min(c.now, a.next())
 		}
 		c.active = slices.DeleteFunc(c.active, c.advance)
-		first := uint64(len(c.jobs))
+		first := len(c.jobs)
 		for ; len(coming) > 0 && t[coming[0][0]].Submit <= c.now; coming = coming[1:] {
 			c.submit(coming[0])
 		}
+		c.report()
 		c.plan()
-		if c.Estimated != nil && uint64(len(c.jobs)) == first+1 && c.state.View().Experiment(first).Status == fsm.Pending {
-			if e := sched.Why(c.input(), first).Estimate; e != nil && !e.Latest.IsZero() {
-				c.Estimated(c.jobs[first], e.Earliest.Sub(epoch()), e.Latest.Sub(epoch()))
-			}
+		for id := first; id < len(c.jobs); id++ {
+			c.estimate(uint64(id))
 		}
 	}
 	for e := range c.state.View().ByStatus(fsm.Pending) {
-		return nil, cmp.Or(c.err, fmt.Errorf("job %d never starts: %s", c.jobs[e.ID]+1, sched.Reason(c.input(), e.ID)))
+		return Outcome{}, cmp.Or(c.err, fmt.Errorf("job %d never starts: %s", c.jobs[e.ID]+1, sched.Reason(c.input(), e.ID)))
 	}
-	return c.ends, c.err
+	return c.outcome, c.err
 }
 
 func epoch() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
@@ -141,7 +135,7 @@ func (c *cluster) submit(jobs []int) {
 	spec := fsm.Spec{Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceGPU, Count: each, Nodes: nodes}, Preemptible: c.Preemptible}
 	switch {
 	case c.RoughLimits:
-		spec.TimeLimit = fsm.Duration(float64(j.Limit) * math.Pow(5, c.random.Float64()))
+		spec.TimeLimit = fsm.Duration(float64(j.Limit) * math.Pow(5, c.limits.Float64()))
 	case !c.NoLimits:
 		spec.TimeLimit = fsm.Duration(j.Limit)
 	}
@@ -158,12 +152,29 @@ func (c *cluster) submit(jobs []int) {
 	}
 }
 
+// waiting reports whether any experiment is pending.
+func (c *cluster) waiting() bool {
+	for range c.state.View().ByStatus(fsm.Pending) {
+		return true
+	}
+	return false
+}
+
 // plan makes and executes plans until there is nothing left to do at the current time.
 func (c *cluster) plan() {
-	for c.err == nil {
+	for round := 0; c.err == nil; round++ {
 		p := sched.Make(c.input())
 		if p.Empty() {
+			if c.wake = never; c.waiting() && len(c.active) > 0 {
+				c.wake = c.now + max(replanEvery, c.quiet()/100)
+			}
+			if p.Wake > 0 && p.Wake < c.wake-c.now {
+				c.wake = c.now + p.Wake
+			}
 			return
+		}
+		if round > 100+len(c.trace) {
+			c.err = fmt.Errorf("the planner does not settle at %s: %+v", c.now, p)
 		}
 		for _, a := range p.Assignments {
 			if r := c.do("leader", a.Command(0)); c.err == nil {
@@ -171,10 +182,8 @@ func (c *cluster) plan() {
 			}
 		}
 		for _, stop := range p.Preemptions {
-			c.do("leader", &stop)
-			if a := c.active[slices.IndexFunc(c.active, func(a *attempt) bool { return a.Token == stop.Token })]; a.end > c.now+checkpointTime {
-				c.left[a.job], a.end, a.report, a.class = a.end-c.now, c.now+checkpointTime, never, fsm.ClassPreempted
-				c.do(a.Node, &fsm.Publish{Token: a.Token, Node: a.Node, Seq: 1, Path: "last.pt", Files: 1, Size: 1, Digest: fmt.Sprintf("%064d", 0)})
+			if c.do("leader", &stop); c.err == nil {
+				c.preempt(c.attempt(stop.Token))
 			}
 		}
 		if p.Promise != nil {
@@ -183,39 +192,18 @@ func (c *cluster) plan() {
 	}
 }
 
-func (c *cluster) start(assigned *fsm.Attempt) {
-	a := &attempt{Attempt: assigned, job: c.jobs[assigned.Experiment], report: never, class: fsm.ClassCompleted}
-	a.end = c.now + c.left[a.job]
-	if c.Progress {
-		a.report = c.now + reportAfter
-	}
-	for rank, p := range a.Parts() {
-		start := &fsm.Start{Token: a.Token, Node: p.Node, BootID: "boot"}
-		if rank == 0 && len(a.Gang) > 0 {
-			start.Port = 29500
-		}
-		if a.Number > 1 {
-			start.Resumed = &fsm.Resumed{Token: a.Previous, Seq: 1}
-		}
-		c.do(p.Node, start)
-	}
-	c.active = append(c.active, a)
-}
+// quiet returns how long ago the newest running attempt started. Spacing plans in proportion to it
+// keeps jobs that run for months from dominating the simulation's time.
+func (c *cluster) quiet() time.Duration { return c.now - c.active[len(c.active)-1].began }
 
-// advance applies an attempt's finish or progress report if it is due, and reports whether the
-// attempt has finished.
-func (c *cluster) advance(a *attempt) bool {
-	switch {
-	case a.end <= c.now:
-		for _, p := range a.Parts() {
-			c.do(p.Node, &fsm.Finish{Token: a.Token, Node: p.Node, Class: a.class})
-		}
-		c.ends[a.job] = c.now
-		return true
-	case a.report <= c.now:
-		done := 1 - float64(a.end-c.now)/float64(c.trace[a.job].Run)
-		c.do(a.Node, &fsm.Measure{Node: a.Node, Runs: []fsm.Measured{{Token: a.Token, Results: fsm.Results{Fraction: done}}}})
-		a.report = never
+// estimate records what "cvlab why" says about a new experiment, if it is sampled and has to wait.
+func (c *cluster) estimate(id uint64) {
+	if c.samples.Float64() >= c.Estimates || c.err != nil || c.state.View().Experiment(id).Status != fsm.Pending {
+		return
 	}
-	return false
+	sample := Estimate{Job: c.jobs[id]}
+	if e := sched.Why(c.input(), id).Estimate; e != nil && !e.Latest.IsZero() {
+		sample.Known, sample.Earliest, sample.Latest = true, e.Earliest.Sub(epoch()), e.Latest.Sub(epoch())
+	}
+	c.outcome.Estimates = append(c.outcome.Estimates, sample)
 }

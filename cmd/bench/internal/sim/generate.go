@@ -1,20 +1,25 @@
 package sim
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// runTimes holds 1,000 evenly spaced quantiles of the run times, in seconds, of about 83,000 jobs
-// on Microsoft's Philly cluster. The data was published in msr-fiddle/philly-traces (Jeon et al.,
-// USENIX ATC 2019) and is taken from the copy in alibaba/clusterdata.
-//
-//go:embed philly-runtimes.csv
-var runTimes string
+// philly/README.md describes the data and its sources.
+var (
+	//go:embed philly/runtimes.csv
+	runTimes string
+	//go:embed philly/arrivals.csv
+	arrivals string
+)
+
+const users = 8
 
 // Workload describes a generated trace.
 type Workload struct {
@@ -43,7 +48,7 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 		// A test checks that all of them parse.
 		seconds, _ := strconv.Atoi(quantiles[r.IntN(len(quantiles))])
 		run := min(w.Longest, time.Duration(seconds)*time.Second)
-		j := Job{Submit: at, Run: run, Limit: 2 * run, GPUs: min(lab.GPUs, sizes[r.IntN(len(sizes))]), User: fmt.Sprint("user", 1+r.IntN(8))}
+		j := Job{Submit: at, Run: run, Limit: 2 * run, GPUs: min(lab.GPUs, sizes[r.IntN(len(sizes))]), User: fmt.Sprint("user", 1+r.IntN(users))}
 		count := 1
 		if j.GPUs == 1 && r.Float64() < w.Sweeps {
 			count = min(w.Jobs-len(trace), 8+r.IntN(33))
@@ -60,4 +65,57 @@ func (w Workload) Generate(lab Lab, seed uint64) Trace {
 		trace[i].Submit = time.Duration(float64(trace[i].Submit) * stretch).Round(time.Second)
 	}
 	return trace
+}
+
+// Sample returns a trace with the real arrival times, run times and sizes of Philly's jobs. It keeps
+// as many randomly chosen jobs as make up the load, so Jobs and Sweeps do not apply. Jobs that
+// arrive together have the same user, and each time limit is twice the run time.
+func (w Workload) Sample(lab Lab, seed uint64) Trace {
+	r := rand.New(rand.NewPCG(seed, 2))
+	var all Trace
+	for _, line := range strings.Fields(arrivals)[1:] {
+		var cells [3]int
+		for i, text := range strings.Split(line, ",") {
+			cells[i], _ = strconv.Atoi(text) // a test checks that all of them parse
+		}
+		run := min(w.Longest, time.Duration(cells[1])*time.Minute)
+		all = append(all, Job{Submit: time.Duration(cells[0]) * time.Minute, Run: run, Limit: 2 * run, GPUs: min(lab.GPUs, cells[2])})
+	}
+	room := w.Load * float64(lab.Nodes*lab.GPUs) * float64(all[len(all)-1].Submit)
+	r.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	kept := 0
+	for ; kept < len(all) && room > 0; kept++ {
+		room -= float64(all[kept].Run) * float64(all[kept].GPUs)
+	}
+	trace := slices.Clone(all[:kept])
+	slices.SortStableFunc(trace, func(a, b Job) int { return cmp.Or(cmp.Compare(a.Submit, b.Submit), cmp.Compare(a.GPUs, b.GPUs)) })
+	for i := range trace {
+		if i > 0 && trace[i].Submit == trace[i-1].Submit {
+			trace[i].User = trace[i-1].User
+		} else {
+			trace[i].User = fmt.Sprint("user", 1+r.IntN(users))
+		}
+	}
+	return trace
+}
+
+// Shares holds the fractions of jobs that have a time limit, are resumable and report progress.
+type Shares struct{ Limits, Resumable, Progress float64 }
+
+// Apply returns a copy of a generated trace with these shares. The three properties are independent
+// of each other and of the run time, and jobs that are submitted together agree in them. With the
+// same seed, a larger share includes the jobs of a smaller one.
+func (s Shares) Apply(t Trace, seed uint64) Trace {
+	r := rand.New(rand.NewPCG(seed, 3))
+	var first Job
+	var limited bool
+	return t.with(func(j *Job) {
+		if j.Submit != first.Submit || j.User != first.User {
+			first, limited = *j, r.Float64() < s.Limits
+			first.Resumable, first.Progress = r.Float64() < s.Resumable, r.Float64() < s.Progress
+		}
+		if j.Resumable, j.Progress = first.Resumable, first.Progress; !limited {
+			j.Limit = 0
+		}
+	})
 }

@@ -22,20 +22,23 @@ import (
 // Policy is one row of a report.
 type Policy struct {
 	Name string
-	play func(context.Context, Trace, Lab) ([]time.Duration, error)
+	play func(context.Context, Trace, Lab) (Outcome, error)
 }
 
 func baseline(name string, play func(Trace, Lab) []time.Duration) Policy {
-	return Policy{name, func(_ context.Context, t Trace, lab Lab) ([]time.Duration, error) { return play(t, lab), nil }}
+	return Policy{name, func(_ context.Context, t Trace, lab Lab) (Outcome, error) {
+		return uninterrupted(t, play(t, lab)), nil
+	}}
 }
 
 func variant(name string, o Options) Policy {
-	return Policy{name, func(ctx context.Context, t Trace, lab Lab) ([]time.Duration, error) { return Cvlab(ctx, t, lab, o) }}
+	return Policy{name, func(ctx context.Context, t Trace, lab Lab) (Outcome, error) { return Cvlab(ctx, t, lab, o) }}
 }
 
-// Policies returns the three policies that are always simulated. The first is the baseline.
-func Policies() []Policy {
-	return []Policy{baseline("easy", EASY), baseline("fcfs", FCFS), variant("cvlab", Options{})}
+// Policies returns the three policies that are always simulated. The first is the baseline,
+// and the last is cvlab with the given options.
+func Policies(o Options) []Policy {
+	return []Policy{baseline("easy", EASY), baseline("fcfs", FCFS), variant("cvlab", o)}
 }
 
 // Variants returns policies that show the contribution of each mechanism, and the effect of jobs
@@ -50,11 +53,7 @@ func Variants() []Policy {
 		variant("cvlab, preemptible", Options{Preemptible: true}),
 		variant("cvlab, rough limits", Options{RoughLimits: true}),
 		baseline("easy, no limits", func(t Trace, lab Lab) []time.Duration {
-			t = slices.Clone(t)
-			for i := range t {
-				t[i].Limit = 0
-			}
-			return EASY(t, lab)
+			return EASY(t.with(func(j *Job) { j.Limit = 0 }), lab)
 		}),
 		variant("cvlab, no limits", Options{NoLimits: true}),
 		variant("cvlab, no limits, progress", Options{NoLimits: true, Progress: true}),
@@ -77,11 +76,11 @@ func Play(ctx context.Context, traces []Trace, lab Lab, policies []Policy) ([]Ro
 		rows[i] = Row{p.Name, make([]Figures, len(traces))}
 		for k, t := range traces {
 			g.Go(func() error {
-				ends, err := p.play(ctx, t, lab)
+				o, err := p.play(ctx, t, lab)
 				if err != nil {
 					return fmt.Errorf("%s, trace %d: %w", p.Name, k+1, err)
 				}
-				rows[i].Traces[k] = Measure(t, lab, ends)
+				rows[i].Traces[k] = Measure(t, lab, o)
 				return nil
 			})
 		}
@@ -98,6 +97,42 @@ func (r Row) Mean(figure func(Figures) float64) float64 {
 	}
 	return math.Exp(sum / float64(len(r.Traces)))
 }
+
+// average returns the arithmetic mean of a figure that is often zero.
+func (r Row) average(figure func(Figures) float64) (mean float64) {
+	for _, f := range r.Traces {
+		mean += figure(f) / float64(len(r.Traces))
+	}
+	return mean
+}
+
+// Estimates returns the estimates of all traces together.
+func (r Row) Estimates() (all Estimates) {
+	for _, f := range r.Traces {
+		e := f.Estimates
+		all.Unknown, all.Before, all.Within, all.After = all.Unknown+e.Unknown, all.Before+e.Before, all.Within+e.Within, all.After+e.After
+		all.Widths, all.Waits = append(all.Widths, e.Widths...), append(all.Waits, e.Waits...)
+	}
+	return all
+}
+
+// String summarizes how often estimates were given, how often they were right, and how precise
+// they were.
+func (e Estimates) String() string {
+	if e.known() == 0 {
+		return fmt.Sprintf("none of %d sampled runs that had to wait got a range", e.Unknown)
+	}
+	median := func(d []time.Duration) float64 { return slices.Sorted(slices.Values(d))[len(d)/2].Minutes() }
+	return fmt.Sprintf("%.0f %% of %d sampled runs that had to wait got a range; %.1f %% of these started within it, %.1f %% before and %.1f %% after; median width %.0f min, for a median wait of %.0f min",
+		percent(e.known(), e.known()+e.Unknown), e.known()+e.Unknown, percent(e.Within, e.known()), percent(e.Before, e.known()), percent(e.After, e.known()), median(e.Widths), median(e.Waits))
+}
+
+func percent(part, whole int) float64 { return 100 * float64(part) / float64(max(1, whole)) }
+
+func meanWait(f Figures) float64      { return f.MeanWait }
+func longestWait(f Figures) float64   { return f.LongestWait }
+func meanFirstWait(f Figures) float64 { return f.MeanFirstWait }
+func lost(f Figures) float64          { return f.Lost }
 
 // RatioError returns the standard error of the ratio of a figure's means, based on its spread over
 // the traces. It requires at least two traces.
@@ -122,9 +157,9 @@ func Print(to io.Writer, rows []Row) error {
 		unit   float64
 		figure func(Figures) float64
 	}{
-		{minutes, 60, func(f Figures) float64 { return f.MeanWait }},
+		{minutes, 60, meanWait},
 		{minutes, 60, func(f Figures) float64 { return f.P95Wait }},
-		{minutes, 60, func(f Figures) float64 { return f.LongestWait }},
+		{minutes, 60, longestWait},
 		{"%.1f (%.2f)", 1, func(f Figures) float64 { return f.Slowdown }},
 		{"%.1f %% (%.3f)", 0.01, func(f Figures) float64 { return f.GPUUse }},
 	}
@@ -135,7 +170,7 @@ func Print(to io.Writer, rows []Row) error {
 		}
 		b.WriteString("\n")
 	}
-	rows = rows[:len(Policies())]
+	rows = rows[:len(Policies(Options{}))]
 	if own := rows[len(rows)-1]; len(own.Traces) > 1 {
 		b.WriteString("standard error of " + own.Policy + "'s ratios")
 		for _, c := range columns {
@@ -159,23 +194,13 @@ func Print(to io.Writer, rows []Row) error {
 	return w.Flush()
 }
 
-// CheckEstimates counts the runs that started before, within and after the range that "cvlab why"
-// estimated at submission. It uses rough limits.
-func CheckEstimates(ctx context.Context, t Trace, lab Lab) (before, within, after int, err error) {
-	ranges := map[int][2]time.Duration{}
-	ends, err := Cvlab(ctx, t, lab, Options{RoughLimits: true, Estimated: func(job int, earliest, latest time.Duration) { ranges[job] = [2]time.Duration{earliest, latest} }})
-	if err != nil {
-		return 0, 0, 0, err
+// PrintPauses writes what pauses cost under a policy. It writes nothing if no job was paused.
+func PrintPauses(to io.Writer, r Row) error {
+	pauses := r.average(func(f Figures) float64 { return float64(f.Pauses) })
+	if pauses == 0 {
+		return nil
 	}
-	for job, r := range ranges {
-		switch start := ends[job] - t[job].Run; {
-		case start < r[0]:
-			before++
-		case start > r[1]:
-			after++
-		default:
-			within++
-		}
-	}
-	return before, within, after, nil
+	_, err := fmt.Fprintf(to, "\n%s: %.0f pauses per trace cost %.2f %% of the GPU time; the mean wait until the first start is %.0f min\n",
+		r.Policy, pauses, 100*r.average(lost), r.Mean(meanFirstWait)/60)
+	return err
 }

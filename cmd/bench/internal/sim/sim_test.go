@@ -21,7 +21,7 @@ func read(t *testing.T, text string) Trace {
 
 // One GPU is reserved for bob until second 100. Only kim's second job finishes before that.
 func TestASmallTrace(t *testing.T) {
-	rows, err := Play(t.Context(), []Trace{read(t, small)}, Lab{1, 2}, Policies())
+	rows, err := Play(t.Context(), []Trace{read(t, small)}, Lab{1, 2}, Policies(Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,11 +60,12 @@ func TestTracesAsPeopleSaveThem(t *testing.T) {
 // capacity.
 func possible(t *testing.T, trace Trace, lab Lab) {
 	t.Helper()
-	for _, p := range Policies() {
-		ends, err := p.play(t.Context(), trace, lab)
+	for _, p := range Policies(Options{}) {
+		o, err := p.play(t.Context(), trace, lab)
 		if err != nil {
 			t.Fatal(err)
 		}
+		ends := o.Ends
 		for i, j := range trace {
 			start, used := ends[i]-j.Run, 0
 			for k, other := range trace {
@@ -93,7 +94,7 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 	lab := Lab{2, 4}
 	trace := Workload{Jobs: 200, Load: 0.9, Longest: time.Hour, Sweeps: 0.02}.Generate(lab, 1)
 	possible(t, trace, lab)
-	ends, err := Cvlab(t.Context(), trace, lab, Options{})
+	first, err := Cvlab(t.Context(), trace, lab, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,7 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 	// moment must not change.
 	moment, longer := trace[150].Submit, slices.Clone(trace)
 	for i := range longer {
-		if ends[i] > moment {
+		if first.Ends[i] > moment {
 			longer[i].Run = longer[i].Limit
 		}
 	}
@@ -110,7 +111,7 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range trace {
-		if start := ends[i] - trace[i].Run; start <= moment && start != other[i]-longer[i].Run {
+		if start := first.Starts[i]; start <= moment && start != other.Starts[i] {
 			t.Errorf("job %d starts at another time", i)
 		}
 	}
@@ -128,7 +129,7 @@ func TestPeopleWaitLessThanWithEASY(t *testing.T) {
 	for seed := range uint64(6) {
 		traces = append(traces, Workload{Jobs: 1500, Load: 0.8, Longest: 48 * time.Hour, Sweeps: 0.02}.Generate(Lab{4, 8}, seed))
 	}
-	rows, err := Play(t.Context(), traces, Lab{4, 8}, Policies())
+	rows, err := Play(t.Context(), traces, Lab{4, 8}, Policies(Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

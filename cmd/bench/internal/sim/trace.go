@@ -25,10 +25,21 @@ type Job struct {
 	Submit, Run, Limit time.Duration
 	GPUs               int
 	User               string
+	// Resumable jobs may be paused. Jobs with Progress report it from reportAfter on.
+	Resumable, Progress bool
 }
 
 // Trace lists jobs in file order, which need not be submission order.
 type Trace []Job
+
+// with returns a copy of the trace in which change has been applied to every job.
+func (t Trace) with(change func(*Job)) Trace {
+	t = slices.Clone(t)
+	for i := range t {
+		change(&t[i])
+	}
+	return t
+}
 
 // Lab describes a set of identical machines.
 type Lab struct{ Nodes, GPUs int }
@@ -44,8 +55,8 @@ func (l Lab) split(gpus int) (nodes, each int) {
 	return 0, 0
 }
 
-// submissions returns the job indexes in submission order. Adjacent jobs that differ only in run
-// time form one sweep.
+// submissions returns the job indexes in submission order. Adjacent jobs that differ only in what
+// a submission does not reveal, run time and progress reports, form one sweep.
 func (t Trace) submissions() (all [][]int) {
 	order := make([]int, len(t))
 	for i := range order {
@@ -55,7 +66,7 @@ func (t Trace) submissions() (all [][]int) {
 	var before Job
 	for _, i := range order {
 		j := t[i]
-		if j.Run = 0; j != before || len(all[len(all)-1]) == fsm.MaxBatch {
+		if j.Run, j.Progress = 0, false; j != before || len(all[len(all)-1]) == fsm.MaxBatch {
 			all, before = append(all, nil), j
 		}
 		all[len(all)-1] = append(all[len(all)-1], i)
@@ -69,8 +80,8 @@ const (
 	maxSeconds = 3e9
 )
 
-// ReadTrace reads CSV as written by programs and spreadsheets. The columns may be in any order, and
-// unknown columns are ignored.
+// ReadTrace reads CSV as written by programs and spreadsheets. The columns may be in any order,
+// resumable and progress are optional, and unknown columns are ignored.
 func ReadTrace(r io.Reader, lab Lab) (Trace, error) {
 	data, err := io.ReadAll(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
 	if err != nil {
@@ -127,7 +138,7 @@ func readJob(header, row []string, decimalComma bool, lab Lab) (j Job, err error
 		return j, fmt.Errorf("it has %d cells, and the header %d: write numbers without separators, and quote names", len(row), len(header))
 	}
 	cell := func(name string) string {
-		if i := slices.Index(header, name); i < len(row) {
+		if i := slices.Index(header, name); i >= 0 && i < len(row) {
 			return strings.TrimSpace(row[i])
 		}
 		return ""
@@ -145,8 +156,19 @@ func readJob(header, row []string, decimalComma bool, lab Lab) (j Job, err error
 		return n
 	}
 	duration := func(name string) time.Duration { return time.Duration(math.Round(number(name)*1e6)) * time.Microsecond }
+	flag := func(name string) bool {
+		switch strings.ToLower(strings.Replace(cell(name), ",", ".", 1)) {
+		case "1", "1.0", "true", "yes":
+			return true
+		case "", "0", "0.0", "false", "no":
+		default:
+			err = cmp.Or(err, fmt.Errorf("%s is %.40q: write 0 or 1", name, cell(name)))
+		}
+		return false
+	}
 	gpus := number("gpus")
 	j = Job{Submit: duration("submit_s"), Run: duration("run_s"), GPUs: int(gpus), User: cell("user")}
+	j.Resumable, j.Progress = flag("resumable"), flag("progress")
 	if cell("limit_s") != "" {
 		j.Limit = duration("limit_s")
 	}
