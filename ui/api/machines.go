@@ -52,6 +52,9 @@ type Device struct {
 	Codes    Codes    `json:"codes,omitzero"`
 }
 
+// Offline reports whether the machine has been silent for so long that its readings are obsolete.
+func (d *Device) Offline() bool { return d.State == "lost" }
+
 // Frozen is an attempt that stands still until a word comes.
 type Frozen struct {
 	Token      fsm.Token `json:"token"`

@@ -33,7 +33,7 @@ type LikeRequest spec.Request
 // SearchHelp describes the search syntax for the API description.
 const SearchHelp = `Words separated by spaces; an experiment must match all of them. Case does not matter. "two words" in quotes are one.
 A word alone is looked for in name, project, user, tags, notes, message, number and swept values.
-user:ana, project:vit, status:failed, tag:best, name:x, node:gpu1 look in one place.
+user:ana, project:vit, status:failed, tag:best, name:x, node:gpu1 look in one place. status:paused finds the pending experiments that time-slicing has paused.
 lr<0.01, val_acc>=0.9, seed=3, model!=vit compare a swept value (by its key or the last part of it) or else the last value of a metric; min.loss and max.acc name the extremes.
 ended>2026-12-19, started>=2026-12-19T14:30, created>-7d compare times: dates, also with a time of day, today, yesterday, and -30m, -12h, -7d or -2w from now. A date is in the time zone of the parameter zone, and > has the day itself, too.`
 
@@ -68,6 +68,8 @@ type Queue struct {
 	// Counts holds the number of experiments in each status that match the query, ignoring its
 	// status filter.
 	Counts map[fsm.Status]int `json:"counts"`
+	// Paused is the number of paused experiments among the pending ones in Counts.
+	Paused int `json:"paused"`
 	// Since and Until are the query parameters of the same names, resolved to timestamps. They are
 	// omitted if not requested.
 	Since *time.Time `json:"since,omitempty"`
@@ -179,6 +181,10 @@ type Explanation struct {
 	// time, or null if unknown.
 	Waited []string  `json:"waited"`
 	Left   *Estimate `json:"left"`
+	// NoEstimate explains why a pending experiment has no Estimate, or a running one no Left.
+	// Overrun reports that the cause is a run that has outlasted its forecast.
+	NoEstimate string `json:"no_estimate,omitempty"`
+	Overrun    bool   `json:"overrun,omitempty"`
 	// Paused, Pausing and Requeued are as in Experiment.
 	Paused   *Pause `json:"paused,omitempty"`
 	Pausing  *Pause `json:"pausing,omitempty"`
@@ -207,7 +213,7 @@ type Estimate struct {
 	Earliest *time.Time `json:"earliest"`
 	Latest   *time.Time `json:"latest"`
 	// Overrun reports that a run has outlasted its forecast: the run itself for an end, or one that
-	// must end first for a start. At is then only a guess, and should not be shown.
+	// must end first for a start. There is then no time: At is the current time, and Basis names the run.
 	Overrun bool  `json:"overrun"`
 	Codes   Codes `json:"codes,omitzero"`
 }

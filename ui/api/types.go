@@ -367,8 +367,8 @@ type Fits struct {
 	On  []FitOn `json:"on"`
 	// Waiting is what the rest waits for, in one sentence; empty when all would start.
 	Waiting string `json:"waiting"`
-	// ExpectedStart is when the first experiment would start if none starts at once. It is null if
-	// that is unknown, or if Now is not 0.
+	// ExpectedStart is when the first experiment that has to wait would start. It is null if that is
+	// unknown, or if all start at once.
 	ExpectedStart *Estimate `json:"expected_start"`
 	// Backfilled says that some would start on GPUs that are kept for others.
 	Backfilled bool  `json:"backfilled"`

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -27,6 +28,7 @@ type submission struct {
 	GPUs      *int     `json:"gpus,omitempty"`
 	GPUMemory string   `json:"gpu_memory,omitempty" jsonschema:"free memory that each GPU must have, such as 20GiB"`
 	TimeLimit string   `json:"time_limit,omitempty" jsonschema:"maximum run time, such as 12h"`
+	Resumable *bool    `json:"resumable,omitempty" jsonschema:"true only if the program continues from its checkpoints, so that it may be paused; false forbids pauses; omit it to let cvlab observe this"`
 	After     []uint64 `json:"after,omitempty" jsonschema:"start when these experiments have completed"`
 }
 
@@ -100,6 +102,9 @@ func (t tools) preview(ctx context.Context, in submission) (string, error) {
 	if p.Fits != nil {
 		l.line("%d of them would start immediately.", p.Fits.Now)
 		l.unless(p.Fits.Waiting, "The rest would wait: %s")
+		if p.Fits.Now < p.Count {
+			l.line("%s", p.Fits.StartText(time.Now().UTC()))
+		}
 	}
 	l.unless(api.SecretsText(p.Secrets), "Secrets passed to the runs: %s")
 	for _, w := range p.Warnings {

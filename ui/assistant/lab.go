@@ -41,10 +41,17 @@ func (t tools) lab(ctx context.Context, _ nothing) (string, error) {
 			l.line("%d experiments are %s", n, s)
 		}
 	}
+	if free, err := t.client.Availability(ctx); err == nil { // an older node lacks the route
+		l.unless(free.Text(time.Now().UTC()), "Available to a new experiment on one machine (UTC): %s")
+	}
 	for _, d := range devices {
 		l.line("")
 		l.line("machine %s: %s%s", clean(d.Name), d.State, map[bool]string{true: ", not accepting new work"}[d.Draining || d.NoExec])
 		for _, g := range d.GPUs {
+			if d.Offline() {
+				l.line("  GPU %d, %s: offline", g.Index, clean(g.Name))
+				continue
+			}
 			holder := "free"
 			switch {
 			case len(g.Holders) > 1:
@@ -111,7 +118,11 @@ func (t tools) find(ctx context.Context, in findInput) (string, error) {
 
 // summary describes an experiment in one line.
 func summary(e api.Experiment) string {
-	parts := []string{fmt.Sprintf("%d %s %s, project %s, user %s", e.ID, e.Status, phrase(e.Name), phrase(e.Project), clean(e.User))}
+	status := string(e.Status)
+	if e.Paused != nil {
+		status = "paused"
+	}
+	parts := []string{fmt.Sprintf("%d %s %s, project %s, user %s", e.ID, status, phrase(e.Name), phrase(e.Project), clean(e.User))}
 	for _, p := range e.Params {
 		parts = append(parts, fmt.Sprintf("%s=%s", clean(p.Key), clean(string(p.Value))))
 	}
@@ -130,6 +141,15 @@ func summary(e api.Experiment) string {
 		if p.Slow != nil {
 			parts = append(parts, clean(p.Slow.Sentence))
 		}
+	}
+	if e.ExpectedStart != nil || e.ExpectedEnd != nil {
+		parts = append(parts, e.ExpectedText(time.Now().UTC()))
+	}
+	if pause := cmp.Or(e.Paused, e.Pausing); pause != nil {
+		parts = append(parts, clean(pause.Reason))
+	}
+	if e.Requeued != "" {
+		parts = append(parts, clean(e.Requeued))
 	}
 	if why := cmp.Or(e.Reason, e.ErrorLine, e.Message); why != "" {
 		parts = append(parts, phrase(why))
@@ -184,6 +204,9 @@ func (t tools) show(ctx context.Context, in oneInput) (string, error) {
 	l.line("%s", summary(d.Experiment))
 	l.line("submitted %s", when(d.CreatedAt))
 	l.unless(d.Message, "outcome or hold reason: %s")
+	if r := d.Resumable; r.Reason != "" && !d.Status.Ended() {
+		l.line("resumable: %t; %s", r.Value, clean(r.Reason))
+	}
 	for _, a := range d.Attempts {
 		span := "assigned " + when(a.AssignedAt)
 		if a.StartedAt != nil {
@@ -247,8 +270,8 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	var l list
 	now := time.Now().UTC()
 	l.line("%s", clean(w.Headline(now)))
-	if w.Summary != "" {
-		l.line("%s", clean(w.Sentence))
+	for _, text := range w.Details() {
+		l.line("%s", clean(text))
 	}
 	if w.Stall != nil {
 		l.line("%s; remaining time unknown", clean(w.Stall.Sentence))
@@ -260,7 +283,7 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 		l.line("read_stacks shows where it stalled")
 	}
 	if w.StartsBy != nil {
-		l.line("promised to start by %s", api.ClockText(*w.StartsBy, now))
+		l.line("promised to start by %s", api.DeadlineText(*w.StartsBy, now))
 	}
 	if w.Left != nil {
 		l.line("finishes %s, based on: %s", w.Left.Text(now), clean(w.Left.Basis))
@@ -270,8 +293,9 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	}
 	l.unless(w.Start, "what would start it: %s")
 	if w.Estimate != nil {
-		l.line("about %.0f minutes from now, based on: %s", w.Estimate.Seconds/60, clean(w.Estimate.Basis))
+		l.line("starts in %s, based on: %s", w.Estimate.LeftText(now), clean(w.Estimate.Basis))
 	}
+	l.unless(w.NoEstimate, "no time estimate: %s")
 	if len(w.Blocking) > 0 {
 		l.line("waiting for experiments %s", numbers(w.Blocking[:min(len(w.Blocking), 20)]))
 	}

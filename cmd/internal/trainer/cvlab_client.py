@@ -39,11 +39,12 @@ import sys
 import time
 import uuid
 import warnings
+from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union, overload
 from urllib.parse import quote, urlencode, urlsplit
 
-__all__ = ["Lab", "Run", "Sweep", "Curve", "File", "Result", "Refused", "Unreachable"]
+__all__ = ["Lab", "Run", "Sweep", "Curve", "Estimate", "File", "Result", "Refused", "Unreachable"]
 
 ENDED = ("completed", "failed", "cancelled")
 
@@ -68,6 +69,15 @@ class Curve(NamedTuple):
 
     steps: List[float]
     values: List[float]
+
+
+class Estimate(NamedTuple):
+    """An expected time and its range, in UTC. A bound is None if it is unknown."""
+
+    at: datetime
+    earliest: Optional[datetime]
+    latest: Optional[datetime]
+    basis: str
 
 
 class File(NamedTuple):
@@ -105,12 +115,34 @@ class Run:
     name = property(lambda self: str(self.data["name"]))
     project = property(lambda self: str(self.data["project"]))
     status = property(lambda self: str(self.data["status"]), doc="pending, running, held, completed, failed or cancelled.")
-    message = property(lambda self: str(self.data.get("reason") or self.data["message"]), doc="Why it is pending, or how it finished.")
+    message = property(lambda self: str((self.data.get("paused") or self.data).get("reason") or self.data["message"]), doc="Why it is pending or paused, or how it finished.")
     tags = property(lambda self: list(self.data["tags"]))
     params = property(lambda self: dict(self.data["params"]), doc="The run's values for the keys that its sweep varies.")
     ended = property(lambda self: self.status in ENDED, doc="Whether the run has reached a final status.")
     stalled = property(lambda self: bool((self.data.get("progress") or {}).get("stall")), doc="Whether the run has stopped making progress.")
     _path = property(lambda self: f"/api/queue/{self.id}")
+
+    @property
+    def paused(self) -> bool:
+        """Whether time-slicing has paused the run. Its status is then pending."""
+        return bool(self.data.get("paused"))
+
+    @property
+    def expected_start(self) -> Optional[Estimate]:
+        """When a pending run starts or a paused one continues, or None if unknown."""
+        return _estimate(self.data.get("expected_start"))
+
+    @property
+    def expected_end(self) -> Optional[Estimate]:
+        """When a running run ends, or None if unknown or if it has overrun its forecast."""
+        return _estimate(self.data.get("expected_end"))
+
+    @property
+    def resumable(self) -> bool:
+        """Whether time-slicing may pause the run. data["resumable"]["reason"] explains why."""
+        if "attempts" not in self.data:  # a list omits it
+            self.refresh()
+        return bool((self.data.get("resumable") or {}).get("value"))
 
     @property
     def result(self) -> Optional[Result]:
@@ -128,7 +160,7 @@ class Run:
         return [{"node": part["node"], **part["resources"]} for part in parts if part.get("resources")]
 
     def __repr__(self) -> str:
-        return f"<run {self.id} {self.name!r}: {'stalled' if self.stalled else self.status}{', ' + self.message if self.message else ''}>"
+        return f"<run {self.id} {self.name!r}: {'stalled' if self.stalled else 'paused' if self.paused else self.status}{', ' + self.message if self.message else ''}>"
 
     def refresh(self) -> "Run":
         """Reloads the run."""
@@ -136,7 +168,7 @@ class Run:
         return self
 
     def wait(self, timeout: Optional[float] = None) -> "Run":
-        """Waits until the run finishes, including retries. Raises TimeoutError after timeout seconds."""
+        """Waits until the run finishes, including retries and pauses. Raises TimeoutError after timeout seconds."""
         self.data = self.lab._wait(self._path, {}, lambda now: now["status"] in ENDED, timeout)
         return self
 
@@ -158,8 +190,10 @@ class Run:
         return self.lab._read("GET", self._path + "/logs", {"tail": tail}).decode("utf-8", "replace")
 
     def why(self) -> str:
-        """Explains in one sentence why the run is pending, that it is stalled, or how it finished."""
+        """Explains in one sentence why the run is pending or paused, that it is stalled, or how it finished."""
         why = self.lab.request("GET", self._path + "/why")
+        if why.get("paused"):
+            return str(why["paused"]["reason"])
         return str((why.get("stall") or why)["sentence"])
 
     def stacks(self, attempt: Optional[int] = None) -> Dict[str, Any]:
@@ -260,6 +294,10 @@ class Run:
     def set_time_limit(self, limit: Union[str, float, None]) -> "Run":
         """Changes the time limit to seconds or a text such as "12h". None or 0 removes it."""
         return self._change("PATCH", "", {"time_limit": limit or 0})
+
+    def set_resumable(self, resumable: Optional[bool]) -> "Run":
+        """Allows or forbids pausing the run. With None, cvlab decides from what it has observed."""
+        return self._change("PATCH", "", {"resumable": "auto" if resumable is None else resumable})
 
     def tag(self, *tags: str) -> "Run":
         """Adds tags, preserving any that other users add concurrently."""
@@ -392,7 +430,8 @@ class Lab:
         name="baseline", project="vit", time_limit="12h", retries=2,
         priority="high", env={"A": "1"}, datasets=["pets"] or after=[17]. With preemptible=True, the
         run may start on GPUs that are reserved for others, and is stopped and requeued when they
-        are needed.
+        are needed. resumable=True declares that the program continues from its checkpoints, so
+        that it may be paused for shorter runs; resumable=False forbids that.
         """
         return self._submit(what, values, code, options, one=True)[0]
 
@@ -454,6 +493,11 @@ class Lab:
             warnings.warn(note, stacklevel=2)
         return table
 
+    def availability(self) -> Dict[int, datetime]:
+        """Returns when a new run could get each number of GPUs on one machine, in UTC."""
+        found = self.request("GET", "/api/availability")
+        return {free["gpus"]: _time(free["from"]["at"] if free["from"] else found["now"]) for free in found["free"]}
+
     def events(self, *topics: str, **filters: Any) -> Iterator[Tuple[str, Dict[str, Any]]]:
         """Yields future events as (topic, data), and continues if a machine goes down.
 
@@ -493,6 +537,8 @@ class Lab:
         args = [program, "run", "--json", "--code", os.fspath(code)] + (["--dry-run"] if dry else [])
         args += [word for text in sets for word in ("--set", text)]
         for key, value in options.items():
+            if value is None:
+                continue
             flag = {"files": "--file", "datasets": "--dataset"}.get(key, "--" + key.replace("_", "-"))
             items = [f"{k}={v}" for k, v in value.items()] if isinstance(value, Mapping) else value if isinstance(value, (list, tuple)) else [value]
             args += [f"{flag}={str(item).lower() if isinstance(item, bool) else item}" for item in items]
@@ -788,6 +834,18 @@ def _problem(answer: http.client.HTTPResponse) -> Dict[str, Any]:
 
 def _number(value: Optional[float]) -> float:
     return float("nan") if value is None else float(value)
+
+
+def _time(text: str) -> datetime:
+    """Parses an RFC 3339 time to the second; fromisoformat needs Python 3.11 for that format."""
+    return datetime.strptime(re.sub(r"\.\d+", "", text), "%Y-%m-%dT%H:%M:%S%z").astimezone(timezone.utc)
+
+
+def _estimate(data: Optional[Mapping[str, Any]]) -> Optional[Estimate]:
+    if not data or data["overrun"]:
+        return None
+    earliest, latest = (_time(data[key]) if data[key] else None for key in ("earliest", "latest"))
+    return Estimate(_time(data["at"]), earliest, latest, data["basis"])
 
 
 def _result(row: Optional[Mapping[str, Any]]) -> Optional[Result]:

@@ -14,6 +14,26 @@ func (c *Client) Timeline(ctx context.Context) (api.Timeline, error) {
 	return Get[api.Timeline](ctx, c, "/api/timeline", nil)
 }
 
+// Availability returns when a new experiment could get each number of GPUs on one machine.
+func (c *Client) Availability(ctx context.Context) (api.Availability, error) {
+	return Get[api.Availability](ctx, c, "/api/availability", nil)
+}
+
+// ResumeRecords lists the programs that were seen to resume or to start over. If user is empty, it
+// lists those of all users.
+func (c *Client) ResumeRecords(ctx context.Context, user string) (api.ResumeRecords, error) {
+	q := url.Values{}
+	if user != "" {
+		q.Set("user", user)
+	}
+	return Get[api.ResumeRecords](ctx, c, "/api/resumable", q)
+}
+
+// ClearResumeRecord deletes the resume record of an experiment's user and program.
+func (c *Client) ClearResumeRecord(ctx context.Context, experiment uint64) (api.MessageAnswer, error) {
+	return answer[api.MessageAnswer](ctx, c, call{method: http.MethodDelete, path: "/api/resumable/" + strconv.FormatUint(experiment, 10)})
+}
+
 // Shares returns the recent usage of users and projects.
 func (c *Client) Shares(ctx context.Context) (api.Shares, error) {
 	return Get[api.Shares](ctx, c, "/api/shares", nil)

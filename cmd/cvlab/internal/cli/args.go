@@ -57,6 +57,9 @@ func ParseStatuses(list []string) ([]fsm.Status, error) {
 	var found []fsm.Status
 	for _, arg := range list {
 		for word := range strings.SplitSeq(arg, ",") {
+			if word == "paused" {
+				return nil, exitcode.Usagef("Paused experiments have the status pending. To list only them: cvlab queue --status paused")
+			}
 			if !slices.Contains(fsm.Statuses(), fsm.Status(word)) {
 				return nil, exitcode.Usagef("Invalid status %q: expected pending, running, completed, failed, cancelled or held", word)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,31 +17,52 @@ import (
 )
 
 func schedulingCommand(env *cli.Env) *cobra.Command {
-	var order, packing string
+	var order, packing, slicing string
+	var minSlice api.Duration
 	c := &cobra.Command{
 		Use:   "scheduling",
-		Short: "Show or change the queue order and GPU packing",
+		Short: "Show or change the queue order, GPU packing and time-slicing",
 		Long: `Show the scheduling settings. Administrators can change them with the flags.
 Learn more: cvlab help scheduling`,
-		Args: cli.NoArgs,
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Scheduling, error) {
-			change := api.SchedulingPatch{Order: order}
-			switch {
-			case order != "" && !slices.Contains(fsm.QueueOrders(), fsm.QueueOrder(order)):
-				return api.Scheduling{}, exitcode.Usagef("Invalid --order: expected fair, shortest or submitted")
-			case packing == "on", packing == "off":
-				change.Packing = new(packing == "on")
-			case packing != "":
-				return api.Scheduling{}, exitcode.Usagef("Invalid --packing: expected on or off")
-			case order == "":
-				return c.Scheduling(ctx)
-			}
-			return c.PatchScheduling(ctx, change)
-		}, printScheduling),
+		Example: `  cvlab scheduling --time-slicing on --min-slice 1h`,
+		Args:    cli.NoArgs,
 	}
+	c.RunE = cli.Request(env, func(ctx context.Context, server *client.Client, _ []string) (s api.Scheduling, err error) {
+		change := api.SchedulingPatch{Order: order}
+		if order != "" && !slices.Contains(fsm.QueueOrders(), fsm.QueueOrder(order)) {
+			return s, exitcode.Usagef("Invalid --order: expected fair, shortest or submitted")
+		}
+		if change.Packing, err = onOrOff("packing", packing); err != nil {
+			return s, err
+		}
+		if change.TimeSlicing, err = onOrOff("time-slicing", slicing); err != nil {
+			return s, err
+		}
+		if c.Flags().Changed("min-slice") {
+			change.MinSlice = &minSlice
+		}
+		if change == (api.SchedulingPatch{}) {
+			return server.Scheduling(ctx)
+		}
+		return server.PatchScheduling(ctx, change)
+	}, printScheduling)
 	c.Flags().StringVar(&order, "order", "", "queue order within a priority: fair, shortest or submitted")
 	c.Flags().StringVar(&packing, "packing", "", "let small experiments share a GPU: on or off")
+	c.Flags().StringVar(&slicing, "time-slicing", "", "pause long resumable runs at a checkpoint to let shorter ones start: on or off")
+	c.Flags().Var(&minSlice, "min-slice", "how long a run keeps its GPUs before it may be paused, such as 30m")
 	return c
+}
+
+// onOrOff parses the value of a switch. It returns nil if the flag was not given.
+func onOrOff(flag, value string) (*bool, error) {
+	if value == "" {
+		return nil, nil
+	}
+	choice, err := api.ParseChoice(value)
+	if err != nil || choice == api.Auto {
+		return nil, exitcode.Usagef("Invalid --%s: expected on or off", flag)
+	}
+	return new(choice == api.Yes), nil
 }
 
 func printScheduling(ios *term.IO, s api.Scheduling) error {
@@ -53,9 +75,19 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 	if s.Packing {
 		packing = "on: small experiments may share a GPU"
 	}
-	text := fmt.Sprintf("order    %s: %s\npacking  %s", s.Order, order, packing)
-	if !s.Available {
+	slicing := "off: runs are never paused"
+	if s.TimeSlicing {
+		slicing = "on: a resumable run may be paused at a checkpoint to let a shorter one start"
+	}
+	text := fmt.Sprintf("order         %s: %s\npacking       %s\ntime-slicing  %s", s.Order, order, packing, slicing)
+	if s.MinSlice > 0 { // an older node reports none
+		text += "\nmin-slice     " + api.DurationText(time.Duration(s.MinSlice*float64(time.Second)))
+	}
+	switch {
+	case !s.Available:
 		text += "\nThese settings can be changed after all machines are upgraded. Check progress: cvlab cluster"
+	case !s.TimeSlicingAvailable:
+		text += "\nTime-slicing can be enabled after all machines are upgraded. Check progress: cvlab cluster"
 	}
 	return ios.DoneLines(s, text)
 }

@@ -41,6 +41,19 @@ func printShares(ios *term.IO, x api.Shares) error {
 	if x.Order != string(fsm.OrderFair) {
 		effect = "Fair share is off; see cvlab scheduling."
 	}
-	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours decay with a half-life of %.0f days. %s\n", x.HalfLife/86400, effect)
+	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours decay with a half-life of %.0f days. %s\n%s", x.HalfLife/86400, effect, ratesText(x.Rates))
 	return err
+}
+
+// ratesText describes the runs that are charged more or less than their GPU time.
+func ratesText(r api.Rates) (text string) {
+	for _, rate := range []struct {
+		of     string
+		factor float64
+	}{{"a resumable run", r.Resumable}, {"a run with high or urgent priority", r.High}} {
+		if rate.factor != 1 && rate.factor != 0 { // an older node reports 0
+			text += fmt.Sprintf("One GPU hour of %s is charged as %g.\n", rate.of, rate.factor)
+		}
+	}
+	return text
 }

@@ -36,12 +36,8 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 	for _, g := range x.GPUs {
 		var running []string
 		for _, s := range g.Spans {
-			switch {
-			case !s.Running:
-			case s.To == nil:
-				running = append(running, fmt.Sprintf("%d %s, end time unknown", s.Experiment, s.User))
-			default:
-				running = append(running, fmt.Sprintf("%d %s until ~%s", s.Experiment, s.User, api.ClockText(*s.To, now)))
+			if s.Running {
+				running = append(running, runningText(s, now))
 			}
 		}
 		next, later := "-", ""
@@ -51,6 +47,20 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 		t.Row(fmt.Sprintf("%s:%d", g.Name, g.Index), cmp.Or(strings.Join(running, "; "), g.State), next, later)
 	}
 	return t.Flush()
+}
+
+// runningText describes a running experiment and when it leaves its GPU.
+func runningText(s api.Span, now time.Time) string {
+	end := "end time unknown"
+	switch {
+	case s.Overrun:
+		end = "overrun"
+	case s.To != nil && s.Pauses:
+		end = "pauses " + api.ForecastText(*s.To, now)
+	case s.To != nil:
+		end = "ends " + api.ForecastText(*s.To, now)
+	}
+	return fmt.Sprintf("%d %s, %s", s.Experiment, s.User, end)
 }
 
 // upcoming describes the expected experiments and the reservations of a GPU, in chronological
@@ -67,9 +77,14 @@ func upcoming(g api.GPUTimeline, reservations []api.Reservation, now time.Time) 
 		}
 	}
 	for _, s := range g.Spans {
-		if !s.Running {
-			all = append(all, entry{s.From, fmt.Sprintf("%d %s at ~%s", s.Experiment, s.User, api.ClockText(s.From, now))})
+		if s.Running {
+			continue
 		}
+		when := api.ForecastText(s.From, now)
+		if s.Paused {
+			when = "continues " + when
+		}
+		all = append(all, entry{s.From, fmt.Sprintf("%d %s %s", s.Experiment, s.User, when)})
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return a.at.Compare(b.at) })
 	for _, e := range all {

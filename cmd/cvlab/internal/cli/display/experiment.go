@@ -20,15 +20,27 @@ func Device(device string) string {
 	return device
 }
 
-// PrintCounts prints the number of experiments in each status on one line.
-func PrintCounts(ios *term.IO, counts map[fsm.Status]int) {
+// PrintCounts prints the number of experiments in each status on one line. The pending ones in
+// counts include the paused ones.
+func PrintCounts(ios *term.IO, counts map[fsm.Status]int, paused int) {
 	var words []string
 	for _, s := range fsm.Statuses() {
 		if n := counts[s]; n > 0 || s == fsm.Running || s == fsm.Pending {
 			words = append(words, fmt.Sprintf("%d %s", n, s))
+			if s == fsm.Pending {
+				words[len(words)-1] = Pending(n, paused)
+			}
 		}
 	}
 	fmt.Fprintln(ios.Stdout, strings.Join(words, ", "))
+}
+
+// Pending formats the number of pending experiments, and how many of them are paused.
+func Pending(pending, paused int) string {
+	if paused == 0 {
+		return fmt.Sprintf("%d pending", pending)
+	}
+	return fmt.Sprintf("%d pending (%d paused)", pending, paused)
 }
 
 // Name returns an experiment's name with its swept parameters.
@@ -39,7 +51,7 @@ func Name(e api.Experiment) string {
 	return e.Name + " [" + Params(e.Params) + "]"
 }
 
-// Status returns an experiment's status, or "cancelling" or "stalled" for such a running one.
+// Status returns an experiment's status, or the more specific "cancelling", "stalled" or "paused".
 func Status(e api.Experiment) string {
 	if e.Cancelling {
 		return "cancelling"
@@ -47,14 +59,19 @@ func Status(e api.Experiment) string {
 	if e.Stalled() {
 		return "stalled"
 	}
+	if e.Paused != nil {
+		return "paused"
+	}
 	return string(e.Status)
 }
 
-// Since returns how long an experiment has run, or when it finished or was submitted.
+// Since returns how long an experiment has run, or when it finished, was paused or was submitted.
 func Since(e api.Experiment, now time.Time) string {
 	switch {
 	case e.EndedAt != nil:
 		return term.Ago(*e.EndedAt, now)
+	case e.Paused != nil:
+		return term.Ago(e.Paused.Since, now)
 	case e.StartedAt != nil && e.Status == fsm.Running:
 		return term.Duration(now.Sub(*e.StartedAt))
 	}
@@ -64,10 +81,18 @@ func Since(e api.Experiment, now time.Time) string {
 // Note returns an experiment's wait reason, progress or final message.
 func Note(e api.Experiment) string {
 	switch {
+	case e.Paused != nil:
+		return e.Paused.Reason
+	case e.Requeued != "" && e.Reason != "":
+		return e.Requeued + "; " + e.Reason
 	case e.Reason != "":
 		return e.Reason
 	case e.Stalled():
 		return e.Progress.Stall.Sentence
+	case e.Pausing != nil && e.Progress != nil:
+		return Progress(*e.Progress) + "; " + e.Pausing.Reason
+	case e.Pausing != nil:
+		return e.Pausing.Reason
 	case e.Progress != nil && e.Status == fsm.Running && e.Progress.Slow != nil:
 		return Progress(*e.Progress) + "; " + e.Progress.Slow.Sentence
 	case e.Progress != nil && e.Status == fsm.Running:

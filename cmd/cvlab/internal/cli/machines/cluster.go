@@ -22,16 +22,25 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "devices",
 		Aliases: []string{"nodes"},
-		Short:   "List machines and their GPUs",
+		Short:   "List machines and their GPUs, and when GPUs become available",
 		Args:    cli.NoArgs,
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.DevicesAnswer, error) {
-			list, err := c.Devices(ctx)
-			return api.DevicesAnswer{Devices: list}, err
-		}, func(ios *term.IO, found api.DevicesAnswer) error { return printDevices(ios, found.Devices) }),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found devicesReport, err error) {
+			if found.Devices, err = c.Devices(ctx); err == nil {
+				found.Availability = display.Availability(ctx, c)
+			}
+			return found, err
+		}, printDevices),
 	}
 }
 
-func printDevices(ios *term.IO, list []api.Device) error {
+// devicesReport is an api.DevicesAnswer with the availability of the GPUs.
+type devicesReport struct {
+	api.DevicesAnswer
+	Availability api.Availability `json:"availability"`
+}
+
+func printDevices(ios *term.IO, found devicesReport) error {
+	list := found.Devices
 	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "UTIL", "GPU MEMORY", "RUNS")
 	for _, d := range list {
 		state := d.State
@@ -44,12 +53,19 @@ func printDevices(ios *term.IO, list []api.Device) error {
 			heard = fmt.Sprintf("%.1fs", *d.LastHeard)
 		}
 		row := []string{d.Name, state, heard, kitMark(d.KitCode), fmt.Sprintf("%.0f%%", d.CPU.Utilization), term.Size(d.Memory.Used) + " of " + term.Size(d.Memory.Total)}
+		if d.Offline() {
+			row[4], row[5] = "-", "-"
+		}
 		if len(d.GPUs) == 0 {
 			t.Row(append(row, "-", "", "", "", "", display.IDs(d.Running))...)
 		}
 		for i, g := range d.GPUs {
 			if i > 0 {
 				row = []string{"", "", "", "", "", ""}
+			}
+			if d.Offline() {
+				t.Row(append(row, fmt.Sprint(g.Index), g.Name, "offline", "-", "-", holders(g))...)
+				continue
 			}
 			memory := term.Size(g.MemoryUsed) + " of " + term.Size(g.MemoryTotal)
 			if g.SharedMemory {
@@ -61,6 +77,7 @@ func printDevices(ios *term.IO, list []api.Device) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	display.PrintAvailability(ios, found.Availability, time.Now())
 	printAlerts(ios, list)
 	ios.Hint("View the queue: cvlab queue")
 	return nil

@@ -116,6 +116,7 @@ func (b *board) typed(keys string) (ends bool) {
 type board struct {
 	status  api.ClusterStatus
 	devices []api.Device
+	free    api.Availability
 	queue   api.Queue
 	chosen  uint64 // experiment whose output is shown; 0 for none
 	output  []byte
@@ -138,6 +139,7 @@ func (b *board) look(ctx context.Context, c *client.Client) error {
 		b.queue, err = c.Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}, Sort: "queue", Limit: topRows})
 	}
 	if err == nil {
+		b.free = display.Availability(ctx, c)
 		b.choose(0)
 		b.output = nil
 		if b.chosen != 0 {
@@ -177,7 +179,7 @@ func (b *board) choose(by int) {
 // left. Each line ends by clearing the rest of its row.
 func (b *board) draw(width, height int) string {
 	third := max(1, (height-4)/3)
-	lines := []string{b.headline(), ""}
+	lines := []string{b.headline(), display.AvailabilityText(b.free, time.Now())}
 	lines = append(lines, fit(b.cards(), third, "GPUs")...)
 	lines = append(lines, "")
 	lines = append(lines, b.rows(third)...)
@@ -214,7 +216,7 @@ func (b *board) headline() string {
 		leader = "leader " + b.status.Leader.Name
 	}
 	words := []string{b.status.Name, term.Count(len(b.status.Nodes), "machine"), leader,
-		fmt.Sprintf("%d running, %d pending", b.queue.Counts[fsm.Running], b.queue.Counts[fsm.Pending])}
+		fmt.Sprintf("%d running, %s", b.queue.Counts[fsm.Running], display.Pending(b.queue.Counts[fsm.Pending], b.queue.Paused))}
 	if trouble := cmp.Or(b.status.Trouble, b.status.NoRoom); trouble != "" {
 		words = append(words, trouble)
 	}
@@ -230,10 +232,18 @@ func (b *board) cards() []string {
 		if d.State != "active" {
 			node += " (" + d.State + ")"
 		}
-		if len(d.GPUs) == 0 {
+		switch {
+		case len(d.GPUs) > 0:
+		case d.Offline():
+			t.Row(node, "-", "CPU", "", "-", "-", "", display.IDs(d.Running))
+		default:
 			t.Row(node, "-", "CPU", term.Bar(d.CPU.Utilization), fmt.Sprintf("%.0f%%", d.CPU.Utilization), term.Size(d.Memory.Used)+" of "+term.Size(d.Memory.Total), "", display.IDs(d.Running))
 		}
 		for _, g := range d.GPUs {
+			if d.Offline() {
+				t.Row(node, fmt.Sprint(g.Index), g.Name, "", "-", "-", "-", cmp.Or(holders(g), "offline"))
+				continue
+			}
 			runs := cmp.Or(holders(g), g.State)
 			t.Row(node, fmt.Sprint(g.Index), g.Name, term.Bar(g.Utilization), fmt.Sprintf("%.0f%%", g.Utilization), term.Size(g.MemoryUsed)+" of "+term.Size(g.MemoryTotal),
 				fmt.Sprintf("%.0f°C", g.Temperature), runs)
@@ -249,13 +259,13 @@ func (b *board) rows(room int) []string {
 	}
 	var text bytes.Buffer
 	now := time.Now()
-	t := term.NewTable(&text, "  ID", "NAME", "STATUS", "USER", "NODE", "SINCE", "NOTE")
+	t := term.NewTable(&text, "  ID", "NAME", "STATUS", "USER", "NODE", "SINCE", "EXPECTED", "NOTE")
 	for _, e := range b.queue.Experiments {
 		mark := "  "
 		if e.ID == b.chosen {
 			mark = "> "
 		}
-		t.Row(mark+term.ID(e.ID), display.Name(e), display.Status(e), e.User, display.Where(e), display.Since(e, now), display.Note(e))
+		t.Row(mark+term.ID(e.ID), display.Name(e), display.Status(e), e.User, display.Where(e), display.Since(e, now), cmp.Or(e.ExpectedText(now), "-"), display.Note(e))
 	}
 	lines := flushed(t, &text)
 	at := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "> ") })

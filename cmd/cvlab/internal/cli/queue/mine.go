@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
@@ -40,6 +41,8 @@ type overview struct {
 	Curves map[uint64][]api.Number `json:"curves"`
 	GPUs   []api.GPUTimeline       `json:"gpus"`
 	Share  api.Share               `json:"share"`
+	// Availability is empty if the server is too old to report it.
+	Availability api.Availability `json:"availability"`
 }
 
 // Limits on the requests of cvlab mine.
@@ -177,6 +180,10 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 	next, curves := make([]api.Explanation, min(len(waiting), forecastLines)), make([][]api.Number, len(x.Running))
 	var g errgroup.Group
 	g.SetLimit(requestsAtOnce)
+	g.Go(func() error {
+		x.Availability = display.Availability(ctx, c)
+		return nil
+	})
 	for i := range next {
 		g.Go(func() error {
 			next[i], _ = c.Why(ctx, waiting[i][0].ID)

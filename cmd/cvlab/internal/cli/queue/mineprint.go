@@ -72,17 +72,20 @@ func statesOf(line []api.Experiment) string {
 	if line[0].Sweep == nil {
 		return display.Status(line[0])
 	}
-	const stopped = "stopped early"
+	const paused, stopped = "paused", "stopped early"
 	counts := map[fsm.Status]int{}
 	for _, e := range line {
-		if e.StoppedEarly {
+		switch {
+		case e.StoppedEarly:
 			counts[stopped]++
-		} else {
+		case e.Paused != nil:
+			counts[paused]++
+		default:
 			counts[e.Status]++
 		}
 	}
 	var words []string
-	for _, s := range append(fsm.Statuses(), stopped) {
+	for _, s := range append(fsm.Statuses(), paused, stopped) {
 		if counts[s] > 0 {
 			words = append(words, fmt.Sprintf("%d %s", counts[s], s))
 		}
@@ -101,19 +104,18 @@ func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
 	return []string{statesOf(line), display.Since(e, now), result}
 }
 
-func (x overview) runningCells(line []api.Experiment, _ time.Time) []string {
-	e, progress, left := line[0], "-", "-"
-	var seconds *float64
+func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
+	e, progress, left := line[0], "-", line[0].ExpectedEnd.LeftText(now)
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress, seconds = fmt.Sprintf("%d of %d finished, %d running", ended, s.Total, len(line)), s.Left
+		progress, left = fmt.Sprintf("%d of %d finished, %d running", ended, s.Total, len(line)), s.ExpectedEnd.LeftText(now)
 	} else if e.Progress != nil {
-		progress, seconds = display.Progress(*e.Progress), e.Progress.Left
-	}
-	if seconds != nil {
-		left = term.Duration(time.Duration(*seconds * float64(time.Second)))
+		progress = display.Progress(*e.Progress)
 	}
 	note := e.Reason
+	if note == "" && e.Pausing != nil {
+		note = e.Pausing.Reason
+	}
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Stalled() }); i >= 0 {
 		left, note = "unknown", fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)
 		if x.sweep(e) == nil {
@@ -124,9 +126,9 @@ func (x overview) runningCells(line []api.Experiment, _ time.Time) []string {
 }
 
 func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {
-	forecast := line[0].Reason
+	forecast := display.Note(line[0])
 	if i := slices.IndexFunc(x.Next, func(why api.Explanation) bool { return why.ID == line[0].ID }); i >= 0 {
-		forecast = x.Next[i].Headline(now)
+		forecast = strings.TrimPrefix(x.Next[i].Requeued+" · "+x.Next[i].Headline(now), " · ")
 	}
 	return []string{statesOf(line), forecast}
 }
@@ -164,12 +166,13 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 		held[who] = holding{gpus: append(held[who].gpus, name)}
 	}
 	fmt.Fprintln(ios.Stdout, term.Plain(strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": ")))
+	display.PrintAvailability(ios, x.Availability, now)
 	if len(held) > 0 {
 		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES")
 		for _, who := range slices.Sorted(maps.Keys(held)) {
 			h, until := held[who], "-"
 			if len(h.ends) > 0 {
-				until = "~" + api.ClockText(slices.MaxFunc(h.ends, time.Time.Compare).Local(), now)
+				until = strings.TrimPrefix(api.ForecastText(slices.MaxFunc(h.ends, time.Time.Compare), now), "at ")
 				if len(h.ends) < len(h.gpus) {
 					until += " or later"
 				}

@@ -54,7 +54,7 @@ finished experiments are included too. Dates are in this machine's time zone.
 		RunE: func(cmd *cobra.Command, _ []string) error { return listQueue(env, cmd, f) },
 	}
 	c.Flags().BoolVarP(&f.all, "all", "a", false, "include finished experiments")
-	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held")
+	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held; or paused alone")
 	c.Flags().StringVar(&f.project, "project", "", "filter by project")
 	c.Flags().StringVar(&f.user, "user", "", "filter by user")
 	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of experiments to list, up to 1000")
@@ -69,6 +69,9 @@ finished experiments are included too. Dates are in this machine's time zone.
 
 // listQueue prints the counts, then what runs and waits, in the order in which it will start.
 func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
+	if slices.Equal(f.status, []string{"paused"}) { // the API reports paused experiments as pending
+		f.status, f.text = []string{string(fsm.Pending)}, strings.TrimSpace(f.text+" status:paused")
+	}
 	selected, err := cli.ParseStatuses(f.status)
 	if err != nil {
 		return err
@@ -145,7 +148,7 @@ func printSpan(ios *term.IO, page api.Queue) {
 
 func printQueue(ios *term.IO, page api.Queue, sort string) error {
 	printSpan(ios, page)
-	display.PrintCounts(ios, page.Counts)
+	display.PrintCounts(ios, page.Counts, page.Paused)
 	if len(page.Experiments) == 0 {
 		ios.Hint("Submit an experiment: cvlab run config.yaml")
 		return nil
@@ -157,6 +160,10 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 	disk := slices.Index(columns, "DISK")
 	if !sized {
 		columns = slices.Delete(columns, disk, disk+1)
+	}
+	timed := slices.ContainsFunc(page.Experiments, func(e api.Experiment) bool { return e.ExpectedText(now) != "" })
+	if timed {
+		columns = slices.Insert(columns, disk, "EXPECTED")
 	}
 	value, of := figure(sort)
 	if value != "" {
@@ -172,6 +179,9 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 			row[disk] = "deleted"
 		case e.DiskBytes == 0:
 			row[disk] = "-"
+		}
+		if timed {
+			row = slices.Insert(row, disk, cmp.Or(e.ExpectedText(now), "-"))
 		}
 		if value != "" {
 			row = slices.Insert(row, 2, of(e))

@@ -30,10 +30,14 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
 	line("status", display.Status(d.Experiment))
 	line("why", display.Note(d.Experiment))
+	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
 	line("project", d.Project)
 	line("user", d.User)
 	line("priority", d.Priority.String())
+	if !d.Status.Ended() || d.Resumable.Record != "" {
+		line("resumable", resumableText(d.Resumable))
+	}
 	line("needs", display.Device(d.Spec.Device))
 	if d.Sweep != nil {
 		line("sweep", fmt.Sprintf("%d  %s", *d.Sweep, display.Params(d.Params)))
@@ -127,6 +131,26 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	return nil
 }
 
+// printExpected prints when an unfinished experiment starts, continues or ends.
+func printExpected(line func(key, value string), e api.Experiment, now time.Time) {
+	switch {
+	case e.Status == fsm.Running && e.ExpectedEnd.Known():
+		line("ends", e.ExpectedEnd.Text(now)+", "+e.ExpectedText(now))
+	case e.Status == fsm.Running:
+		line("ends", e.ExpectedEnd.Text(now))
+	case e.Status == fsm.Pending:
+		key, text := "starts", e.ExpectedStart.Text(now)
+		if e.Paused != nil {
+			line("paused", clock(&e.Paused.Since))
+			key = "continues"
+		}
+		if e.Position > 0 {
+			text += ", " + api.LineText(e.Position)
+		}
+		line(key, text)
+	}
+}
+
 // printResources prints an attempt's own usage, for a gang that of each rank.
 func printResources(line func(key, value string), a api.Attempt) {
 	parts := a.Parts
@@ -181,6 +205,8 @@ func origin(a api.Attempt) string {
 		files += "; "
 	}
 	switch {
+	case a.Verdict == api.StartedOver:
+		return files + "started over instead of resuming; "
 	case a.Resumed != nil:
 		return fmt.Sprintf("%sresumed from checkpoint %d of attempt %d; ", files, a.Resumed.Seq, a.Resumed.Attempt)
 	case files != "":

@@ -43,8 +43,8 @@ func askWhy(ctx context.Context, c *client.Client, id uint64) (x explanation, er
 func printWhy(ios *term.IO, id uint64, why explanation) error {
 	now, x := time.Now(), why.Explanation
 	fmt.Fprintln(ios.Stdout, term.Plain(x.Headline(now)))
-	if x.Summary != "" {
-		fmt.Fprintln(ios.Stdout, term.Plain(x.Sentence))
+	for _, text := range x.Details() {
+		fmt.Fprintln(ios.Stdout, term.Plain(text))
 	}
 	if x.Stall != nil {
 		fmt.Fprintf(ios.Stdout, "%s\nRemaining time: unknown\n", term.Plain(x.Stall.Sentence))
@@ -63,18 +63,22 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		fmt.Fprintln(ios.Stdout, term.Plain(text))
 	}
 	if x.StartsBy != nil {
-		fmt.Fprintf(ios.Stdout, "Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns\n", api.ClockText(*x.StartsBy, now))
+		fmt.Fprintf(ios.Stdout, "Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns\n", api.DeadlineText(*x.StartsBy, now))
 	}
 	printStacks(ios, why, now)
 	switch {
 	case x.Stall != nil:
 		ios.Hint("Open a shell inside it: cvlab exec %d", id)
 	case x.Estimate != nil:
-		fmt.Fprintf(ios.Stdout, "Starts in about %s: %s\n", term.Duration(time.Duration(x.Estimate.Seconds*float64(time.Second))), term.Plain(x.Estimate.Basis))
-	case x.Line > 0:
-		fmt.Fprintln(ios.Stdout, "No start estimate: the experiments ahead have no time limit, progress or earlier runs. Learn more: cvlab help scheduling")
+		verb := "Starts"
+		if x.Paused != nil {
+			verb = "Continues"
+		}
+		fmt.Fprintf(ios.Stdout, "%s in %s, based on %s\n", verb, x.Estimate.LeftText(now), term.Plain(x.Estimate.Basis))
 	case x.Status == fsm.Pending:
-		fmt.Fprintln(ios.Stdout, "No start estimate")
+		fmt.Fprintln(ios.Stdout, strings.TrimSuffix("No start estimate: "+term.Plain(x.NoEstimate), ": "))
+	case x.NoEstimate != "":
+		fmt.Fprintf(ios.Stdout, "Remaining time unknown: %s\n", term.Plain(x.NoEstimate))
 	case x.Status == fsm.Failed:
 		ios.Hint("View its output: cvlab logs %d", id)
 		ios.Hint("Debug it in a shell: cvlab shell --like %d", id)

@@ -117,7 +117,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return env.PrintJSON(x)
 	}
 	fmt.Fprintf(env.Stdout, "%s: %d experiments by %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
-	display.PrintCounts(env.IO, x.Counts)
+	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
 		{"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},

@@ -95,10 +95,10 @@ func bestOfSweep(s api.Sweep) string {
 }
 
 func leftOfSweep(s api.Sweep) string {
-	if s.Left == nil {
+	if s.EndedAt != nil {
 		return "-"
 	}
-	return term.Duration(time.Duration(*s.Left * float64(time.Second)))
+	return s.ExpectedEnd.LeftText(time.Now())
 }
 
 func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
@@ -106,9 +106,13 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
 	fmt.Fprintf(ios.Stdout, "Sweep %d, %s: %s by %s in %s\n", s.ID, term.Plain(s.Name), term.Count(s.Total, "experiment"), term.Plain(s.User), term.Plain(s.Project))
-	display.PrintCounts(ios, s.Counts)
-	if s.Left != nil {
-		fmt.Fprintf(ios.Stdout, "left     about %s\n", leftOfSweep(s))
+	display.PrintCounts(ios, s.Counts, s.Paused)
+	switch {
+	case s.EndedAt != nil:
+	case s.ExpectedEnd.Known():
+		fmt.Fprintf(ios.Stdout, "left     %s, ends %s\n", leftOfSweep(s), s.ExpectedEnd.Text(time.Now()))
+	default:
+		fmt.Fprintf(ios.Stdout, "left     %s\n", leftOfSweep(s))
 	}
 	if a == nil || s.Ranking == nil {
 		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME", term.Plain(term.ShellLine([]string{s.Project})))

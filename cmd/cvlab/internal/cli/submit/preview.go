@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
@@ -45,6 +46,9 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	fmt.Fprintf(ios.Stdout, "Would add %s to project %s, %son %s\n", term.Count(made.Count, "experiment"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
 	if made.Fits != nil {
 		fmt.Fprintln(ios.Stdout, term.Plain(start(*made.Fits, made.Count)))
+		if made.Fits.Now < made.Count {
+			fmt.Fprintln(ios.Stdout, term.Plain(made.Fits.StartText(time.Now())))
+		}
 	}
 	if s := made.Search; s != nil {
 		fmt.Fprintln(ios.Stdout)

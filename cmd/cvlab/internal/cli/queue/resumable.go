@@ -1,0 +1,114 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func resumableCommand(env *cli.Env) *cobra.Command {
+	var s selection
+	var user string
+	c := s.flags(&cobra.Command{
+		Use:   "resumable [ID | ID… yes|no|auto]",
+		Short: "Show or change which experiments time-slicing may pause",
+		Long: `Show or change whether experiments are resumable. Time-slicing may pause a resumable run right
+after a checkpoint to let a shorter one start. With auto, a run is resumable once cvlab has seen
+the same program of the same user continue from a checkpoint. Without arguments, list these
+observations. Learn more: cvlab help time-slicing
+
+  cvlab resumable                 # programs that resumed or started over
+  cvlab resumable 17              # whether experiment 17 is resumable, and why
+  cvlab resumable 17 20-25 yes
+  cvlab resumable 17 no           # never pause it
+  cvlab resumable clear 17        # after fixing a program that started over`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			selected := s.project != "" || len(s.status) > 0
+			switch {
+			case len(args) == 0 && !selected:
+				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ResumeRecords, error) {
+					return c.ResumeRecords(ctx, user)
+				}, printResumeRecords)(cmd, nil)
+			case user != "":
+				return cli.UsageError(cmd, "--user applies only to the list of observations")
+			case len(args) == 0:
+				return cli.UsageError(cmd, "Missing yes, no or auto")
+			}
+			last := args[len(args)-1]
+			ids, err := cli.ParseIDs([]string{last})
+			switch {
+			case err == nil && len(args) == 1 && len(ids) == 1 && !selected:
+				return showResumable(env, cmd, ids[0])
+			case err == nil: // 1 and 0 are also choices, but here they are more likely IDs
+				return cli.UsageError(cmd, "Missing yes, no or auto")
+			}
+			choice, err := api.ParseChoice(last)
+			if err != nil {
+				return cli.UsageError(cmd, fmt.Sprintf("Invalid value %q: expected yes, no or auto", last))
+			}
+			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Resumable: &choice}}
+			return bulk(env, cmd, r, args[:len(args)-1], s, "resumable now "+string(choice)+":", "View the queue: cvlab queue")
+		},
+	})
+	c.Flags().StringVar(&user, "user", "", "list only this user's programs; use me for yourself")
+	c.AddCommand(cli.ExperimentCommand(env, "clear", "Forget whether an experiment's program resumed or started over",
+		func(ctx context.Context, c *client.Client, id uint64) (api.MessageAnswer, error) {
+			return c.ClearResumeRecord(ctx, id)
+		}, func(ios *term.IO, _ uint64, done api.MessageAnswer) error { return cli.PrintMessage(ios, done) }))
+	return c
+}
+
+func showResumable(env *cli.Env, cmd *cobra.Command, id uint64) error {
+	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Resumable, error) {
+		d, err := c.Get(ctx, id)
+		if err == nil && d.Resumable.Option == "" {
+			err = fmt.Errorf("%s runs an older cvlab without time-slicing\nUpgrade it, or choose another machine with --server", c.URL())
+		}
+		return d.Resumable, err
+	}, func(ios *term.IO, r api.Resumable) error {
+		_, err := fmt.Fprintln(ios.Stdout, term.Plain(resumableText(r)))
+		return err
+	})(cmd, nil)
+}
+
+// resumableText describes whether an experiment is resumable and why. It is empty if the server
+// does not report that.
+func resumableText(r api.Resumable) string {
+	switch {
+	case r.Reason == "":
+		return ""
+	case r.Value:
+		return "yes: " + r.Reason
+	}
+	return "no: " + r.Reason
+}
+
+func printResumeRecords(ios *term.IO, found api.ResumeRecords) error {
+	if len(found.Records) == 0 {
+		return ios.Done(found, "No program has been seen to resume or start over. Declare a run resumable with: cvlab resumable ID yes")
+	}
+	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", "EXPERIMENT", "WHEN"), time.Now()
+	for _, r := range found.Records {
+		verdict := "resumed"
+		if r.Verdict == api.StartedOver {
+			verdict = "started over"
+		}
+		t.Row(r.User, r.Program, verdict, term.ID(r.Experiment), term.Ago(r.At, now))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(found.Records, func(r api.ResumeRecord) bool { return r.Verdict == api.StartedOver }); i >= 0 {
+		ios.Hint("A program that started over is never paused. After fixing it: cvlab resumable clear %d", found.Records[i].Experiment)
+	}
+	return nil
+}
