@@ -21,7 +21,8 @@ type Limit struct {
 	// Urgent reports whether the user may use the urgent priority and move their experiments ahead
 	// of other users'. It is always false for a project.
 	Urgent bool `json:"urgent"`
-	// High reports whether the user may use the high priority. It is always false for a project.
+	// High reports whether the user may use the high priority, which Urgent implies. It is always
+	// false for a project.
 	High bool `json:"high"`
 	// Set names the limits that were set for this user or project: gpus, waiting, disk, urgent or
 	// high. The others use the default for everyone.

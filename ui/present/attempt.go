@@ -126,7 +126,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 		Number: a.Number, Token: a.Token, State: a.State, Node: s.NodeName(a.Node), NodeID: a.Node, GPUs: gpusOf(a),
 		AssignedAt: a.AssignedAt, StartedAt: api.TimeOrNull(a.StartedAt), EndedAt: api.TimeOrNull(a.EndedAt), ExitCode: a.ExitCode, Class: a.Class,
 		Resumed: s.resumed(a.Resumed), KitCode: a.KitCode, Parts: s.parts(a), Share: a.Share, Backfill: string(a.Backfill),
-		Resources: resourcesOf(a), Stalled: a.StallReported > 0 || a.Class == fsm.ClassStalled,
+		Resources: resourcesOf(a), Stalled: a.StallReported > 0 || a.Class == fsm.ClassStalled, Verdict: verdict(a.Verdict),
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Anew = x.Codes.Say("anew", a.Anew)
@@ -178,6 +178,11 @@ func (s *Presenter) Outcome(a *fsm.Attempt) message.Message {
 	switch a.Class {
 	case fsm.ClassPreempted:
 		m = message.New("api.ended_to_resume", "outcome", m)
+	case fsm.ClassPaused:
+		if a.Pause != nil {
+			return message.New("api.ended_for", "outcome", m, "experiment", a.Pause.For)
+		}
+		return m
 	case fsm.ClassSupervisorLost:
 		m = message.New("api.ended_unseen", "outcome", m)
 	}
@@ -199,7 +204,7 @@ func ending(a *fsm.Attempt, nodes []string) message.Message {
 		fsm.ClassGPUFault: "api.gpu_fault", fsm.ClassTimeLimit: "api.time_limit_reached", fsm.ClassCancelled: "api.cancelled",
 		fsm.ClassPreempted: "api.preempted", fsm.ClassNodeLost: "api.node_lost", fsm.ClassSupervisorLost: "api.supervisor_lost",
 		fsm.ClassStartFailed: "api.start_failed", fsm.ClassDiskFull: "api.filled_disk", fsm.ClassNeighbor: "api.harmed_by_neighbor",
-		fsm.ClassStalled: "api.stopped_stalled",
+		fsm.ClassStalled: "api.stopped_stalled", fsm.ClassPaused: "api.paused_on",
 	}[a.Class]
 	switch {
 	case code == "":

@@ -95,9 +95,9 @@ func (s *Presenter) Queue(q Query) (api.Queue, error) {
 		return api.Queue{}, err
 	}
 	s.follow(after)
-	rows, counts := s.find(q)
+	rows, counts, paused := s.find(q)
 	rows, next := page(rows, q, after)
-	out := api.Queue{Experiments: make([]api.Experiment, 0, len(rows)), Next: next, Counts: counts, Since: q.since, Until: q.until}
+	out := api.Queue{Experiments: make([]api.Experiment, 0, len(rows)), Next: next, Counts: counts, Paused: paused, Since: q.since, Until: q.until}
 	for _, row := range rows {
 		out.Experiments = append(out.Experiments, s.Experiment(row.e))
 	}
@@ -111,9 +111,9 @@ type row struct {
 }
 
 // find scans all experiments once. It returns the matching ones, and the count per status of those
-// that match if the status filter is ignored.
-func (s *Presenter) find(q Query) ([]row, map[fsm.Status]int) {
-	counts := map[fsm.Status]int{}
+// that match if the status filter is ignored, and how many of those are paused.
+func (s *Presenter) find(q Query) (rows []row, counts map[fsm.Status]int, paused int) {
+	counts = map[fsm.Status]int{}
 	for _, st := range fsm.Statuses() {
 		counts[st] = 0
 	}
@@ -122,17 +122,19 @@ func (s *Presenter) find(q Query) ([]row, map[fsm.Status]int) {
 	if n := s.View.FindNode(q.Node); node != "" && n != nil {
 		node = n.ID
 	}
-	var rows []row
 	for e := range s.View.Experiments() {
 		if !s.Matches(e, q, node) {
 			continue
 		}
 		counts[e.Status]++
+		if e.IsPaused() {
+			paused++
+		}
 		if len(q.Status) == 0 || slices.Contains(q.Status, e.Status) {
 			rows = append(rows, row{e: e, key: key(e)})
 		}
 	}
-	return rows, counts
+	return rows, counts, paused
 }
 
 // Matches reports whether a query selects an experiment, ignoring the status. node is the ID of the

@@ -140,6 +140,8 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if e.Status == fsm.Pending {
 		x.Position = s.View.Position(e.ID)
 	}
+	x.Paused, x.Pausing = s.Pauses(e)
+	x.Requeued = x.Codes.Say("requeued", s.Requeued(e))
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message
 		x.Codes.Set("error_line", e.Message)
@@ -184,6 +186,7 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
+	d.Resumable = s.resumable(e)
 	if asked.Rerun > 0 {
 		d.RerunOf = &asked.Rerun
 	}

@@ -156,7 +156,7 @@ func (s *Presenter) fieldHas(e *fsm.Experiment, t term) bool {
 	case "project":
 		return in(e.Project)
 	case "status":
-		return strings.EqualFold(string(e.Status), t.text)
+		return strings.EqualFold(string(e.Status), t.text) || e.IsPaused() && strings.EqualFold("paused", t.text)
 	case "tag":
 		return slices.ContainsFunc(e.Tags, in)
 	case "name":

@@ -92,7 +92,7 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 func (s *Users) Me(w http.ResponseWriter, r *http.Request) error {
 	c := handler.CallerOf(r)
 	return handler.Answer(w, http.StatusOK, api.Me{User: c.User, Role: c.Role, Token: c.Access.ID, Expires: api.TimeOrNull(c.Access.ExpiresAt), Experiment: c.Experiment,
-		Urgent: handler.MayPassOthers(s.Cluster.State().View(), c)})
+		Urgent: handler.MayPassOthers(s.Cluster.State().View(), c), High: handler.MayUseHigh(s.Cluster.State().View(), c)})
 }
 
 // ListTokens lists tokens without their secrets.

@@ -224,12 +224,22 @@ func withinRights(v fsm.View, r *http.Request, c fsm.Command) error {
 	if handler.MayPassOthers(v, handler.CallerOf(r)) {
 		return nil
 	}
+	mayUseHigh := handler.MayUseHigh(v, handler.CallerOf(r))
 	switch c := c.(type) {
 	case *fsm.Move:
 		c.Own = true
+	case *fsm.Retry:
+		for _, id := range c.Experiments {
+			if e := v.Experiment(id); !mayUseHigh && e != nil && e.Priority >= fsm.High && (e.Status == fsm.Failed || e.Status == fsm.Cancelled) {
+				return api.NewError(http.StatusForbidden, message.New("api.high_refused"), message.New("api.lower_before_retry", "experiment", id))
+			}
+		}
 	case *fsm.Annotate:
 		for i, id := range c.Experiments {
 			e := v.Experiment(id)
+			if !mayUseHigh && c.Priority != nil && *c.Priority >= fsm.High && e != nil && e.Priority < *c.Priority {
+				return api.NewError(http.StatusForbidden, message.New("api.high_refused"), message.New("api.high_rule"))
+			}
 			if c.Priority != nil && *c.Priority == fsm.Urgent && e != nil && e.Priority != fsm.Urgent {
 				return api.NewError(http.StatusForbidden, message.New("api.urgent_refused"), message.New("api.urgent_rule"))
 			}

@@ -122,6 +122,11 @@ func MayPassOthers(v fsm.View, c Caller) bool {
 	return c.Role.Allows(fsm.Admin) || v.LimitsOf(fsm.Subject{User: c.User}).Urgent
 }
 
+// MayUseHigh reports whether the caller may use the priority high.
+func MayUseHigh(v fsm.View, c Caller) bool {
+	return MayPassOthers(v, c) || v.LimitsOf(fsm.Subject{User: c.User}).High
+}
+
 // ErrSignedOut stops a stream whose caller is no longer signed in.
 var ErrSignedOut = message.Err("api.token_expired")
 

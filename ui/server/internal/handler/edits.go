@@ -119,6 +119,9 @@ func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 	if c.TimeLimit, err = ParseTimeLimit(p.TimeLimit); err != nil {
 		return nil, err
 	}
+	if p.Resumable != nil {
+		c.Resumable = map[api.Choice]fsm.ResumableChoice{api.Yes: fsm.ResumableYes, api.No: fsm.ResumableNo, api.Auto: fsm.ResumableAuto}[*p.Resumable]
+	}
 	if p.Order != nil {
 		c.Places = *p.Order
 	}

@@ -47,6 +47,7 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 		}
 		row := limitRow(v, subject)
 		row.Urgent = row.Urgent || roles[subject.User] == fsm.Admin
+		row.High = row.High || row.Urgent
 		if !row.Everyone {
 			row.GPUs.Used, row.Waiting.Used = new(used[subject]), new(waiting[subject])
 			row.Disk.Used, row.DiskParts = new(int64(disks[subject].Total())), api.DiskParts(disks[subject])
@@ -62,7 +63,7 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 // limitRow returns the effective limits of a subject, without usage.
 func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 	in := v.LimitsOf(subject)
-	row := api.Limit{Everyone: subject == fsm.Subject{}, User: subject.User, Project: subject.Project, Urgent: in.Urgent, Set: []string{}}
+	row := api.Limit{Everyone: subject == fsm.Subject{}, User: subject.User, Project: subject.Project, Urgent: in.Urgent, High: in.High, Set: []string{}}
 	for _, f := range []struct {
 		of *api.LimitOf
 		in fsm.Bound
@@ -75,7 +76,7 @@ func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 		for _, f := range []struct {
 			name string
 			set  bool
-		}{{fsm.LimitGPUs, l.GPUs != nil}, {fsm.LimitWaiting, l.Waiting != nil}, {fsm.LimitDisk, l.Disk != nil}, {fsm.LimitUrgent, l.Urgent != nil}} {
+		}{{fsm.LimitGPUs, l.GPUs != nil}, {fsm.LimitWaiting, l.Waiting != nil}, {fsm.LimitDisk, l.Disk != nil}, {fsm.LimitUrgent, l.Urgent != nil}, {fsm.LimitHigh, l.High != nil}} {
 			if f.set {
 				row.Set = append(row.Set, f.name)
 			}
@@ -104,8 +105,8 @@ func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	c := &fsm.SetLimit{Limit: fsm.Limit{Subject: subject, GPUs: q.GPUs, Waiting: q.Waiting, Disk: q.Disk, Urgent: q.Urgent}, Unset: q.Unset}
-	if q.GPUs == nil && q.Waiting == nil && q.Disk == nil && q.Urgent == nil && len(q.Unset) == 0 {
+	c := &fsm.SetLimit{Limit: fsm.Limit{Subject: subject, GPUs: q.GPUs, Waiting: q.Waiting, Disk: q.Disk, Urgent: q.Urgent, High: q.High}, Unset: q.Unset}
+	if q.GPUs == nil && q.Waiting == nil && q.Disk == nil && q.Urgent == nil && q.High == nil && len(q.Unset) == 0 {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.limit_fields"))
 	}
 	if _, err := s.CommitAndApply(w, r, c); err != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -28,7 +29,10 @@ type Handlers struct {
 func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
 	in := v.Scheduling()
-	return handler.Answer(w, http.StatusOK, api.Scheduling{Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.VersionOfScheduling})
+	return handler.Answer(w, http.StatusOK, api.Scheduling{
+		Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.VersionOfScheduling,
+		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(), TimeSlicingAvailable: v.Version() >= fsm.VersionOfSlicing,
+	})
 }
 
 func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request) error {
@@ -39,7 +43,8 @@ func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request) error {
 	if q == (api.SchedulingPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.scheduling_fields"))
 	}
-	if _, err := s.CommitAndApply(w, r, &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing}); err != nil {
+	c := &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing, TimeSlicing: q.TimeSlicing, MinSlice: (*fsm.Duration)(q.MinSlice)}
+	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
 	return s.Settings(w, r)
@@ -53,9 +58,21 @@ func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
 		projects[q.Project]++
 	}
 	return handler.Answer(w, http.StatusOK, api.Shares{
-		Order: string(v.Scheduling().Order), HalfLife: fsm.HalfLife.Seconds(),
+		Order: string(v.Scheduling().Order), HalfLife: fsm.HalfLife.Seconds(), Rates: rates(v),
 		People: shareRows(used.People, people, used.GPUTime), Projects: shareRows(used.Projects, projects, used.GPUTime),
 	})
+}
+
+// rates returns the factors by which fair share currently charges GPU time.
+func rates(v fsm.View) api.Rates {
+	r := api.Rates{Resumable: 1, High: 1}
+	if v.Version() >= fsm.VersionOfSlicing {
+		r.High = fsm.HighRate / 100.0
+	}
+	if v.Scheduling().TimeSlicing {
+		r.Resumable = fsm.ResumableRate / 100.0
+	}
+	return r
 }
 
 // shareRows returns a row for each name with usage or pending experiments.

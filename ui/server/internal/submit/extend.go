@@ -44,7 +44,7 @@ func (s *Handlers) Extend(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	out := api.Added{Sweep: &e.Batch, Warnings: append(lowerUrgent(v, r, &asked), present.WarnParents(v, &asked)...), Secrets: []api.ReceivedSecret{}}
+	out := api.Added{Sweep: &e.Batch, Warnings: append(lowerPriority(v, r, &asked), present.WarnParents(v, &asked)...), Secrets: []api.ReceivedSecret{}}
 	if caller.User == e.User {
 		out.Secrets = secrets.ForSubmission(v, r, &asked)
 	}

@@ -15,14 +15,38 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// lowerUrgent lowers an urgent submission to high if the caller may not use urgent, and returns a
-// warning.
-func lowerUrgent(v fsm.View, r *http.Request, s *fsm.Spec) []api.Problem {
-	if s.Priority != fsm.Urgent || handler.MayPassOthers(v, handler.CallerOf(r)) {
+// lowerPriority lowers a submission's priority to the highest that the caller may use, and returns
+// a warning if it did.
+func lowerPriority(v fsm.View, r *http.Request, s *fsm.Spec) []api.Problem {
+	switch who := handler.CallerOf(r); {
+	case s.Priority >= fsm.High && !handler.MayUseHigh(v, who):
+		s.Priority = fsm.Normal
+		return []api.Problem{api.NewProblem("priority", message.New("api.high_lowered"), message.New("api.high_rule"))}
+	case s.Priority == fsm.Urgent && !handler.MayPassOthers(v, who):
+		s.Priority = fsm.High
+		return []api.Problem{api.NewProblem("priority", message.New("api.urgent_lowered"), message.New("api.urgent_rule"))}
+	}
+	return nil
+}
+
+// warnNotResumable warns if a submission is declared resumable but will never be paused.
+func warnNotResumable(v fsm.View, user string, s *fsm.Spec) []api.Problem {
+	if s.Resumable == nil || !*s.Resumable || v.Version() < fsm.VersionOfSlicing {
 		return nil
 	}
-	s.Priority = fsm.High
-	return []api.Problem{api.NewProblem("priority", message.New("api.urgent_lowered"), message.New("api.urgent_rule"))}
+	b := v.NextBatch(user, s, 1)
+	r := v.ResumableIn(&fsm.Experiment{ID: b.ID, Batch: b.ID, User: user}, b)
+	switch {
+	case !r.OK():
+		why := message.New("api.not_resumable", "reason", r.Message())
+		if record := v.ResumeRecord(user, b.Program); record != nil && r == fsm.ResumableStartedOver {
+			return []api.Problem{api.NewProblem("resumable", why, message.New("api.clear_resume_record", "experiment", record.Experiment))}
+		}
+		return []api.Problem{api.NewProblem("resumable", why)}
+	case !v.Scheduling().TimeSlicing:
+		return []api.Problem{api.NewProblem("resumable", message.New("api.slicing_off"), message.New("api.enable_slicing"))}
+	}
+	return nil
 }
 
 // warnOverLimit warns in a preview if the submission would currently be rejected.

@@ -100,8 +100,9 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	s.Code.Measure(r, &c.Spec)
 	w.Header().Set(api.HeaderKey, key)
 	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
-	lowered := lowerUrgent(s.View(r), r, &c.Spec)
+	lowered := lowerPriority(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec, false)...)
+	out.Warnings = append(out.Warnings, warnNotResumable(view, user, &c.Spec)...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
@@ -163,7 +164,8 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	limited := slices.Concat(restricted, lowerUrgent(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count))
+	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count),
+		warnNotResumable(s.View(r), handler.CallerOf(r).User, &made.Spec))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),

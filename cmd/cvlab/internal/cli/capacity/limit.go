@@ -22,7 +22,8 @@ func limitCommand(env *cli.Env) *cobra.Command {
 		Use:   "limit",
 		Short: "Show or change the limits of users and projects",
 		Long: `Show the limits and current usage of each user and project: GPUs, queued experiments and disk
-space. URGENT shows who may use urgent priority and move experiments ahead of other users'.`,
+space. HIGH shows who may use high priority. URGENT shows who may also use urgent priority and move
+experiments ahead of other users'.`,
 		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.LimitsAnswer, error) {
 			return c.Limits(ctx)
@@ -33,18 +34,16 @@ space. URGENT shows who may use urgent priority and move experiments ahead of ot
 }
 
 func printLimits(ios *term.IO, limits []api.Limit) error {
-	t := term.NewTable(ios.Stdout, "SCOPE", "GPUS", "QUEUED", "DISK", "URGENT")
+	t := term.NewTable(ios.Stdout, "SCOPE", "GPUS", "QUEUED", "DISK", "URGENT", "HIGH")
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
 	bytes := func(n int64) string { return term.Size(uint64(n)) }
+	allowed := map[bool]string{true: "yes", false: "no"}
 	for _, l := range limits {
-		whose, urgent := cmp.Or(l.User, "everyone"), "no"
-		if l.Urgent {
-			urgent = "yes"
-		}
+		whose, urgent, high := cmp.Or(l.User, "everyone"), allowed[l.Urgent], allowed[l.High]
 		if l.Project != "" {
-			whose, urgent = "project "+l.Project, "-"
+			whose, urgent, high = "project "+l.Project, "-", "-"
 		}
-		t.Row(whose, limited(l.GPUs, count), limited(l.Waiting, count), limited(l.Disk, bytes), urgent)
+		t.Row(whose, limited(l.GPUs, count), limited(l.Waiting, count), limited(l.Disk, bytes), urgent, high)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -104,6 +103,7 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 "default" to unset a limit.`,
 		Example: `  cvlab limit set --everyone --gpus 4 --waiting 200
   cvlab limit set --user ana --gpus 8 --urgent yes
+  cvlab limit set --everyone --high no
   cvlab limit set --project vision --gpus 16 --disk 2TB
   cvlab limit set --user ana --gpus default`,
 		Args: cli.NoArgs,
@@ -123,6 +123,7 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 		fsm.LimitWaiting: "maximum number of queued experiments, including held ones",
 		fsm.LimitDisk:    "maximum disk space for the files of runs, such as 500GB",
 		fsm.LimitUrgent:  "allow urgent priority and moving experiments ahead of other users': yes or no",
+		fsm.LimitHigh:    "allow high priority: yes or no",
 	} {
 		values[name] = c.Flags().String(name, "", what)
 	}
@@ -138,11 +139,12 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 	if value == "" {
 		return nil
 	}
-	if name == fsm.LimitUrgent {
-		if value != "yes" && value != "no" {
-			return exitcode.Usagef("Invalid --urgent: expected yes, no or default")
+	if right := map[string]**bool{fsm.LimitUrgent: &change.Urgent, fsm.LimitHigh: &change.High}[name]; right != nil {
+		choice, err := api.ParseChoice(value)
+		if err != nil || choice == api.Auto {
+			return exitcode.Usagef("Invalid --%s: expected yes, no or default", name)
 		}
-		change.Urgent = new(value == "yes")
+		*right = new(choice == api.Yes)
 		return nil
 	}
 	amount, err := int64(fsm.Unlimited), error(nil)
