@@ -77,7 +77,7 @@ func (c *Adopt) apply(t *tx) Result {
 	if !c.StartedAt.IsZero() && c.StartedAt.Before(t.now) {
 		a.StartedAt = c.StartedAt.UTC()
 	}
-	a.Waited = t.endWait(e, a.StartedAt)
+	a.Waited, e.Paused = t.endWait(e, a.StartedAt), nil
 	t.openAttempt(e, a)
 	if e.StartedAt.IsZero() {
 		e.StartedAt = a.StartedAt

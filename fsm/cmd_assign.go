@@ -54,6 +54,9 @@ func (c *Assign) apply(t *tx) Result {
 	if c.Backfill == BackfillStoppable && !t.view().Stoppable(e, spec) {
 		return refuse(Conflict, message.New("state.not_preemptible", "experiment", e.ID))
 	}
+	if c.Borrowed && (!t.meta.Scheduling.TimeSlicing || !t.view().Resumable(e).OK()) {
+		return refuse(Conflict, message.New("state.not_pausable", "experiment", e.ID))
+	}
 	why := message.Message{}
 	spec.parents(func(id uint64, satisfied func(Status) bool) {
 		if parent := t.experiment(id); why.IsZero() && !satisfied(parent.Outcome()) {
@@ -97,6 +100,7 @@ func (c *Assign) apply(t *tx) Result {
 // openAttempt makes an attempt the experiment's current one, with the GPUs it holds.
 func (t *tx) openAttempt(e *Experiment, a *Attempt) {
 	a.Previous = e.Token
+	t.fixTerms(e, a)
 	e.begins(t.meta.version())
 	t.putAttempt(a)
 	for _, p := range a.Parts() {

@@ -201,7 +201,7 @@ func (c *Annotate) apply(t *tx) Result {
 			}
 		}
 	}
-	return t.each(c.Experiments, func(e *Experiment) message.Message {
+	r := t.each(c.Experiments, func(e *Experiment) message.Message {
 		if c.TimeLimit != nil {
 			if why := t.setTimeLimit(e, *c.TimeLimit, c.Overrule); !why.IsZero() {
 				return why
@@ -242,6 +242,10 @@ func (c *Annotate) apply(t *tx) Result {
 		}
 		return message.Message{}
 	})
+	if c.Resumable != "" {
+		t.reviewPauses()
+	}
+	return r
 }
 
 // each changes many experiments; do answers why one cannot be changed. The result is OK when at least one was changed

@@ -93,11 +93,26 @@ func (c *Publish) apply(t *tx) Result {
 	}
 	t.texts.ofCheckpoint(p)
 	t.put(p)
-	for _, old := range known[min(len(known), KeptCheckpoints-1):] {
-		t.drop(old)
+	t.releasePassed(e)
+	t.dropOldCheckpoints(e.ID)
+	if a.Discounted && !a.Proven && a.Open() {
+		a.Proven = true
+		t.putAttempt(a)
 	}
 	t.putExperiment(e) // who follows the experiment learns of it
 	return ok()
+}
+
+// dropOldCheckpoints drops the oldest checkpoints beyond KeptCheckpoints, except those of pauses.
+func (t *tx) dropOldCheckpoints(experiment uint64) {
+	known := t.view().Checkpoints(experiment)
+	extra := len(known) - KeptCheckpoints
+	for _, old := range slices.Backward(known) {
+		if extra > 0 && !old.Kept {
+			t.drop(old)
+			extra--
+		}
+	}
 }
 
 // repeated answers for a number that is not newer than the newest of the attempt.

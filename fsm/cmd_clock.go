@@ -94,6 +94,10 @@ func (t *tx) redate(r redating) {
 			r.move(&deleted.At)
 			e.FilesDeleted = &deleted
 		}
+		if e.Paused != nil {
+			e.Paused = new(*x.Paused)
+			r.move(&e.Paused.Since)
+		}
 		if r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt); r.took() {
 			t.putExperiment(&e)
 		}
@@ -103,7 +107,11 @@ func (t *tx) redate(r redating) {
 		for i := range a.Gang {
 			r.move(&a.Gang[i].StartedAt, &a.Gang[i].EndedAt)
 		}
-		if r.move(&a.AssignedAt, &a.StartedAt, &a.EndedAt); r.took() {
+		if a.Pause != nil {
+			a.Pause = new(*x.Pause)
+			r.move(&a.Pause.At)
+		}
+		if r.move(&a.AssignedAt, &a.StartedAt, &a.EndedAt, &a.PauseWithdrawnAt); r.took() {
 			t.putAttempt(a)
 		}
 	}
@@ -128,6 +136,7 @@ func (t *tx) redate(r redating) {
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)
 	t.redateScheduling(r, old)
+	t.redateSlicing(r, old)
 	t.redateAuthored(r, old)
 }
 

@@ -46,7 +46,7 @@ func (c *Finish) apply(t *tx) Result {
 	}
 	p := a.On(c.Node)
 	switch {
-	case !p.Open() && p.Class != c.Class:
+	case !p.Open() && a.endsAs(p.Class) != a.endsAs(c.Class):
 		return refuse(Conflict, message.New("state.attempt_ended_as", "attempt", a.Token, "class", message.Word(p.Class)))
 	case !p.Open():
 		return ok() // repeated
@@ -85,9 +85,10 @@ const (
 
 // closeAttempt ends an open attempt, frees what it held, and moves its experiment on.
 func (t *tx) closeAttempt(a *Attempt, class Class, why message.Message) {
-	t.endAttempt(a, class, why)
+	t.endAttempt(a, a.endsAs(class), why)
 	e := t.experiment(a.Experiment)
 	if e.Token == a.Token {
+		t.countService(e, a)
 		t.judgeNode(e, a, t.view().Spec(e))
 		t.afterAttempt(e, a, t.view().Spec(e))
 		if e.Status.Ended() {
@@ -104,7 +105,10 @@ func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 	}
 	t.endParts(a, ending{class: class, message: why})
 	a.State, a.EndedAt, a.Class, a.Message = AttemptEnded, cmp.Or(a.EndedAt, t.now), class, why
-	a.EndIndex, a.Pace = t.endIndex(), nil
+	a.EndIndex = t.endIndex()
+	if class == ClassCompleted || t.meta.version() < VersionOfSlicing {
+		a.Pace = nil // otherwise it forecasts the attempt that continues this one
+	}
 	t.putAttempt(a)
 	t.tally(a)
 	if t.meta.version() >= VersionOfScheduling {
@@ -131,6 +135,8 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	case a.Class == ClassCancelled || e.Cancelling:
 		e.Class = ClassCancelled
 		t.end(e, Cancelled)
+	case a.Class == ClassPaused:
+		t.afterPause(e, a)
 	case a.Lacks:
 		t.goElsewhere(e, a)
 	case spec.Interactive && !a.StartedAt.IsZero():

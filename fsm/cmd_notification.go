@@ -149,12 +149,16 @@ func (c channel) key() string { return c.subscription + " " + c.url }
 // channels returns the distinct destinations to notify about an experiment. wants is called with
 // the events that each has subscribed to.
 func (t *tx) channels(e *Experiment, wants func(on []Event) bool) []channel {
+	// A user who follows a run in the terminal sees its end, but may have walked away from a long
+	// one.
+	return t.channelsOf(e, t.view().Spec(e).Followed && t.now.Sub(e.CreatedAt) < followedFor, wants)
+}
+
+// channelsOf is like channels. If watched is set, it omits the owner's subscriptions.
+func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool) []channel {
 	var all []channel
 	var urls []string
 	spec := t.view().Spec(e)
-	// A user who follows a run in the terminal sees its end, but may have walked away from a long
-	// one.
-	watched := spec.Followed && t.now.Sub(e.CreatedAt) < followedFor
 	for s := range t.view().Subscriptions() {
 		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayTell(s.User, e)
 		if theirs && (!watched || s.User != e.User) && wants(s.On) && !slices.Contains(urls, s.URL) {

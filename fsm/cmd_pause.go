@@ -58,6 +58,16 @@ type Paused struct {
 // IsPaused reports whether an experiment is waiting to continue after a pause.
 func (e *Experiment) IsPaused() bool { return e.Paused != nil && e.Status == Pending }
 
+// FollowsPause reports whether the last attempt that ran before a was paused.
+func (v View) FollowsPause(a *Attempt) bool {
+	for old := v.Attempt(a.Previous); old != nil; old = v.Attempt(old.Previous) {
+		if !old.StartedAt.IsZero() {
+			return old.Class == ClassPaused
+		}
+	}
+	return false
+}
+
 // Slice returns how long an attempt of e runs before the planner may ask it to pause.
 func (v View) Slice(e *Experiment) time.Duration {
 	slice := time.Duration(v.Scheduling().MinSlice)
@@ -100,7 +110,10 @@ func (v View) ignoresPause(a *Attempt, now time.Time) bool {
 // Reclaimable reports whether Preempt accepts an attempt for any pending experiment, because the
 // attempt borrowed its GPUs and a pause cannot get them back.
 func (v View) Reclaimable(a *Attempt, now time.Time) bool {
-	return a.Borrowed && (!v.Resumable(v.Experiment(a.Experiment)).OK() || v.ignoresPause(a, now))
+	if !a.Borrowed {
+		return false
+	}
+	return !v.meta.Scheduling.TimeSlicing || !v.Resumable(v.Experiment(a.Experiment)).OK() || v.ignoresPause(a, now)
 }
 
 // LimitLeft returns the time limit of the experiment's current or next attempt, given the limit of
@@ -175,7 +188,7 @@ func (c *WithdrawPause) apply(t *tx) Result {
 		return ok() // a duplicate
 	}
 	a := old.clone()
-	a.Pause, a.PauseWithdrawnAt = nil, t.now
+	t.dropRequest(a)
 	t.putOpenAttempt(a)
 	return ok()
 }

@@ -108,6 +108,7 @@ func (a *Attempt) stoppedAs() Class {
 func (t *tx) preemptAttempt(old *Attempt, node string, why message.Message) {
 	a := old.clone()
 	a.Preempting = why
+	t.dropRequest(a)
 	if len(a.Gang) > 0 {
 		a.StoppedBy = node
 	}

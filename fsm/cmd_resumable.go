@@ -95,7 +95,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 		return ResumableClean
 	}
 	var seen Verdict
-	if p := v.programs.get(ProgramName{e.User, b.Program}); p != nil {
+	if p := v.programs.get(ProgramName{e.User, b.ResumeProgram}); p != nil {
 		seen = p.Verdict
 	}
 	switch option := e.ResumableOption(&b.Spec); {
@@ -115,7 +115,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 
 // programOf returns the name under which the state records whether e's program resumes.
 func (v View) programOf(e *Experiment) ProgramName {
-	return ProgramName{e.User, v.batches.get(e.Batch).Program}
+	return ProgramName{e.User, v.batches.get(e.Batch).ResumeProgram}
 }
 
 // verdictOn returns the recorded verdict on e's program.
@@ -153,7 +153,7 @@ const (
 	VerdictStartedOver Verdict = "started-over"
 )
 
-// ProgramName identifies a user's program. Program is as in Spec.Program.
+// ProgramName identifies a user's program. Program is as in Spec.ResumeProgram.
 type ProgramName struct {
 	User    string `json:"user"`
 	Program string `json:"program"`
@@ -175,7 +175,8 @@ type ResumeRecord struct {
 // MaxResumeRecords is the number of programs that the state remembers per user.
 const MaxResumeRecords = 200
 
-// ResumeRecord returns the record of a user's program, or nil if there is none or it is hidden.
+// ResumeRecord returns the record of a user's program, as in Batch.ResumeProgram, or nil if there
+// is none or it is hidden.
 func (v View) ResumeRecord(user, program string) *ResumeRecord {
 	if r := v.programs.get(ProgramName{user, program}); r != nil && !v.Hides(r.Experiment) {
 		return r
@@ -228,9 +229,40 @@ func (c *ReportResume) apply(t *tx) Result {
 	a.Verdict, a.Evidence = c.Verdict, c.Evidence
 	t.putAttempt(a)
 	e := t.experiment(a.Experiment)
+	if c.Verdict == VerdictStartedOver {
+		t.tellStartedOver(e, a)
+		t.addShare(e, e.Discount) // a false claim does not pay
+		e.Discount = 0
+	}
 	t.recordVerdict(e, c.Verdict)
 	t.putExperiment(e)
+	t.releasePassed(e)
+	t.reviewPauses()
 	return ok()
+}
+
+// tellStartedOver notifies the owner of an attempt that started over, if a pause caused that or if
+// the program could have been paused until now. It must be called before the verdict is recorded.
+func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
+	v := t.view()
+	if !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
+		return
+	}
+	// Following a run in the terminal does not show this, so its owner never counts as watching.
+	for _, c := range t.channelsOf(e, false, EventFailed.wanted) {
+		if c.user == e.User {
+			t.tellEvent(c, Happening{Event: EventStartedOver, Experiment: e.ID, Attempt: a.Token, Node: a.Node, At: t.now})
+		}
+	}
+}
+
+// dropResumeRecordsOf drops a removed user's records, which the next user of that name would get.
+func (t *tx) dropResumeRecordsOf(user string) {
+	for _, r := range slices.Collect(t.view().ResumeRecords(user)) {
+		if r.User == user {
+			t.drop(r)
+		}
+	}
 }
 
 // recordVerdict updates the record of e's program. Only its owner can undo VerdictStartedOver.
@@ -279,6 +311,7 @@ func (c *ForgetResume) apply(t *tx) Result {
 	}
 	t.drop(record)
 	t.putExperiment(e)
+	t.reviewPauses()
 	r := ok()
 	r.Experiments = []uint64{e.ID}
 	return r

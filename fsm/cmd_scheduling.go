@@ -99,6 +99,7 @@ func (c *SetScheduling) apply(t *tx) Result {
 	}
 	if c.TimeSlicing != nil {
 		s.TimeSlicing = *c.TimeSlicing
+		t.reviewPauses()
 	}
 	return ok()
 }
@@ -135,14 +136,31 @@ func (t *tx) redateScheduling(r redating, old tables) {
 	}
 }
 
+// deed describes the changed settings for the audit log.
+func (c *SetScheduling) deed(now Scheduling) message.Message {
+	order := message.New("state.audit_scheduling", "order", string(now.Order))
+	if now.Packing {
+		order = message.New("state.audit_scheduling_packing", "order", string(now.Order))
+	}
+	if c.TimeSlicing == nil && c.MinSlice == nil {
+		return order
+	}
+	slicing := message.New("state.audit_slicing_off", "slice", time.Duration(now.MinSlice))
+	if now.TimeSlicing {
+		slicing = message.New("state.audit_slicing_on", "slice", time.Duration(now.MinSlice))
+	}
+	if c.Order == "" && c.Packing == nil {
+		return slicing
+	}
+	return message.All([]message.Message{order, slicing})
+}
+
 func (t *tx) schedulingDeed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *SetScheduling:
-		now := t.view().Scheduling()
-		if now.Packing {
-			return message.New("state.audit_scheduling_packing", "order", string(now.Order))
-		}
-		return message.New("state.audit_scheduling", "order", string(now.Order))
+		return c.deed(t.view().Scheduling())
+	case *ForgetResume:
+		return message.New("state.audit_forget_resume", "experiment", c.Experiment)
 	case *Reserve:
 		return message.New("state.audit_reserve", "reservation", t.view().Reservation(r.Reservation).Name())
 	case *Unreserve:

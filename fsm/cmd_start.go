@@ -81,7 +81,7 @@ func (c *Start) apply(t *tx) Result {
 		c.noteWorkDir(e, a)
 	}
 	if a.start(c, t.now); a.State == AttemptStarted {
-		a.Waited = t.endWait(e, t.now)
+		a.Waited, e.Paused = t.endWait(e, t.now), nil
 		if e.StartedAt.IsZero() {
 			e.StartedAt = t.now
 		}

@@ -127,7 +127,7 @@ func (c *Submit) count() (int, message.Message) {
 
 // NextBatch is what a submission would become now.
 func (v View) NextBatch(user string, s *Spec, count int) *Batch {
-	b := &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program()}
+	b := &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program(), ResumeProgram: s.ResumeProgram()}
 	b.Spec.Search = s.Search.seeded(b.ID)
 	return b
 }
@@ -156,6 +156,7 @@ func (t *tx) putExperiment(e *Experiment) {
 
 func (t *tx) storeExperiment(e *Experiment) {
 	e.ModifyIndex, e.Message = t.index, t.stored(e.Message)
+	e.dropTerms()
 	t.noteQueued(e)
 	t.keepForRetry(e)
 	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {

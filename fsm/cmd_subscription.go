@@ -23,6 +23,9 @@ const (
 	EventIdle Event = "idle"
 	// EventStalled is a run that has stopped making progress.
 	EventStalled Event = "stalled"
+	// EventStartedOver is a run that lost its progress when it was resumed. It is not among Events,
+	// because it goes to owners who are notified of EventFailed.
+	EventStartedOver Event = "started-over"
 	// EventLost is a machine that is unreachable.
 	EventLost Event = "lost"
 	EventEach Event = "each"

@@ -19,11 +19,14 @@ const MaxTags = 50
 const VersionOfEdits = 6
 
 // EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
-// notes, priority or time limit, and with nothing else.
+// notes, priority, time limit or resumable option, and with nothing else.
 func (e *Experiment) EditTag() string {
 	fields := []string{e.Name, e.Notes, e.Priority.String()}
 	if e.TimeLimit != nil {
 		fields = append(fields, time.Duration(e.TimeLimit.Limit).String())
+	}
+	if e.Resumable != "" {
+		fields = append(fields, "resumable "+string(e.Resumable))
 	}
 	return editTag(e.Tags, fields...)
 }

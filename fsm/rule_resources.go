@@ -96,6 +96,8 @@ func (t *tx) knows(c Class) bool { return c.Valid() && c.in(t.meta.version()) ==
 // in returns the class that stands for c in a state version.
 func (c Class) in(version int) Class {
 	switch {
+	case c == ClassPaused && version < VersionOfSlicing:
+		return ClassPreempted
 	case version >= VersionOfResources:
 	case c == ClassNeighbor:
 		return ClassPreempted

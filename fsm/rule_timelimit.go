@@ -63,7 +63,7 @@ func (t *tx) promisedToOthers(e *Experiment, a *Attempt, limit Duration) message
 	}
 	started := t.now.Add(-a.Age(t.now))
 	endsBy := func(limit Duration, at time.Time) bool {
-		return limit != 0 && !started.Add(time.Duration(limit)).After(at)
+		return limit != 0 && !started.Add(time.Duration(a.LimitLeft(limit))).After(at)
 	}
 	for r := range v.Reservations() {
 		concerns := !r.IsFor(e.User) && slices.ContainsFunc(r.Nodes, func(node string) bool { return a.On(node) != nil })

@@ -201,7 +201,7 @@ func (c *Annotate) fields() []message.Word {
 	for _, f := range []struct {
 		name message.Word
 		set  bool
-	}{{"priority", c.Priority != nil}, {"name", c.Name != nil}, {"tags", c.Tags != nil}, {"notes", c.Notes != nil}} {
+	}{{"priority", c.Priority != nil}, {"name", c.Name != nil}, {"tags", c.Tags != nil}, {"notes", c.Notes != nil}, {"resumable", c.Resumable != ""}} {
 		if f.set {
 			words = append(words, f.name)
 		}

@@ -86,6 +86,8 @@ type Batch struct {
 	Extensions []Extension `json:"extensions,omitempty"`
 	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.
 	Program string `json:"-"`
+	// ResumeProgram is Spec.ResumeProgram. No snapshot has it.
+	ResumeProgram string `json:"-"`
 	// FailureToldAt is when people were last told that some of a sweep fail.
 	FailureToldAt time.Time `json:"failure_told_at,omitzero"`
 }
@@ -255,11 +257,16 @@ type Attempt struct {
 	Evidence message.Message `json:"evidence,omitzero"`
 	// Borrowed is as in Assign.
 	Borrowed bool `json:"borrowed,omitempty"`
+	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate. The
+	// discount requires Proven: it has published a checkpoint, or its program was seen to resume.
+	High       bool `json:"high,omitempty"`
+	Discounted bool `json:"discounted,omitempty"`
+	Proven     bool `json:"proven,omitempty"`
 	// Backfill says why it was let onto slots that were kept for another experiment.
 	Backfill Backfill `json:"backfill,omitempty"`
 	// Share is how many bytes of its GPU's memory it may use while it has neighbours there; 0 when the GPU is its own.
 	Share uint64 `json:"share,omitempty"`
-	// Pace is nil until it has reported progress, and after its end.
+	// Pace is nil until it has reported progress, and after its end unless another attempt may continue it.
 	Pace *Pace `json:"pace,omitempty"`
 	// Lacks says that it never started, because its machine lacks something.
 	Lacks bool `json:"lacks,omitempty"`

@@ -63,6 +63,35 @@ func (t *tx) charge(e *Experiment, a *Attempt) {
 	for _, p := range a.Parts() {
 		used += recent(e.began(a), p.EndedAt, t.now) * Millis(len(p.GPUs))
 	}
+	charged := t.view().charged(a, used, a.EndedAt)
+	t.addShare(e, charged)
+	if discount := a.undiscounted(used) - charged; discount > 0 {
+		changed := t.experiment(e.ID)
+		changed.Discount += discount
+		t.putExperiment(changed)
+	}
+}
+
+// undiscounted returns the charge for GPU time of an attempt if it were not resumable.
+func (a *Attempt) undiscounted(used Millis) Millis {
+	if a.High {
+		return used * HighRate / 100
+	}
+	return used
+}
+
+// charged returns the charge for GPU time of an attempt. The discount is for attempts that could
+// have been paused. A running one gets it provisionally until its first checkpoint is overdue.
+func (v View) charged(a *Attempt, used Millis, now time.Time) Millis {
+	used = a.undiscounted(used)
+	if a.Discounted && (a.Proven || a.Open() && a.Age(now) < pausePatience) && !v.ignoresPause(a, now) {
+		return used * ResumableRate / 100
+	}
+	return used
+}
+
+// addShare charges GPU time to the user and the project of e.
+func (t *tx) addShare(e *Experiment, used Millis) {
 	if used == 0 {
 		return
 	}
@@ -77,7 +106,8 @@ func (t *tx) charge(e *Experiment, a *Attempt) {
 
 // Share is the recent usage of a user or project.
 type Share struct {
-	// GPUTime decays with HalfLife and includes running attempts.
+	// GPUTime decays with HalfLife and includes running attempts. It is weighted by
+	// ResumableRate and HighRate.
 	GPUTime Millis
 	// GPUs is the number of GPUs currently held.
 	GPUs int64
@@ -122,7 +152,8 @@ func (v View) Shares(now time.Time) Shares {
 		gpus := int64(len(p.GPUs))
 		if sum.GPUs += gpus; p.startedAt != 0 {
 			// Equivalent to recent, up to now.
-			sum.GPUTime += meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus)
+			used := meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus)
+			sum.GPUTime += v.charged(p.Attempt, used, now)
 		}
 	}
 	for w, sum := range running { // sums are the same in any order

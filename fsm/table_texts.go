@@ -29,7 +29,10 @@ func (m texts) ofBatch(b *Batch) {
 	if b.Program == "" {
 		b.Program = b.Spec.Program()
 	}
-	for _, s := range []*string{&b.User, &b.Program, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
+	if b.ResumeProgram == "" {
+		b.ResumeProgram = b.Spec.ResumeProgram()
+	}
+	for _, s := range []*string{&b.User, &b.Program, &b.ResumeProgram, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
 		m.share(s)
 	}
 }

@@ -157,7 +157,7 @@ func (c *Raise) apply(t *tx) Result {
 		case VersionOfRows:
 			t.beginRanking()
 		case VersionOfSlicing:
-			t.meta.Unsliced = t.meta.Experiments
+			t.beginSlicing()
 		}
 		t.meta.Version = next
 	}

@@ -103,6 +103,7 @@ func (v View) redactExperiment(e *Experiment) *Experiment {
 		Hidden: true, Name: hiddenName, Project: v.restriction.aliases[e.Project], Message: v.restriction.notice,
 		ID: e.ID, Batch: e.Batch, Ordinal: e.Ordinal, User: e.User, Status: e.Status, Class: e.Class, Priority: e.Priority, Place: e.Place,
 		Attempts: e.Attempts, Token: e.Token, Cancelling: e.Cancelling, DiskBytes: e.DiskBytes,
+		Paused: e.Paused, Pauses: e.Pauses, AssignedAs: e.AssignedAs,
 		CreatedAt: e.CreatedAt, QueuedAt: e.QueuedAt, StartedAt: e.StartedAt, EndedAt: e.EndedAt, EndIndex: e.EndIndex, ModifyIndex: e.ModifyIndex,
 	}
 	if e.Origin != "" {
@@ -137,6 +138,7 @@ func (v View) redactAttempt(a *Attempt) *Attempt {
 	shown := &Attempt{
 		Token: a.Token, Experiment: a.Experiment, Number: a.Number, Previous: a.Previous, Node: a.Node, GPUs: a.GPUs, State: a.State, Class: a.Class,
 		StoppedBy: a.StoppedBy, Lease: a.Lease, Lacks: a.Lacks, Waited: a.Waited, Load: a.Load, DiskBytes: a.DiskBytes, Backfill: a.Backfill, Share: a.Share,
+		Pause: a.Pause, Borrowed: a.Borrowed,
 		AssignedAt: a.AssignedAt, StartedAt: a.StartedAt, EndedAt: a.EndedAt, EndIndex: a.EndIndex,
 	}
 	for _, p := range a.Gang {

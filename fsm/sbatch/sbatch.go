@@ -34,6 +34,9 @@ type Job struct {
 
 	AfterOK, AfterAny, AfterNotOK []uint64
 
+	// Resumable is false after --no-requeue, and true after --comment=resumable.
+	Resumable *bool
+
 	// Ignored lists the options that have no effect, and Errors those that are invalid.
 	Ignored, Errors []Note
 }

@@ -77,6 +77,15 @@ func (j *Job) set(name, value string) result {
 		return check(j.setArray(value), message.New("sbatch.hint_array", "max", MaxArray))
 	case "dependency":
 		return j.setDependencies(value)
+	case "no-requeue":
+		j.Resumable = new(false)
+		return result{}
+	case "comment":
+		// Slurm's --requeue only allows a restart from scratch, and Slurm rejects unknown options.
+		if value == "resumable" {
+			j.Resumable = new(true)
+			return result{}
+		}
 	case "nodelist":
 		return instead("--device")
 	case "constraint":

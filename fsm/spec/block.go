@@ -275,6 +275,11 @@ func readBool(v *value) (bool, error) {
 	return pyTrue().MatchString(v.text), nil
 }
 
+func readResumable(v *value) (*bool, error) {
+	resumable, err := readBool(v)
+	return &resumable, err
+}
+
 func readSweep(b *block, v *value) error {
 	sweep, err := readBool(v)
 	b.whole = err == nil && !sweep

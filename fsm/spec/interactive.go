@@ -47,7 +47,7 @@ func (m *maker) completeInteractive(places map[string]*yaml.Node) {
 	for _, x := range []struct {
 		key  string
 		said bool
-	}{{"nodes", s.Device.Nodes > 1}, {"retries", s.Retries > 0}} {
+	}{{"nodes", s.Device.Nodes > 1}, {"retries", s.Retries > 0}, {"resumable", s.Resumable != nil && *s.Resumable}} {
 		if x.said {
 			m.add(at(places[x.key], Problem{Key: blockKey + "." + x.key, Message: message.New("config.not_interactive", "key", x.key), Hint: message.New("config.hint_not_interactive", "key", x.key)}))
 		}

@@ -27,7 +27,7 @@ func Like(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 	s.Device.Nodes, s.Epochs = 0, 0
 	// How the original was queued, restarted and reported does not suit a terminal.
 	s.Priority, s.TimeLimit, s.Preemptible, s.Retries, s.Resume, s.OnStall = fsm.Normal, 0, false, 0, "", ""
-	s.Notify, s.NotifyOn = nil, nil
+	s.Notify, s.NotifyOn, s.Resumable = nil, nil, nil
 	m.ask()
 	m.complete(nil)
 	return &Result{Spec: m.spec, Warnings: m.finish(), Count: 1}, m.err()

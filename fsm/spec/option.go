@@ -55,6 +55,7 @@ type Request struct {
 	Hold          bool              `json:"hold,omitempty"`
 	TimeLimit     Duration          `json:"time_limit,omitempty"`
 	Preemptible   bool              `json:"preemptible,omitempty"`
+	Resumable     *bool             `json:"resumable,omitempty"`
 	Retries       *int              `json:"retries,omitempty"`
 	Resume        string            `json:"resume,omitempty"`
 	MaxParallel   int               `json:"max_parallel,omitempty"`
@@ -121,6 +122,7 @@ var options = sync.OnceValue(func() []Option {
 		option("where", readWhere, func(s *fsm.Spec) any { return s.Where }, message.New("config.hint_where")),
 		option("time_limit", readTimeLimit, askedTimeLimit, message.New("config.hint_time_limit")),
 		stored("preemptible", func(s *fsm.Spec) *bool { return &s.Preemptible }, readBool, message.New("config.hint_sweep")),
+		stored("resumable", func(s *fsm.Spec) **bool { return &s.Resumable }, readResumable, message.New("config.hint_resumable")),
 		number("retries", func(s *fsm.Spec) *int { return &s.Retries }, 0, MaxRetries),
 		stored("resume", func(s *fsm.Spec) *string { return &s.Resume }, oneOf(fsm.ResumeInPlace, fsm.ResumeClean), message.New("resume.hint_option")),
 		number("max_parallel", func(s *fsm.Spec) *int { return &s.MaxParallel }, 1, MaxSweep),
@@ -274,6 +276,10 @@ func saidIn(field any) *value {
 	case *bool:
 		if *x {
 			return &value{kind: yaml.ScalarNode, tag: "!!bool", text: "true"}
+		}
+	case **bool:
+		if *x != nil {
+			return &value{kind: yaml.ScalarNode, tag: "!!bool", text: strconv.FormatBool(**x)}
 		}
 	case *int:
 		if *x != 0 {

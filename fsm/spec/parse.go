@@ -42,7 +42,7 @@ type Result struct {
 // *Error with all that is wrong, as far as can be seen at once.
 func Make(r Request, kit *Inventory) (*Result, error) {
 	if r.Script != "" && r.Config == "" && len(r.Command) == 0 {
-		r.Command = []string{scriptName}
+		r.Command = []string{fsm.AnonymousScript}
 	}
 	if r.Interactive && r.Config == "" && len(r.Command) == 0 {
 		r.Command = []string{usualShell}
@@ -336,6 +336,9 @@ func (m *maker) complete(places map[string]*yaml.Node) {
 		m.add(p)
 	}
 	m.completeInteractive(places)
+	if s.Resumable != nil && *s.Resumable && s.Resume == fsm.ResumeClean {
+		m.warn(at(places["resumable"], Problem{Key: blockKey + ".resumable", Message: message.New("config.resumable_but_clean"), Hint: message.New("config.hint_resumable_but_clean")}))
+	}
 	if d.Kind == fsm.DeviceCPU && d.Memory > 0 {
 		d.Memory = 0
 		m.warn(at(places["gpu_memory"], Problem{Key: blockKey + ".gpu_memory", Message: message.New("config.cpu_slot_gpu_memory")}))

@@ -90,8 +90,12 @@ func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
 }
 
 // FitVersion drops the reservations of #SBATCH lines, with a warning, if a cluster's state version
-// cannot store them. Job scripts thus keep running during an upgrade.
+// cannot store them. Job scripts thus keep running during an upgrade. It also drops an opt-out of
+// pauses, or a job script's consent to them, since such a cluster's experiments are never paused.
 func (r *Result) FitVersion(version int) {
+	if s := &r.Spec; version < fsm.VersionOfSlicing && s.Resumable != nil && (s.Sbatch || !*s.Resumable) {
+		s.Resumable = nil
+	}
 	if version >= fsm.VersionOfResources || r.scripted.IsZero() {
 		return
 	}

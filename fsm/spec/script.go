@@ -16,8 +16,6 @@ import (
 const (
 	// ArrayKey is the config key that holds the task index of a Slurm array.
 	ArrayKey = "array_task"
-	// scriptName is the name of a script that was submitted without a command.
-	scriptName = "script"
 	// maxEnvironments is the greatest number of stacked environments.
 	maxEnvironments = 16
 )
@@ -104,7 +102,7 @@ func (m *maker) completeScript(job *sbatch.Job, config *block) {
 	if s.Script != "" && s.Shell != "" {
 		m.add(Problem{Key: blockKey + ".command", Message: message.New("sbatch.script_with_shell"), Hint: message.New("sbatch.hint_script_with_shell")})
 	} else if s.Script != "" && len(s.Command) == 0 {
-		s.Command = []string{scriptName}
+		s.Command = []string{fsm.AnonymousScript}
 	}
 	if s.NeedsKit() && (s.Sbatch || s.Stdin != "") {
 		m.add(Problem{Message: message.New("sbatch.needs_command"), Hint: message.New("sbatch.hint_script")})
@@ -150,6 +148,9 @@ func defaultsOf(job *sbatch.Job, s *fsm.Spec) Request {
 	}
 	if s.TimeLimit == 0 {
 		r.TimeLimit = Duration(job.TimeLimit)
+	}
+	if s.Resumable == nil && !s.Interactive {
+		r.Resumable = job.Resumable
 	}
 	if s.MaxParallel == 0 {
 		r.MaxParallel = job.ArrayLimit

@@ -33,7 +33,7 @@ type Content struct {
 
 // Event is a single event in a notification.
 type Event struct {
-	// Event is "ended", "failed", "idle", "stalled", "lost", or "test".
+	// Event is "ended", "failed", "idle", "stalled", "started-over", "lost", or "test".
 	Event string `json:"event"`
 	Title string `json:"title"`
 	Text  string `json:"text,omitempty"`
@@ -160,6 +160,8 @@ func (w writer) event(h fsm.Happening) Event {
 		lines = append(lines, w.say("notify.idle_since", "gpus", gpus, "node", x.Machine))
 	case h.Event == fsm.EventStalled:
 		lines = append(lines, w.stall(&x, e, h)...)
+	case h.Event == fsm.EventStartedOver && a != nil:
+		lines = append(lines, w.startedOver(&x, e, a)...)
 	default:
 		lines = append(lines, w.end(&x, e, a, h)...)
 	}
@@ -181,6 +183,25 @@ func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	return append(lines, w.say("notify.stalled_stack", "experiment", e.ID))
 }
 
+// startedOver describes a run that lost its progress when it was resumed.
+func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []string {
+	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", x.Name)
+	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Batch(e.Batch).ResumeProgram)
+	lines := []string{x.Reason}
+	if !a.Evidence.IsZero() {
+		lines = append(lines, a.Evidence.In(w.language))
+	}
+	for _, k := range w.view.Checkpoints(e.ID) {
+		if k.Kept {
+			lines = append(lines, w.say("notify.started_over_kept", "path", k.Path, "attempt", k.Attempt))
+		}
+	}
+	if a.Spent > 0 && w.view.Spec(e).TimeLimit > 0 {
+		lines = append(lines, w.say("notify.started_over_limit"))
+	}
+	return append(lines, w.say("notify.started_over_fix", "experiment", e.ID))
+}
+
 // machine describes an event that concerns only a machine.
 func (w writer) machine(x *Event) {
 	x.URL = w.page("/")
@@ -196,7 +217,7 @@ func (w writer) machine(x *Event) {
 // the experiment has a newer attempt.
 func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening) []string {
 	status, reason := e.Status, e.Message
-	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled {
+	if a != nil && !a.Open() && a.Class != fsm.ClassCancelled && a.Class != fsm.ClassPaused {
 		p := a.Blamed()
 		x.Machine, x.ExitCode, x.Class = w.nodeName(p.Node), a.ExitCode, string(a.Class)
 		if e.Token != a.Token || !e.Status.Ended() && e.Status != fsm.Held {
@@ -228,7 +249,11 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 		}
 		ran := ended.Sub(a.StartedAt)
 		x.StartedAt, x.EndedAt, x.Seconds = &a.StartedAt, &ended, ran.Seconds()
+		x.Machine = cmp.Or(x.Machine, w.nodeName(a.Node))
 		lines = append(lines, w.say("notify.ran", "duration", short(ran), "node", x.Machine))
+		if e.Pauses > 0 {
+			lines = append(lines, w.say("notify.paused", "count", e.Pauses, "duration", short(time.Duration(a.Served)+ran)))
+		}
 	}
 	if status == fsm.Failed && x.Reason == "" && x.ExitCode != nil {
 		x.Reason = w.say("notify.exit_code", "code", *x.ExitCode)

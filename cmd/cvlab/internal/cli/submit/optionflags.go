@@ -1,8 +1,10 @@
 package submit
 
 import (
+	"errors"
 	"maps"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -22,6 +24,8 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 			flags.StringVar(field, o.Flag, "", help)
 		case *bool:
 			flags.BoolVar(field, o.Flag, false, help)
+		case **bool:
+			flags.VarPF(optionalBool{field}, o.Flag, "", help).NoOptDefVal = "true"
 		case *int:
 			flags.IntVar(field, o.Flag, 0, help)
 		case **int:
@@ -74,3 +78,25 @@ func (f textFlag) String() string { return "" }
 
 // Type returns the value's name in the help text.
 func (f textFlag) Type() string { return f.kind }
+
+// optionalBool is a boolean flag that distinguishes false from unset.
+type optionalBool struct{ field **bool }
+
+// Set parses the value, in Go's or YAML's spelling.
+func (f optionalBool) Set(text string) error {
+	switch strings.ToLower(text) {
+	case "true", "yes", "on", "1":
+		*f.field = new(true)
+	case "false", "no", "off", "0":
+		*f.field = new(false)
+	default:
+		return errors.New("use true or false")
+	}
+	return nil
+}
+
+// String returns the default, which is empty.
+func (optionalBool) String() string { return "" }
+
+// Type returns the value's name in the help text.
+func (optionalBool) Type() string { return "bool" }
