@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // tuningSeed is the first seed of the traces on which the planner's constants are tuned. The
@@ -65,6 +67,8 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.Float64Var(&c.shares.Limits, "limits", 1, "fraction of generated submissions with a time limit")
 	f.Float64Var(&c.shares.Resumable, "resumable", 0, "fraction of generated submissions that are resumable")
 	f.Float64Var(&c.shares.Progress, "progress", 0, "fraction of generated submissions that report progress")
+	f.DurationVar(&c.Options.MinSlice, "min-slice", fsm.DefaultMinSlice, "how long a job runs before it can be paused")
+	f.DurationVar(&c.Options.CheckpointEvery, "checkpoint-every", 0, "interval between checkpoints, for which a pause waits (default: a job saves as soon as it is asked)")
 	f.Float64Var(&c.Options.Estimates, "estimates", 0, "fraction of jobs whose estimated start is checked (default: 1 with --trace, 0.2 with --targets, otherwise 0)")
 }
 
@@ -107,6 +111,10 @@ func (c *Config) check() error {
 		return errors.New("--traces and --jobs must be at least 1, and --longest at least 1s")
 	case !slices.Contains([]string{"", arrivalsRandom, arrivalsReal, arrivalsMixed}, c.arrivals):
 		return fmt.Errorf("--arrivals %q: specify random, real or mixed", c.arrivals)
+	case c.Options.MinSlice < fsm.ShortestSlice || c.Options.MinSlice > fsm.LongestSlice:
+		return fmt.Errorf("--min-slice %s: specify %s to %s", c.Options.MinSlice, fsm.ShortestSlice, fsm.LongestSlice)
+	case c.Options.CheckpointEvery < 0 || c.Options.CheckpointEvery > fsm.LongestSlice:
+		return fmt.Errorf("--checkpoint-every %s: specify 0 to %s", c.Options.CheckpointEvery, fsm.LongestSlice)
 	case len(c.only) > 0 && !c.targets:
 		return errors.New("--only chooses among the scenarios of --targets: add that flag")
 	}

@@ -30,6 +30,11 @@ type Options struct {
 	// Preemptible submits all jobs as preemptible. A preempted job holds its GPUs for another
 	// saveTime and later resumes where it stopped.
 	Preemptible bool
+	// MinSlice is the cluster's minimum slice, or 0 for the default.
+	MinSlice time.Duration
+	// CheckpointEvery is the interval between a job's checkpoints, for which a pause has to wait.
+	// With 0, a job writes one as soon as it is asked.
+	CheckpointEvery time.Duration
 	// Estimates is the fraction of jobs whose start "cvlab why" estimates right after their
 	// submission. They are chosen at random, whatever their wait will be.
 	Estimates float64
@@ -97,16 +102,22 @@ func (c *cluster) input() sched.Input {
 	return sched.Input{View: c.state.View(), Now: epoch().Add(c.now), Health: c.health, Limits: c.Planner}
 }
 
-// do applies a command. The first failure stops the simulation.
-func (c *cluster) do(by string, command fsm.Command) (r fsm.Result) {
+// try applies a command that may be rejected.
+func (c *cluster) try(by string, command fsm.Command) (r fsm.Result) {
 	data, err := fsm.Encode(fsm.Entry{By: by, At: epoch().Add(c.now), Command: command})
 	if err == nil {
 		r, err = c.state.Apply(c.state.Index()+1, data)
 	}
-	if err == nil && r.Refused() {
-		err = fmt.Errorf("%s was rejected at %s: %s", command.Kind(), c.now, r.Message)
-	}
 	c.err = cmp.Or(c.err, err)
+	return r
+}
+
+// do applies a command. The first failure stops the simulation.
+func (c *cluster) do(by string, command fsm.Command) fsm.Result {
+	r := c.try(by, command)
+	if c.err == nil && r.Refused() {
+		c.err = fmt.Errorf("%s was rejected at %s: %s", command.Kind(), c.now, r.Message)
+	}
 	return r
 }
 
@@ -125,7 +136,11 @@ func (c *cluster) found() {
 		}
 		c.do(name, &fsm.Found{Cluster: "sim", Name: "sim", Node: n, Version: fsm.Newest})
 		c.do(name, &fsm.Grant{Access: fsm.Access{ID: "join", Kind: fsm.AccessJoin, Secret: make([]byte, 32), Uses: c.lab.Nodes}})
-		c.do(name, &fsm.SetScheduling{Order: c.Order})
+		settings := &fsm.SetScheduling{Order: c.Order}
+		if c.MinSlice > 0 {
+			settings.MinSlice = new(fsm.Duration(c.MinSlice))
+		}
+		c.do(name, settings)
 	}
 }
 
@@ -133,6 +148,8 @@ func (c *cluster) submit(jobs []int) {
 	j := c.trace[jobs[0]]
 	nodes, each := c.lab.split(j.GPUs)
 	spec := fsm.Spec{Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceGPU, Count: each, Nodes: nodes}, Preemptible: c.Preemptible}
+	// All jobs run one program, so those that cannot resume must opt out.
+	spec.Resumable = &j.Resumable
 	switch {
 	case c.RoughLimits:
 		spec.TimeLimit = fsm.Duration(float64(j.Limit) * math.Pow(5, c.limits.Float64()))
@@ -184,6 +201,16 @@ func (c *cluster) plan() {
 		for _, stop := range p.Preemptions {
 			if c.do("leader", &stop); c.err == nil {
 				c.preempt(c.attempt(stop.Token))
+			}
+		}
+		for _, request := range p.Pauses {
+			if c.do("leader", &request); c.err == nil {
+				c.requestPause(c.attempt(request.Token))
+			}
+		}
+		for _, withdrawal := range p.Unpauses {
+			if c.do("leader", &withdrawal); c.err == nil {
+				c.withdrawPause(c.attempt(withdrawal.Token))
 			}
 		}
 		if p.Promise != nil {

@@ -12,15 +12,21 @@ const (
 	// An attempt first reports its progress after reportAfter, and then every reportEvery.
 	reportAfter = 2 * time.Minute
 	reportEvery = 30 * time.Second
-	// saveTime is how long a job holds its GPUs, without making progress, to write a checkpoint.
+	// A job holds its GPUs without making progress for saveTime to write a checkpoint, and for
+	// loadTime to continue after a pause.
 	saveTime = time.Minute
+	loadTime = time.Minute
 )
 
 // attempt is what only the worker and the job know about an open attempt.
 type attempt struct {
 	*fsm.Attempt
-	job        int
-	began, end time.Duration
+	job int
+	// The attempt starts at began, and makes progress from working to end.
+	began, working, end time.Duration
+	// saving is when it starts to write the checkpoint of a pause, or never.
+	saving      time.Duration
+	checkpoints uint64
 	// report is when the next progress report is due, and reported whether there has been one.
 	report   time.Duration
 	reported bool
@@ -29,10 +35,19 @@ type attempt struct {
 
 // next returns the time of the attempt's next event.
 func (a *attempt) next() time.Duration {
-	if a.reported {
-		return a.end
+	at := a.end
+	if a.saving != never {
+		at = min(at, a.saving+saveTime)
 	}
-	return min(a.end, a.report)
+	if !a.reported {
+		at = min(at, a.report)
+	}
+	return at
+}
+
+// left returns the job's remaining work.
+func (a *attempt) left(now time.Duration) time.Duration {
+	return a.end - max(a.working, min(now, a.saving))
 }
 
 func (c *cluster) attempt(token fsm.Token) *attempt {
@@ -40,38 +55,87 @@ func (c *cluster) attempt(token fsm.Token) *attempt {
 }
 
 func (c *cluster) start(assigned *fsm.Attempt) {
-	a := &attempt{Attempt: assigned, job: c.jobs[assigned.Experiment], began: c.now, report: never, class: fsm.ClassCompleted}
-	a.end = c.now + c.left[a.job]
-	if a.Number == 1 {
+	a := &attempt{Attempt: assigned, job: c.jobs[assigned.Experiment], began: c.now, working: c.now, saving: never, report: never, class: fsm.ClassCompleted}
+	v := c.state.View()
+	var resumed *fsm.Resumed
+	if saved := v.Checkpoints(a.Experiment); len(saved) == 0 {
 		c.outcome.Starts[a.job] = c.now
+	} else if resumed = (&fsm.Resumed{Token: saved[0].Token, Seq: saved[0].Seq}); v.Attempt(resumed.Token).Class == fsm.ClassPaused {
+		a.working += loadTime
+		c.lose(a, loadTime)
 	}
+	a.end = a.working + c.left[a.job]
 	if c.Progress || c.trace[a.job].Progress {
 		a.report = c.now + reportAfter
 	}
 	for rank, p := range a.Parts() {
-		start := &fsm.Start{Token: a.Token, Node: p.Node, BootID: "boot"}
+		start := &fsm.Start{Token: a.Token, Node: p.Node, BootID: "boot", Resumed: resumed}
 		if rank == 0 && len(a.Gang) > 0 {
 			start.Port = 29500
-		}
-		if a.Number > 1 {
-			start.Resumed = &fsm.Resumed{Token: a.Previous, Seq: 1}
 		}
 		c.do(p.Node, start)
 	}
 	c.active = append(c.active, a)
 }
 
+// lose charges the GPU time for which an attempt makes no progress.
+func (c *cluster) lose(a *attempt, d time.Duration) {
+	c.outcome.Lost += d.Seconds() * float64(c.trace[a.job].GPUs)
+}
+
+func (c *cluster) publish(a *attempt) {
+	a.checkpoints++
+	c.do(a.Node, &fsm.Publish{Token: a.Token, Node: a.Node, Seq: a.checkpoints, Path: "last.pt", Files: 1, Size: 1, Digest: fmt.Sprintf("%064d", 0)})
+}
+
 // preempt makes an attempt save a checkpoint and exit, unless it finishes first.
 func (c *cluster) preempt(a *attempt) {
 	if a.end > c.now+saveTime {
-		c.left[a.job], a.end, a.report, a.class = a.end-c.now, c.now+saveTime, never, fsm.ClassPreempted
-		c.outcome.Lost += saveTime.Seconds() * float64(c.trace[a.job].GPUs)
-		c.do(a.Node, &fsm.Publish{Token: a.Token, Node: a.Node, Seq: 1, Path: "last.pt", Files: 1, Size: 1, Digest: fmt.Sprintf("%064d", 0)})
+		c.left[a.job], a.end, a.class = a.left(c.now), c.now+saveTime, fsm.ClassPreempted
+		a.report, a.saving = never, never
+		c.lose(a, saveTime)
+		c.publish(a)
 	}
 }
 
-// advance finishes an attempt if that is due, and reports whether it did.
+// requestPause schedules an attempt's next checkpoint, unless the attempt finishes first.
+func (c *cluster) requestPause(a *attempt) {
+	at := max(c.now, a.working)
+	if c.CheckpointEvery > 0 {
+		at += c.CheckpointEvery - (at-a.working)%c.CheckpointEvery
+	}
+	if a.saving == never && at+saveTime < a.end {
+		a.saving = at
+	}
+}
+
+// withdrawPause cancels an attempt's checkpoint, unless it is being written already.
+func (c *cluster) withdrawPause(a *attempt) {
+	if a.saving > c.now {
+		a.saving = never
+	}
+}
+
+// saved publishes the checkpoint of a pause, and ends the attempt if the pause is still wanted.
+func (c *cluster) saved(a *attempt) {
+	a.end, a.saving = a.end+saveTime, never
+	c.lose(a, saveTime)
+	c.publish(a)
+	for _, p := range a.Parts() {
+		if c.try(p.Node, &fsm.ConfirmPause{Token: a.Token, Node: p.Node}).Refused() {
+			return
+		}
+	}
+	c.left[a.job], a.end, a.class = a.left(c.now), c.now, fsm.ClassPaused
+	c.outcome.Pauses++
+}
+
+// advance applies an attempt's checkpoint and finish if they are due, and reports whether the
+// attempt has finished.
 func (c *cluster) advance(a *attempt) bool {
+	if a.saving <= c.now-saveTime {
+		c.saved(a)
+	}
 	if a.end > c.now {
 		return false
 	}
@@ -96,8 +160,11 @@ func (c *cluster) report() {
 		if i < 0 {
 			i, commands = len(commands), append(commands, &fsm.Measure{Node: a.Node})
 		}
-		done := 1 - float64(a.end-c.now)/float64(c.trace[a.job].Run)
+		done := 1 - float64(a.left(c.now))/float64(c.trace[a.job].Run)
 		commands[i].Runs = append(commands[i].Runs, fsm.Measured{Token: a.Token, Results: fsm.Results{Fraction: done}})
+		if !a.reported && a.Number > 1 { // its progress shows that it did not start over
+			c.do(a.Node, &fsm.ReportResume{Token: a.Token, Node: a.Node, Verdict: fsm.VerdictResumed})
+		}
 		a.report, a.reported = c.now+reportEvery, true
 	}
 	for _, m := range commands {
