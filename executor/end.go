@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -18,6 +19,14 @@ import (
 // record.
 func (r *Runner) Stop(ctx context.Context, token string, why string) error {
 	if err := r.end(ctx, token, supervisor.Request{Op: supervisor.OpStop, Why: why}); err != nil {
+		return fmt.Errorf("stop attempt %s: %w", token, err)
+	}
+	return nil
+}
+
+// StopWithin is like Stop with another grace period. 0 kills the job at once.
+func (r *Runner) StopWithin(ctx context.Context, token, why string, grace time.Duration) error {
+	if err := r.end(ctx, token, supervisor.Request{Op: supervisor.OpStop, Why: why, GraceS: new(grace.Seconds())}); err != nil {
 		return fmt.Errorf("stop attempt %s: %w", token, err)
 	}
 	return nil
@@ -70,7 +79,7 @@ func (r *Runner) end(ctx context.Context, token string, req supervisor.Request) 
 	}
 	// No socket, or nobody answers. A signal needs neither.
 	sig := unix.SIGTERM
-	if req.GraceS != nil {
+	if req.GraceS != nil && *req.GraceS == 0 {
 		sig = unix.SIGKILL
 	}
 	r.log.Warn("supervisor is not responding; sending a signal", "token", token, "signal", unix.SignalName(sig), "error", err)

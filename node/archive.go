@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker"
 )
 
 func (n *Node) openArchive(context.Context) error {
@@ -41,6 +42,8 @@ func (n *Node) jobState(token string) archive.Job {
 		return archive.JobRunning
 	case err != nil || exit.Code < 0:
 		return archive.JobLost
+	case worker.StoppedForPause(exit): // whatever its SIGTERM handler exited with
+		return archive.JobKilled
 	case exit.Code == 0:
 		return archive.JobSucceeded
 	case exit.Signal != 0 || exit.Code == 128+int(syscall.SIGKILL): // the latter through a shell

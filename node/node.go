@@ -347,8 +347,8 @@ func (n *Node) Run(ctx context.Context) error {
 		Logger: n.o.Logger.With("component", "resources"),
 	})
 	w := worker.New(worker.Options{
-		Checkpoints: n.archive,
-		Renewals:    renew, Fences: n.runner, At: n.o.At,
+		Checkpoints: n.archive, Saved: n.archive.Saved, Progress: n.charts.Here,
+		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,

@@ -29,6 +29,8 @@ const (
 	logsEvery = 5 * time.Second
 	// overdue is how long changes wait for a quiet moment. Then the finished part of them is stored.
 	overdue = 10 * time.Second
+	// heavyOverdue replaces overdue for a checkpoint beside a status file that is never quiet.
+	heavyOverdue = 3 * time.Second
 	// maxHeld is how many files are opened in advance, so that the job may rename or delete them.
 	maxHeld = 128
 	// maxFailures is after how many interrupted captures their chunks are released.
@@ -49,6 +51,7 @@ type watcher struct {
 	pending      time.Time    // since when the directory differs from the restore point
 	notBefore    time.Time    // of the next capture
 	logsAt       time.Time    // the same if only logs and media differ
+	checkpoints  checkpointWatch
 
 	// The files that an interrupted capture has stored are not read again.
 	stored   map[string]store.Entry
@@ -66,6 +69,7 @@ func (w *watcher) run(ctx context.Context) {
 			w.logger.Warn("could not take a restore point", "experiment", w.own.run.Experiment, "error", err)
 			w.notBefore = time.Now().Add(time.Minute)
 		}
+		w.own.saved.Store(w.checkpoints.report(w.point, w.own.noRoom.Load()))
 		for until := time.Now().Add(pause); time.Now().Before(until) && ctx.Err() == nil && w.job() == saves.Running; {
 			_ = backoff.Sleep(ctx, min(watchEvery, time.Until(until)))
 		}
@@ -99,6 +103,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 		return 0, nil
 	}
 	plan, wait, urgent := w.plan(v, begun)
+	w.checkpoints.observe(v, plan, wait == 0)
 	rest := 10 * time.Since(begun)
 	switch {
 	case wait > 0:
@@ -154,6 +159,9 @@ func (w *watcher) plan(v *survey, begun time.Time) (plan saves.Plan, wait time.D
 		if !newest[heavy].IsZero() {
 			wait = max(wait, rhythm.Observe(newest[heavy], begun))
 		}
+	}
+	if t := newest[true]; wait > 0 && !t.IsZero() && begun.Sub(t) > heavyOverdue {
+		v.Waited = max(v.Waited, overdue)
 	}
 	if wait > 0 && v.Waited < overdue {
 		return plan, min(wait, 2*watchClosely), urgent

@@ -33,6 +33,7 @@ type ownRun struct {
 	watched bool                   // only watch uses it
 	point   atomic.Pointer[record] // the newest restore point while the job runs
 	noRoom  atomic.Bool            // the last restore point could not be stored
+	saved   atomic.Pointer[Saved]  // the job's checkpoints; nil until its watcher has looked
 
 	mu     sync.Mutex
 	tree   *tree // as it was found last

@@ -191,6 +191,10 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		w.stopper.followLimit(watch, token)
 		return nil
 	})
+	g.Go(func() error {
+		w.pauser.follow(watch, token, t)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -215,21 +219,29 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, cancelled bool) {
 	w.replica.AwaitAttempt(ctx, token)
 	w.preparer.Cleanup(ctx, token, t.about.experiment, t.about.number)
+	exit, paused := w.afterPause(ctx, token, t, exit)
 	var tail []byte
 	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
 		tail = w.reporter.outputTail(token)
 	}
 	how := outcome.Classify(t.afterRequest(exit), tail, cancelled)
+	if paused && how.Class == fsm.ClassPreempted {
+		how.Class = fsm.ClassPaused
+	}
 	if w.o.Meter != nil {
 		how.Usage = w.o.Meter.Final(token, exit)
 	}
 	how = w.refine(token, t, w.orShortage(ctx, token, exit, tail, how))
 	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
 		how = how.OfInteractive()
-	} else if !cancelled && how.Class != fsm.ClassNodeLost && w.preparer.Requeued(t.about.experiment, t.about.number) {
+	} else if !cancelled && how.Class != fsm.ClassNodeLost && how.Class != fsm.ClassPaused && w.preparer.Requeued(t.about.experiment, t.about.number) {
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
-	w.report(ctx, token, w.orRefusal(token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail))))
+	how = w.orRefusal(token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
+	if how.Refused {
+		w.pauser.reportRefusal(ctx, token)
+	}
+	w.report(ctx, token, how)
 }
 
 // notImported matches what Python says when a package, or a library that it needs, is not there.

@@ -23,6 +23,7 @@ type machine struct {
 	launches map[string]int
 	deaf     int                          // so many stops are not heard
 	stops    int                          // stops asked for
+	grace    time.Duration                // of the last StopWithin
 	renewals map[string][]time.Duration   // what supervisors were told, by token
 	revokes  int                          // revokes asked for
 	launch   func(token string) error     // decides a launch, before it happens
@@ -158,6 +159,12 @@ func (m *machine) Stop(_ context.Context, token, why string) error {
 		m.exitLocked(token, executor.Exit{Reason: supervisor.ReasonStopped, Code: 143, Signal: 15, Message: why})
 	}
 	return nil
+}
+
+// StopWithin implements Processes.
+func (m *machine) StopWithin(ctx context.Context, token, why string, grace time.Duration) error {
+	m.change(func() { m.grace = grace })
+	return m.Stop(ctx, token, why)
 }
 
 // Signal implements Processes.

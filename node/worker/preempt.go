@@ -26,6 +26,11 @@ func (s *stopper) obey(ctx context.Context, token fsm.Token, t *task) error {
 		return nil
 	case <-t.cancel:
 	case <-t.preempt:
+		if t.pauses {
+			return s.insist(ctx, token, func() error {
+				return s.processes.StopWithin(ctx, token.String(), stoppedForPause().Encode(), t.pauseGrace())
+			})
+		}
 		how = s.untilCheckpoint(ctx, token, t)
 		if ctx.Err() != nil {
 			return nil // it has ended, or the daemon does
@@ -37,10 +42,14 @@ func (s *stopper) obey(ctx context.Context, token fsm.Token, t *task) error {
 	return s.stop(ctx, token, message.New("job.preempted_checkpoint", "why", t.why, "checkpoint", how))
 }
 
-// stop asks until the supervisor has heard it; the end itself is seen by Wait.
 func (s *stopper) stop(ctx context.Context, token fsm.Token, why message.Message) error {
+	return s.insist(ctx, token, func() error { return s.processes.Stop(ctx, token.String(), why.Encode()) })
+}
+
+// insist repeats a stop request until the supervisor has received it. Wait sees the exit itself.
+func (s *stopper) insist(ctx context.Context, token fsm.Token, request func() error) error {
 	for {
-		err := s.processes.Stop(ctx, token.String(), why.Encode())
+		err := request()
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}

@@ -35,6 +35,8 @@ type task struct {
 	preemptOnce sync.Once
 	why         message.Message
 	signaled    atomic.Bool // a process received the checkpoint request of the preemption
+	pauses      bool        // the preemption is a committed pause; set before preempt is closed
+	protected   atomic.Bool // the job cannot damage the checkpoint of its pause
 	lease       lease
 	about       identity // immutable
 	orphan      orphan
@@ -45,6 +47,7 @@ type task struct {
 	// Only the task's own goroutine uses the remaining fields.
 	gathers bool             // the launch waits until all parts of the attempt are ready
 	rights  *account.Account // the account of its processes; nil for the node's own
+	asked   asked            // set by pauser.follow
 }
 
 // identity holds the facts about an attempt that a machine knows locally, without the replicated
@@ -79,6 +82,14 @@ func (t *task) requestCancel(why message.Message) {
 func (t *task) requestPreempt(why message.Message) {
 	t.preemptOnce.Do(func() {
 		t.why = why
+		close(t.preempt)
+	})
+}
+
+// requestPause stops an attempt that already has its checkpoint.
+func (t *task) requestPause(why message.Message) {
+	t.preemptOnce.Do(func() {
+		t.why, t.pauses = why, true
 		close(t.preempt)
 	})
 }

@@ -16,9 +16,9 @@ func (s *stopper) followLimit(ctx context.Context, token fsm.Token) {
 	for {
 		changed := s.replica.State().Changed()
 		var again <-chan time.Time
-		if c := s.changedLimit(token); c != nil && c.Made != sent {
+		if c, left := s.changedLimit(token); c != nil && c.Made != sent {
 			err := s.processes.SetLimit(ctx, token.String(), supervisor.LimitChange{
-				Limit: time.Duration(c.Limit), Epoch: c.Made.RecoveryEpoch, Index: c.Made.Index,
+				Limit: time.Duration(left), Epoch: c.Made.RecoveryEpoch, Index: c.Made.Index,
 			})
 			switch {
 			case err == nil, ctx.Err() != nil:
@@ -40,16 +40,16 @@ func (s *stopper) followLimit(ctx context.Context, token fsm.Token) {
 	}
 }
 
-// changedLimit returns the time limit that was set after the attempt was assigned, or nil. Earlier
-// changes are part of the attempt's record.
-func (s *stopper) changedLimit(token fsm.Token) *fsm.ChangedLimit {
+// changedLimit returns the time limit that was set after the attempt was assigned, or nil, and
+// what paused attempts have left of it. Earlier changes are part of the attempt's record.
+func (s *stopper) changedLimit(token fsm.Token) (c *fsm.ChangedLimit, left fsm.Duration) {
 	v := s.replica.View()
 	a := v.Attempt(token)
 	if a == nil {
-		return nil
+		return nil, 0
 	}
 	if e := v.Experiment(a.Experiment); e != nil && e.TimeLimit != nil && token.Less(e.TimeLimit.Made) {
-		return e.TimeLimit
+		return e.TimeLimit, a.LimitLeft(e.TimeLimit.Limit)
 	}
-	return nil
+	return nil, 0
 }

@@ -21,6 +21,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -30,6 +32,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
+	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
@@ -39,6 +42,8 @@ type Processes interface {
 	Launch(ctx context.Context, token string) error
 	Wait(ctx context.Context, token string) (executor.Exit, error)
 	Stop(ctx context.Context, token, why string) error
+	// StopWithin is like Stop with another grace period.
+	StopWithin(ctx context.Context, token, why string, grace time.Duration) error
 	// Signal gives a signal to those processes that wait for it and says how many did.
 	Signal(ctx context.Context, token, signal string) (reached int, err error)
 	SetLimit(ctx context.Context, token string, c supervisor.LimitChange) error
@@ -81,6 +86,11 @@ type Options struct {
 	Fences   Fences
 	// Checkpoints brings published ones here; without it every attempt begins anew.
 	Checkpoints prepare.Checkpoints
+	// Saved reports on the checkpoints in the directory of a running job. If nil, only published
+	// checkpoints allow a pause.
+	Saved func(runs.Ref) archive.Saved
+	// Progress returns how far the running experiments are, by ID. It may be nil.
+	Progress func() map[uint64]metrics.Progress
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody
 	// knows.
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results
@@ -118,6 +128,7 @@ type Worker struct {
 	leases      *leaseKeeper
 	gangs       *gangs
 	stopper     *stopper
+	pauser      *pauser
 	reporter    *reporter
 }
 
@@ -142,6 +153,7 @@ func New(o Options) *Worker {
 		},
 		gangs:   &gangs{tasks: tasks, replica: r, bootID: o.BootID},
 		stopper: &stopper{replica: r, processes: o.Processes, logger: o.Logger},
+		pauser:  &pauser{replica: r, processes: o.Processes, saved: o.Saved, progress: o.Progress, logger: o.Logger},
 		reporter: &reporter{
 			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Jobs.Secrets), logPath: logPath,
 			metrics: o.Results, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
@@ -236,6 +248,8 @@ func (w *Worker) take(ctx context.Context, g *errgroup.Group, o Order) {
 		t.requestCancel(why)
 	case as == fsm.ClassPreempted:
 		t.requestPreempt(why)
+	case as == fsm.ClassPaused:
+		t.requestPause(why)
 	}
 	if !isNew {
 		return

@@ -26,7 +26,10 @@ type piece struct {
 // laterOf describes an attempt that resumed from a checkpoint of the previous one. It returns nil
 // if next did not resume from that attempt.
 func laterOf(v fsm.View, a, next *fsm.Attempt, first map[string][]float64) *metrics.Later {
-	if next.Resumed == nil || next.Resumed.Token != a.Token {
+	// A pause ends right after a checkpoint, even if that was not published.
+	inPlace := next.Resumed == nil && next.Restored != nil && next.Restored.Token == a.Token &&
+		a.Class == fsm.ClassPaused && next.Verdict == fsm.VerdictResumed
+	if !inPlace && (next.Resumed == nil || next.Resumed.Token != a.Token) {
 		return nil
 	}
 	ended := a.EndedAt
@@ -35,7 +38,7 @@ func laterOf(v fsm.View, a, next *fsm.Attempt, first map[string][]float64) *metr
 	}
 	written := next.ResumedAt
 	for _, k := range v.Checkpoints(a.Experiment) {
-		if written.IsZero() && k.Token == a.Token && k.Seq == next.Resumed.Seq {
+		if written.IsZero() && !inPlace && k.Token == a.Token && k.Seq == next.Resumed.Seq {
 			written = k.At
 		}
 	}

@@ -34,6 +34,10 @@ type Tracker struct {
 
 	bar    counted // that stands for the whole run, while nothing names an epoch
 	inside bool    // bars begin anew in each epoch, so they say nothing of the whole
+
+	courses             Courses
+	numbered            bool // zero and one are known from an earlier attempt
+	pastEpochs, pastBar Past
 }
 
 // maxRest is how much of a line without an end is kept.
@@ -63,7 +67,7 @@ func (t *Tracker) Now() (p Progress, ok bool) {
 	if t.epoch == 0 && (t.bar.all == 0 || t.inside) {
 		return Progress{}, false
 	}
-	return Progress{Epoch: t.epoch, Epochs: t.epochs, Fraction: t.fraction}, true
+	return t.rebased(Progress{Epoch: t.epoch, Epochs: t.epochs, Fraction: t.fraction}), true
 }
 
 // Planned returns the number of epochs that the output has announced, or 0.
@@ -74,6 +78,7 @@ func (t *Tracker) line(line []byte, epochs int) {
 	if !ok {
 		return
 	}
+	t.courses.add(s)
 	epochs = cmp.Or(t.planned, epochs)
 	switch {
 	case s.planned:
@@ -94,7 +99,7 @@ func (t *Tracker) line(line []byte, epochs int) {
 
 // named takes a line that names an epoch.
 func (t *Tracker) named(s sign, epochs int) {
-	if t.epoch == 0 { // the first one tells
+	if t.epoch == 0 && !t.numbered { // the first one tells
 		t.zero, t.one = s.epoch == 0 || s.certain, s.epoch == 1 && !t.holes
 	}
 	epoch := s.epoch

@@ -68,6 +68,8 @@ type opened struct {
 	// noted is when the run's system figures were written last.
 	noted time.Time
 	used  time.Time
+
+	continuation continuation
 }
 
 const (
@@ -77,6 +79,8 @@ const (
 	maxOpened = 256
 	// progressTail is how much output is read for progress at once: the line that names the epoch may lie behind thousands of bars.
 	progressTail = 1 << 20
+	// progressHead is how much of the beginning of the output is always read.
+	progressHead = 256 << 10
 )
 
 // Run follows what runs here until ctx ends.
@@ -126,8 +130,12 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 				c.Logger.DebugContext(ctx, "could not record system metrics of a run", "token", a.Token.String(), "error", err)
 			}
 		}
-		if p := c.progressNow(ctx, v, a, o); p.Epoch > 0 || p.Fraction > 0 {
-			p.Left, p.Pace = o.pace.Left(time.Now(), p)
+		p, own := c.progressOf(ctx, v, a, o)
+		c.observe(ctx, v, a, o)
+		if p.Epoch > 0 || p.Fraction > 0 {
+			if own {
+				p.Left, p.Pace = o.pace.Left(time.Now(), p)
+			}
 			if c.Overdue != nil && c.Overdue(a.Token) {
 				p.Left, p.Pace = 0, 0
 			}

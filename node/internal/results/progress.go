@@ -19,20 +19,35 @@ import (
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// progressNow derives an attempt's progress from its output, or else from its metrics.
+// progressNow derives an attempt's progress from its output, or else from its metrics. Until an
+// attempt that continues another reports any, it has the other's.
 func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
+	p, _ := c.progressOf(ctx, v, a, o)
+	return p
+}
+
+// progressOf is like progressNow, and also reports whether the progress is the attempt's own.
+func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p metrics.Progress, own bool) {
 	epochs := 0
 	if e := v.Experiment(a.Experiment); e != nil {
 		epochs = v.Spec(e).Epochs
 	}
-	if p, ok := o.said.progress(ctx, o.files, epochs); ok {
+	past := c.pastOf(ctx, v, a, o, epochs)
+	p, own = o.said.progress(ctx, o.files, epochs)
+	if !own {
+		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
+	}
+	if past != nil && p == (metrics.Progress{}) {
+		return past.progress(epochs), false
+	}
+	return p, true
+}
+
+func fromMetrics(series []metrics.Series, announced, configured int) metrics.Progress {
+	if p, ok := loggedEpoch(series, announced, configured); ok {
 		return p
 	}
-	series := o.run.Series()
-	if p, ok := loggedEpoch(series, o.said.planned(), epochs); ok {
-		return p
-	}
-	return reached(series, epochs)
+	return reached(series, configured)
 }
 
 // said scans the output of an attempt for progress information.
@@ -42,26 +57,57 @@ type said struct {
 	offset  int64
 }
 
-// progress reads the new output, or only its tail if there is a lot of it.
+// progress reads the new output, and returns the progress that it shows.
 func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (metrics.Progress, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	_ = s.read(ctx, files, epochs) // the next call tries again
+	return s.tracker.Now()
+}
+
+// read reads the new output, or only its tail if there is a lot of it. It never skips the head,
+// which shows where the attempt began.
+func (s *said) read(ctx context.Context, files metrics.Files, epochs int) error {
 	f, err := files.Open(ctx, runs.Output)
 	if err != nil {
-		return s.tracker.Now()
+		return err
 	}
 	defer f.Close()
-	from := s.offset
-	if from > f.Size {
-		from = 0
+	piece := func(from, to int64) error {
+		text := make([]byte, to-from)
+		n, err := f.ReadAt(text, from)
+		if n > 0 {
+			s.tracker.Read(text[:n], from != s.offset, epochs)
+			s.offset = from + int64(n)
+		}
+		if n < len(text) {
+			return err
+		}
+		return nil
 	}
-	from = max(from, f.Size-progressTail)
-	text := make([]byte, f.Size-from)
-	if n, err := f.ReadAt(text, from); n > 0 || err == nil {
-		s.tracker.Read(text[:n], from != s.offset, epochs)
-		s.offset = from + int64(n)
+	tail := max(0, f.Size-progressTail)
+	if s.offset < min(tail, progressHead) {
+		if err := piece(s.offset, min(tail, progressHead)); err != nil {
+			return err
+		}
 	}
-	return s.tracker.Now()
+	if s.offset > f.Size {
+		return piece(tail, f.Size)
+	}
+	return piece(max(s.offset, tail), f.Size)
+}
+
+// restart makes the next read start at the beginning, with another tracker.
+func (s *said) restart(tracker metrics.Tracker) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tracker, s.offset = tracker, 0
+}
+
+func (s *said) courses() metrics.Courses {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tracker.Courses()
 }
 
 // planned returns the number of epochs that the output has announced, or 0.

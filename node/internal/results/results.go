@@ -34,7 +34,9 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	if _, err := o.run.Update(ctx, time.Now(), true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
-	return c.results(ctx, v, a, seriesOf(o.run), c.progressNow(ctx, v, a, o))
+	at := c.progressNow(ctx, v, a, o)
+	c.observe(ctx, v, a, o)
+	return c.results(ctx, v, a, seriesOf(o.run), at)
 }
 
 // seriesOf lists what a run has measured, without the figures of its machine.
@@ -81,8 +83,9 @@ type earlierCurves struct {
 }
 
 type earlierCurve struct {
-	first  map[string]beginning // of the later attempt's series, for which this was cut
-	before curves.Before
+	first   map[string]beginning // of the later attempt's series, for which this was cut
+	verdict fsm.Verdict          // on that attempt
+	before  curves.Before
 }
 
 // beginning is what decides how a series is joined with those before it.
@@ -110,7 +113,7 @@ func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.At
 	k.mu.Lock()
 	known, is := k.known[a.Token]
 	k.mu.Unlock()
-	if is && maps.Equal(known.first, first) {
+	if is && known.verdict == a.Verdict && maps.Equal(known.first, first) {
 		return known.before
 	}
 	before := curves.Earlier(ctx, c, v, q, own)
@@ -120,7 +123,7 @@ func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.At
 		if k.known == nil || len(k.known) >= maxOpened {
 			k.known = map[fsm.Token]earlierCurve{}
 		}
-		k.known[a.Token] = earlierCurve{first, before}
+		k.known[a.Token] = earlierCurve{first, a.Verdict, before}
 	}
 	return before
 }

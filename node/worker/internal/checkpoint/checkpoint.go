@@ -365,6 +365,9 @@ func (p *publisher) between() time.Duration {
 		return MinInterval
 	default:
 	}
+	if a := p.Replica.View().Attempt(p.token); a != nil && a.Pause != nil {
+		return MinInterval
+	}
 	nodes := 0
 	for n := range p.Replica.View().Nodes() {
 		if !n.Removed {

@@ -57,7 +57,7 @@ func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (exe
 	return executor.Job{
 		Token: o.Attempt.Token.String(), Experiment: o.Attempt.Experiment, Attempt: o.Attempt.Number,
 		BootID: p.bootID, Argv: argv, Env: asList(env), Dir: dir,
-		Grace: stopGrace, TimeLimit: time.Duration(o.Spec.TimeLimit),
+		Grace: stopGrace, TimeLimit: time.Duration(o.Attempt.LimitLeft(o.Spec.TimeLimit)),
 		Lease: time.Duration(o.Attempt.Lease), ContactLoss: o.Spec.OnContactLoss,
 		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person), Resources: limits,
 	}, nil
