@@ -36,7 +36,8 @@ type Span struct {
 	// project or limit.
 	To    *time.Time `json:"to"`
 	Basis string     `json:"basis"`
-	// Overrun reports that a running experiment has outlasted its forecast. To is then null.
+	// Overrun reports that a running experiment has outlasted its forecast. To is then null, or
+	// the end of its time limit.
 	Overrun bool `json:"overrun"`
 	// Paused reports that a paused experiment continues in this span. Pauses reports that the span
 	// ends with a pause instead of the end of the experiment.

@@ -45,8 +45,8 @@ func (m machinesOf) Devices(context.Context) ([]api.Device, time.Duration) {
 	return all, 0
 }
 
-func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
-	return present.Spans(m.input())
+func (m machinesOf) Outlook(context.Context) present.Outlook {
+	return present.Predict(m.input())
 }
 
 func (m machinesOf) Reasons(_ context.Context, ids []uint64) map[uint64]message.Message {

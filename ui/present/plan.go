@@ -20,7 +20,7 @@ func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation)
 	if w.Copying != nil {
 		x.Transfer = new(transfer(*w.Copying))
 	}
-	x.Estimate, x.Left = estimate(w.Estimate, in.Now), estimate(w.End, in.Now)
+	x.Estimate, x.Left = explainTime(&x, w.Estimate, in.Now), explainTime(&x, w.End, in.Now)
 	for _, c := range w.Cards {
 		r := api.GPUReason{Node: c.Node, Name: c.Name, GPU: c.GPU, Index: c.Index, Model: c.Model, Code: c.Code}
 		r.Sentence = r.Codes.Say("sentence", c.Sentence)
@@ -40,13 +40,16 @@ func Explanation(in sched.Input, id uint64) (api.Explanation, sched.Explanation)
 	return x, w
 }
 
-func estimate(e *sched.Estimate, now time.Time) *api.Estimate {
-	if e == nil || !e.Known() {
-		return nil
+// explainTime returns the estimate of an explanation. If the time is unknown, it records why in x.
+func explainTime(x *api.Explanation, e *sched.Estimate, now time.Time) *api.Estimate {
+	switch {
+	case e == nil:
+	case e.Known():
+		return estimate(*e, now)
+	default:
+		x.NoEstimate, x.Overrun = x.Codes.Say("no_estimate", e.Basis), e.Overrun
 	}
-	x := &api.Estimate{Seconds: max(0, e.Expected.Sub(now).Seconds()), At: e.Expected, Earliest: api.TimeOrNull(e.Earliest), Latest: api.TimeOrNull(e.Latest)}
-	x.Basis = x.Codes.Say("basis", e.Basis)
-	return x
+	return nil
 }
 
 // Transfers asks the planner which copies some pending experiments wait for.
@@ -99,22 +102,10 @@ func MarkKept(devices []api.Device, byUUID map[string]sched.Kept) {
 // Fits asks the planner how a submission would be scheduled.
 func Fits(in sched.Input, user string, s *fsm.Spec, count int) api.Fits {
 	got := sched.Preview(in, user, s, count)
-	f := api.Fits{Now: got.Now, On: []api.FitOn{}, Backfilled: got.Backfilled}
+	f := api.Fits{Now: got.Now, On: []api.FitOn{}, Backfilled: got.Backfilled, ExpectedStart: estimate(got.Start, in.Now)}
 	f.Waiting = f.Codes.Say("waiting", got.Waiting)
 	for _, on := range got.On {
 		f.On = append(f.On, api.FitOn(on))
 	}
 	return f
-}
-
-// Spans returns the planner's timeline for each GPU, by UUID. Names are omitted, since they depend
-// on the reader.
-func Spans(in sched.Input) map[string][]api.Span {
-	lines := map[string][]api.Span{}
-	for uuid, spans := range sched.Timeline(in) {
-		for _, s := range spans {
-			lines[uuid] = append(lines[uuid], api.Span{Experiment: s.Experiment, User: s.User, Running: s.Running, From: s.From, To: api.TimeOrNull(s.To), Basis: string(s.Basis)})
-		}
-	}
-	return lines
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -23,9 +24,8 @@ func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfil
 		return mayBePreempted(message.New("api.preempt_low"))
 	}
 	for _, r := range OpenReservations(v, now) {
-		endsBefore := s.TimeLimit > 0 && !now.Add(time.Duration(s.TimeLimit)).After(r.From)
-		if r.From.After(now) && !r.IsFor(user) && !endsBefore && mayRunOn(v, s, r.Nodes) {
-			return mayBePreempted(message.New("api.preempt_reservation", "reservation", r.Name(), "nodes", nodeNames(v, r.Nodes), "duration", api.DurationText(r.From.Sub(now).Round(time.Second))))
+		if in := r.From.Sub(now); in > 0 && !r.IsFor(user) && mayLast(v, e, b, in) && mayRunOn(v, s, r.Nodes) {
+			return mayBePreempted(message.New("api.preempt_reservation", "reservation", r.Name(), "nodes", nodeNames(v, r.Nodes), "duration", api.DurationText(max(time.Minute, in.Round(time.Minute)))))
 		}
 	}
 	// Planning every submission would be too expensive. While GPUs are reserved, any experiment
@@ -34,6 +34,21 @@ func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfil
 		return mayBePreempted(message.New("api.preempt_backfill"))
 	}
 	return nil
+}
+
+// mayLast reports whether there is reason to expect that a new experiment runs for longer than d.
+// Without a forecast or a time limit, that is assumed only for a reservation that is imminent.
+func mayLast(v fsm.View, e *fsm.Experiment, b *fsm.Batch, d time.Duration) bool {
+	limit := time.Duration(b.Spec.TimeLimit)
+	switch f := v.Forecaster().Waiting(e, b); {
+	case limit > 0 && limit <= d:
+		return false
+	case d <= sched.Imminent:
+		return true
+	case f.Reliable():
+		return f.High > d
+	}
+	return limit > 0
 }
 
 // WarnLowered warns a user who lowered experiments to priority low that they may now be preempted.

@@ -95,12 +95,17 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
 		s.specs[e.Batch] = shown
 	}
-	if e.TimeLimit != nil {
-		own := *shown
-		own.TimeLimit = e.TimeLimit.Limit
-		return &own
+	if e.TimeLimit == nil && e.Resumable == "" {
+		return shown
 	}
-	return shown
+	own := *shown
+	if e.TimeLimit != nil {
+		own.TimeLimit = e.TimeLimit.Limit
+	}
+	if own.Resumable = nil; e.ResumableOption(shown) != fsm.ResumableAuto {
+		own.Resumable = new(e.ResumableOption(shown) == fsm.ResumableYes)
+	}
+	return &own
 }
 
 // Name returns the name of an experiment. In a sweep, it substitutes the experiment's values so

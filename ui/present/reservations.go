@@ -17,17 +17,18 @@ func OpenReservations(v fsm.View, now time.Time) []*fsm.Reservation {
 }
 
 // Reservation converts a reservation to its API form, with the runs that conflict with it. It needs
-// the unfiltered state, and reveals only the IDs of those runs.
-func Reservation(v fsm.View, r *fsm.Reservation, now time.Time) api.Reservation {
+// the unfiltered state, and reveals only the IDs of those runs. ends is as in Outlook.
+func Reservation(v fsm.View, r *fsm.Reservation, now time.Time, ends map[uint64]*api.Estimate) api.Reservation {
 	x := api.Reservation{
 		ID: r.ID, Nodes: nodeNames(v, r.Nodes), From: r.From, To: r.To, For: r.For, By: r.By, Note: r.Note, Active: !r.From.After(now),
 	}
 	for _, node := range r.Nodes {
 		for a := range v.Open(node) {
 			e := v.Experiment(a.Experiment)
-			limit := time.Duration(v.Spec(e).TimeLimit)
+			limit, end := time.Duration(a.LimitLeft(v.Spec(e).TimeLimit)), AsOf(ends[e.ID], now)
 			switch {
 			case r.IsFor(e.User), limit > 0 && !cmp.Or(a.StartedAt, now).Add(limit).After(r.From):
+			case end.Known() && end.Latest != nil && end.Latest.Before(r.From):
 			case v.Evicts(r, a):
 				x.Preempts = append(x.Preempts, e.ID)
 			default:

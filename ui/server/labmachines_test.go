@@ -42,8 +42,26 @@ func (m machinesOf) Why(_ context.Context, id uint64) (api.Explanation, error) {
 	return api.Explanation{Sentence: "waits for a GPU", Nodes: []api.NodeReason{{Node: nodeA, Name: "gpu1", Sentence: "has 0 of 1 GPUs free"}}, Start: "1 more free GPU"}, nil
 }
 
-func (m machinesOf) Timeline(context.Context) map[string][]api.Span {
-	return present.Spans(sched.Input{View: m.l.state.View(), Now: m.l.Now()})
+func (m machinesOf) Outlook(context.Context) present.Outlook {
+	return present.Predict(m.input())
+}
+
+// input returns the planner's input for machines that are healthy unless the lab lists them as lost.
+func (m machinesOf) input() sched.Input {
+	in := sched.Input{View: m.l.state.View(), Now: m.l.Now(), Leading: time.Hour, Health: map[string]sched.Health{}}
+	m.l.mu.Lock()
+	defer m.l.mu.Unlock()
+	for n := range in.View.Nodes() {
+		h := sched.Health{Node: n.ID, Runs: map[uint64]sched.RunHealth{m.l.stalled: {Stalled: true}}}
+		for _, g := range n.GPUs {
+			h.GPUs = append(h.GPUs, sched.GPUHealth{UUID: g.UUID, State: sched.StateOK, MemoryTotal: g.Memory})
+		}
+		if slices.ContainsFunc(m.l.devices, func(d api.Device) bool { return d.ID == n.ID && d.Offline() }) {
+			h.Heard = time.Minute
+		}
+		in.Health[n.ID] = h
+	}
+	return in
 }
 
 // Fits reports that one of the experiments starts on gpu1.

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/assistant"
 	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/attach"
 	"github.com/deveronica/cvlab/ui/server/internal/clusterapi"
@@ -168,14 +169,14 @@ func (s *Server) wire(o Options) {
 	s.logs = output.NewLogs(base, gate, status)
 	s.machines = &machines.Handlers{Base: base, Live: status, Machines: o.Machines, Programs: o.Programs}
 	s.notifications = &notifications.Handlers{Base: base, Notifier: o.Notifier, Secrets: o.Secrets}
-	s.projects = &projects.Handlers{Base: base}
+	s.projects = &projects.Handlers{Base: base, Live: status}
 	s.prometheus = &prometheus.Exporter{
 		Base: base, Live: status, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
 	}
-	s.results = &results.Handlers{Base: base, Metrics: s.metrics, Code: s.code}
+	s.results = &results.Handlers{Base: base, Live: status, Metrics: s.metrics, Code: s.code}
 	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts, Tables: s.results}
 	s.experiments.Results = s.results
-	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
+	s.scheduling = &scheduling.Handlers{Base: base, Live: status}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
 	s.stacks = output.NewStacks(base, gate, o.Stacks)
@@ -210,9 +211,8 @@ type Machines interface {
 	Transfers(ctx context.Context, ids []uint64) map[uint64]api.Transfer
 	// Why explains in detail why an experiment is waiting, or has waited.
 	Why(ctx context.Context, id uint64) (api.Explanation, error)
-	// Timeline returns the current and expected runs of each GPU, by UUID. The result is shared and
-	// must not be modified.
-	Timeline(ctx context.Context) map[string][]api.Span
+	// Outlook returns the expected starts and ends of all experiments.
+	Outlook(ctx context.Context) present.Outlook
 	// Fits predicts what would happen to count experiments of a spec if they were submitted now.
 	Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
 	// KillOrphan kills an orphaned attempt on a node on behalf of a user. If there is no such

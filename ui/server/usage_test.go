@@ -145,11 +145,11 @@ func TestUsageIsNoEvent(t *testing.T) {
 	}
 	grown := false
 	for i := range one {
-		before, err := json.Marshal(live.WithoutUsage(one[i]))
+		before, err := json.Marshal(live.Steady(one[i]))
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := json.Marshal(live.WithoutUsage(two[i]))
+		after, err := json.Marshal(live.Steady(two[i]))
 		if err != nil || !bytes.Equal(before, after) {
 			t.Errorf("experiment %d has changed: %v", one[i].ID, err)
 		}

@@ -31,8 +31,9 @@ type Machines struct {
 	Worker orphanKiller // of this machine's own attempts
 	Logger *slog.Logger
 	kept   planCache[map[string]sched.Kept]
-	spans  planCache[map[string][]api.Span]
 	health health.Cache
+
+	ownOutlook, leaderOutlook planCache[present.Outlook]
 }
 
 // healthSource is the cluster member as machines needs it.
@@ -174,6 +175,7 @@ func (m *Machines) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /reasons", m.reasons)
 	mux.HandleFunc("GET /transfers", m.transfers)
 	mux.HandleFunc("GET /why", m.why)
+	mux.HandleFunc("GET /outlook", m.outlook)
 	mux.HandleFunc("GET /timeline", m.timeline)
 	mux.HandleFunc("GET /devices", m.devices)
 	mux.HandleFunc("POST /fits", m.preview)

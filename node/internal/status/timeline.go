@@ -9,7 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/peer"
-	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 )
 
@@ -51,19 +50,32 @@ func (m *Machines) keptGPUs(v fsm.View) map[string]sched.Kept {
 	return m.kept.get(m.Member.State().Index(), func() map[string]sched.Kept { return sched.KeptGPUs(m.input()) })
 }
 
-// Timeline implements api.Machines.
-func (m *Machines) Timeline(ctx context.Context) map[string][]api.Span {
-	var spans map[string][]api.Span
-	if m.Peers.AskLeader(ctx, m.Member, "/timeline", nil, &spans) {
-		return spans
+// Outlook implements server.Machines.
+func (m *Machines) Outlook(ctx context.Context) present.Outlook {
+	leader, known := m.Member.Leader()
+	if !known { // nothing starts without a leader
+		local := m.localOutlook()
+		return present.Outlook{Ends: local.Ends, GPUs: local.GPUs}
 	}
-	return m.localTimeline()
+	if leader == m.Member.ID() {
+		return m.localOutlook()
+	}
+	return m.leaderOutlook.get(m.Member.State().Index(), func() (o present.Outlook) {
+		// Other requests share the result, so this one's cancellation must not affect it.
+		if m.Peers.AskLeader(context.WithoutCancel(ctx), m.Member, "/outlook", nil, &o) {
+			return o
+		}
+		return m.localOutlook()
+	})
 }
 
-func (m *Machines) localTimeline() map[string][]api.Span {
-	return m.spans.get(m.Member.State().Index(), func() map[string][]api.Span { return present.Spans(m.input()) })
+func (m *Machines) localOutlook() present.Outlook {
+	return m.ownOutlook.get(m.Member.State().Index(), func() present.Outlook { return present.Predict(m.input()) })
 }
 
+func (m *Machines) outlook(w http.ResponseWriter, _ *http.Request) { peer.Respond(w, m.localOutlook()) }
+
+// timeline serves nodes of older versions.
 func (m *Machines) timeline(w http.ResponseWriter, _ *http.Request) {
-	peer.Respond(w, m.localTimeline())
+	peer.Respond(w, m.localOutlook().GPUs)
 }

@@ -294,7 +294,7 @@ func (x *watcher) living(ctx context.Context) error {
 			continue // if newer than sent, its own event comes first
 		}
 		old := x.told[e.ID]
-		if changed, err := differs(live.WithoutUsage(e), old); err != nil {
+		if changed, err := differs(live.Steady(e), old); err != nil {
 			return err
 		} else if changed != nil {
 			old = *changed

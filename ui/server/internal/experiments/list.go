@@ -82,7 +82,9 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 			return s.NotNow(r, err, message.New("api.no_explanation"))
 		}
 		present.RedactExplanation(presenter.View, &got)
-		x = got
+		if x = got; x.Line > 0 {
+			x.Line = presenter.View.Position(e.ID) // as in this node's lists
+		}
 		x.ID, x.Nodes, x.GPUs, x.Blocking = e.ID, api.NonNil(got.Nodes), api.NonNil(got.GPUs), api.NonNil(got.Blocking)
 	case fsm.Held:
 		why := e.Message
@@ -94,7 +96,8 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		x.Sentence = x.Codes.Say("sentence", s.Live.Condition(r.Context(), presenter, e))
 		// Optional: the status is useful without it.
 		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil {
-			x.Left, x.Waited = got.Left, got.Waited
+			x.Left, x.Waited, x.Overrun = got.Left, got.Waited, got.Overrun
+			x.NoEstimate = x.Codes.Say("no_estimate", got.Codes.Of("no_estimate", got.NoEstimate))
 			for i := range got.Waited {
 				field := fmt.Sprintf("waited.%d", i)
 				x.Codes.Set(field, got.Codes[field])
@@ -117,7 +120,7 @@ func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experime
 	}
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
 	if x.Stall, x.Slow = p.Stall, p.Slow; p.Stall != nil {
-		x.Left, x.HasStacks = nil, true // earlier runs say nothing about when this one ends
+		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
 	}
 }
 

@@ -9,10 +9,11 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 )
 
-// FillIn adds wait reasons and progress, which are not in the replicated state.
+// FillIn adds wait reasons, progress and expected times, which are not in the replicated state.
 func (s *Status) FillIn(ctx context.Context, v fsm.View, shown []api.Experiment) {
 	s.FillReasons(ctx, v, shown)
 	s.progress(ctx, shown)
+	s.FillTimes(ctx, v, shown)
 	s.FillAlerts(ctx, v, shown)
 }
 
@@ -98,10 +99,4 @@ func (s *Status) Active(ctx context.Context) []api.Experiment {
 	}
 	s.FillIn(ctx, view, shown)
 	return shown
-}
-
-// WithoutUsage clears the usage fields, which grow constantly.
-func WithoutUsage(e api.Experiment) api.Experiment {
-	e.GPUSeconds, e.IdleGPUSeconds, e.WaitedSeconds = 0, nil, 0
-	return e
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
@@ -20,6 +21,7 @@ type Machines interface {
 	Devices(ctx context.Context) ([]api.Device, time.Duration)
 	Reasons(ctx context.Context, ids []uint64) map[uint64]message.Message
 	Transfers(ctx context.Context, ids []uint64) map[uint64]api.Transfer
+	Outlook(ctx context.Context) present.Outlook
 }
 
 // Status combines the state with live information. It is safe for concurrent use.

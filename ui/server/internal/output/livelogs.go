@@ -261,7 +261,7 @@ func (l *liveLogs) awaitNext(ctx context.Context) (ended bool, err error) {
 
 func (l *liveLogs) begin(view fsm.View, e *fsm.Experiment) error {
 	first := l.attempt == 0
-	l.attempt, l.from, l.gap = l.attempt+1, 0, nil
+	l.attempt, l.from, l.gap, l.waits = l.attempt+1, 0, nil, ""
 	a := partOf(attemptOf(view, e, l.attempt), l.rank)
 	if first || a == nil {
 		return nil
@@ -275,6 +275,9 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 		return nil
 	}
 	shown := []api.Experiment{present.New(l.s.View(l.r)).Experiment(e)}
+	if shown[0].Paused != nil {
+		return l.paused(ctx, shown)
+	}
 	l.s.live.FillReasons(ctx, l.s.View(l.r), shown)
 	stage := shown[0].Reason
 	if t := shown[0].Transfer; t != nil { // its progress changes every second, so report each tenth
@@ -284,7 +287,32 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 		return nil
 	}
 	l.waits = stage
-	return l.note(shown[0].Codes.Of("reason", shown[0].Reason))
+	why := shown[0].Codes.Of("reason", shown[0].Reason)
+	if shown[0].Requeued != "" {
+		why = message.All([]message.Message{shown[0].Codes.Of("requeued", shown[0].Requeued), why})
+	}
+	return l.note(why)
+}
+
+// paused reports that the only experiment in shown is paused, and again once it is known when it
+// continues.
+func (l *liveLogs) paused(ctx context.Context, shown []api.Experiment) error {
+	x := &shown[0]
+	const withTime = "paused, with a time"
+	if l.waits == withTime {
+		return nil
+	}
+	l.s.live.FillTimes(ctx, l.s.View(l.r), shown)
+	why, stage := x.Paused.Codes.Of("reason", x.Paused.Reason), x.Paused.Reason
+	if start := x.ExpectedStart; start.Known() {
+		in := max(time.Minute, time.Duration(start.Seconds*float64(time.Second)).Round(time.Minute))
+		why, stage = message.New("api.paused_until", "reason", why, "duration", api.DurationText(in)), withTime
+	}
+	if stage == l.waits {
+		return nil
+	}
+	l.waits = stage
+	return l.note(why)
 }
 
 func (l *liveLogs) note(m message.Message) error {

@@ -18,19 +18,23 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
 	"github.com/deveronica/cvlab/ui/server/internal/results"
 )
 
 // Handlers serves the project routes.
-type Handlers struct{ *handler.Base }
+type Handlers struct {
+	*handler.Base
+	Live *live.Status
+}
 
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
-	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: projects(s.View(r), "", s.Cluster.Now())})
+	return handler.Answer(w, http.StatusOK, api.ProjectsAnswer{Projects: s.overviews(r, "")})
 }
 
 func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	name := mux.Vars(r)["name"]
-	found := projects(s.View(r), name, s.Cluster.Now())
+	found := s.overviews(r, name)
 	if len(found) == 0 {
 		return handler.NoProject(name)
 	}
@@ -80,7 +84,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	handler.SetEditTag(w, s.saidOf(r, name))
-	return handler.Answer(w, http.StatusOK, projects(s.View(r), name, s.Cluster.Now())[0])
+	return handler.Answer(w, http.StatusOK, s.overviews(r, name)[0])
 }
 
 // inferGoal takes the direction from the metric's name if a change does not specify one. If the name
@@ -106,6 +110,16 @@ type summary struct {
 	expiries    *fsm.Expiries
 }
 
+// overviews returns the result of projects with the expected ends of their sweeps.
+func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
+	v := s.View(r)
+	all := projects(v, only, s.Cluster.Now())
+	for _, p := range all {
+		s.Live.FillSweep(r.Context(), v, p.Sweep)
+	}
+	return all
+}
+
 // projects summarizes the experiments by project, starting with the project that has the newest
 // experiment. If only is set, it returns just that project.
 func projects(view fsm.View, only string, now time.Time) []api.Project {
@@ -129,7 +143,7 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 			p.DiskBytes += disks[fsm.Subject{Project: p.Name}].Code
 		}
 		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
-		p.rank(now)
+		p.rank()
 		out = append(out, p.Project)
 	}
 	slices.SortFunc(out, func(a, b api.Project) int { return cmp.Or(b.LastAt.Compare(a.LastAt), strings.Compare(a.Name, b.Name)) })
@@ -174,7 +188,7 @@ func (p *summary) add(e *fsm.Experiment, now time.Time) {
 const maxRecords = 50
 
 // rank fills in the fields that depend on the project's ranking metric.
-func (p *summary) rank(now time.Time) {
+func (p *summary) rank() {
 	reported := analysis.Reported(p.experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
 	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
@@ -211,7 +225,7 @@ func (p *summary) rank(now time.Time) {
 		}
 	}
 	if open != nil {
-		p.Sweep = new(results.SweepOf(p.presenter, open, p.Ranking, now))
+		p.Sweep = new(results.SweepOf(p.presenter, open, p.Ranking))
 	}
 }
 

@@ -14,12 +14,14 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/code"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/live"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
 // Handlers serves the result routes.
 type Handlers struct {
 	*handler.Base
+	Live    *live.Status
 	Metrics *output.Metrics
 	Code    *code.Service
 

@@ -2,16 +2,12 @@ package results
 
 import (
 	"cmp"
-	"context"
 	"net/http"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -28,9 +24,10 @@ func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		if b := presenter.View.Batch(e.Batch); IsSweep(b) {
-			sweep := SweepOf(presenter, b, rankings(e.Project), s.Cluster.Now())
+			sweep := SweepOf(presenter, b, rankings(e.Project))
 			if q.Get("active") == "" || handler.Flag(r, "active") == (sweep.EndedAt == nil) {
-				out.Sweeps = append(out.Sweeps, withStalls(r.Context(), s.Metrics.Charts, presenter.View, sweep))
+				s.Live.FillSweep(r.Context(), presenter.View, &sweep)
+				out.Sweeps = append(out.Sweeps, sweep)
 			}
 		}
 	}
@@ -45,26 +42,9 @@ func (s *Handlers) Sweep(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	sweep := SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project), s.Cluster.Now())
-	return handler.Answer(w, http.StatusOK, withStalls(r.Context(), s.Metrics.Charts, presenter.View, sweep))
-}
-
-// withStalls returns a sweep without its remaining time if one of its runs is stalled.
-func withStalls(ctx context.Context, charts curves.Charts, v fsm.View, sweep api.Sweep) api.Sweep {
-	if sweep.Left == nil {
-		return sweep
-	}
-	var running []uint64
-	for e := range v.ByStatus(fsm.Running) {
-		if e.Batch == sweep.ID {
-			running = append(running, e.ID)
-		}
-	}
-	progress := charts.Progress(ctx, running)
-	if slices.ContainsFunc(running, func(id uint64) bool { return progress[id].Stall != nil }) {
-		sweep.Left = nil
-	}
-	return sweep
+	sweep := SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project))
+	s.Live.FillSweep(r.Context(), presenter.View, &sweep)
+	return handler.Answer(w, http.StatusOK, sweep)
 }
 
 func IsSweep(b *fsm.Batch) bool { return b != nil && b.Count > 1 }
@@ -73,7 +53,8 @@ func batchOf(v fsm.View, e *fsm.Experiment) *fsm.Batch {
 	return cmp.Or(v.Batch(e.Batch), &fsm.Batch{ID: e.ID, Count: 1})
 }
 
-func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking, now time.Time) api.Sweep {
+// SweepOf summarizes a sweep. The caller fills in its expected end.
+func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking) api.Sweep {
 	members := analysis.Members(presenter.View, b)
 	first := members[0]
 	x := api.Sweep{
@@ -83,6 +64,9 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 	ended, end := true, first.CreatedAt
 	for _, e := range members {
 		x.Counts[e.Status]++
+		if e.IsPaused() {
+			x.Paused++
+		}
 		if ended = ended && e.Status.Ended(); e.EndedAt.After(end) {
 			end = e.EndedAt
 		}
@@ -92,8 +76,6 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking,
 	}
 	if ended {
 		x.EndedAt = &end
-	} else if left, known := timeLeft(presenter.View, b, members, now); known {
-		x.Left = new(left.Round(time.Second).Seconds())
 	}
 	return x
 }
@@ -120,44 +102,3 @@ func sweepName(first *fsm.Experiment) string {
 	}
 	return cmp.Or(name, first.Project)
 }
-
-// timeLeft estimates a sweep's remaining time by placing each pending experiment after the running
-// one that finishes first. Held experiments are omitted, since they wait for a user.
-func timeLeft(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, now time.Time) (time.Duration, bool) {
-	forecaster := v.Forecaster()
-	var ends []time.Duration // by slot
-	var whole time.Duration  // longest total duration of a running experiment
-	for _, e := range members {
-		if a := v.Attempt(e.Token); e.Status == fsm.Running && a != nil {
-			f := forecaster.Running(a, b.For(e), now)
-			if f.Basis == fsm.BasisNone || f.Basis == fsm.BasisLimit {
-				ends = append(ends, -1)
-				continue
-			}
-			ends, whole = append(ends, f.Expected), max(whole, a.Age(now)+f.Expected)
-		}
-	}
-	if whole == 0 {
-		return 0, false
-	}
-	for i := range ends {
-		if ends[i] < 0 { // no progress reported yet
-			ends[i] = whole
-		}
-	}
-	for _, e := range members {
-		if e.Status != fsm.Pending {
-			continue
-		}
-		takes := whole // until one finishes, running siblings are the best estimate
-		if f := forecaster.Waiting(e, b.For(e)); f.Basis == fsm.BasisSweep {
-			takes = f.Expected
-		}
-		slot := slices.Index(ends, slices.Min(ends))
-		ends[slot] = min(ends[slot]+takes, longestSweep)
-	}
-	return slices.Max(ends), true
-}
-
-// longestSweep prevents the sum of many forecasts from overflowing.
-const longestSweep = 100 * 365 * 24 * time.Hour

@@ -16,15 +16,15 @@ import (
 // maxReservationNote is the maximum length of a reservation's note, in bytes.
 const maxReservationNote = 500
 
-func (s *Handlers) ListReservations(w http.ResponseWriter, _ *http.Request) error {
-	return handler.Answer(w, http.StatusOK, api.ReservationsAnswer{Reservations: s.reservations()})
+func (s *Handlers) ListReservations(w http.ResponseWriter, r *http.Request) error {
+	return handler.Answer(w, http.StatusOK, api.ReservationsAnswer{Reservations: s.reservations(r)})
 }
 
-func (s *Handlers) reservations() []api.Reservation {
+func (s *Handlers) reservations(r *http.Request) []api.Reservation {
 	v, list := s.Cluster.State().View(), []api.Reservation{}
 	now := s.NowOf(v)
-	for _, r := range present.OpenReservations(v, now) {
-		list = append(list, present.Reservation(v, r, now))
+	for _, open := range present.OpenReservations(v, now) {
+		list = append(list, present.Reservation(v, open, now, s.Live.Outlook(r.Context()).Ends))
 	}
 	return list
 }
@@ -47,7 +47,7 @@ func (s *Handlers) Reserve(w http.ResponseWriter, r *http.Request) error {
 	if made == nil { // a repeated request; since cancelled
 		return noReservation(res.Reservation)
 	}
-	out := api.Reserved{Reservation: present.Reservation(v, made, s.NowOf(v)), Warnings: []api.Problem{}}
+	out := api.Reserved{Reservation: present.Reservation(v, made, s.NowOf(v), s.Live.Outlook(r.Context()).Ends), Warnings: []api.Problem{}}
 	if c.For != "" && c.For != made.By && !v.Knows(c.For) {
 		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("api.reserved_for_unknown", "user", c.For), message.New("api.reserve_again", "reservation", made.ID)))
 	}

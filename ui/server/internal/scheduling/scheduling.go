@@ -4,7 +4,6 @@ package scheduling
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -20,10 +19,7 @@ import (
 // Handlers serves the scheduling routes.
 type Handlers struct {
 	*handler.Base
-	Live     *live.Status
-	Machines interface {
-		Timeline(ctx context.Context) map[string][]api.Span
-	}
+	Live *live.Status
 }
 
 func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
@@ -102,16 +98,21 @@ func (s *Handlers) Usage(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, present.Usage(s.View(r), q, now))
 }
 
+// Availability serves the times from which a new experiment could get each number of GPUs.
+func (s *Handlers) Availability(w http.ResponseWriter, r *http.Request) error {
+	free := s.Live.Outlook(r.Context()).Free
+	out := api.Availability{Now: s.NowOf(s.View(r)), Free: []api.FreeGPUs{}}
+	for _, f := range free {
+		out.Free = append(out.Free, api.FreeGPUs{GPUs: f.GPUs, From: present.AsOf(f.From, out.Now)})
+	}
+	return handler.Answer(w, http.StatusOK, out)
+}
+
 func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
-	spans := s.Machines.Timeline(r.Context())
+	spans := s.Live.Outlook(r.Context()).GPUs
 	devices, _ := s.Live.Devices(r.Context())
 	presenter := present.New(s.View(r))
-	var running []uint64
-	for e := range presenter.View.ByStatus(fsm.Running) {
-		running = append(running, e.ID)
-	}
-	progress := s.Live.Progress(r.Context(), running...)
-	out := api.Timeline{Now: s.NowOf(presenter.View), GPUs: []api.GPUTimeline{}, Reservations: s.reservations()}
+	out := api.Timeline{Now: s.NowOf(presenter.View), GPUs: []api.GPUTimeline{}, Reservations: s.reservations(r)}
 	for _, d := range devices {
 		for _, g := range d.GPUs {
 			line := api.GPUTimeline{Node: d.ID, Name: d.Name, GPU: g.UUID, Index: g.Index, Model: g.Name, State: g.State, Kept: g.Kept, Spans: []api.Span{}}
@@ -122,10 +123,7 @@ func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
 				if e := presenter.View.Experiment(span.Experiment); e != nil {
 					span.Name = presenter.Name(e)
 				}
-				if span.Running && span.Basis != "limit" && progress[span.Experiment].Stall != nil {
-					span.To, span.Basis = nil, ""
-				}
-				line.Spans = append(line.Spans, span)
+				line.Spans = append(line.Spans, present.SpanAsOf(span, out.Now))
 			}
 			out.GPUs = append(out.GPUs, line)
 		}

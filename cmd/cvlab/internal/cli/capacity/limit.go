@@ -115,7 +115,12 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 				}
 			}
 			return c.PatchLimit(ctx, change)
-		}, func(ios *term.IO, now api.Limit) error { return printLimits(ios, []api.Limit{now}) }),
+		}, func(ios *term.IO, now api.Limit) error {
+			if choice, _ := api.ParseChoice(*values[fsm.LimitHigh]); choice == api.No && now.High {
+				fmt.Fprintln(ios.Stderr, "warning: administrators and users who may use urgent can still use high. To revoke urgent, add --urgent no")
+			}
+			return printLimits(ios, []api.Limit{now})
+		}),
 	}
 	limitOf(c, &q)
 	for name, what := range map[string]string{

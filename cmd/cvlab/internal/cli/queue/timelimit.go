@@ -42,8 +42,8 @@ func timeLimitCommand(env *cli.Env) *cobra.Command {
 		Use:   "time-limit ID… LIMIT | time-limit --project P --status S LIMIT",
 		Short: "Change the time limit of pending or running experiments",
 		Long: `Change the time limit of pending or running experiments. The limit counts from the start of the
-attempt, and a run that is already past it is stopped. Only an administrator can extend a run that
-was backfilled, or extend a run into someone else's reservation.
+attempt and continues across pauses. A run that is already past it is stopped. Only an administrator
+can extend a run that was backfilled, or extend a run into someone else's reservation.
 
   cvlab time-limit 17 20-25 36h
   cvlab time-limit 17 none            # remove the limit

@@ -35,9 +35,9 @@ func waitCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "wait ID… | wait --sweep N | wait --project P",
 		Short: "Wait for experiments to finish",
-		Long: `Wait until all specified experiments have finished, including their automatic retries, and print
-each one as it finishes. The wait survives the failure of any machine. --project waits for the
-experiments that are currently running or queued in that project.
+		Long: `Wait until all specified experiments have finished, including their pauses and automatic retries,
+and print each one as it finishes. The wait survives the failure of any machine. --project waits for
+the experiments that are currently running or queued in that project.
 
 Exits with 0 if all experiments completed (with --any, at least one), 8 if one failed or was
 cancelled, and 124 on timeout.

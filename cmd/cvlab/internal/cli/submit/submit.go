@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -161,10 +162,17 @@ func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []strin
 		if args[0] == "-" && isScriptText(request.Config) {
 			request.Script, request.Command, request.Config = request.Config, []string{stdinScript}, ""
 		}
+	case r.Resumable != nil && slices.ContainsFunc(args[:max(dash, min(len(args), 2))], isChoice):
+		err = cli.UsageError(cmd, "--resumable takes its value after an equals sign, such as --resumable=false")
 	default:
 		err = cli.UsageError(cmd, "Expected one FILE.yaml, or -- followed by a command")
 	}
 	return request, err
+}
+
+func isChoice(word string) bool {
+	_, err := api.ParseChoice(word)
+	return err == nil
 }
 
 func printAdded(ios *term.IO, a api.Added, key string) error {
