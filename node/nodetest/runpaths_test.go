@@ -68,7 +68,7 @@ func routesWithRunBytes() map[string][]string {
 	for _, path := range strings.Fields(`
 		/api/queue /api/queue/{id} /api/queue/{id}/why /api/queue/{id}/logs/lines /api/queue/{id}/metrics /api/queue/{id}/system
 		/api/queue/{id}/checkpoints /api/queue/{id}/draft /api/queue/{id}/search /api/queue/{id}/media /api/queue/{id}/zip /api/queue/{id}/stacks
-		/api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/audit /api/notifications /metrics`) {
+		/api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /metrics`) {
 		routes["GET "+path] = []string{path}
 	}
 	return routes
@@ -93,6 +93,7 @@ const routesWithoutRunBytes = `
 	PATCH /api/notifications/delivery  DELETE /api/notifications/{subscription}  GET /api/users  GET /api/usage
 	PATCH /api/users/{name}  DELETE /api/users/{name}  GET /api/reservations  POST /api/reservations  DELETE /api/reservations/{id}
 	GET /api/shares  GET /api/scheduling  PATCH /api/scheduling  GET /api/limits  PATCH /api/limits  DELETE /api/limits
+	GET /api/availability  DELETE /api/resumable/{id}
 	GET /api/sessions  DELETE /api/sessions/{session}  GET /api/me  GET /api/me/tokens  POST /api/me/tokens
 	DELETE /api/me/tokens/{token}  GET /api/openapi.json  GET /healthz  GET /readyz  GET /login  GET /login/provider
 	GET /api/datasets  POST /api/datasets  GET /api/datasets/{name}  DELETE /api/datasets/{name}  POST /api/datasets/{name}/update

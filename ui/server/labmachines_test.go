@@ -52,7 +52,7 @@ func (m machinesOf) input() sched.Input {
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
 	for n := range in.View.Nodes() {
-		h := sched.Health{Node: n.ID, Runs: map[uint64]sched.RunHealth{m.l.stalled: {Stalled: true}}}
+		h := sched.Health{Node: n.ID, Runs: map[uint64]sched.RunHealth{m.l.stalled: {Silent: true}}}
 		for _, g := range n.GPUs {
 			h.GPUs = append(h.GPUs, sched.GPUHealth{UUID: g.UUID, State: sched.StateOK, MemoryTotal: g.Memory})
 		}
