@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -23,8 +24,9 @@ func (n *Node) openArchive(context.Context) error {
 		Dir: filepath.Join(n.o.DataDir, "archive"), RunsDir: filepath.Join(n.o.DataDir, "runs"), Self: n.member.ID(),
 		Records: func(token string) string { return filepath.Dir(n.runner.LogPath(token)) },
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
-		Job: n.jobState, Resumable: func(run runs.Ref) bool { return resumable(n.member.State().View(), run) },
-		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: func() map[archive.Digest]bool { return neededCode(n.member.State().View(), n.member.Now()) },
+		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runfiles.Needed(n.member.State().View(), run.Token) },
+		Superseded: func(run runs.Ref) bool { return runfiles.Superseded(n.member.State().View(), run.Token) },
+		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: func() map[archive.Digest]bool { return neededCode(n.member.State().View(), n.member.Now()) },
 	})
 	if err != nil {
 		return err
@@ -50,22 +52,6 @@ func (n *Node) jobState(token string) archive.Job {
 		return archive.JobKilled
 	}
 	return archive.JobFailed
-}
-
-// resumable reports whether a run is one of the last two that started of an unfinished experiment.
-func resumable(v fsm.View, run runs.Ref) bool {
-	a := v.Attempt(run.Token)
-	if a == nil {
-		return false
-	}
-	later := 0
-	for other := range v.Attempts(a.Experiment) {
-		if other.Number > a.Number && !other.StartedAt.IsZero() {
-			later++
-		}
-	}
-	e := v.Experiment(a.Experiment)
-	return e != nil && !e.Status.Ended() && later < 2
 }
 
 // keepCode is how long the code of a run that has ended is kept, however little room there is.

@@ -51,6 +51,9 @@ type Options struct {
 	// Resumable reports whether an unfinished experiment may resume from a run, whose copies are then
 	// not evicted. It may be nil.
 	Resumable func(runs.Ref) bool
+	// Superseded reports whether later attempts have replaced the checkpoints of a run, whose last
+	// copy may then be evicted. It may be nil.
+	Superseded func(runs.Ref) bool
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
 }
@@ -139,7 +142,7 @@ func assemble(o Options, s *store.Store) *Archive {
 	a.server = &server{who: o.Who, bulk: &a.bulk, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, verdicts: judge, logger: o.Logger}
 	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, verdicts: judge, logger: o.Logger, own: map[string]*ownRun{}}
 	a.repairer = &repairer{patience: o.Patience, store: s, topo: a.topo, catalog: a.catalog, transport: out, trees: a.trees, reader: a.reader, replicator: a.replicator, logger: o.Logger}
-	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}
+	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, superseded: o.Superseded, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}
 	return a
 }
 

@@ -37,6 +37,8 @@ type evictor struct {
 	trees   *treeStore
 	reader  *reader
 	logger  *slog.Logger
+
+	superseded func(runs.Ref) bool // Options.Superseded
 }
 
 // limits gives how much the archive may take and takes now, and how much of the disk is free and must stay free, in bytes.
@@ -194,7 +196,8 @@ func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
 		if asked[key] == nil {
 			asked[key] = ev.reader.others(ctx, v.run, ev.topo.places(v.run))
 		}
-		if !asked[key](v.entry) || !ev.catalog.take(v.run) {
+		shed := sheddable(v.entry.Path, v.entry.Content.Size) && ev.superseded != nil && ev.superseded(v.run)
+		if !shed && !asked[key](v.entry) || !ev.catalog.take(v.run) {
 			continue
 		}
 		n, err := ev.catalog.drop(v.run, func(e store.Entry) bool { return e.Path == v.entry.Path && e.Content == v.entry.Content })

@@ -31,6 +31,8 @@ type lab struct {
 	fetch   prepare.Checkpoints
 
 	restorer prepare.Restorer
+	// adjust changes the worker's options; it may be nil.
+	adjust func(*Options)
 
 	worker  *Worker
 	end     context.CancelFunc
@@ -57,10 +59,14 @@ func tell(t *testing.T, do func(t *testing.T, l *lab)) {
 
 // start begins a daemon, and lets it do what it can do now.
 func (l *lab) start() {
-	l.worker = New(Options{
+	o := Options{
 		Cluster: l.member, Processes: l.machine, Records: l.machine, Found: l.machine.recover(), Orders: l.orders, BootID: boot,
 		Jobs: JobConfig{RunsDir: l.runs, NodeName: "here", Kit: l.kit, Restorer: l.restorer}, Checkpoints: l.fetch, Renewals: l.cluster, Fences: l.machine, Boottime: l.story.boottime, Logger: slog.New(slog.DiscardHandler),
-	})
+	}
+	if l.adjust != nil {
+		l.adjust(&o)
+	}
+	l.worker = New(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	l.end = cancel
 	l.running.Go(func() { l.err = l.worker.Run(ctx) })

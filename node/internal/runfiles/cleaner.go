@@ -34,6 +34,8 @@ type Cleaner struct {
 	grown time.Time       // when the sizes of all running attempts were last reported
 	next  time.Time       // when to measure running attempts again
 	swept time.Time       // when copies were last checked
+
+	lean map[fsm.Token]bool // paused attempts whose superseded checkpoints are gone
 }
 
 const (
@@ -51,7 +53,7 @@ const (
 
 // Run blocks until ctx is done.
 func (d *Cleaner) Run(ctx context.Context) error {
-	d.again = map[uint64]bool{}
+	d.again, d.lean = map[uint64]bool{}, map[fsm.Token]bool{}
 	for {
 		changed := d.Member.State().Changed()
 		if v := d.Member.State().View(); v.Version() >= fsm.VersionOfFiles {
@@ -95,7 +97,7 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 			case a.FilesDeleted:
 				deleted = true
 				d.delete(a, running)
-			case d.unmeasured(a):
+			case d.shed(ctx, v, a), d.unmeasured(a):
 				d.measure(ctx, a, running, 0, report)
 			}
 		}

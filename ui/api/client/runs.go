@@ -123,6 +123,8 @@ type Output struct {
 	// Incomplete reports that the end may be missing, because the machine with the complete output
 	// is unreachable.
 	Incomplete bool
+	// Attempt is the number of the attempt, or 0 if there is none yet.
+	Attempt int
 }
 
 // Logs returns the output so far as a byte stream. The caller must close it.
@@ -131,7 +133,8 @@ func (c *Client) Logs(ctx context.Context, id uint64, o LogOptions) (*Output, er
 	if err != nil {
 		return nil, err
 	}
-	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != ""}, nil
+	attempt, _ := strconv.Atoi(resp.Header.Get("X-Cvlab-Attempt")) // absent before the first attempt
+	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != "", attempt}, nil
 }
 
 // FollowLogs passes each chunk of output to fn as it arrives, across attempts, and returns the

@@ -24,7 +24,9 @@ func logsCommand(env *cli.Env) *cobra.Command {
 		Use:   "logs ID",
 		Short: "Show an experiment's output",
 		Long: `Show an experiment's output so far. With --follow, stream it until the experiment finishes and
-exit with the experiment's exit code. Streaming continues across attempts and node failures.`,
+exit with the experiment's exit code. Streaming continues across attempts and node failures.
+
+The output of a run that was paused includes the attempts before its pauses.`,
 		Args: cli.ExactArgs(1, "experiment ID"),
 		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
@@ -59,6 +61,9 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 	}
 	defer body.Close()
 	out := env.Output(raw)
+	if err := printPaused(ctx, c, id, body.Attempt, o, out, env.Stderr); err != nil {
+		return err
+	}
 	if _, err := io.Copy(out, body); err != nil {
 		return fmt.Errorf("print the output: %w", err)
 	}
@@ -75,7 +80,14 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 // unless it succeeded.
 func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw bool) error {
 	out := ios.Output(raw)
+	begun := false
 	final, err := c.FollowLogs(ctx, id, o, func(piece client.LogPiece) error {
+		if !begun {
+			begun = true
+			if err := printPaused(ctx, c, id, piece.Attempt, o, out, ios.Stderr); err != nil {
+				return err
+			}
+		}
 		if piece.Note != "" {
 			fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(piece.Note))
 			return nil

@@ -1,0 +1,97 @@
+package runfiles
+
+import (
+	"context"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// successors returns the attempts that have started after a, oldest first.
+func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
+	for other := range v.Attempts(a.Experiment) {
+		if other.Number > a.Number && !other.StartedAt.IsZero() {
+			later = append(later, other)
+		}
+	}
+	return later
+}
+
+// intact reports whether an attempt inherited all files, apart from those of a torn save.
+func intact(r *fsm.Restored) bool {
+	code := r.Missing.Code()
+	return r.Missing.IsZero() || code == "resume.file_reverted" || code == "resume.file_left_out"
+}
+
+// passed reports whether the files of a were handed down to an attempt that continued past it.
+func passed(a *fsm.Attempt, later []*fsm.Attempt) bool {
+	for _, next := range later {
+		if next.Restored == nil || next.Restored.Token != a.Token || !intact(next.Restored) {
+			return false
+		}
+		if next.Verdict != "" {
+			return next.Verdict == fsm.VerdictResumed
+		}
+		a = next
+	}
+	return false
+}
+
+// holdsPublished reports whether an attempt has a published checkpoint that a pause keeps.
+func holdsPublished(v fsm.View, a *fsm.Attempt) bool {
+	return slices.ContainsFunc(v.Checkpoints(a.Experiment), func(k *fsm.Checkpoint) bool { return k.Kept && k.Token == a.Token })
+}
+
+// Needed reports whether an unfinished experiment may resume from an attempt: one of the last two
+// that started, or a paused one that it has not passed. Of several such pauses it needs the newest,
+// and any after which it started over.
+func Needed(v fsm.View, token fsm.Token) bool {
+	a := v.Attempt(token)
+	if a == nil {
+		return false
+	}
+	if e := v.Experiment(a.Experiment); e == nil || e.Status.Ended() {
+		return false
+	}
+	later := successors(v, a)
+	switch {
+	case len(later) < 2 || holdsPublished(v, a):
+		return true
+	case a.Class != fsm.ClassPaused || passed(a, later):
+		return false
+	}
+	pausedAgain := slices.ContainsFunc(later, func(next *fsm.Attempt) bool { return next.Class == fsm.ClassPaused })
+	return !pausedAgain || later[0].Verdict == fsm.VerdictStartedOver
+}
+
+// Superseded reports whether the checkpoints of an attempt exist only because it was paused: later
+// attempts have inherited and passed them, and none can fall back on them.
+func Superseded(v fsm.View, token fsm.Token) bool {
+	a := v.Attempt(token)
+	if a == nil || a.Class != fsm.ClassPaused || holdsPublished(v, a) {
+		return false
+	}
+	later, e := successors(v, a), v.Experiment(a.Experiment)
+	if e == nil || !passed(a, later) {
+		return false
+	}
+	if slices.ContainsFunc(later, func(next *fsm.Attempt) bool { return next.Restored == nil || !intact(next.Restored) }) {
+		return false // the newest attempt may lack files that only this one has
+	}
+	return e.Status == fsm.Completed || len(later) >= 2
+}
+
+// shed removes the superseded checkpoints of an attempt of this machine, and reports whether there
+// were any. Otherwise every pause would leave another copy of all the checkpoints of a run.
+func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
+	rank := a.Rank(d.Member.ID())
+	if rank < 0 || d.lean[a.Token] || !Superseded(v, a.Token) {
+		return false
+	}
+	removed, err := d.Archive.Shed(ctx, runs.OfRank(a, rank))
+	if d.lean[a.Token] = true; err != nil && ctx.Err() == nil {
+		d.Logger.WarnContext(ctx, "could not remove all superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
+	}
+	return removed > 0
+}
