@@ -30,6 +30,13 @@ assert run.value("loss", "max") == 0.5 and math.isnan(run.value("acc")), run.dat
 assert run.download("best.pt", "weights").read_text() == "weights" and "best.pt" in [f.path for f in run.files()]
 assert run.tag("a", "b").untag("a").note("한글").tags == ["b"] and run.data["notes"] == "한글"
 
+held = lab.submit("true", device="cpu", hold=True, resumable=True)
+assert held.resumable and not held.set_resumable(False).resumable and not held.paused, held.data
+assert held.set_resumable(None).data["resumable"]["option"] == "auto" and held.expected_start is None, held.data
+held.data["expected_end"] = {"at": "2026-12-28T14:20:00.123456789Z", "earliest": "2026-12-28T22:50:00+09:00", "latest": None, "basis": "", "overrun": False}
+assert (held.expected_end.at - held.expected_end.earliest).seconds == 1800 and isinstance(lab.availability(), dict), held.expected_end
+held.cancel()
+
 sweep = lab.sweep("sh -c 'printf \"step,acc\\n1,%s\\n\" {lr} > metrics.csv'", {"lr": [0.1, 0.3, 0.2]}, device="cpu").wait(120)
 assert len(sweep) == 3 and sweep.best("acc").params == {"lr": 0.3} and sweep.best("acc", "min").params == {"lr": 0.1}, sweep.table()
 assert [r.id for r in lab.runs(sweep=sweep.id, sort="-max.acc", limit=2)] == [sweep[1].id, sweep[2].id]
