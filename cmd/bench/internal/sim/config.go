@@ -69,7 +69,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.Float64Var(&c.shares.Progress, "progress", 0, "fraction of generated submissions that report progress")
 	f.DurationVar(&c.Options.MinSlice, "min-slice", fsm.DefaultMinSlice, "how long a job runs before it can be paused")
 	f.DurationVar(&c.Options.CheckpointEvery, "checkpoint-every", 0, "interval between checkpoints, for which a pause waits (default: a job saves as soon as it is asked)")
-	f.Float64Var(&c.Options.Estimates, "estimates", 0, "fraction of jobs whose estimated start is checked (default: 1 with --trace, 0.2 with --targets, otherwise 0)")
+	f.Float64Var(&c.Options.Estimates, "estimates", 0, "fraction of jobs whose estimated start is checked (default: about 500 jobs with --trace, 0.2 with --targets, otherwise 0)")
 }
 
 // Prepare checks the flags and reads the trace. Its errors are usage errors.
@@ -90,10 +90,10 @@ func (c *Config) Prepare() error {
 			return err
 		}
 	case c.file != "":
-		estimates = 1
 		if err := c.read(); err != nil {
 			return err
 		}
+		estimates = sampled(c.traces[0])
 	default:
 		c.traces = c.withShares(c.generate(), c.shares)
 	}
@@ -102,6 +102,10 @@ func (c *Config) Prepare() error {
 	}
 	return nil
 }
+
+// sampled returns the fraction of a single trace's jobs whose estimates are checked by default. An
+// estimate in a long queue costs as much as hundreds of plans.
+func sampled(t Trace) float64 { return min(1, 500/float64(len(t))) }
 
 func (c *Config) check() error {
 	switch {
@@ -237,7 +241,7 @@ func (c *Config) runPolicies(ctx context.Context, to *strings.Builder) (any, err
 		fmt.Fprintf(to, "\nestimated starts: %s\n", e)
 	}
 	if c.variants {
-		o, err := Cvlab(ctx, c.traces[0], c.Lab, Options{RoughLimits: true, Estimates: 1})
+		o, err := Cvlab(ctx, c.traces[0], c.Lab, Options{RoughLimits: true, Estimates: sampled(c.traces[0])})
 		if err != nil {
 			return nil, err
 		}

@@ -229,7 +229,7 @@ func (c *cluster) estimate(id uint64) {
 		return
 	}
 	sample := Estimate{Job: c.jobs[id]}
-	if e := sched.Why(c.input(), id).Estimate; e != nil && !e.Latest.IsZero() {
+	if e := sched.Why(c.input(), id).Estimate; e.Known() && !e.Latest.IsZero() {
 		sample.Known, sample.Earliest, sample.Latest = true, e.Earliest.Sub(epoch()), e.Latest.Sub(epoch())
 	}
 	c.outcome.Estimates = append(c.outcome.Estimates, sample)

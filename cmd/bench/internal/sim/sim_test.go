@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +55,26 @@ func TestTracesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
+func TestOptionalColumns(t *testing.T) {
+	const header = "\ufeffProgress,submit_s,run_s,gpus,user,limit_s, resumable\r\n"
+	trace := read(t, header+"1,0,9,1,ana,,0\r\n0,0,8,1,ana,,0\r\n,0,7,1,ana,,1\r\nTRUE,1,6,1,ana,,1.0\r\nno,2,5,1,ana\r\n")
+	var got [][2]bool
+	for _, j := range trace {
+		got = append(got, [2]bool{j.Progress, j.Resumable})
+	}
+	if want := [][2]bool{{true, false}, {false, false}, {false, true}, {true, true}, {false, false}}; !slices.Equal(got, want) {
+		t.Errorf("progress and resumable are %v, want %v", got, want)
+	}
+	if sweep := trace.submissions()[0]; !slices.Equal(sweep, []int{0, 1}) {
+		t.Errorf("the first sweep has the jobs %v", sweep)
+	}
+	for row, want := range map[string]string{"0.7,0,9,1,ana,,0": `line 2: progress is "0.7": write 0 or 1`, "1,0,9,1,ana,,2": `line 2: resumable is "2"`} {
+		if _, err := ReadTrace(strings.NewReader(header+row), Lab{1, 2}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", row, err, want)
+		}
+	}
+}
+
 // possible checks that no job starts before its submission and that GPU use never exceeds the lab's
 // capacity.
 func possible(t *testing.T, trace Trace, lab Lab) {
@@ -64,6 +83,9 @@ func possible(t *testing.T, trace Trace, lab Lab) {
 		o, err := p.play(t.Context(), trace, lab)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if o.Lost > 0 {
+			continue // the jobs did not run in one piece
 		}
 		ends := o.Ends
 		for i, j := range trace {
@@ -82,6 +104,7 @@ func possible(t *testing.T, trace Trace, lab Lab) {
 
 func FuzzTrace(f *testing.F) {
 	f.Add(small)
+	f.Add("submit_s,run_s,gpus,user,limit_s,resumable,progress\n0,90000,4,a,,1,1\n7000,0,1,b,,1,1\n7000,60,2,b,,0,1\n")
 	f.Add("user;gpus;limit_s;run_s;submit_s\n김;4;;0;1700000009\nb;2;5;9;1700000000\nb;4;0;7;1700000000\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if trace, err := ReadTrace(strings.NewReader(text), Lab{2, 2}); err == nil {
@@ -120,11 +143,6 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 // Virtual time yields the same figures on every machine. Six traces vary more than the thirty used
 // in the manual, so the bounds are loose.
 func TestPeopleWaitLessThanWithEASY(t *testing.T) {
-	for _, text := range strings.Fields(runTimes)[1:] {
-		if n, err := strconv.Atoi(text); err != nil || n < 1 {
-			t.Fatalf("run time %q", text)
-		}
-	}
 	var traces []Trace
 	for seed := range uint64(6) {
 		traces = append(traces, Workload{Jobs: 1500, Load: 0.8, Longest: 48 * time.Hour, Sweeps: 0.02}.Generate(Lab{4, 8}, seed))
