@@ -6,21 +6,8 @@ import (
 	"time"
 )
 
-// Constants of the queue order. sched/DESIGN.md explains their values.
+// Constants of fair share. sched/DESIGN.md explains their values.
 const (
-	// headStart is added to every wait, so that a short run can overtake a long one without waiting
-	// first.
-	headStart = 16 * time.Hour
-	// Runs below ownShort count as equally short among one user's runs, and runs below short do
-	// across users.
-	ownShort = time.Minute
-	short    = 15 * time.Minute
-	// Runs above long count as equally long.
-	long = 16 * time.Hour
-	// The wait of a run above veryLong is multiplied by veryLongAging. Otherwise such runs would
-	// all be left for last, with GPUs idle beside them.
-	veryLong      = 30 * time.Hour
-	veryLongAging = 3
 	// turnCost is charged as usage for each GPU that a user holds or gets earlier in the queue, so
 	// that users take turns.
 	turnCost = time.Hour
@@ -30,6 +17,8 @@ const (
 	labPart     = 64
 	// manyRuns or more runs of one user count as a sweep, even if they were submitted individually.
 	manyRuns = 5
+	// A single run of at most quickRun passes other users' sweeps.
+	quickRun = time.Hour
 )
 
 // Queue returns the pending experiments in the order in which they start. The planner, the web UI
@@ -72,16 +61,17 @@ func (v View) ordered(more *Batch) []*Queued {
 // more.
 func (v View) waiting(more *Batch) []Queued {
 	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
-	i, ofBatch := 0, uint64(0) // the batch whose forecast the previous entry holds
+	var last prospect
+	i, ofBatch := 0, uint64(0) // the batch whose experiments share last
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
 		if i == len(all) {
 			return false
 		}
-		if all[i].fill(at, &q, now); q.batchID == ofBatch && !q.distinct {
-			all[i].Forecast = all[i-1].Forecast
-		} else {
-			all[i].Forecast = forecasts.queued(&q)
+		if q.batchID != ofBatch || q.distinct {
+			last = forecasts.queued(&q)
 		}
+		all[i].fill(at, &q, now)
+		all[i].Forecast, all[i].length = last.Forecast, last.length
 		if i, ofBatch = i+1, q.batchID; q.distinct {
 			ofBatch = 0
 		}
@@ -91,16 +81,6 @@ func (v View) waiting(more *Batch) []Queued {
 		all = append(all, forecasts.queuedOf(newExperiment(more, i, now), more))
 	}
 	return all
-}
-
-func seconds(d time.Duration) int64 { return int64(d / time.Second) }
-
-// cost returns an experiment's expected run time divided by how long it has waited.
-func cost(runs time.Duration, waited int64) int64 {
-	if runs >= veryLong {
-		waited *= veryLongAging
-	}
-	return seconds(min(long, runs)) << 24 / (seconds(headStart) + waited)
 }
 
 // turn is an experiment with its sort key; the smallest key starts first. It refers to the
@@ -149,7 +129,7 @@ func orderPriority(queue []*Queued, shares *Shares) {
 type ownRank uint64
 
 func ownRankOf(q *Queued, position int) ownRank {
-	return ownRank(cost(max(ownShort, q.Forecast.Expected), q.waited))<<32 | ownRank(position)
+	return ownRank(cost(max(ownShort, q.length), q.waited))<<32 | ownRank(position)
 }
 
 func (r ownRank) position() int { return int(uint32(r)) }
@@ -202,11 +182,7 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 		q := queue[t.at]
 		// A moved experiment takes the waiting time of its new place and keeps its own run time, so
 		// a move gains no advantage over other users.
-		runs := max(short, q.Forecast.Expected)
-		if q.Forecast.Basis == BasisNone {
-			runs = short // do not penalize a new user for having no history
-		}
-		t.key = cost(runs, waited)
+		t.key = cost(max(short, q.length), waited)
 		if shares == nil {
 			continue
 		}
@@ -219,7 +195,7 @@ func setKeys(line []turn, queue []*Queued, shares *Shares) {
 }
 
 // singlesBeforeSweeps puts the next run of a user without a sweep ahead of other users' sweeps,
-// regardless of that user's usage, if it takes at most an hour.
+// regardless of that user's usage, if it is known to be quick.
 func singlesBeforeSweeps(lines [][]turn, queue []*Queued) {
 	isSweep := func(line []turn) bool { return len(line) >= manyRuns || queue[line[0].at].Submission.Count > 1 }
 	var first *turn
@@ -229,7 +205,7 @@ func singlesBeforeSweeps(lines [][]turn, queue []*Queued) {
 		}
 	}
 	for _, line := range lines {
-		if t := &line[0]; first != nil && !isSweep(line) && queue[t.at].Forecast.Expected <= unknownRun {
+		if t := &line[0]; first != nil && !isSweep(line) && queue[t.at].length <= quickRun {
 			t.key = min(t.key, first.key-1)
 		}
 	}

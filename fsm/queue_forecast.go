@@ -64,10 +64,10 @@ type Forecaster struct {
 	// beyondSweep caches the nearest family of each program, with and without a GPU.
 	beyondSweep [2]map[family]*runTimes
 	// singles caches the forecasts of first attempts that are not part of a sweep.
-	singles map[single]Forecast
+	singles map[single]prospect
 	// lastSingle is the most recently requested key of singles.
 	lastSingle   single
-	lastForecast Forecast
+	lastProspect prospect
 	// lastBatch and last cache the latest lookup, since adjacent queue entries usually share a
 	// batch.
 	lastBatch *Batch
@@ -95,7 +95,7 @@ type runTimes struct {
 // Forecaster returns a Forecaster for this view.
 func (v View) Forecaster() *Forecaster {
 	return &Forecaster{
-		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]Forecast{},
+		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]prospect{},
 		silent: map[uint64][]time.Duration{},
 	}
 }
@@ -182,22 +182,22 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 	return forecast.within(b.Spec.TimeLimit, 0)
 }
 
-// queued is like Waiting, but usually avoids reading the experiment or its batch.
-func (f *Forecaster) queued(q *queueEntry) Forecast {
+// queued is like prospectOf, but usually avoids reading the experiment or its batch.
+func (f *Forecaster) queued(q *queueEntry) prospect {
 	if q.distinct || q.inSweep {
-		return f.Waiting(q.experiment, q.batch)
+		return f.prospectOf(q.experiment, q.batch)
 	}
 	key := single{q.workload, q.timeLimit}
 	if key == f.lastSingle { // adjacent queue entries are usually alike
-		return f.lastForecast
+		return f.lastProspect
 	}
-	forecast, known := f.singles[key]
+	p, known := f.singles[key]
 	if !known {
-		forecast = f.Waiting(q.experiment, q.batch)
-		f.singles[key] = forecast
+		p = f.prospectOf(q.experiment, q.batch)
+		f.singles[key] = p
 	}
-	f.lastSingle, f.lastForecast = key, forecast
-	return forecast
+	f.lastSingle, f.lastProspect = key, p
+	return p
 }
 
 // Running forecasts the remaining run time of an open attempt.

@@ -117,17 +117,20 @@ type Queued struct {
 	Slots    int64
 	Workload Workload
 
-	waited int64 // seconds
+	// The experiment is ranked by length, relative to the seconds that it has waited.
+	length time.Duration
+	waited int64
 }
 
-// fill sets all fields except Forecast.
+// fill sets all fields except Forecast and length.
 func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
 	q.Ordinary, q.Slots, q.Workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
 }
 
 func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {
-	q := Queued{Forecast: f.Waiting(e, b)}
+	p := f.prospectOf(e, b)
+	q := Queued{Forecast: p.Forecast, length: p.length}
 	q.fill(placeOf(e), new(newQueueEntry(e, b)), f.view.Time())
 	return q
 }

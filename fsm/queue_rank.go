@@ -1,0 +1,71 @@
+package fsm
+
+import "time"
+
+// Constants of the rank. sched/DESIGN.md explains their values.
+const (
+	// headStart is added to every wait, so that a short run can overtake a long one without waiting
+	// first.
+	headStart = 16 * time.Hour
+	// Runs below ownShort count as equally short among one user's runs, and runs below short do
+	// across users.
+	ownShort = time.Minute
+	short    = 15 * time.Minute
+	// Runs above long count as equally long, and so do runs of unknown length.
+	long = 16 * time.Hour
+	// The wait of a run above veryLong is multiplied by veryLongAging. Otherwise such runs would
+	// all be left for last, with GPUs idle beside them.
+	veryLong      = 30 * time.Hour
+	veryLongAging = 3
+)
+
+// prospect holds a pending experiment's forecast and the length by which it is ranked.
+type prospect struct {
+	Forecast Forecast
+	length   time.Duration
+}
+
+func (f *Forecaster) prospectOf(e *Experiment, b *Batch) prospect {
+	forecast := f.Waiting(e, b)
+	return prospect{forecast, f.length(e, b, forecast)}
+}
+
+// length returns the run time by which an experiment is ranked if it cannot be paused. No time limit
+// gives it a worse rank than omitting the limit would.
+//
+// A rough forecast is ignored: it would order runs by chance, which shortens no wait and prolongs
+// the longest.
+func (f *Forecaster) length(e *Experiment, b *Batch, forecast Forecast) time.Duration {
+	limit := b.Spec.TimeLimit
+	switch {
+	case limit == 0 && forecast.Reliable():
+		return min(long, forecast.Expected) // veryLongAging is only for runs with a limit
+	case limit == 0:
+		return long
+	}
+	length := forecast.Expected
+	if !forecast.Reliable() && !f.nearest(b).knowsMargin() {
+		length = min(longestRun, time.Duration(e.LimitLeft(limit)))
+	}
+	unlimited := *b
+	unlimited.Spec.TimeLimit = 0
+	if without := f.Waiting(e, &unlimited); without.Reliable() && without.Expected < long {
+		return min(length, without.Expected)
+	}
+	return length
+}
+
+// knowsMargin reports whether enough earlier runs show what fraction of its limit a run uses.
+func (times *runTimes) knowsMargin() bool {
+	return times != nil && len(times.ofLimit) >= times.basis.enough()
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }
+
+// cost returns an experiment's length divided by how long it has waited.
+func cost(length time.Duration, waited int64) int64 {
+	if length >= veryLong {
+		waited *= veryLongAging
+	}
+	return seconds(min(long, length)) << 24 / (seconds(headStart) + waited)
+}
