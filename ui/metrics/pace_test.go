@@ -22,7 +22,7 @@ func TestPace(t *testing.T) {
 		{"by epochs, without a bar", time.Minute, 10 * time.Minute, 0, 330 * time.Second, false, 270 * time.Second, 4},
 		{"watched from the middle on", time.Minute, 10 * time.Minute, 290 * time.Second, 420 * time.Second, true, 180 * time.Second, 2},
 		{"quick epochs", 300 * time.Millisecond, time.Minute, 0, 30 * time.Second, false, 30 * time.Second, 15},
-		{"at its end", time.Minute, 10 * time.Minute, 0, 10 * time.Minute, true, 0, 0},
+		{"at its end", time.Minute, 10 * time.Minute, 0, 10 * time.Minute, true, 0, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var p Pace
@@ -33,7 +33,8 @@ func TestPace(t *testing.T) {
 				if !c.bar {
 					here.Fraction = float64(here.Epoch-1) / float64(here.Epochs)
 				}
-				left, pace = p.Left(begin.Add(at), here)
+				speed := p.Measure(begin.Add(at), here)
+				left, pace = max(0, time.Duration((1-here.Fraction)*float64(speed.Whole))-speed.Since), speed.Epochs
 			}
 			if diff := (left - c.left).Abs(); diff > c.left/8 || pace != c.pace {
 				t.Errorf("%s left by %d epochs, want %s by %d", left, pace, c.left, c.pace)
@@ -43,10 +44,10 @@ func TestPace(t *testing.T) {
 	t.Run("a run that begins anew", func(t *testing.T) {
 		var p Pace
 		for i := range 100 {
-			p.Left(begin.Add(time.Duration(i)*time.Second), Progress{Epoch: i/10 + 1, Epochs: 20, Fraction: float64(i) / 200})
+			p.Measure(begin.Add(time.Duration(i)*time.Second), Progress{Epoch: i/10 + 1, Epochs: 20, Fraction: float64(i) / 200})
 		}
-		if left, pace := p.Left(begin.Add(200*time.Second), Progress{Epoch: 1, Epochs: 20}); left != 0 || pace != 0 {
-			t.Errorf("%s by %d epochs of the run before", left, pace)
+		if speed := p.Measure(begin.Add(200*time.Second), Progress{Epoch: 1, Epochs: 20}); speed != (Speed{}) {
+			t.Errorf("kept the speed of the run before: %+v", speed)
 		}
 	})
 }

@@ -1,39 +1,66 @@
 package health
 
 import (
+	"math"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
-// ShowProgress converts progress to its API form.
-func ShowProgress(p metrics.Progress) api.Progress {
-	x := api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}
-	if p.Left > 0 {
-		left := p.Left.Round(time.Second).Seconds()
-		x.Left, x.Basis = &left, x.Codes.Say("basis", message.New("plan.basis_pace"))
+func newRunReport(id uint64, p metrics.Progress) runReport {
+	return runReport{
+		Experiment: id, Epoch: p.Epoch, Epochs: p.Epochs, Permille: int(math.Round(1000 * p.Fraction)),
+		Whole: int64(math.Ceil(p.Speed.Whole.Seconds())), Since: int64(p.Speed.Since.Seconds()), Timed: p.Speed.Epochs, Silent: p.Speed.Silent,
 	}
-	if p.Left > 0 && p.Pace > 0 {
-		x.Basis = x.Codes.Say("basis", message.New("plan.basis_epochs", "epochs", p.Pace))
+}
+
+func (r runReport) progress() metrics.Progress {
+	speed := metrics.Speed{Whole: time.Duration(r.Whole) * time.Second, Since: time.Duration(r.Since) * time.Second, Epochs: r.Timed, Silent: r.Silent}
+	return metrics.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: float64(r.Permille) / 1000, Speed: speed}
+}
+
+// runHealth returns the report's measurements of runs for the estimator, and its stalled attempts.
+func (b Report) runHealth() (runs map[uint64]sched.RunHealth, stalled []fsm.Token) {
+	if len(b.Runs) > 0 {
+		runs = make(map[uint64]sched.RunHealth, len(b.Runs))
+	}
+	for _, r := range b.Runs {
+		p := r.progress()
+		speed := fsm.Speed{Fraction: p.Fraction, Since: p.Speed.Since, Whole: p.Speed.Whole}
+		runs[r.Experiment] = sched.RunHealth{Speed: speed, Epochs: r.Timed, Silent: r.Silent}
+	}
+	for _, s := range b.Stalls {
+		if s.Since != 0 {
+			stalled = append(stalled, s.Token)
+		}
+	}
+	return runs, stalled
+}
+
+// ShowProgress converts progress to its API form. The remaining time is left to the estimator.
+func ShowProgress(p metrics.Progress) stall.Measured {
+	x := stall.Measured{Progress: api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}}
+	if !p.Speed.Silent {
+		x.Whole = p.Speed.Whole.Seconds()
 	}
 	return x
 }
 
 // HeardProgress returns the progress received through health reports and gossip.
-func HeardProgress(reports []membership.Health) map[uint64]api.Progress {
-	all := map[uint64]api.Progress{}
+func HeardProgress(reports []membership.Health) map[uint64]stall.Measured {
+	all := map[uint64]stall.Measured{}
 	for _, h := range reports {
 		b, err := Decode(h.Payload)
 		if err != nil {
 			continue
 		}
 		for _, r := range b.Runs {
-			all[r.Experiment] = ShowProgress(metrics.Progress{
-				Epoch: r.Epoch, Epochs: r.Epochs, Fraction: float64(r.Permille) / 1000, Left: time.Duration(r.Left) * time.Second, Pace: r.Pace,
-			})
+			all[r.Experiment] = ShowProgress(r.progress())
 		}
 	}
 	return all

@@ -92,8 +92,12 @@ type runReport struct {
 	Epoch      int    `json:"e,omitempty"`
 	Epochs     int    `json:"t,omitempty"`
 	Permille   int    `json:"p,omitempty"`
-	Left       int64  `json:"l,omitempty"` // estimated seconds remaining
-	Pace       int    `json:"m,omitempty"` // number of epochs the estimate is based on
+	// The remaining fields are those of metrics.Speed, in seconds. Older nodes send a remaining time
+	// as "l" instead.
+	Whole  int64 `json:"w,omitempty"`
+	Since  int64 `json:"s,omitempty"`
+	Timed  int   `json:"m,omitempty"`
+	Silent bool  `json:"q,omitempty"`
 }
 
 // maxRuns is the maximum number of runs in a machine's report. With eight GPUs, the report then
@@ -135,7 +139,7 @@ const mib = 1 << 20
 func (b *Report) tell(far map[uint64]metrics.Progress) {
 	for _, id := range slices.Sorted(maps.Keys(far)) {
 		if p := far[id]; len(b.Runs) < maxRuns {
-			b.Runs = append(b.Runs, runReport{Experiment: id, Epoch: p.Epoch, Epochs: p.Epochs, Permille: int(math.Round(1000 * p.Fraction)), Left: int64(p.Left.Seconds()), Pace: p.Pace})
+			b.Runs = append(b.Runs, newRunReport(id, p))
 		}
 	}
 }
@@ -262,6 +266,7 @@ func Decode(data []byte) (Report, error) {
 // registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, Travel: b.Travel.travel()}
+	h.Runs, h.Stalled = b.runHealth()
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}
 	}

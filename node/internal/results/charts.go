@@ -134,11 +134,9 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		c.observe(ctx, v, a, o)
 		if p.Epoch > 0 || p.Fraction > 0 {
 			if own {
-				p.Left, p.Pace = o.pace.Left(time.Now(), p)
+				p.Speed = o.pace.Measure(time.Now(), p)
 			}
-			if c.Overdue != nil && c.Overdue(a.Token) {
-				p.Left, p.Pace = 0, 0
-			}
+			p.Speed.Silent = c.Overdue != nil && c.Overdue(a.Token)
 			far[e.ID] = p
 		}
 	}

@@ -163,7 +163,7 @@ func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Prog
 	if len(ids) == 0 {
 		return nil
 	}
-	all := map[uint64]api.Progress{}
+	all := map[uint64]stall.Measured{}
 	if !c.Peers.AskLeader(ctx, c.Member, "/progress", nil, &all) {
 		all = health.HeardProgress(c.Member.Health())
 	}

@@ -21,20 +21,28 @@ const (
 	minSlowLeft = 30
 )
 
+// Measured is the progress of a run with its speed.
+type Measured struct {
+	api.Progress
+	// Whole is the number of seconds that the entire run takes at its speed, or 0 if unknown.
+	Whole float64 `json:"whole_s,omitempty"`
+}
+
 // Annotate returns the progress of the given experiments, with their stalls and slowdowns. all
 // holds the progress of all running experiments. Statuses of earlier attempts are ignored.
-func Annotate(v fsm.View, ids []uint64, all map[uint64]api.Progress, statuses []Status, now time.Time) map[uint64]api.Progress {
+func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Status, now time.Time) map[uint64]api.Progress {
 	byToken := map[fsm.Token]Status{}
 	for _, s := range statuses {
 		byToken[s.Token] = s
 	}
 	wanted := map[uint64]api.Progress{}
 	for _, id := range ids {
-		p, known := all[id]
+		m, known := all[id]
+		p := m.Progress
 		if e := v.Experiment(id); e != nil && e.Status == fsm.Running {
 			if s := byToken[e.Token]; s.Since != 0 {
 				p, known = api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction, Stall: s.stall(now)}, true
-			} else if own, ok := epochTime(p); ok && *p.Left >= minSlowLeft {
+			} else if own, ok := epochTime(m); ok && (1-p.Fraction)*m.Whole >= minSlowLeft {
 				p.Slow = slowdown(own, twinEpochs(v, e, all), s.WaitsForFiles)
 			}
 		}
@@ -60,19 +68,14 @@ func (s Status) stall(now time.Time) *api.Stall {
 	return x
 }
 
-// epochTime returns the seconds per epoch that a remaining time implies. That is too imprecise in
-// the last epochs.
-func epochTime(p api.Progress) (float64, bool) {
-	left := (1 - p.Fraction) * float64(p.Epochs)
-	if p.Left == nil || left < 2 {
-		return 0, false
-	}
-	return *p.Left / left, true
+// epochTime returns a run's seconds per epoch, if they are known.
+func epochTime(m Measured) (float64, bool) {
+	return m.Whole / float64(max(1, m.Epochs)), m.Whole > 0 && m.Epochs > 0
 }
 
 // twinEpochs returns the seconds per epoch of the nearby runs of e's sweep that are running, or
 // have completed in one attempt.
-func twinEpochs(v fsm.View, e *fsm.Experiment, all map[uint64]api.Progress) (times []float64) {
+func twinEpochs(v fsm.View, e *fsm.Experiment, all map[uint64]Measured) (times []float64) {
 	b := v.Batch(e.Batch)
 	if b == nil {
 		return nil
