@@ -166,9 +166,9 @@ func sortedTimes(samples []sample, basis Basis) *runTimes {
 
 // Waiting forecasts the run time of an experiment's next attempt.
 func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
-	from := f.view.resumesFrom(e)
+	from, limit := f.view.resumesFrom(e), e.LimitLeft(b.Spec.TimeLimit)
 	if c, known := f.courseAfter(from); known {
-		return c.left(0).within(b.Spec.TimeLimit, 0)
+		return c.left(0).within(limit, 0)
 	}
 	times := f.nearest(b)
 	forecast := times.left(b.Spec.TimeLimit, f.view.workUpTo(from))
@@ -179,7 +179,7 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 		}
 		forecast = forecast.outlasted(silent, samples)
 	}
-	return forecast.within(b.Spec.TimeLimit, 0)
+	return forecast.within(limit, 0)
 }
 
 // queued is like prospectOf, but usually avoids reading the experiment or its batch.
@@ -202,11 +202,11 @@ func (f *Forecaster) queued(q *queueEntry) prospect {
 
 // Running forecasts the remaining run time of an open attempt.
 func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
-	ran := a.Age(now)
+	ran, limit := a.Age(now), a.LimitLeft(b.Spec.TimeLimit)
 	if c, known := f.courseOf(a); known {
-		return c.left(ran).within(b.Spec.TimeLimit, ran)
+		return c.left(ran).within(limit, ran)
 	}
-	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workUpTo(f.view.resumedFrom(a))).within(b.Spec.TimeLimit, ran)
+	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workUpTo(f.view.resumedFrom(a))).within(limit, ran)
 }
 
 // Age returns how long an open attempt has been running.

@@ -64,7 +64,9 @@ func (f *Forecaster) courseAfter(from resumePoint) (course, bool) {
 		return course{}, false
 	}
 	c, ok := f.courseOf(from.attempt)
-	c.ends = max(0, c.ends-toMillis(from.age()))
+	if c.ends = max(0, c.ends-toMillis(from.age())); from.anew {
+		c.ends, c.done = c.whole, 0
+	}
 	return c, ok
 }
 
@@ -84,10 +86,12 @@ func (c course) left(age time.Duration) Forecast {
 }
 
 // resumePoint is the moment in an earlier attempt from which a later one continues. The zero value
-// is a start from scratch.
+// is the start of a first attempt.
 type resumePoint struct {
 	attempt *Attempt
 	at      time.Time // zero for the attempt's end
+	// anew is set if none of the attempt's work is kept.
+	anew bool
 }
 
 // age returns how long the attempt had run at the point. Its later work is lost.
@@ -99,38 +103,57 @@ func (p resumePoint) age() time.Duration {
 	return min(longestRun, max(0, end.Sub(p.attempt.StartedAt)))
 }
 
-func (v View) pointIn(token Token, at time.Time) resumePoint {
-	if a := v.Attempt(token); a != nil && !a.StartedAt.IsZero() && !a.Open() {
-		return resumePoint{a, at}
+// lastRun returns the newest attempt up to token that has run and ended, or nil.
+func (v View) lastRun(token Token) *Attempt {
+	a := v.Attempt(token)
+	for a != nil && (a.StartedAt.IsZero() || a.Open()) {
+		a = v.Attempt(a.Previous)
 	}
-	return resumePoint{}
+	return a
 }
 
 // resumedFrom returns the point from which an attempt continued.
 func (v View) resumedFrom(a *Attempt) resumePoint {
+	if a.Number == 1 {
+		return resumePoint{}
+	}
 	if a.State == AttemptAssigned {
 		return v.resumesFrom(v.Experiment(a.Experiment))
 	}
-	if a.Resumed == nil {
-		return resumePoint{}
+	last := v.lastRun(a.Previous)
+	switch {
+	case last == nil || a.Verdict == VerdictStartedOver || !a.Continues():
+		return resumePoint{attempt: last, anew: true}
+	case a.Resumed != nil && last.Class != ClassPaused:
+		return resumePoint{attempt: v.lastRun(a.Resumed.Token), at: a.ResumedAt}
 	}
-	return v.pointIn(a.Resumed.Token, a.ResumedAt)
+	return resumePoint{attempt: last, anew: a.Verdict != VerdictResumed && !v.continuesFromFiles(last)}
 }
 
 // resumesFrom returns the point from which an experiment's next attempt is expected to continue.
 func (v View) resumesFrom(e *Experiment) resumePoint {
-	if e == nil || e.Attempts == 0 || e.ResumeMode(v.Spec(e)) == ResumeClean {
+	if e == nil || e.Attempts == 0 {
 		return resumePoint{}
 	}
-	if saved := v.Checkpoints(e.ID); len(saved) > 0 {
-		return v.pointIn(saved[0].Token, saved[0].At)
+	last := v.lastRun(e.Token)
+	if last == nil || e.ResumeMode(v.Spec(e)) == ResumeClean || last.Verdict == VerdictStartedOver {
+		return resumePoint{attempt: last, anew: true}
 	}
-	return resumePoint{}
+	if saved := v.Checkpoints(e.ID); len(saved) > 0 && last.Class != ClassPaused {
+		return resumePoint{attempt: v.lastRun(saved[0].Token), at: saved[0].At}
+	}
+	return resumePoint{attempt: last, anew: !v.continuesFromFiles(last)}
+}
+
+// continuesFromFiles reports whether the attempt after a is expected to find a checkpoint among a's
+// files. Most programs do not publish theirs.
+func (v View) continuesFromFiles(a *Attempt) bool {
+	return a.Class == ClassPaused || v.Resumable(v.Experiment(a.Experiment)).OK()
 }
 
 // workUpTo returns the run time that has gone into a point, across attempts.
 func (v View) workUpTo(p resumePoint) (work time.Duration) {
-	for ; p.attempt != nil; p = v.resumedFrom(p.attempt) {
+	for ; p.attempt != nil && !p.anew; p = v.resumedFrom(p.attempt) {
 		work = min(longestRun, work+p.age())
 	}
 	return work

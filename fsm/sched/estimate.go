@@ -117,7 +117,7 @@ func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
 	if known {
 		return t
 	}
-	limit := time.Duration(r.batch.Spec.TimeLimit)
+	limit := es.present.limitOf(r)
 	if e := es.in.View.Experiment(r.experiment); r.attempt != nil {
 		f = es.forecasts.Running(r.attempt, r.batch, es.now)
 		limit -= r.attempt.Age(es.now)

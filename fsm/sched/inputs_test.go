@@ -275,7 +275,7 @@ func TestTimelineIncludesCopies(t *testing.T) {
 	w.submit(w.using(gpus(1), "pets"), 3)
 	w.settle()
 	want := w.now.Add(1024 * time.Second) // at the default rate
-	if spans := sched.Timeline(w.input())["gpu2-0"]; len(spans) != 1 || spans[0].Experiment != 3 || !spans[0].From.Equal(want) {
+	if spans := sched.Predict(w.input()).GPUs["gpu2-0"]; len(spans) != 1 || spans[0].Experiment != 3 || !spans[0].From.Equal(want) {
 		t.Errorf("the timeline is %+v, want experiment 3 from %s", spans, want)
 	}
 }

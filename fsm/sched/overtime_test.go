@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -129,7 +130,7 @@ func (l *busyLab) sameOnAnotherReplica() {
 		l.Fatal(err)
 	}
 	ids := []uint64{5, 15, 25}
-	if diff := cmp.Diff(decide(l.world, ids), decide(&other, ids)) + cmp.Diff(sched.Timeline(l.input()), sched.Timeline(other.input())); diff != "" {
+	if diff := cmp.Diff(decide(l.world, ids), decide(&other, ids)) + cmp.Diff(sched.Predict(l.input()), sched.Predict(other.input())); diff != "" {
 		l.Fatal(diff)
 	}
 }
@@ -209,7 +210,7 @@ func TestTimelineAndKeptGPUs(t *testing.T) {
 	if diff := cmp.Diff(map[string][]sched.Span{
 		"gpu1-0": {{Experiment: 1, User: "ana", Running: true, From: epoch, To: one, Basis: fsm.BasisLimit}, large, {Experiment: 3, User: "ana", From: three}},
 		"gpu1-1": {large},
-	}, sched.Timeline(w.input())); diff != "" {
+	}, sched.Predict(w.input()).GPUs, cmpopts.IgnoreFields(sched.Span{}, "End")); diff != "" {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff(sched.Kept{Experiment: 2, User: "ana", Until: one}, sched.KeptGPUs(w.input())["gpu1-1"]); diff != "" {
@@ -224,7 +225,7 @@ func TestTimelineShowsARunAgainAfterMaintenance(t *testing.T) {
 	s.Preemptible = true
 	w.submit(s, 1)
 	w.do(&fsm.Reserve{Nodes: []string{"gpu1"}, From: epoch.Add(time.Hour), To: over})
-	if line := sched.Timeline(w.input())["gpu1-0"]; len(line) != 2 || !line[0].To.Equal(epoch.Add(59*time.Minute)) || !line[1].From.Equal(over) {
+	if line := sched.Predict(w.input()).GPUs["gpu1-0"]; len(line) != 2 || !line[0].To.Equal(epoch.Add(59*time.Minute)) || !line[1].From.Equal(over) {
 		t.Errorf("%+v", line)
 	}
 }

@@ -52,12 +52,23 @@ func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
 	r.end, r.finishes = made+f.Expected, min(never, made+s.future.takes(r, f))
 	r.leaves = r.finishes
-	if limit := time.Duration(r.batch.Spec.TimeLimit); limit > 0 {
-		r.limit = min(never, r.start+min(never, limit))
+	if r.batch.Spec.TimeLimit > 0 {
+		r.limit = min(never, r.start+min(never, s.limitOf(r)))
 	}
 	if r.stopping {
 		s.stop(r)
 	}
+}
+
+// limitOf returns the time limit of a run, less what it used before a pause, or 0 if it has none.
+func (s *survey) limitOf(r *run) time.Duration {
+	limit := r.batch.Spec.TimeLimit
+	if r.attempt != nil {
+		limit = r.attempt.LimitLeft(limit)
+	} else if e := s.view.Experiment(r.experiment); e != nil {
+		limit = e.LimitLeft(limit)
+	}
+	return time.Duration(limit)
 }
 
 // stop records that a run is preempted now.

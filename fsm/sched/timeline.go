@@ -72,10 +72,6 @@ type Span struct {
 // timelineDepth is the number of experiments on a GPU's timeline after the running ones.
 const timelineDepth = 4
 
-// Timeline returns, by UUID, the running and the expected experiments of each GPU. Reservations are
-// read from the state instead.
-func Timeline(in Input) map[string][]Span { return Predict(in).GPUs }
-
 // timeline records which runs use each GPU during a look-ahead.
 type timeline struct {
 	on      map[*card][]*run
