@@ -123,7 +123,8 @@ func (p *pass) noteFree(free []Availability) []Availability {
 	if p.placer.freeCards == 0 {
 		return free
 	}
-	b := &fsm.Batch{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}}
+	// Without a command, the spec would fit only machines that have cvlab-kit.
+	b := &fsm.Batch{Spec: fsm.Spec{Shell: "true", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}}
 	n := p.demand.needOf(p.demand.batchOf(b), &fsm.Queued{Experiment: &fsm.Experiment{}, Submission: b})
 	most, before := 0, 0
 	for _, m := range p.machines {
