@@ -57,7 +57,7 @@ func (s *Presenter) resumable(e *fsm.Experiment) api.Resumable {
 	case fsm.ResumableNo:
 		x.Option = api.No
 	}
-	if record := s.View.ResumeRecord(e.User, b.Program); record != nil && !e.Hidden {
+	if record := s.View.ResumeRecord(e.User, b.ResumeProgram); record != nil && !e.Hidden {
 		x.Record = verdict(record.Verdict)
 	}
 	x.Reason = x.Codes.Say("reason", r.Message())
@@ -79,7 +79,7 @@ func (s *Presenter) ResumeRecords(user string) []api.ResumeRecord {
 	records := []api.ResumeRecord{}
 	for r := range s.View.ResumeRecords(user) {
 		// The stored name comes from the command, which may contain secrets.
-		program := s.Spec(s.View.Experiment(r.Experiment)).Program()
+		program := s.Spec(s.View.Experiment(r.Experiment)).ResumeProgram()
 		records = append(records, api.ResumeRecord{User: r.User, Program: program, Verdict: verdict(r.Verdict), Experiment: r.Experiment, At: r.At})
 	}
 	slices.SortStableFunc(records, func(a, b api.ResumeRecord) int { return cmp.Or(cmp.Compare(a.User, b.User), b.At.Compare(a.At)) })

@@ -19,7 +19,7 @@ func validationLoss(v float64) *fsm.Results {
 func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		l.want(201, "POST", "/api/queue/add", tokenAna, `{"config": "project: cats\nrun_name: vit_{{lr}}\nmodel: vit\nlr: [0.001, 0.01, 0.1, 1.0]\ncvlab: {command: python train.py}\n"}`)
+		l.want(201, "POST", "/api/queue/add", tokenAna, `{"config": "project: cats\nrun_name: vit_{{lr}}\nmodel: vit\nlr: [0.001, 0.01, 0.1, 1.0]\ncvlab: {command: python train.py, max_parallel: 1}\n"}`)
 		l.submit("bob", fsm.Spec{Project: "cats", Command: []string{"true"}})
 		run := func(id uint64, loss float64) {
 			token := l.start(id)

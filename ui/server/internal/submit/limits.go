@@ -39,7 +39,7 @@ func warnNotResumable(v fsm.View, user string, s *fsm.Spec) []api.Problem {
 	switch {
 	case !r.OK():
 		why := message.New("api.not_resumable", "reason", r.Message())
-		if record := v.ResumeRecord(user, b.Program); record != nil && r == fsm.ResumableStartedOver {
+		if record := v.ResumeRecord(user, b.ResumeProgram); record != nil && r == fsm.ResumableStartedOver {
 			return []api.Problem{api.NewProblem("resumable", why, message.New("api.clear_resume_record", "experiment", record.Experiment))}
 		}
 		return []api.Problem{api.NewProblem("resumable", why)}
