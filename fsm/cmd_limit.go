@@ -108,6 +108,9 @@ func (c *SetLimit) apply(t *tx) Result {
 		case LimitUrgent:
 			l.Urgent = nil
 		case LimitHigh:
+			if t.meta.version() < VersionOfSlicing { // as on the nodes that have not been upgraded
+				return refuse(Invalid, message.New("state.limit_unknown", "limit", name))
+			}
 			l.High = nil
 		default:
 			return refuse(Invalid, message.New("state.limit_unknown", "limit", name))
