@@ -1,0 +1,104 @@
+package runfiles
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+// playAttempts runs one attempt of an experiment per word, and returns their tokens. The letters
+// of a word are, in order: l lost files, r resumed, o started over, P paused, F failed, C completed.
+func playAttempts(f *fixture.Replica, story string) (tokens []fsm.Token) {
+	spec := fsm.Spec{Project: "p", Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}, Retries: 9, Resumable: new(true)}
+	id, waiting := f.Must(&fsm.Submit{Spec: spec}).Experiments[0], f.Must(&fsm.Submit{Spec: spec}).Experiments[0]
+	for i, word := range strings.Fields(story) {
+		token := f.Must(&fsm.Assign{Experiment: id, Node: fixture.NodeA}).Token
+		start := &fsm.Start{Token: token, Node: fixture.NodeA, BootID: "boot"}
+		if i > 0 {
+			start.Restored = &fsm.Restored{Token: tokens[i-1]}
+		}
+		if strings.Contains(word, "l") {
+			start.Restored.Missing = message.New("resume.files_lost", "attempt", i, "node", "a")
+		}
+		f.Must(start)
+		for _, letter := range word {
+			switch letter {
+			case 'r':
+				f.Must(&fsm.ReportResume{Token: token, Node: fixture.NodeA, Verdict: fsm.VerdictResumed})
+			case 'o':
+				f.Must(&fsm.ReportResume{Token: token, Node: fixture.NodeA, Verdict: fsm.VerdictStartedOver})
+			case 'P':
+				f.Must(&fsm.RequestPause{Token: token, Experiment: waiting})
+				f.Must(&fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPaused})
+			case 'F':
+				f.Must(&fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassUserError, ExitCode: new(1)})
+			case 'C':
+				f.Must(&fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassCompleted, ExitCode: new(0)})
+			}
+		}
+		tokens = append(tokens, token)
+	}
+	return tokens
+}
+
+func TestRetentionOfPauses(t *testing.T) {
+	// The result has a letter per attempt: N needed, S superseded, - neither.
+	for story, want := range map[string]string{
+		"P r":       "NN",
+		"P rP r":    "SNN",
+		"P rC":      "S-",
+		"P C":       "--",
+		"P F F .":   "N-NN",
+		"P P P .":   "--NN",
+		"P P rP .":  "SSNN",
+		"P oF F .":  "N-NN",
+		"P oC":      "--",
+		"P rF lr":   "-NN",
+		"F rF rF r": "--NN",
+	} {
+		f, got := fixture.NewReplica(t), ""
+		for _, token := range playAttempts(f, story) {
+			switch needed, superseded := Needed(f.View(), token), Superseded(f.View(), token); {
+			case needed && superseded:
+				got += "!"
+			case needed:
+				got += "N"
+			case superseded:
+				got += "S"
+			default:
+				got += "-"
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", story, got, want)
+		}
+	}
+}
+
+func TestShedRemovesOnlyLargeCheckpoints(t *testing.T) {
+	dir, large := t.TempDir(), strings.Repeat("x", 1<<20)
+	at := filepath.Join(dir, "runs", "7", "2")
+	fixture.WriteFiles(t, at, map[string]string{"out/last.pt": large, "small.pt": "x", "log.csv": large, "video.mp4": large})
+	fixture.WriteFiles(t, filepath.Join(dir, "records"), map[string]string{"out.log": large})
+	a, err := archive.New(archive.Options{
+		Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: "a", Logger: fixture.Quiet(),
+		Records: func(string) string { return filepath.Join(dir, "records") },
+	})
+	fixture.Must(t, err)
+	removed, err := a.Shed(t.Context(), runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 9}, Experiment: 7, Attempt: 2, Node: "a"})
+	if err != nil || removed != 1 || fixture.HasFile(at, "out", "last.pt") {
+		t.Errorf("removed %d files, %v; want out/last.pt", removed, err)
+	}
+	for _, name := range []string{"small.pt", "log.csv", "video.mp4", "../../../records/out.log"} {
+		if !fixture.HasFile(at, name) {
+			t.Errorf("%s is gone", name)
+		}
+	}
+	fixture.Must(t, a.Close())
+}
