@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -46,15 +47,14 @@ func TestShortRunBorrowsAGPU(t *testing.T) {
 	t.Parallel()
 	python := needs.Python(t, "torch")
 	script, err := filepath.Abs("testdata/resumable.py")
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(t, err)
 	l := (&sharedLab{Node: nodetest.Start(t, 3).Nodes[0], t: t, gates: t.TempDir()}).sliced()
+	slow := filepath.Join(l.gates, "slow")
+	fixture.Must(t, os.WriteFile(slow, nil, 0o600))
 	var trainings []uint64
 	for range 3 {
-		trainings = append(trainings, l.submit("ana", `HURRY=$GATES/0-hurry exec `+python+" "+script, resumable))
+		trainings = append(trainings, l.submit("ana", `SLOW=$GATES/slow exec `+python+" "+script, resumable))
 	}
-	t.Cleanup(func() { l.Propose("ana", &fsm.Cancel{Experiments: trainings}) })
 	for _, id := range trainings {
 		l.WaitStatus(id, fsm.Running)
 		until(t, "the second epoch", func(context.Context) bool { return strings.Contains(l.Output(id), "Epoch 2/") })
@@ -73,7 +73,7 @@ func TestShortRunBorrowsAGPU(t *testing.T) {
 	paused := trainings[i]
 	l.wantAfter(borrower, l.attempts(paused)[0])
 
-	l.open(0, "hurry")
+	fixture.Must(t, os.Remove(slow))
 	weights := map[string]bool{}
 	undisturbed := 0
 	for _, id := range trainings {
@@ -96,7 +96,7 @@ func TestShortRunBorrowsAGPU(t *testing.T) {
 	if got := l.verdict(paused); got != fsm.VerdictResumed {
 		t.Errorf("the verdict is %q: %s", got, resumed.Evidence)
 	}
-	got, err := l.Client().Metrics(t.Context(), client.MetricsQuery{ID: paused, Keys: []string{"loss"}})
+	got, err := l.Client().Metrics(t.Context(), paused, 0, 10, "loss")
 	if err != nil || len(got.Series) != 1 || got.Series[0].Count != 200 {
 		t.Errorf("want a loss for each of 200 epochs, got %+v, %v", got.Series, err)
 	}
@@ -141,9 +141,5 @@ func TestPauseSurvivesATornSave(t *testing.T) {
 	if got := l.Output(long); got != `{"step": 7}` {
 		t.Errorf("it resumed from %q", got)
 	}
-	if torn, err := os.ReadFile(filepath.Join(l.DataDir(), "runs", "1", "1", "checkpoint.json")); err != nil {
-		t.Error(err)
-	} else {
-		t.Logf("the paused attempt left %q", torn)
-	}
+	t.Logf("the paused attempt left %q", l.file(client.FilesQuery{ID: long, Attempt: 1}, "checkpoint.json"))
 }

@@ -1,6 +1,6 @@
 """A training that overwrites last.pt after each epoch, and resumes from it. It knows nothing of cvlab.
 
-An epoch takes two seconds until the file $HURRY exists.
+An epoch takes two seconds while the file $SLOW exists.
 """
 
 import hashlib
@@ -32,7 +32,7 @@ for epoch in range(start + 1, EPOCHS + 1):
         with torch.no_grad():
             for p, v in zip(model.parameters(), velocity):
                 p -= 0.01 * v.mul_(0.9).add_(p.grad)
-    if not os.path.exists(os.environ["HURRY"]):
+    if os.path.exists(os.environ["SLOW"]):
         time.sleep(2)
     print(f"Epoch {epoch}/{EPOCHS} loss={loss.item():.6f}", flush=True)
     torch.save({"model": model.state_dict(), "velocity": velocity, "rng": torch.get_rng_state(), "epoch": epoch}, "last.pt")
