@@ -27,7 +27,7 @@ type pausing struct {
 	at    metrics.Progress
 }
 
-// tellPause runs a story about an attempt on the given machines, which has run for an hour.
+// tellPause runs a story about an attempt on the given machines, which has run for 10 seconds.
 func tellPause(t *testing.T, nodes []string, do func(t *testing.T, p *pausing)) {
 	t.Helper()
 	tell(t, func(t *testing.T, l *lab) {
@@ -53,7 +53,7 @@ func tellPause(t *testing.T, nodes []string, do func(t *testing.T, p *pausing)) 
 		}
 		l.member.must(&fsm.Annotate{Experiments: []uint64{1}, Resumable: fsm.ResumableYes})
 		p.waiting = l.member.must(&fsm.Submit{Spec: command()}).Experiments[0]
-		l.after(time.Hour)
+		l.after(10 * time.Second)
 		do(t, p)
 	})
 }
@@ -110,7 +110,7 @@ func TestPause(t *testing.T) {
 		"waits for the next checkpoint, however long": func(t *testing.T, p *pausing) {
 			p.save()
 			p.request()
-			p.after(10 * time.Minute)
+			p.after(2 * preemptWait)
 			p.wantRunning()
 			p.save()
 			p.wantPaused()
@@ -228,9 +228,9 @@ func TestExitAfterThePauseSignal(t *testing.T) {
 		"exits with the next epoch": {func(p *pausing) { p.after(2 * time.Minute); p.reach(metrics.Progress{Epoch: 4, Epochs: 10}) }, 0, fsm.ClassPaused},
 		"finishes":                  {func(p *pausing) { p.reach(metrics.Progress{Epoch: 10, Epochs: 10, Fraction: 1}) }, 0, fsm.ClassCompleted},
 		"trains all other epochs":   {func(p *pausing) { p.reach(metrics.Progress{Epoch: 10, Epochs: 10, Fraction: 0.9}) }, 0, fsm.ClassCompleted},
-		"saves, and finishes later": {func(p *pausing) { p.withdraw(); p.save(); p.after(time.Hour) }, 0, fsm.ClassCompleted},
-		"saves, and fails later":    {func(p *pausing) { p.withdraw(); p.save(); p.after(time.Hour) }, 1, fsm.ClassUserError},
-		"ignores it, and finishes":  {func(p *pausing) { p.after(10 * time.Minute) }, 0, fsm.ClassCompleted},
+		"saves, and finishes later": {func(p *pausing) { p.withdraw(); p.save(); p.after(leaveTime + time.Second) }, 0, fsm.ClassCompleted},
+		"saves, and fails later":    {func(p *pausing) { p.withdraw(); p.save(); p.after(leaveTime + time.Second) }, 1, fsm.ClassUserError},
+		"ignores it, and finishes":  {func(p *pausing) { p.after(leaveTime + time.Second) }, 0, fsm.ClassCompleted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tellPause(t, nil, func(_ *testing.T, p *pausing) {
@@ -294,15 +294,16 @@ func TestPauseOfAGang(t *testing.T) {
 func TestTimeLimitSpansPauses(t *testing.T) {
 	tellPause(t, nil, func(t *testing.T, p *pausing) {
 		p.member.must(&fsm.Annotate{Experiments: []uint64{1}, TimeLimit: new(fsm.Duration(3 * time.Hour))})
+		p.after(10 * time.Minute)
 		p.request()
 		p.save()
 		token := p.member.assignAgain(1).Attempt.Token
 		p.after(time.Second)
 		p.member.must(&fsm.Annotate{Experiments: []uint64{1}, TimeLimit: new(fsm.Duration(4 * time.Hour))})
 		p.after(time.Second)
-		// It has run for an hour, of which five minutes are credited for the restart.
+		// It has run for ten minutes, of which one is credited for the restart.
 		got := []time.Duration{p.machine.records[token.String()].job.TimeLimit.Round(time.Minute), p.machine.limits[1].Round(time.Minute)}
-		if want := []time.Duration{125 * time.Minute, 185 * time.Minute}; !slices.Equal(got, want) {
+		if want := []time.Duration{171 * time.Minute, 231 * time.Minute}; !slices.Equal(got, want) {
 			t.Errorf("the limits are %v, want %v", got, want)
 		}
 	})

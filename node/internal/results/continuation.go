@@ -24,8 +24,10 @@ const (
 	// pastTimeout bounds reading the earlier attempts and committing a verdict, during which the
 	// other runs of the machine are not looked at.
 	pastTimeout = 5 * time.Second
-	// pastRetry is the interval between tries if either fails.
-	pastRetry = 10 * time.Second
+	// pastRetry is the interval between tries if either fails. For reading, it doubles up to
+	// maxPastRetry.
+	pastRetry    = 10 * time.Second
+	maxPastRetry = 10 * time.Minute
 	// maxSilent is how many attempts without progress are skipped to find the one that is continued.
 	maxSilent = 4
 )
@@ -35,6 +37,7 @@ type continuation struct {
 	mu       sync.Mutex
 	past     *past // nil until it has been read
 	retryAt  time.Time
+	backoff  time.Duration
 	verdict  *fsm.ReportResume // nil while undecided
 	reported bool
 }
@@ -66,7 +69,7 @@ func continued(v fsm.View, a *fsm.Attempt) *fsm.Attempt {
 }
 
 // pastOf returns the past of an attempt, or nil if it has none or that cannot be read now.
-func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, epochs int) *past {
+func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) *past {
 	k := &o.continuation
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -75,9 +78,10 @@ func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *open
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
 	defer cancel()
-	p, err := c.readPast(ctx, v, a, epochs)
+	p, err := c.readPast(ctx, v, a, configuredEpochs(v, a))
 	if err != nil {
-		k.retryAt = time.Now().Add(pastRetry)
+		k.backoff = min(max(pastRetry, 2*k.backoff), maxPastRetry)
+		k.retryAt = time.Now().Add(k.backoff)
 		c.Logger.DebugContext(ctx, "could not read the progress of earlier attempts", "token", a.Token.String(), "error", err)
 		return nil
 	}

@@ -28,11 +28,7 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 
 // progressOf is like progressNow, and also reports whether the progress is the attempt's own.
 func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p metrics.Progress, own bool) {
-	epochs := 0
-	if e := v.Experiment(a.Experiment); e != nil {
-		epochs = v.Spec(e).Epochs
-	}
-	past := c.pastOf(ctx, v, a, o, epochs)
+	epochs, past := configuredEpochs(v, a), c.pastOf(ctx, v, a, o)
 	p, own = o.said.progress(ctx, o.files, epochs)
 	if !own {
 		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
@@ -41,6 +37,14 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 		return past.progress(epochs), false
 	}
 	return p, true
+}
+
+// configuredEpochs returns the number of epochs in an attempt's config, or 0.
+func configuredEpochs(v fsm.View, a *fsm.Attempt) int {
+	if e := v.Experiment(a.Experiment); e != nil {
+		return v.Spec(e).Epochs
+	}
+	return 0
 }
 
 func fromMetrics(series []metrics.Series, announced, configured int) metrics.Progress {

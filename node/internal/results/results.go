@@ -29,14 +29,15 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, resultsTime)
+	// Reading earlier attempts and committing a verdict have their own timeouts.
+	c.pastOf(ctx, v, a, o)
+	defer c.observe(ctx, v, a, o)
+	limited, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
-	if _, err := o.run.Update(ctx, time.Now(), true); err != nil {
+	if _, err := o.run.Update(limited, time.Now(), true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
-	at := c.progressNow(ctx, v, a, o)
-	c.observe(ctx, v, a, o)
-	return c.results(ctx, v, a, seriesOf(o.run), at)
+	return c.results(limited, v, a, seriesOf(o.run), c.progressNow(limited, v, a, o))
 }
 
 // seriesOf lists what a run has measured, without the figures of its machine.

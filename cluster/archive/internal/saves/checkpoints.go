@@ -37,7 +37,11 @@ func gradeOf(name string) grade {
 	dir, base := path.Split(name)
 	parent := path.Base(dir)
 	if base[0] == '.' || hasExt(base, ".tmp", ".part", ".py", ".yaml", ".yml", ".csv") ||
-		mentions(base, "best", "final", "pretrained", "pred", "feat", "embed", "logit", "sample", "cache", "config", "args", "metric", "result") {
+		mentions(base, "best", "final", "pretrained") {
+		return unrelated
+	}
+	explicit := mentions(base, "checkpoint", "ckpt") && !IsText(base)
+	if !explicit && mentions(base, "pred", "feat", "embed", "logit", "sample", "cache", "config", "args", "metric", "result") {
 		return unrelated
 	}
 	resumes := mentions(base, "last", "latest", "checkpoint", "ckpt", "resume", "snapshot", "state", "optim") || saveDir(name) != ""

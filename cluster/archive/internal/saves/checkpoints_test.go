@@ -13,6 +13,7 @@ func TestMayResume(t *testing.T) {
 	for _, name := range []string{
 		"last.pt", "out/checkpoint.pth", "out/last.pth.tar", "checkpoint-500/model.safetensors", "logs/version_0/checkpoints/epoch=3-step=40.ckpt",
 		"model_12.pt", "runs/final_try/latest.pkl", "checkpoints/500/d/0a1b", "checkpoints/e3.json", "state.json", "data/ckpt.pt", "model.h5",
+		"epoch=3-val_metric=0.4.ckpt",
 	} {
 		if !MayResume(name) {
 			t.Errorf("%s is not taken for a checkpoint", name)

@@ -17,7 +17,7 @@ import (
 
 func TestPrintPaused(t *testing.T) {
 	started := new(time.Now())
-	detail := api.Detail{Attempts: []api.Attempt{
+	detail := map[string][]api.Attempt{"attempts": {
 		{Number: 1, StartedAt: started, Class: fsm.ClassUserError},
 		{Number: 2, StartedAt: started, Class: fsm.ClassPaused},
 		{Number: 3, Class: fsm.ClassPreempted},
