@@ -20,8 +20,11 @@ type Assign struct {
 	// Backfill and Share become the attempt's.
 	Backfill Backfill `json:"backfill,omitempty" since:"7"`
 	Share    uint64   `json:"share,omitempty" since:"7"`
-	// Borrowed reports that a resumable experiment gets idle GPUs beyond its user's limit.
+	// Borrowed reports that a resumable experiment gets idle GPUs beyond its user's limit, or, with
+	// BackfillPausable, GPUs that are reserved for another experiment.
 	Borrowed bool `json:"borrowed,omitempty" since:"17"`
+	// Overtook reports that an experiment which is not resumable gets the GPUs of a paused one.
+	Overtook bool `json:"overtook,omitempty" since:"17"`
 	// Point has the values for a trial of a search that has none yet.
 	Point Point `json:"point,omitempty" since:"8"`
 }
@@ -83,7 +86,7 @@ func (c *Assign) apply(t *tx) Result {
 	a := &Attempt{
 		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: e.Attempts + 1,
 		Node: c.Node, GPUs: c.GPUs, State: AttemptAssigned, AssignedAt: t.now, Lease: c.Lease, RunAs: t.runAs(e.User),
-		Backfill: c.Backfill, Share: c.Share, Borrowed: c.Borrowed,
+		Backfill: c.Backfill, Share: c.Share, Borrowed: c.Borrowed, Overtook: c.Overtook,
 	}
 	if len(slots) > 1 {
 		for _, s := range slots {

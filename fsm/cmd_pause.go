@@ -214,7 +214,7 @@ func (c *ConfirmPause) apply(t *tx) Result {
 		return refused
 	case a.Pause.Committed():
 		return ok() // a duplicate
-	case a.Pause == nil || !v.Pausable(a) || v.Experiment(a.Pause.For).Status != Pending:
+	case a.Pause == nil || !v.Pausable(a) || v.Experiment(a.Pause.For).Status != Pending || v.servedByAnother(a):
 		return refuse(Conflict, message.New("state.pause_not_requested", "attempt", a.Token))
 	}
 	request := *a.Pause
@@ -228,6 +228,23 @@ func (c *ConfirmPause) apply(t *tx) Result {
 	request.Stopping = true
 	t.preemptAttempt(a, a.Node, v.pausedFor(request.For))
 	return ok()
+}
+
+// servedByAnother reports whether another pause already frees the single GPU for which a is asked
+// to pause. Several runs may be asked, and runs that started together save at the same moment.
+func (v View) servedByAnother(a *Attempt) bool {
+	spec := v.Spec(v.Experiment(a.Pause.For))
+	if d := spec.Device; d.Count > 1 || d.Nodes > 1 || len(d.Indexes) > 1 {
+		return false
+	}
+	for other := range v.Open("") {
+		// Runs on one machine may have to pause together, to free a shared GPU, cores or memory.
+		together := other.Node == a.Node && (other.Share > 0 || !spec.Resources().IsZero())
+		if other.Pause.Committed() && other.Pause.For == a.Pause.For && !together {
+			return true
+		}
+	}
+	return false
 }
 
 // pausedFor returns the reason of a pause in favor of an experiment, which may be 0.

@@ -16,6 +16,7 @@ const (
 	BackfillLimit     Backfill = "limit"     // its time limit expires in time
 	BackfillForecast  Backfill = "forecast"  // it is expected to finish in time
 	BackfillStoppable Backfill = "stoppable" // it is preempted when the slots are needed
+	BackfillPausable  Backfill = "pausable"  // it is paused when the slots are needed, and is Borrowed
 )
 
 // Standing returns the priority that protects an experiment from preemption and pauses. Raising the

@@ -61,6 +61,7 @@ func (v View) ordered(more *Batch) []*Queued {
 // more.
 func (v View) waiting(more *Batch) []Queued {
 	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
+	ranker := v.Ranker()
 	var last prospect
 	i, ofBatch := 0, uint64(0) // the batch whose experiments share last
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
@@ -69,6 +70,7 @@ func (v View) waiting(more *Batch) []Queued {
 		}
 		if q.batchID != ofBatch || q.distinct {
 			last = forecasts.queued(&q)
+			last.length = ranker.queuedLength(&q, last)
 		}
 		all[i].fill(at, &q, now)
 		all[i].Forecast, all[i].length = last.Forecast, last.length
@@ -78,7 +80,7 @@ func (v View) waiting(more *Batch) []Queued {
 		return true
 	})
 	for i := 0; more != nil && i < more.Count; i++ {
-		all = append(all, forecasts.queuedOf(newExperiment(more, i, now), more))
+		all = append(all, forecasts.queuedOf(newExperiment(more, i, now), more, ranker))
 	}
 	return all
 }

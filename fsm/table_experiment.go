@@ -255,8 +255,9 @@ type Attempt struct {
 	// Verdict and Evidence are as in ReportResume.
 	Verdict  Verdict         `json:"verdict,omitempty"`
 	Evidence message.Message `json:"evidence,omitzero"`
-	// Borrowed is as in Assign.
+	// Borrowed and Overtook are as in Assign.
 	Borrowed bool `json:"borrowed,omitempty"`
+	Overtook bool `json:"overtook,omitempty"`
 	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate. The
 	// discount requires Proven: it has published a checkpoint, or its program was seen to resume.
 	High       bool `json:"high,omitempty"`

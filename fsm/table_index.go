@@ -30,21 +30,21 @@ type queueEntry struct {
 
 	workload  Workload
 	batchID   uint64
-	created   int64 // Unix time in seconds
+	created   int64 // Unix time in seconds, plus the time that it has run, which is no waiting time
 	timeLimit Duration
 	slots     int32
 	moved     Moved
 	// distinct is set if the experiment's forecast may differ from its siblings', because it has had
-	// an attempt or has its own time limit. ordinary is as in Queued.
+	// an attempt or has its own options. ordinary is as in Queued.
 	distinct, inSweep, ordinary bool
 }
 
 func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 	s := &b.Spec
 	return queueEntry{
-		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Unix(), timeLimit: s.TimeLimit,
-		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.TimeLimit != nil, inSweep: b.Count > 1,
-		ordinary: s.Device.Kind != DeviceCPU && e.TimeLimit == nil && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
+		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Add(time.Duration(e.Served)).Unix(), timeLimit: s.TimeLimit,
+		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.TimeLimit != nil || e.Resumable != "", inSweep: b.Count > 1,
+		ordinary: s.Device.Kind != DeviceCPU && e.TimeLimit == nil && e.Resumable == "" && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
 	}
 }
 
@@ -65,7 +65,7 @@ type OpenPart struct {
 	Batch      *Batch
 	Experiment uint64
 	// Ordinary is set if the attempt has started on a single machine, in an unshared and unreserved
-	// slot, and is neither borrowed, asked to pause nor being preempted.
+	// slot, and has no part in time-slicing, and is not being preempted.
 	Ordinary bool
 
 	// Throttled is set if the batch has max_parallel.
@@ -84,7 +84,7 @@ func (p *OpenPart) Within(n *Node) bool { return len(n.GPUs) > 0 && p.inventory 
 
 func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: toNano(a.StartedAt)}
-	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero() && a.Pause == nil && !a.Borrowed
+	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero() && a.Pause == nil && !a.Borrowed && !a.Overtook
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
 		if p.Batch = f.batches.get(e.Batch).For(e); p.Batch != nil {
 			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
@@ -111,7 +111,7 @@ type Queued struct {
 	Priority  Priority
 	Moved     Moved
 	// Ordinary is set if the experiment requests GPUs, has had no attempt, and has neither
-	// dependencies nor its own time limit.
+	// dependencies nor its own time limit or resumable option.
 	Ordinary bool
 	// Slots is the number of GPUs or CPU slots that the experiment needs simultaneously.
 	Slots    int64
@@ -128,14 +128,14 @@ func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 	q.Ordinary, q.Slots, q.Workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
 }
 
-func (f *Forecaster) queuedOf(e *Experiment, b *Batch) Queued {
-	p := f.prospectOf(e, b)
-	q := Queued{Forecast: p.Forecast, length: p.length}
-	q.fill(placeOf(e), new(newQueueEntry(e, b)), f.view.Time())
+func (f *Forecaster) queuedOf(e *Experiment, b *Batch, r *Ranker) Queued {
+	p, entry := f.prospectOf(e, b), newQueueEntry(e, b)
+	q := Queued{Forecast: p.Forecast, length: r.queuedLength(&entry, p)}
+	q.fill(placeOf(e), &entry, f.view.Time())
 	return q
 }
 
 // Queued returns any experiment as it would appear in the queue.
 func (v View) Queued(e *Experiment) *Queued {
-	return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch).For(e)))
+	return new(v.Forecaster().queuedOf(e, v.Batch(e.Batch).For(e), v.Ranker()))
 }

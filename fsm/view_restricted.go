@@ -138,7 +138,7 @@ func (v View) redactAttempt(a *Attempt) *Attempt {
 	shown := &Attempt{
 		Token: a.Token, Experiment: a.Experiment, Number: a.Number, Previous: a.Previous, Node: a.Node, GPUs: a.GPUs, State: a.State, Class: a.Class,
 		StoppedBy: a.StoppedBy, Lease: a.Lease, Lacks: a.Lacks, Waited: a.Waited, Load: a.Load, DiskBytes: a.DiskBytes, Backfill: a.Backfill, Share: a.Share,
-		Pause: a.Pause, Borrowed: a.Borrowed,
+		Pause: a.Pause, Borrowed: a.Borrowed, Overtook: a.Overtook,
 		AssignedAt: a.AssignedAt, StartedAt: a.StartedAt, EndedAt: a.EndedAt, EndIndex: a.EndIndex,
 	}
 	for _, p := range a.Gang {

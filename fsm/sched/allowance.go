@@ -1,6 +1,8 @@
 package sched
 
 import (
+	"slices"
+
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -23,11 +25,19 @@ func (a *allowance) room(gpus int64, experiment uint64) bool {
 	return a.Allows(a.used+a.reserved+gpus) || a.reservedFor == experiment && a.Allows(a.used+gpus)
 }
 
+// counts reports whether a run uses the allowance.
+func (a *allowance) counts(r *run) bool {
+	return r.gpus > 0 && (a.User != "" && r.batch.User == a.User && !r.beyondLimit() || a.Project != "" && r.batch.Spec.ProjectName() == a.Project)
+}
+
 // allowances caches the allowance of each user and project during a pass. GPU use is not counted if
 // there are no limits.
 type allowances struct {
 	used map[fsm.Subject]int64
-	of   map[fsm.Subject]*allowance
+	// borrowed holds the GPUs that each user's runs have borrowed beyond the limit. They count only
+	// against the limits of projects.
+	borrowed map[string]int64
+	of       map[fsm.Subject]*allowance
 	// stopped holds the allowances of each workload that has hit a limit.
 	stopped map[fsm.Workload][]*allowance
 	// last caches the latest lookup, for user and project, since adjacent queue entries usually
@@ -43,13 +53,17 @@ func (s *survey) newAllowances() allowances {
 			used[fsm.Subject{User: b.User}] += gpus
 			used[fsm.Subject{Project: b.Spec.ProjectName()}] += gpus
 		}
+		borrowed := map[string]int64{}
 		for _, r := range s.runs {
-			add(r.batch, r.gpus)
+			if add(r.batch, r.gpus); s.slice > 0 && r.beyondLimit() {
+				used[fsm.Subject{User: r.batch.User}] -= r.gpus
+				borrowed[r.batch.User] += r.gpus
+			}
 		}
 		for _, h := range s.notLoaded { // sums are the same in any order
 			add(h.batch, h.gpus)
 		}
-		return allowances{used: used, of: map[fsm.Subject]*allowance{}, stopped: map[fsm.Workload][]*allowance{}}
+		return allowances{used: used, borrowed: borrowed, of: map[fsm.Subject]*allowance{}, stopped: map[fsm.Workload][]*allowance{}}
 	}
 	return allowances{}
 }
@@ -131,6 +145,92 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 	}
 }
 
+// beyondLimit reports whether a run was started beyond its user's limit.
+func (r *run) beyondLimit() bool { return r.borrowed && r.backfill != fsm.BackfillPausable }
+
+// overdrawn reports whether a run was started beyond its user's limit, which is still exceeded.
+func (d *demand) overdrawn(r *run) bool {
+	return r.beyondLimit() && slices.ContainsFunc(d.allowancesOf(r.batch.User, r.batch.Spec.ProjectName()), func(a *allowance) bool {
+		return a.User != "" && !a.Allows(a.used+d.allowances.borrowed[a.User])
+	})
+}
+
+// mayBorrow reports whether an experiment may use GPUs that it has to give back by a pause. It may
+// not if that has just failed, because it would lose its work again.
+func (s *survey) mayBorrow(q *fsm.Queued) bool {
+	if s.slice == 0 || !s.hasGPU || q.Submission.Spec.Device.Kind == fsm.DeviceCPU || !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
+		return false
+	}
+	last := s.view.Attempt(q.Token)
+	return last == nil || !last.Borrowed || last.Class != fsm.ClassPreempted
+}
+
+// borrows reports whether an experiment that is at its user's limit, and at no other, may exceed it.
+func (p *pass) borrows(q *fsm.Queued, n *need, b *batch) bool {
+	over := b.exceeded(n, q.ID)
+	return len(over) == 1 && over[0].User != "" && over[0].Allows(n.gpusAtOnce()) && p.mayBorrow(q)
+}
+
+// exceeded returns all allowances that have no room for an experiment.
+func (b *batch) exceeded(n *need, experiment uint64) []*allowance {
+	return slices.DeleteFunc(slices.Clone(b.allowances), func(a *allowance) bool { return a.room(n.gpusAtOnce(), experiment) })
+}
+
+// lendIdle gives the GPUs that no other experiment can use to resumable ones beyond their users'
+// limits.
+func (p *pass) lendIdle(queue []*fsm.Queued) {
+	if p.slice == 0 || len(p.demand.allowances.stopped) == 0 {
+		return
+	}
+	started := map[uint64]bool{}
+	for _, a := range p.plan.Assignments {
+		started[a.Experiment] = true
+	}
+	for _, q := range queue {
+		if p.placer.freeCards == 0 || p.most > 0 && len(p.plan.Assignments) >= p.most {
+			return
+		}
+		if p.demand.allowances.stopped[q.Workload] == nil || started[q.ID] || p.slicer.awaited[q.ID] != nil || !p.mayBorrow(q) {
+			continue
+		}
+		b := p.demand.batchOf(q.Submission)
+		n := p.demand.needOf(b, q)
+		if p.hindrance(q, b) != noSlot || !p.borrows(q, n, b) {
+			continue
+		}
+		on := p.placer.find(q, n)
+		if on == nil {
+			continue
+		}
+		r := p.start(q, n, on)
+		if r.borrowed = true; r.backfill == fsm.BackfillPausable {
+			r.backfill = "" // it gives way to every experiment
+		}
+		a := &p.plan.Assignments[len(p.plan.Assignments)-1]
+		a.Borrowed, a.Backfill, b.running = true, r.backfill, append(b.running, q.ID)
+		for _, a := range b.allowances {
+			if a.counts(r) {
+				a.used += r.gpus
+			}
+		}
+		if p.watch[q.ID] {
+			p.outcomes[q.ID] = outcome{cause: starts, batch: b, queued: q, need: n, on: on}
+		}
+	}
+}
+
+// swapWithin pauses runs that count against the limits at which an experiment waits, so that a user
+// whose trainings fill the limit can still run a test.
+func (p *pass) swapWithin(q *fsm.Queued, n *need, b *batch) {
+	if !p.slicer.mayPause(q) || p.borrows(q, n, b) && p.placer.find(q, n) != nil {
+		return
+	}
+	// The paused runs free at least as many GPUs as the experiment takes.
+	if over := b.exceeded(n, q.ID); !slices.ContainsFunc(over, func(a *allowance) bool { return !a.room(0, q.ID) }) {
+		p.slicer.pauseFor(q, n, over)
+	}
+}
+
 // possible reports whether enough unreserved machines, busy or not, could satisfy a need.
 func (s *survey) possible(n *need) bool {
 	if !n.judged {
@@ -180,7 +280,7 @@ func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64,
 func (ex *explainer) holders(of *allowance) []uint64 {
 	var ids []uint64
 	for _, r := range ex.s.runs {
-		if r.gpus > 0 && (of.User != "" && r.batch.User == of.User || of.Project != "" && r.batch.Spec.ProjectName() == of.Project) {
+		if of.counts(r) {
 			ids = append(ids, r.experiment)
 		}
 	}

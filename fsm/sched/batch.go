@@ -59,18 +59,24 @@ func (b *batch) full() bool { return b.spec.MaxParallel > 0 && len(b.running) >=
 
 func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	e, entries := q.Experiment, d.reserver.entriesOf(q)
-	if (q.Ordinary || e.Attempts == 0) && b.need != nil && b.need.entries == entries {
+	var heir uint64
+	if d.reserver.slicer.heirs[q.ID] != nil {
+		heir = q.ID
+	}
+	if (q.Ordinary || e.Attempts == 0) && b.need != nil && b.need.entries == entries && b.need.heir == heir {
 		return b.need
 	}
 	k := d.s.keyOf(b.spec)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
-	k.inputText = inputText(b.user, b.spec)
+	k.inputText, k.heir = inputText(b.user, b.spec), heir
 	if e.Attempts == 0 {
 		b.need = d.intern(k, b, nil)
 		return b.need
 	}
 	last := d.s.view.Attempt(e.Token)
 	switch rebooted := last != nil && d.s.view.Rebooted(last, e.AvoidNode); {
+	case last != nil && last.Class == fsm.ClassPaused: // its files are there
+		k.home = last.Node
 	case rebooted && last.Class == fsm.ClassPreempted: // an orderly reboot
 		k.home = e.AvoidNode
 	case rebooted && last.Class == fsm.ClassNodeLost: // the run may have crashed the machine

@@ -11,8 +11,9 @@ import (
 // otherwise starve. It decides what may backfill those slots, what is preempted, and which
 // experiment gets the promise.
 type reserver struct {
-	s    *survey
-	plan *Plan // receives preemptions, the promise and the time to plan again
+	s      *survey
+	slicer *slicer
+	plan   *Plan // receives preemptions, the promise and the time to plan again
 
 	// claims starts with the claims of reservations, whose count is in reservations. keeping is set
 	// once a pending experiment reserves slots.
@@ -45,6 +46,8 @@ type claim struct {
 	// forecastBy, or if stoppable is set and it is preemptible.
 	limitBy, forecastBy time.Duration
 	stoppable           bool
+	// pausable admits resumable work. handover marks a closed claim on GPUs that pauses free.
+	pausable, handover bool
 }
 
 const closed = -1
@@ -58,6 +61,7 @@ const (
 	unrestricted
 	byLimit
 	byForecast
+	byPausing
 	byStopping
 	barred
 )
@@ -68,6 +72,8 @@ func backfillOf(e entry) fsm.Backfill {
 		return fsm.BackfillLimit
 	case byForecast:
 		return fsm.BackfillForecast
+	case byPausing:
+		return fsm.BackfillPausable
 	case byStopping:
 		return fsm.BackfillStoppable
 	}
@@ -100,6 +106,9 @@ func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 		f.Basis == fsm.BasisNone && c.reservation != nil && unknownClearance < c.forecastBy-rs.s.at:
 		return byForecast
 	}
+	if c.pausable && rs.s.mayBorrow(q) {
+		return byPausing
+	}
 	return barred
 }
 
@@ -123,6 +132,8 @@ func (rs *reserver) open(c *claim) *claim {
 
 func (n *need) entry(c *claim) entry {
 	switch {
+	case c.handover && c.experiment.ID == n.heir:
+		return unrestricted
 	case c.index == closed:
 		return barred
 	case c.index >= len(n.entries): // the claim came later in the queue

@@ -67,6 +67,8 @@ func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
 	case rest == 0:
 	case len(p.reserver.victims[next]) > 0:
 		f.Waiting = message.New("plan.preempts", "experiments", numbered(p.reserver.victims[next]))
+	case len(p.slicer.awaited[next]) > 0:
+		f.Waiting = message.New("plan.awaits_pause", "experiments", numbered(p.slicer.awaited[next]))
 	case b.full():
 		f.Waiting = message.New("plan.others_wait_for_max_parallel", "others", rest, "max_parallel", spec.MaxParallel)
 	case over != nil && f.Now == 0:

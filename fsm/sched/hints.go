@@ -42,6 +42,9 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	if len(ex.reserver.claims) > 0 && startsWith(func(s *fsm.Spec) { s.Preemptible = true }) {
 		hints = append(hints, message.New("plan.hint_preemptible"))
 	}
+	if ex.s.slice > 0 && o.queued.Submission.Spec.Resumable == nil && startsWith(func(s *fsm.Spec) { s.Resumable = new(true) }) {
+		hints = append(hints, message.New("plan.hint_resumable"))
+	}
 	for gpus := o.need.gpus / 2; gpus > 0; gpus /= 2 {
 		if startsWith(func(s *fsm.Spec) { s.Device.Count = gpus }) {
 			return append(hints, message.New("plan.hint_fewer_gpus", "gpus", gpus))

@@ -28,8 +28,9 @@ func (rs *reserver) seatOf(q *fsm.Queued, m *machine, c *card, runs []*run) seat
 	s := seat{machine: m, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
 	for _, r := range runs {
 		if !rs.makesWay(r, q, m) {
-			s.free, s.limit = max(s.free, rs.s.timed(r).end), max(s.limit, rs.s.timed(r).limit)
-			s.guessed = s.guessed || r.basis == fsm.BasisNone
+			free, paused := rs.slicer.freeAt(r, q)
+			s.free, s.limit = max(s.free, free), max(s.limit, r.limit)
+			s.guessed = s.guessed || !paused && r.basis == fsm.BasisNone
 		}
 	}
 	return s
@@ -149,14 +150,20 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 			c.stoppable = true
 			// A backfilled run that overruns must not admit another that may overrun, or the wait
 			// would be unbounded.
+			free, paused := rs.slicer.freeAt(r, q)
 			if r.backfill != fsm.BackfillForecast {
-				c.forecastBy = max(c.forecastBy, rs.s.timed(r).end)
+				c.forecastBy = max(c.forecastBy, free)
 			}
+			c.pausable = c.pausable || !paused && (r.basis == fsm.BasisNone || free-rs.s.at > rs.s.slice)
 		}
+	}
+	// A run may never write a checkpoint, so it must not enter where a latest start is promised.
+	if q == rs.promised && !slices.ContainsFunc(seats, func(s seat) bool { return s.limit >= never }) {
+		c.pausable = false
 	}
 	c.limitBy = max(c.limitBy, c.start)
 	if rs.s.limits.NoBackfill {
-		c.limitBy, c.forecastBy, c.stoppable = 0, 0, false
+		c.limitBy, c.forecastBy, c.stoppable, c.pausable = 0, 0, false, false
 	}
 	rs.put(c, seats)
 	return c
@@ -169,7 +176,9 @@ func (rs *reserver) put(c *claim, seats []seat) {
 			here := slices.DeleteFunc(slices.Clone(seats), func(o seat) bool { return o.machine != s.machine })
 			s.resourceClaims = append(s.resourceClaims, resourceClaim{c, runsOn(here)})
 		} else if s.card != nil {
-			s.card.claims = append(s.card.claims, c)
+			if heir := s.card.heir(); heir == 0 || heir == c.experiment.ID { // otherwise the heir goes first
+				s.card.claims = append(s.card.claims, c)
+			}
 		} else if !slices.ContainsFunc(s.slotClaims, func(o *claim) bool { return o.experiment == c.experiment }) {
 			s.slotClaims = append(s.slotClaims, c)
 		}

@@ -119,6 +119,10 @@ func (s *survey) runOf(p *fsm.OpenPart) *run {
 	r.experiment, r.batch, r.attempt = p.Experiment, p.Batch, a
 	if !p.Ordinary {
 		r.share, r.backfill, r.stopping, r.assigned = a.Share, a.Backfill, !a.Preempting.IsZero(), a.State == fsm.AttemptAssigned
+		r.borrowed, r.overtook = a.Borrowed, a.Overtook
+		if a.Pause != nil && (a.Pause.Committed() || !r.stopping) {
+			r.request = request{waiter: a.Pause.For, made: min(0, a.Pause.At.Sub(s.began))}
+		}
 		if len(a.Gang) > 0 {
 			s.gangs[a] = r
 		}

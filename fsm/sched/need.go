@@ -31,6 +31,8 @@ type need struct {
 	sought bool
 	// noRoom is set once preemption was found not to help.
 	noRoom bool
+	// outbid is the last experiment that found no runs to pause.
+	outbid *bidder
 	// probed is set once outsized is known: that cores or memory keep it from slots that are free.
 	probed, outsized bool
 	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
@@ -55,6 +57,8 @@ type needKey struct {
 	strictly bool
 	// home is the ID of a machine to prefer, because it has the files of the last attempt.
 	home string
+	// heir is the experiment's ID if pauses free GPUs for it.
+	heir uint64
 	// kit is set when cvlab-kit runs it.
 	kit bool
 	// faultText has the keys of the need's faults, and lackText the machines that lacked something lately.

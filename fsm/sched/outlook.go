@@ -87,7 +87,7 @@ func (s *survey) lookAhead(queue []*fsm.Queued, more func(*pass) bool) (cut bool
 				next = min(next, d.arrives)
 			}
 		}
-		if !more(p) || next >= never {
+		if next = s.commitPauses(next); !more(p) || next >= never {
 			return false
 		}
 		queue = s.requeue(queue, next)
@@ -96,7 +96,8 @@ func (s *survey) lookAhead(queue []*fsm.Queued, more func(*pass) bool) (cut bool
 	return true
 }
 
-// requeue puts the preempted runs that have exited by the given time at the end of their priority.
+// requeue puts the preempted runs that have exited by the given time at the end of their priority,
+// and the paused ones where their rank puts them.
 func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 	for _, r := range s.runs {
 		if !r.stopping || r.leaves > by {
@@ -110,6 +111,13 @@ func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 			continue
 		}
 		e := *stored
+		if r.queued != nil {
+			e = *r.queued.Experiment
+		}
+		if r.request.waiter != 0 {
+			queue = s.requeuePaused(queue, r, e, by)
+			continue
+		}
 		e.Class, e.QueuedAt = fsm.ClassPreempted, s.began.Add(by)
 		at := len(queue)
 		for at > 0 && queue[at-1].Priority < e.Priority {

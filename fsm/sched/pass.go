@@ -52,6 +52,7 @@ type pass struct {
 	demand   demand
 	placer   placer
 	reserver reserver
+	slicer   slicer
 
 	// watch are the experiments whose outcome is wanted.
 	watch    map[uint64]bool
@@ -65,7 +66,8 @@ func (s *survey) newPass() *pass {
 	s.packed = slices.ContainsFunc(s.runs, func(r *run) bool { return r.share > 0 })
 	p.demand = newDemand(s, &p.plan, &p.reserver)
 	p.placer = newPlacer(s)
-	p.reserver = reserver{s: s, plan: &p.plan, victims: map[uint64][]uint64{}}
+	p.slicer = slicer{s: s, plan: &p.plan, reserver: &p.reserver, demand: &p.demand}
+	p.reserver = reserver{s: s, slicer: &p.slicer, plan: &p.plan, victims: map[uint64][]uint64{}}
 	p.reserver.claimReservations()
 	return p
 }
@@ -89,7 +91,9 @@ func (p *pass) walk(queue []*fsm.Queued) {
 	if p.promise != nil {
 		promised = slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == p.promise.Experiment })
 	}
+	p.slicer.begin(queue)
 	for _, q := range queue {
+		p.handOver(q.Priority)
 		if promised >= 0 && q.Priority == queue[promised].Priority {
 			p.honor(queue[promised])
 			promised = -1
@@ -106,18 +110,20 @@ func (p *pass) walk(queue []*fsm.Queued) {
 		}
 	}
 	p.reserver.makePromise()
+	p.lendIdle(queue)
+	p.slicer.finish(len(queue) > len(p.plan.Assignments))
 }
 
 // hopeless says whether looking at an experiment would change nothing: no card is left and others come first for what is kept, a limit is used up,
 // or another of its batch has found no slot. That is nearly all of a long queue.
 func (p *pass) hopeless(q *fsm.Queued) bool {
-	if q == p.reserver.promised {
+	if q == p.reserver.promised || p.slicer.heirs[q.ID] != nil {
 		return false
 	}
-	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && p.reserver.oldest.Queued != nil && q.ID > p.reserver.oldest.ID {
+	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && p.reserver.oldest.Queued != nil && q.ID > p.reserver.oldest.ID && !p.slicer.mayPause(q) {
 		return true
 	}
-	if q.Ordinary && p.hasGPU && p.demand.allowances.usedUp(q) {
+	if q.Ordinary && p.hasGPU && p.demand.allowances.usedUp(q) && !p.slicer.mayPause(q) {
 		return true
 	}
 	b := p.demand.lastBatch
@@ -129,7 +135,7 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 
 // isTypical reports whether an experiment still needs what its batch was submitted with.
 func (b *batch) isTypical(q *fsm.Queued) bool {
-	return (q.Ordinary || q.Attempts == 0 && q.TimeLimit == nil) && q.Priority == b.spec.Priority
+	return (q.Ordinary || q.Attempts == 0 && q.TimeLimit == nil && q.Resumable == "") && q.Priority == b.spec.Priority
 }
 
 // excuse puts back what machines have failed that are taken for broken.
@@ -171,7 +177,7 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 		p.plan.wake(p.now, q.NotBefore)
 	case noSlot:
 		p.place(q, &o)
-		b.stuck = (o.cause == noSlot || o.cause == atLimit) && b.isTypical(q)
+		b.stuck = (o.cause == noSlot || o.cause == atLimit) && b.isTypical(q) && p.slicer.awaited[q.ID] == nil
 	}
 	return o
 }
@@ -183,6 +189,7 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 		o.cause, o.need, o.ahead = atLimit, n, o.over.waiting
 		o.over.waiting++
 		p.demand.allowances.stopped[q.Workload] = o.allowances
+		p.swapWithin(q, n, o.batch)
 		if n.large() {
 			p.reserve(o.batch, n, q.ID)
 		}
@@ -191,7 +198,7 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	o.need, o.ahead = n, *p.waiting.of(n)
 	if o.on = p.placer.find(q, n); o.on != nil {
 		o.cause = starts
-		p.plan.Assignments = append(p.plan.Assignments, p.placer.take(q, n, o.on))
+		p.start(q, n, o.on)
 		o.use(n, q.ID)
 		return
 	}
@@ -202,9 +209,19 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 		return
 	}
 	p.placer.noteShortage(n)
+	paused := p.slicer.pauseFor(q, n, nil)
+	if paused != noPause {
+		o.use(n, q.ID)
+	}
+	if paused == pauseExpected {
+		if len(p.reserver.victims[q.ID]) > 0 {
+			o.cause = preempts
+		}
+		return
+	}
 	p.reserver.noteWaiter(q, n)
 	p.reserver.keepFor(q, n)
-	if n.large() {
+	if n.large() && paused == noPause {
 		p.reserve(o.batch, n, q.ID)
 	}
 	if n.strictly {
@@ -213,4 +230,22 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	for _, id := range sortedKeys(n.faults) {
 		p.plan.wake(p.now, n.faults[id].Until)
 	}
+}
+
+// start assigns an experiment its slots, and returns its run.
+func (p *pass) start(q *fsm.Queued, n *need, on []verdict) *run {
+	inherits := n.heir != 0 && slices.ContainsFunc(on, func(v verdict) bool {
+		return slices.ContainsFunc(v.give[:n.gpus], func(c *card) bool { return c.heir() == q.ID })
+	})
+	a := p.placer.take(q, n, on)
+	r := p.runs[len(p.runs)-1]
+	r.borrowed = r.backfill == fsm.BackfillPausable
+	if r.overtook = inherits && !p.view.ResumableIn(q.Experiment, q.Submission).OK(); r.overtook {
+		p.slicer.overtaking[q.User]++
+	}
+	a.Borrowed, a.Overtook = r.borrowed, r.overtook
+	if p.plan.Assignments = append(p.plan.Assignments, a); p.slicer.gathered {
+		p.slicer.enlist(r)
+	}
+	return r
 }

@@ -72,7 +72,7 @@ func (n *need) grade(s score, c *card) score {
 }
 
 func (n *need) atRisk(c *card) bool {
-	return n.entryTo(c.claims) == byStopping || n.entryTo(c.on.reservations) > byLimit
+	return n.entryTo(c.claims) > byForecast || n.entryTo(c.on.reservations) > byLimit
 }
 
 // better is grade, and then the free memory exactly. Cards of one machine are compared in the order of their indexes by a stable sort.
@@ -271,6 +271,7 @@ func compareBool(a, b bool) int {
 func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 	r := pl.s.newRun()
 	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), pl.s.at
+	r.queued = q
 	pl.s.setEnd(r, pl.s.at, q.Forecast)
 	slots, entered := make([]fsm.Slot, len(on)), unrestricted
 	for i, v := range on {

@@ -58,6 +58,9 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	if victims := ex.reserver.victims[id]; len(victims) > 0 {
 		return message.New("plan.preempts", "experiments", numbered(victims))
 	}
+	if awaited := ex.reserver.slicer.awaited[id]; len(awaited) > 0 {
+		return message.New("plan.awaits_pause", "experiments", numbered(awaited))
+	}
 	o := ex.outcomes[id]
 	switch o.cause {
 	case starts:

@@ -27,12 +27,22 @@ type run struct {
 	// stopping is set if the run is being preempted, and awaited if another experiment is counting
 	// on its CPU slot.
 	stopping, awaited bool
+	// borrowed and overtook are as in fsm.Assign. queued is set for a run that the plan starts.
+	borrowed, overtook bool
+	queued             *fsm.Queued
+	request            request
+	// Once examined is set, victim is nil only if the run cannot be paused.
+	examined bool
+	victim   *victim
 	// survey.timed fills in the remaining fields on demand, since most plans need them for only a
 	// few runs.
 	timed      bool
 	start      time.Duration
 	end, limit time.Duration // by forecast and by time limit
 	basis      fsm.Basis
+	// forecast is the remaining run time as of forecastAt.
+	forecast   fsm.Forecast
+	forecastAt time.Duration
 	// In a look-ahead, finishes is when the run's work is done, and leaves is when it frees its
 	// slots, which is earlier if it is stopped.
 	finishes, leaves time.Duration
@@ -51,7 +61,7 @@ func (s *survey) timed(r *run) *run {
 func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
 	r.end, r.finishes = made+f.Expected, min(never, made+s.future.takes(r, f))
-	r.leaves = r.finishes
+	r.leaves, r.forecast, r.forecastAt = r.finishes, f, made
 	if r.batch.Spec.TimeLimit > 0 {
 		r.limit = min(never, r.start+min(never, s.limitOf(r)))
 	}

@@ -127,7 +127,12 @@ type survey struct {
 	hasGPU    bool  // see View.HasGPUs
 	packing   bool
 	// packed says that some run has a share of a card.
-	packed    bool
+	packed bool
+	// slice is the minimum slice, or 0 if time-slicing is off. vacancies holds what the experiments
+	// that a look-ahead has paused have left.
+	slice     time.Duration
+	ranker    *fsm.Ranker
+	vacancies map[uint64]vacancy
 	faults    []*Fault
 	forecasts *fsm.Forecaster
 	promise   *fsm.Promise
@@ -151,6 +156,9 @@ func surveyOf(in Input, skipFull bool) *survey {
 		s.now = t
 	}
 	s.began = s.now
+	if settings := v.Scheduling(); settings.TimeSlicing {
+		s.slice, s.ranker, s.vacancies = time.Duration(settings.MinSlice), v.Ranker(), map[uint64]vacancy{}
+	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
 		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, travel: h.Travel}

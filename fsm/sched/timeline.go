@@ -65,8 +65,8 @@ type Span struct {
 	Basis    fsm.Basis
 	// End is when the experiment finishes, which is after To if it is stopped in between.
 	End Estimate
-	// Paused is set if a paused experiment continues here.
-	Paused bool
+	// Paused is set if a paused experiment continues here, and Pauses if the span ends with a pause.
+	Paused, Pauses bool
 }
 
 // timelineDepth is the number of experiments on a GPU's timeline after the running ones.
@@ -104,6 +104,7 @@ func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Sp
 			if r.stopping && r.leaves < r.finishes {
 				span.Basis = r.basis
 			}
+			span.Paused, span.Pauses = r.queued != nil && r.queued.IsPaused(), r.stopping && r.request.waiter != 0 && r.leaves < r.finishes
 			lines[c.UUID] = append(lines[c.UUID], span)
 		}
 	}

@@ -36,6 +36,8 @@ func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 		said = append(said, message.New("plan.backfilled_by_limit"))
 	case fsm.BackfillForecast:
 		said = append(said, message.New("plan.backfilled_by_forecast"))
+	case fsm.BackfillPausable:
+		said = append(said, message.New("plan.backfilled_pausable"))
 	case fsm.BackfillStoppable:
 		said = append(said, message.New("plan.backfilled_stoppable"))
 	}

@@ -67,7 +67,7 @@ func Why(in Input, id uint64) Explanation {
 		}
 		ex.explain(e, o, planned, &x)
 		x.Estimate, x.StartsBy = &start, p.reserver.startsBy(id)
-		if o.cause == noSlot && len(p.reserver.victims[id]) == 0 {
+		if o.cause == noSlot && len(p.reserver.victims[id])+len(p.slicer.awaited[id]) == 0 {
 			x.Hints = append(ex.hints(in, queue, o), x.Hints...)
 		}
 	default:
@@ -111,6 +111,10 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	x.Cards = ex.cardReasons(n, verdicts, e.ID)
 	if victims := ex.reserver.victims[e.ID]; len(victims) > 0 {
 		x.Blocking, x.Start = distinct(victims), message.New("plan.dependencies_end", "experiments", numbered(victims))
+		return
+	}
+	if awaited := ex.reserver.slicer.awaited[e.ID]; len(awaited) > 0 {
+		x.Blocking, x.Start = distinct(awaited), message.New("plan.next_checkpoint", "experiments", numbered(awaited))
 		return
 	}
 	switch o.cause {

@@ -84,9 +84,9 @@ func spans(v fsm.View, byGPU map[string][]sched.Span) map[string][]api.Span {
 	lines := map[string][]api.Span{}
 	for uuid, line := range byGPU {
 		for _, s := range line {
-			x := api.Span{Experiment: s.Experiment, User: s.User, Running: s.Running, From: s.From, To: api.TimeOrNull(s.To), Basis: string(s.Basis), Paused: s.Paused}
+			x := api.Span{Experiment: s.Experiment, User: s.User, Running: s.Running, From: s.From, To: api.TimeOrNull(s.To), Basis: string(s.Basis), Paused: s.Paused, Pauses: s.Pauses}
 			if e := v.Experiment(s.Experiment); s.Running {
-				x.Overrun, x.Pauses = s.End.Overrun, v.Attempt(e.Token).Pause != nil
+				x.Overrun, x.Pauses = s.End.Overrun, s.Pauses || v.Attempt(e.Token).Pause != nil
 			} else {
 				x.Paused = x.Paused || e.IsPaused()
 			}

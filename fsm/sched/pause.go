@@ -1,0 +1,427 @@
+package sched
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// mostOvertaking is how many runs of one user may hold GPUs that they got through a pause and cannot
+// give back, before that user's other such runs no longer count as short for being new.
+const mostOvertaking = 2
+
+const (
+	// mostSearches bounds the experiments for which one pass looks for runs to pause, beyond those
+	// that have some, and mostHeirs those that have some.
+	mostSearches, mostHeirs = 64, 64
+	// rankHorizon is how far a look-ahead follows the changes of ranks over time.
+	rankHorizon = 30 * 24 * time.Hour
+)
+
+// slicer decides, during one pass, which runs are paused for which pending experiments. Every pass
+// derives all requests anew, and withdraws those that it has no use for.
+type slicer struct {
+	s        *survey
+	plan     *Plan
+	reserver *reserver
+	demand   *demand
+
+	// heirs holds the pending experiments for which runs are asked to pause, or have just paused.
+	heirs map[uint64]*heir
+	// waiting lists those whose GPUs are not set aside yet, highest priority first.
+	waiting []*heir
+	// victims is filled in by gather. worst is the worst rank of those whose slice has ended, lowest
+	// their lowest priority, and indebted is set if one of them has borrowed its GPUs.
+	victims  []*victim
+	gathered bool
+	worst    fsm.Rank
+	lowest   fsm.Priority
+	indebted bool
+	// overtaking counts the runs and heirs that mostOvertaking limits, by user.
+	overtaking map[string]int
+	searches   int
+	last       bidder // caches bidderOf
+	// awaited maps each pending experiment to the experiments whose pause it waits for.
+	awaited map[uint64][]uint64
+}
+
+// heir is a pending experiment with the runs that are asked to pause for it.
+type heir struct {
+	*fsm.Queued
+	runs      []*run
+	vacancies []vacancy
+	// level is the highest priority of the heir and of the experiments that were paused for it.
+	level fsm.Priority
+	// bid is set once the pass has found that it still needs GPUs.
+	bid *bidder
+}
+
+// vacancy describes the GPUs that a paused experiment has left.
+type vacancy struct {
+	heir     uint64
+	cards    []*card
+	since    time.Duration
+	priority fsm.Priority // of the paused experiment
+}
+
+// heir returns the experiment for which a pause frees the GPU, or 0 if there is none.
+func (c *card) heir() uint64 {
+	for _, claim := range c.claims {
+		if claim.handover {
+			return claim.experiment.ID
+		}
+	}
+	return 0
+}
+
+// begin finds the heirs in a queue.
+func (sl *slicer) begin(queue []*fsm.Queued) {
+	s := sl.s
+	if s.slice == 0 {
+		return
+	}
+	sl.heirs, sl.overtaking, sl.awaited = map[uint64]*heir{}, map[string]int{}, map[uint64][]uint64{}
+	heirOf := func(id uint64) *heir {
+		if sl.heirs[id] == nil {
+			sl.heirs[id] = &heir{level: fsm.Low}
+		}
+		return sl.heirs[id]
+	}
+	for _, r := range s.runs {
+		if r.overtook {
+			sl.overtaking[r.batch.User]++
+		}
+		if r.request.waiter != 0 {
+			h := heirOf(r.request.waiter)
+			h.runs = append(h.runs, r)
+		}
+	}
+	for _, q := range queue {
+		if q.Ordinary || q.Paused == nil || q.Paused.For == 0 {
+			continue
+		}
+		if h := sl.heirs[q.Paused.For]; h != nil && len(h.runs) > 0 || s.now.Sub(q.Paused.Since) < settleTime {
+			h, left := heirOf(q.Paused.For), s.vacancyOf(q)
+			h.vacancies, h.level = append(h.vacancies, left), max(h.level, q.Priority)
+		}
+	}
+	for i := 0; i < len(queue) && len(sl.waiting) < len(sl.heirs); i++ {
+		if h := sl.heirs[queue[i].ID]; h != nil {
+			h.Queued, h.level, sl.waiting = queue[i], max(h.level, queue[i].Priority), append(sl.waiting, h)
+		}
+	}
+	maps.DeleteFunc(sl.heirs, func(_ uint64, h *heir) bool { return h.Queued == nil })
+	slices.SortStableFunc(sl.waiting, func(a, b *heir) int { return cmp.Compare(b.level, a.level) })
+}
+
+// vacancyOf returns what a paused experiment has left.
+func (s *survey) vacancyOf(q *fsm.Queued) vacancy {
+	left, simulated := s.vacancies[q.ID]
+	if simulated {
+		return left
+	}
+	left.since = q.Paused.Since.Sub(s.began)
+	for _, p := range s.view.Attempt(q.Token).Parts() {
+		for _, uuid := range p.GPUs {
+			if m := s.byID[p.Node]; m != nil && s.load(m).card(uuid) != nil {
+				left.cards = append(left.cards, m.card(uuid))
+			}
+		}
+	}
+	return left
+}
+
+// handOver sets aside the GPUs of the heirs, before the pass reaches experiments of a priority. They
+// would otherwise go to the head of the queue, which may be the paused experiment itself.
+func (p *pass) handOver(priority fsm.Priority) {
+	sl := &p.slicer
+	for ; len(sl.waiting) > 0 && sl.waiting[0].level >= priority; sl.waiting = sl.waiting[1:] {
+		h := sl.waiting[0]
+		seats := sl.inheritance(h)
+		if len(seats) == 0 {
+			continue
+		}
+		b := p.demand.batchOf(h.Submission)
+		n := p.demand.needOf(b, h.Queued)
+		c := &claim{index: closed, experiment: h.Queued, start: p.at, known: true, handover: true}
+		p.reserve(b, n, h.ID)
+		if p.reserver.put(c, seats); !n.large() {
+			continue
+		}
+		// The state does not record the idle GPUs that it counts on, or the runs that it will ask later.
+		seats = sl.surestSeats(sl.bidderOf(h.Queued, true), n, nil)
+		if slices.ContainsFunc(seats, func(s seat) bool { return s.card != nil && s.card.heir() == h.ID }) && sl.soon(seats) {
+			p.reserver.put(c, seats)
+		}
+	}
+}
+
+// inheritance returns the seats that pauses have freed for an heir, or are expected to.
+func (sl *slicer) inheritance(h *heir) (seats []seat) {
+	s := sl.s
+	sl.gather()
+	expected := slices.DeleteFunc(slices.Clone(h.runs), func(r *run) bool {
+		return r.request.waiter != h.ID || !r.stopping && (r.victim == nil || s.doubtfulAt(r.victim, h.Slots) <= s.at)
+	})
+	var freed []*card
+	for _, left := range h.vacancies {
+		if len(expected) > 0 || s.at < left.since+settleTime {
+			freed = append(freed, left.cards...)
+			sl.plan.wake(s.now, s.began.Add(left.since+settleTime))
+		}
+	}
+	leaves := func(r *run) bool { return slices.Contains(expected, r) }
+	for _, m := range s.machines {
+		before := len(seats)
+		for _, c := range m.cards {
+			if c.heir() == 0 && (slices.ContainsFunc(c.runs, leaves) || slices.Contains(freed, c) && (len(c.runs) == 0 || c.runs[0].share > 0)) {
+				seats = append(seats, seat{machine: m, card: c, runs: slices.DeleteFunc(slices.Clone(c.runs), func(r *run) bool { return !leaves(r) })})
+			}
+		}
+		if len(seats) > before && !h.Submission.Spec.Resources().IsZero() {
+			seats = append(seats, seat{machine: m, resources: true})
+		}
+	}
+	return seats
+}
+
+// gather finds and ranks the runs that could be paused. A pass in which nothing waits for a GPU
+// does not need them.
+func (sl *slicer) gather() {
+	s := sl.s
+	if sl.gathered || s.slice == 0 {
+		return
+	}
+	sl.gathered, sl.lowest = true, fsm.Urgent+1
+	if slices.ContainsFunc(s.machines, func(m *machine) bool { return m.full }) {
+		for p := range s.view.OpenParts() {
+			if m := s.byID[p.Node]; m != nil && m.full && s.view.ResumableIn(s.view.Experiment(p.Experiment), p.Batch).OK() {
+				s.load(m)
+			}
+		}
+	}
+	for _, r := range s.runs {
+		sl.enlist(r)
+	}
+}
+
+// enlist adds a run to the victims if it could be paused.
+func (sl *slicer) enlist(r *run) {
+	s := sl.s
+	if !r.examined {
+		r.examined, r.victim = true, s.newVictim(r)
+		if r.victim != nil && r.request.waiter != 0 {
+			r.request.takesEffect = s.takesEffect(r.victim)
+		}
+	}
+	v := r.victim
+	if v == nil || r.stopping {
+		return
+	}
+	v.rank, v.chosen = s.ranker.Rank(s.contender(r, v.e), s.now), false
+	sl.victims = append(sl.victims, v)
+	if v.ready <= s.at {
+		sl.worst, sl.lowest, sl.indebted = max(sl.worst, v.rank), min(sl.lowest, v.e.Standing()), sl.indebted || r.borrowed
+	}
+}
+
+// bidderOf returns a pending experiment with the rank by which it pauses others.
+//
+// A run that cannot be paused keeps its GPUs to its end, so the queue never counts it as short for
+// being new. But most new runs are short, and borrowing a GPU is the only way for them to pass long
+// ones. A few of each user therefore get the rank that they would have if they were resumable.
+func (sl *slicer) bidderOf(q *fsm.Queued, keeps bool) bidder {
+	if sl.last.Queued != q {
+		sl.last = bidder{Queued: q}
+		if !q.Submission.Spec.Interactive && sl.overtaking[q.User] < mostOvertaking {
+			sl.last.rank = sl.s.ranker.Hopeful(q.Contender(), sl.s.now)
+		} else {
+			sl.last.rank = sl.s.ranker.Rank(q.Contender(), sl.s.now)
+		}
+	}
+	sl.last.keeps = keeps
+	return sl.last
+}
+
+// mayPause reports whether it is worth looking for runs to pause for an experiment.
+func (sl *slicer) mayPause(q *fsm.Queued) bool {
+	if sl.s.slice == 0 {
+		return false
+	}
+	if sl.gather(); sl.heirs[q.ID] != nil {
+		return true
+	}
+	if sl.lowest > fsm.Urgent || sl.searches >= mostSearches || len(sl.awaited) >= mostHeirs {
+		return false
+	}
+	return sl.indebted || sl.lowest < q.Priority || sl.lowest == q.Priority && (sl.bidderOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
+}
+
+// progress is how far pauses get a pending experiment.
+type progress int
+
+const (
+	// noPause means that no run is asked to pause.
+	noPause progress = iota
+	// pauseUncertain means that runs are asked, but their checkpoints are far off or overdue.
+	pauseUncertain
+	// pauseExpected means that its seats are set aside, and are expected to be free soon.
+	pauseExpected
+)
+
+// pauseFor asks runs to pause for an experiment that cannot start. It asks none unless that frees
+// all the seats that it needs. If over is not nil, only runs that count against these allowances
+// may be paused.
+func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
+	if n.gpus == 0 || !sl.mayPause(q) {
+		return noPause
+	}
+	s, rs, h := sl.s, sl.reserver, sl.heirs[q.ID]
+	b := sl.bidderOf(q, q == rs.promised || !rs.keeping && rs.starves(n))
+	if h != nil {
+		h.bid = &b
+	} else if f := n.outbid; f != nil && over == nil && !b.keeps && b.rank >= f.rank && b.Priority == f.Priority && (b.Batch == f.Batch || f.Submission.Count == 1) {
+		return noPause
+	}
+	doubtful := func(v *victim) bool { return sl.doubtful(v.run, b) }
+	seats := sl.surestSeats(b, n, over)
+	firm := seats != nil
+	if !firm && slices.ContainsFunc(sl.victims, doubtful) {
+		seats = sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) }, over == nil)
+	}
+	if seats == nil {
+		if sl.searches++; over == nil {
+			n.outbid = &b
+		}
+		return noPause
+	}
+	if !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
+		sl.overtaking[q.User]++
+	}
+	var victims []*victim
+	for _, r := range runsOn(seats) {
+		if v := r.victim; v != nil && !r.stopping && !sl.forfeits(r, b) && !v.chosen {
+			v.chosen, victims = true, append(victims, v)
+		}
+		if (r.victim != nil && r.victim.chosen || r.request.waiter == q.ID) && !slices.Contains(sl.awaited[q.ID], r.experiment) {
+			sl.awaited[q.ID] = append(sl.awaited[q.ID], r.experiment)
+		}
+	}
+	if !firm {
+		// Nothing else is stopped until the doubtful runs have paused.
+		for _, v := range victims {
+			if v.chosen = doubtful(v); v.chosen {
+				sl.ask(v, q)
+			}
+		}
+		return pauseUncertain
+	}
+	last := sl.askInTime(victims, q)
+	if !sl.soon(seats) {
+		return pauseUncertain
+	}
+	sl.setAside(q, seats, last, len(victims) == 0)
+	return pauseExpected
+}
+
+// soon reports whether the runs on seats are expected to save within a slice. Idle GPUs are not set
+// aside for longer.
+func (sl *slicer) soon(seats []seat) bool {
+	s := sl.s
+	return !slices.ContainsFunc(runsOn(seats), func(r *run) bool {
+		return r.victim != nil && !r.stopping && r.victim.every > 0 && s.nextSave(r.victim, s.at) > s.at+s.slice
+	})
+}
+
+// askInTime asks those victims to pause whose next checkpoint is their last before all of them can
+// have written one, so that no GPU idles longer than necessary. It returns that time.
+func (sl *slicer) askInTime(victims []*victim, q *fsm.Queued) time.Duration {
+	s := sl.s
+	last := s.at
+	for _, v := range victims {
+		last = max(last, s.nextSave(v, s.at))
+	}
+	for _, v := range victims {
+		if next := s.nextSave(v, s.at); v.every == 0 || v.request.waiter != 0 || next+v.every > last {
+			sl.ask(v, q)
+		} else {
+			sl.plan.wake(s.now, s.began.Add(last-v.every+1))
+		}
+	}
+	return last
+}
+
+// ask makes or renews the pause request of a run.
+func (sl *slicer) ask(v *victim, q *fsm.Queued) {
+	s := sl.s
+	if v.request.waiter == 0 {
+		v.request = request{made: s.at, takesEffect: s.takesEffect(v)}
+	}
+	if v.request.waiter != q.ID && v.attempt != nil {
+		sl.plan.Pauses = append(sl.plan.Pauses, fsm.RequestPause{Token: v.attempt.Token, Experiment: q.ID})
+	}
+	v.request.waiter = q.ID
+	sl.plan.wake(s.now, s.began.Add(s.doubtfulAt(v, q.Slots)))
+}
+
+// setAside bars other work from the seats that an experiment is expected to get at the given time.
+// If no pause is outstanding, it also preempts the runs that remain on them.
+func (sl *slicer) setAside(q *fsm.Queued, seats []seat, at time.Duration, preempt bool) {
+	rs := sl.reserver
+	if preempt && slices.ContainsFunc(runsOn(seats), func(r *run) bool { return !r.stopping || r.request.waiter != q.ID }) {
+		rs.vacate(q, seats)
+		return
+	}
+	rs.put(&claim{index: closed, experiment: q, start: at, known: true, handover: true}, seats)
+}
+
+// finish withdraws the requests that no experiment needs any more, and schedules the next plan.
+func (sl *slicer) finish(anyWaits bool) {
+	s := sl.s
+	if s.slice == 0 {
+		return
+	}
+	if anyWaits {
+		sl.gather()
+	}
+	for _, r := range s.runs {
+		if r.request.waiter == 0 || r.stopping || sl.gathered && sl.keeps(r) {
+			continue
+		}
+		if r.request = (request{}); r.attempt != nil {
+			sl.plan.Unpauses = append(sl.plan.Unpauses, fsm.WithdrawPause{Token: r.attempt.Token})
+		}
+	}
+	if !anyWaits {
+		return
+	}
+	for _, v := range sl.victims {
+		switch {
+		case v.ready > s.at:
+			sl.plan.wake(s.now, s.began.Add(v.ready))
+		case !v.chosen && s.at < rankHorizon:
+			// Ranks change ever more slowly, as waits and services grow.
+			sl.plan.wake(s.now, s.now.Add(max(s.slice, s.at/4)))
+		}
+	}
+}
+
+// keeps reports whether the request for a run stands after the pass. An overdue one does while its
+// experiment waits: the run may yet pause first, and the request records that it is slow to.
+func (sl *slicer) keeps(r *run) bool {
+	v, h := r.victim, sl.heirs[r.request.waiter]
+	switch {
+	case v == nil:
+		return false
+	case v.chosen:
+		return true
+	case h == nil || h.bid == nil || !sl.yields(v, *h.bid):
+		return false
+	}
+	// A new leader has not heard from the machines yet.
+	unheard := r.attempt != nil && sl.s.byID[r.attempt.Node] != nil && !sl.s.byID[r.attempt.Node].online
+	return unheard || sl.s.doubtfulAt(v, h.Slots) <= sl.s.at
+}

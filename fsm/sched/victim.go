@@ -1,0 +1,363 @@
+package sched
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// request is a pause request for a run. The zero value means that there is none.
+type request struct {
+	waiter uint64
+	// made is when the request was first made, and takesEffect when a look-ahead commits it.
+	made, takesEffect time.Duration
+}
+
+// victim is a run whose GPUs time-slicing could get for a pending experiment.
+type victim struct {
+	*run
+	e *fsm.Experiment
+	// pausable is false for a run that has borrowed its GPUs and is no longer resumable. forfeit is
+	// set if it may be preempted, because a pause does not get back what it has borrowed.
+	pausable, forfeit bool
+	// ready is the end of its slice.
+	ready time.Duration
+	// every is the interval between its checkpoints, or 0 if that is unknown. saved is the time of
+	// its last checkpoint, or of its start.
+	every, saved time.Duration
+
+	// The remaining fields hold for one pass. chosen is set if an experiment counts on the run.
+	rank   fsm.Rank
+	chosen bool
+}
+
+// newVictim returns nil for a run that time-slicing leaves alone.
+func (s *survey) newVictim(r *run) *victim {
+	if r.gpus == 0 {
+		return nil
+	}
+	v := &victim{run: r}
+	if a := r.attempt; a != nil {
+		v.e = s.view.Experiment(r.experiment)
+		v.pausable = s.view.Pausable(a) || r.assigned && s.view.ResumableIn(v.e, r.batch).OK()
+		v.forfeit = s.view.Reclaimable(a, s.began) && !v.e.Cancelling
+	} else {
+		v.e = r.queued.Experiment
+		v.pausable = s.view.ResumableIn(v.e, r.batch).OK()
+	}
+	if !v.pausable && !v.forfeit {
+		return nil
+	}
+	v.ready, v.saved = s.timed(r).start+s.view.Slice(v.e), r.start
+	if a := r.attempt; a != nil && a.Pause == nil && !a.PauseWithdrawnAt.IsZero() {
+		// Every request signals the program, so requests must not follow each other closely.
+		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(s.began)+min(s.patience(), settleTime))
+	}
+	saved := s.view.Checkpoints(r.experiment)
+	for i, c := range saved {
+		if i == 0 && r.attempt != nil && c.Token == r.attempt.Token {
+			v.saved = c.At.Sub(s.began)
+			v.every = v.saved - r.start
+		}
+		if i > 0 && c.Token == saved[i-1].Token {
+			// The longest interval, since a checkpoint on request or a best model shortens some.
+			if gap := saved[i-1].At.Sub(c.At); i == 1 || gap > v.every {
+				v.every = gap
+			}
+		}
+	}
+	if v.every <= 0 || v.saved+v.every+max(s.patience(), v.every/4) < 0 {
+		v.every = 0 // it no longer keeps its interval
+	}
+	return v
+}
+
+// patience is how long a request may go unanswered before another run is asked as well.
+func (s *survey) patience() time.Duration { return min(max(s.slice/10, 3*time.Second), 3*time.Minute) }
+
+// nextSave returns when a run that keeps running from the given time is expected to write its next
+// checkpoint.
+func (s *survey) nextSave(v *victim, from time.Duration) time.Duration {
+	switch {
+	case v.every == 0:
+		return from + s.patience()/3 // it may save on request
+	case from <= 0:
+		return max(0, v.saved+v.every)
+	}
+	return v.saved + max(1, (from-v.saved+v.every-1)/v.every)*v.every
+}
+
+// doubtfulAt returns when an experiment stops counting on the standing request for a run. One that
+// needs a single GPU soon asks another run too, and takes the first that pauses. A larger one waits
+// longer, because pausing a second set of runs could leave the first set's GPUs idle.
+func (s *survey) doubtfulAt(v *victim, slots int64) time.Duration {
+	switch {
+	case v.request.waiter == 0:
+		return never
+	case v.every > 0:
+		return s.nextSave(v, v.request.made) + max(s.patience(), v.every/4)
+	case slots == 1:
+		return v.request.made + s.patience()
+	}
+	return v.request.made + max(2*s.slice, time.Minute)
+}
+
+// contender returns a run as it competes now.
+func (s *survey) contender(r *run, e *fsm.Experiment) fsm.Contender {
+	c := fsm.Contender{Experiment: e, Submission: r.batch, Forecast: s.timed(r).forecast, Service: s.at - r.start}
+	if r.attempt != nil {
+		c.Service += time.Duration(r.attempt.Served)
+	} else {
+		c.Service += time.Duration(e.Served)
+	}
+	passed := s.at - r.forecastAt
+	f := &c.Forecast
+	f.Low, f.Expected, f.High = max(0, f.Low-passed), max(0, f.Expected-passed), max(0, f.High-passed)
+	return c
+}
+
+// bidder is a pending experiment that looks for runs to pause.
+type bidder struct {
+	*fsm.Queued
+	rank fsm.Rank
+	// keeps is set if GPUs are reserved for it, or would be.
+	keeps bool
+}
+
+// owes reports whether a run got its GPUs on the condition that it gives them back to b.
+func (sl *slicer) owes(v *victim, b bidder) bool {
+	if v.backfill == fsm.BackfillPausable {
+		return (b.keeps || v.request.waiter == b.ID) && v.e.Standing() <= b.Priority
+	}
+	return v.batch.ID != b.Batch && sl.demand.overdrawn(v.run)
+}
+
+// yields reports whether a run has to give way to b once its slice has ended.
+func (sl *slicer) yields(v *victim, b bidder) bool {
+	switch {
+	case v == nil || v.chosen:
+		return false
+	case v.forfeit && sl.owes(v, b):
+		return true
+	case !v.pausable || sl.endsAnyway(v):
+		return false
+	case sl.owes(v, b):
+		return true
+	case v.e.Standing() != b.Priority:
+		return v.e.Standing() < b.Priority
+	case v.batch.ID == b.Batch:
+		return false // a sweep finishes no sooner if its runs take turns
+	case v.request.waiter == b.ID:
+		return b.rank < v.rank // no margin, so that a changing forecast does not toggle the request
+	}
+	// Without a margin, two similar runs would trade places after every slice.
+	return b.rank+b.rank/2 < v.rank
+}
+
+// endsAnyway reports whether a run is expected to finish about as soon as it could be paused.
+func (sl *slicer) endsAnyway(v *victim) bool {
+	s := sl.s
+	return v.forecast.Reliable() && v.forecastAt+v.forecast.High <= s.nextSave(v, max(s.at, v.ready))+s.patience()
+}
+
+// pausedInVain reports whether a run was recently paused for b, which then could not use the GPU,
+// for example because too little of its memory became free.
+func (sl *slicer) pausedInVain(v *victim, b bidder) bool {
+	if b.Slots > 1 || v.attempt == nil || sl.s.at-v.start >= 8*sl.s.slice {
+		return false
+	}
+	last := sl.s.view.Attempt(v.attempt.Previous)
+	return last != nil && last.Pause != nil && last.Pause.For == b.ID && !last.EndedAt.Before(b.QueuedAt)
+}
+
+// doubtful reports whether a run has left a request unanswered for too long for b to count on it.
+func (sl *slicer) doubtful(r *run, b bidder) bool {
+	return r.victim != nil && !r.stopping && sl.s.doubtfulAt(r.victim, b.Slots) <= sl.s.at
+}
+
+// forfeits reports whether a run would be preempted for b instead of paused.
+func (sl *slicer) forfeits(r *run, b bidder) bool {
+	if r.victim != nil && r.victim.forfeit && sl.owes(r.victim, b) {
+		return true
+	}
+	makesWay := func(m *machine) bool { return m.hosts(r) && sl.reserver.makesWay(r, b.Queued, m) }
+	return b.keeps && r.backfill == fsm.BackfillStoppable && slices.ContainsFunc(sl.s.machines, makesWay)
+}
+
+// available reports whether b may ask for the GPUs of a run now. The run must count against all
+// allowances in over.
+func (sl *slicer) available(r *run, b bidder, over []*allowance) bool {
+	if slices.ContainsFunc(over, func(a *allowance) bool { return !a.counts(r) }) {
+		return false
+	}
+	v := r.victim
+	return r.stopping || sl.forfeits(r, b) || v != nil && v.ready <= sl.s.at && sl.yields(v, b) && !sl.pausedInVain(v, b)
+}
+
+// surestSeats is like search for the available runs that b can count on.
+func (sl *slicer) surestSeats(b bidder, n *need, over []*allowance) []seat {
+	return sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) && (!sl.doubtful(r, b) || sl.forfeits(r, b)) }, over == nil)
+}
+
+// search returns the seats that pauses would free for b at the least cost, or nil if there are too
+// few. It counts only on runs that pass yields, and takes free seats only if idle is set.
+func (sl *slicer) search(b bidder, n *need, yields func(*run) bool, idle bool) []seat {
+	rs, want := sl.reserver, n.gpus
+	yielding := func(s seat) bool { return !slices.ContainsFunc(s.runs, func(r *run) bool { return !yields(r) }) }
+	cheaper := func(x, y seat) int { return cmp.Compare(sl.cost(b, want, x), sl.cost(b, want, y)) }
+	useless := func(s seat) bool {
+		switch {
+		case s.taken:
+			return true
+		case len(s.runs) > 0:
+			return s.card.tier == tierForeign || !yielding(s)
+		}
+		// The memory of a paused run is reported as used for a while.
+		return s.card.heir() != b.ID && (!idle || n.standing(s.card) != usable)
+	}
+	var options []option
+	var seats []seat
+	for _, v := range sl.verdicts(n) {
+		if seats = slices.DeleteFunc(rs.seatsOf(seats[:0], b.Queued, n, v), useless); len(seats) < want {
+			continue
+		}
+		slices.SortStableFunc(seats, cheaper)
+		if chosen := rs.withResources(b.Queued, n, fewestRuns(seats, want), seats, yielding, cheaper); chosen != nil {
+			options = cheapest(options, n.nodes, option{seats: chosen, cost: time.Duration(sl.cost(b, want, chosen...))})
+		}
+	}
+	return seatsIn(options, n.nodes)
+}
+
+// verdicts judges the machines on which a pause could help a need.
+func (sl *slicer) verdicts(n *need) (verdicts []verdict) {
+	if n.avoids() {
+		return sl.s.judgeAll(n)
+	}
+	for _, m := range sl.s.machines {
+		if !m.full { // gather has loaded those with victims
+			verdicts = append(verdicts, sl.s.judge(n, m))
+		}
+	}
+	return verdicts
+}
+
+// cost grades the seats of one machine for a bidder that wants that many. It prefers, in this
+// order: seats that are being freed for it already, runs that are not killed, runs that have not
+// ignored a request, runs that owe their GPUs, low priorities, few GPUs, an early checkpoint and a
+// bad rank.
+func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
+	var own, killed, ignored, entitled bool
+	priority := fsm.Low
+	var gpus, wait int64
+	var counted []*run
+	best := fsm.Rank(math.MaxInt64)
+	for _, s := range seats {
+		own = own || s.card != nil && s.card.heir() == b.ID || len(seats) == 1 && len(s.runs) == 0
+		for _, r := range s.runs {
+			own = own || r.request.waiter == b.ID
+			v := r.victim
+			if v == nil || r.stopping || r.request.waiter == b.ID || slices.Contains(counted, r) {
+				continue
+			}
+			counted, gpus, best, wait = append(counted, r), gpus+r.gpus, min(best, v.rank), max(wait, sl.waitClass(v))
+			killed = killed || v.forfeit
+			ignored = ignored || v.every == 0 && (r.request.waiter != 0 || r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero())
+			if !sl.owes(v, b) {
+				entitled, priority = true, max(priority, v.e.Standing())
+			}
+		}
+	}
+	if gpus > 0 {
+		gpus = max(gpus, int64(want))
+	}
+	s := score(0).unless(!own).unless(killed).unless(ignored).unless(entitled).then(uint64(priority-fsm.Low), 3)
+	// The bits of a positive float have the order of its value, and fit where those of a rank do not.
+	return s.then(uint64(gpus), 12).then(uint64(wait), 3).thenMost(uint64(math.Float32bits(float32(best))), 31)
+}
+
+// waitClass grades how soon a run is expected to write a checkpoint. Similar times are equal, so
+// that the rank decides between them.
+func (sl *slicer) waitClass(v *victim) int64 {
+	const unknown = 4
+	s := sl.s
+	if v.every == 0 {
+		return unknown
+	}
+	if wait := s.nextSave(v, s.at) - s.at; wait < s.slice {
+		return int64(wait * unknown / s.slice)
+	}
+	return unknown + 1
+}
+
+// freeAt returns when a run is expected to leave a seat that is reserved for q, and whether that is
+// because it would be paused for q.
+func (sl *slicer) freeAt(r *run, q *fsm.Queued) (at time.Duration, paused bool) {
+	if sl.gather(); sl.s.timed(r).victim == nil || r.stopping || !sl.yields(r.victim, sl.bidderOf(q, true)) || sl.s.doubtfulAt(r.victim, q.Slots) <= sl.s.at {
+		return r.end, false
+	}
+	return sl.s.nextSave(r.victim, max(sl.s.at, r.victim.ready)), true
+}
+
+// commitPauses stops the runs of a look-ahead whose pauses take effect first, unless something else
+// happens before next. It returns the time of the next event.
+func (s *survey) commitPauses(next time.Duration) time.Duration {
+	asked := func(r *run) bool { return r.request.waiter != 0 && !r.stopping && r.request.takesEffect < r.leaves }
+	for _, r := range s.runs {
+		if asked(r) {
+			next = min(next, r.request.takesEffect)
+		}
+	}
+	for _, r := range s.runs {
+		if asked(r) && r.request.takesEffect <= next {
+			r.stopping, r.leaves = true, next
+		}
+	}
+	return next
+}
+
+// takesEffect returns when the request for a run is committed in a look-ahead.
+func (s *survey) takesEffect(v *victim) time.Duration {
+	wait := s.nextSave(v, s.at) - s.at
+	f := fsm.Forecast{Expected: wait, High: wait + max(s.patience(), v.every/4), Basis: fsm.BasisProgress}
+	if v.attempt != nil && v.attempt.Pause != nil && v.every == 0 && s.doubtfulAt(v, 1) <= 0 {
+		f.Basis = fsm.BasisNone // it does not save on request
+	}
+	return min(never, s.at+s.future.of(f))
+}
+
+// requeuePaused returns the queue with a run that a look-ahead has paused at the given time.
+func (s *survey) requeuePaused(queue []*fsm.Queued, r *run, e fsm.Experiment, at time.Duration) []*fsm.Queued {
+	before := s.at
+	s.at = at
+	c := s.contender(r, &e)
+	s.at = before
+
+	now := s.began.Add(at)
+	e.Status, e.Class, e.QueuedAt, e.Served = fsm.Pending, fsm.ClassPaused, now, fsm.Duration(c.Service)
+	e.Paused, e.Pauses, e.AssignedAs = &fsm.Paused{Since: now, For: r.request.waiter}, e.Pauses+1, nil
+	q := s.view.Queued(&e)
+	q.Forecast, q.Ordinary = c.Forecast, false
+
+	left := vacancy{heir: r.request.waiter, since: at, priority: e.Priority}
+	for _, m := range s.machines {
+		for _, card := range m.cards {
+			if slices.Contains(card.runs, r) {
+				left.cards = append(left.cards, card)
+			}
+		}
+	}
+	s.vacancies[e.ID] = left
+
+	rank := s.ranker.Rank(q.Contender(), now)
+	i := slices.IndexFunc(queue, func(o *fsm.Queued) bool {
+		return o.Priority < q.Priority || o.Priority == q.Priority && s.ranker.Rank(o.Contender(), now) > rank
+	})
+	if i < 0 {
+		i = len(queue)
+	}
+	return slices.Insert(queue, i, q)
+}
