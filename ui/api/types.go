@@ -33,6 +33,8 @@ type Experiment struct {
 	// Pausing is set while a running experiment is to be paused after its next checkpoint.
 	Paused  *Pause `json:"paused"`
 	Pausing *Pause `json:"pausing"`
+	// Pauses is the number of its attempts that ended with a pause.
+	Pauses int `json:"pauses"`
 	// Requeued explains why a pending experiment that is not paused is in the queue again, such as
 	// "Requeued: gpu-2 went offline". It is empty otherwise.
 	Requeued string `json:"requeued"`
@@ -208,6 +210,8 @@ type Attempt struct {
 	// Verdict is resumed if its progress continued from earlier attempts, and started_over if it did
 	// not. It is omitted if that was not observed.
 	Verdict string `json:"verdict,omitempty"`
+	// Evidence describes the observation on which Verdict is based.
+	Evidence string `json:"evidence,omitempty"`
 	// Anew says why it began from the start although earlier attempts had run; "" if that is not known, or if it did not.
 	Anew string `json:"anew,omitempty"`
 	// Restored describes the files of earlier attempts with which it started, if any. Clean explains

@@ -129,6 +129,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 		Resources: resourcesOf(a), Stalled: a.StallReported > 0 || a.Class == fsm.ClassStalled, Verdict: verdict(a.Verdict),
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
+	x.Evidence = x.Codes.Say("evidence", a.Evidence)
 	x.Anew = x.Codes.Say("anew", a.Anew)
 	x.Restored, x.Clean, x.Origin = s.restored(a.Restored), x.Codes.Say("clean", a.Clean), x.Codes.Say("origin", s.Origin(a))
 	x.Displaced = x.Codes.Say("displaced", a.Displaced)
